@@ -102,7 +102,8 @@ void replica__replace_damaged(struct replica *r)
     if (!r->is_damaged || r->begins_anew || r->is_failed || s->is_verifying)
         return;
     raft_status(r->raft, &status);
-    if (s->content.index != 0 && s->content.index <= status.durable) {
+    /* A file that is being restored belongs to that job, and is known to be startable already. */
+    if (!s->is_rebuilding && s->content.index != 0 && s->content.index <= status.durable) {
         snapshot__note_startable(r, s->content.index);
         s->content.index = 0;
     }
