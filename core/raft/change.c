@@ -66,11 +66,12 @@ int raft__force_members(struct raft *r, const struct raft_members *members)
 void raft__change_poll(struct raft *r)
 {
     bool is_voter = r->self_slot < MEMBERS_MAX && (raft__voters(r) >> r->self_slot & 1) != 0;
-    struct raft_members next;
 
     if (r->confs[r->confs_count - 1].index > r->commit || !raft__commit_is_current(r))
         return;
     if (r->quorum.outgoing != 0 && !MUTANT(45)) {
+        struct raft_members next; /* 33 KiB, which are cleared: not in every turn */
+
         raft_members_leave(raft__members(r), &next);
         (void)append_members(r, &next); /* without memory, the next turn tries again */
     } else if (!is_voter && r->transfer_target == 0) {

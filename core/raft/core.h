@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "dkv/types.h"
 #include "base/mutant.h"
+#include "base/scratch.h"
 #include "raft/quorum.h"
 #include "raft/raft.h"
 #include "raft/tail.h"

@@ -412,7 +412,7 @@ void raft__election_tick(struct raft *r)
 /* The latest time by which a quorum, with ourselves, had been heard (check-quorum). */
 static uint64_t quorum_contact_us(const struct raft *r)
 {
-    uint64_t contact[MEMBERS_MAX];
+    SCRATCH uint64_t contact[MEMBERS_MAX];
 
     for (uint32_t i = 0; i < r->peers_count; i++)
         contact[i] = i == r->self_slot ? r->now_us : r->peers[i].contact_us;

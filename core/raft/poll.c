@@ -168,7 +168,7 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
 {
     struct raft_status *s = status_out;
 
-    memset(s, 0, sizeof(*s));
+    memset(s, 0, offsetof(struct raft_status, peers));
     s->self = r->config.self;
     if (!r->started)
         return;

@@ -1,6 +1,7 @@
 #include "raft/quorum.h"
 
 #include "base/mutant.h"
+#include "base/scratch.h"
 
 static uint32_t bits(uint64_t mask)
 {
@@ -14,7 +15,7 @@ static uint32_t bits(uint64_t mask)
 /* Insertion sort over at most 64 values, every time: incremental schemes have been wrong before. */
 static uint64_t majority_value(uint64_t mask, const uint64_t *value)
 {
-    uint64_t sorted[64]; /* descending */
+    SCRATCH uint64_t sorted[64]; /* descending */
     uint32_t count = 0;
 
     if (mask == 0)

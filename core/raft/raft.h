@@ -333,10 +333,10 @@ struct raft_status {
     raft_id transfer_target; /* 0 = none */
     uint64_t ring_bytes, uncommitted_bytes;
     uint32_t reads_pending, tickets_pending;
-    uint64_t leader_contact_us; /* follower: when the leader was last heard */
-    uint64_t elections_started; /* since RAFT_START */
-    uint32_t peers_count;       /* leader: all members but itself; else 0 */
-    struct raft_peer_status peers[MEMBERS_MAX];
+    uint64_t leader_contact_us;                 /* follower: when the leader was last heard */
+    uint64_t elections_started;                 /* since RAFT_START */
+    uint32_t peers_count;                       /* leader: all members but itself; else 0 */
+    struct raft_peer_status peers[MEMBERS_MAX]; /* the last field; only so many are filled in */
 };
 
 /* Gives; cannot fail.  Nothing but RAFT_START is accepted at first. */

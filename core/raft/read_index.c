@@ -106,7 +106,8 @@ void raft__reads_start(struct raft *r)
 
 void raft__reads_confirm(struct raft *r)
 {
-    uint64_t acked[MEMBERS_MAX], confirmed;
+    SCRATCH uint64_t acked[MEMBERS_MAX];
+    uint64_t confirmed;
 
     if (r->reads_assigned == 0)
         return;

@@ -191,7 +191,8 @@ static uint64_t partial_members(const struct raft *r)
 uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value)
 {
     uint64_t partial = partial_members(r), voters = raft__voters(r);
-    uint64_t whole[MEMBERS_MAX], of_quorum, of_all = UINT64_MAX;
+    SCRATCH uint64_t whole[MEMBERS_MAX];
+    uint64_t of_quorum, of_all = UINT64_MAX;
 
     if (partial == 0)
         return raft__quorum_value(r->quorum, value);

@@ -164,7 +164,7 @@ bool raft__commit_is_current(const struct raft *r)
  * committed with them.  Our own disk is one voice among the others, and none if we are no voter. */
 void raft__leader_commit(struct raft *r)
 {
-    uint64_t match[MEMBERS_MAX];
+    SCRATCH uint64_t match[MEMBERS_MAX];
     raft_index index;
 
     for (uint32_t i = 0; i < r->peers_count; i++)

@@ -3,6 +3,7 @@
 #define REPLICA_INTERNAL_H
 
 #include "base/buf.h"
+#include "base/scratch.h"
 #include "replica/relay.h"
 #include "replica/wire.h"
 #include "replica/pending.h"

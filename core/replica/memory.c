@@ -25,7 +25,7 @@ static void note(struct replica *r, raft_id member, raft_term term, raft_index i
 /* Leadership may end before anybody asks. */
 void replica__note_acknowledged(struct replica *r)
 {
-    struct raft_status status;
+    SCRATCH struct raft_status status;
 
     if (r->role != RAFT_LEADER)
         return;

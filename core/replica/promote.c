@@ -53,7 +53,7 @@ static void promote(struct replica *r, struct replica_peer *peer)
 
 void replica__promote(struct replica *r)
 {
-    struct raft_status status;
+    SCRATCH struct raft_status status;
     raft_index index;
 
     if (r->role != RAFT_LEADER || r->voters_count == r->peers_count || r->is_stopping ||

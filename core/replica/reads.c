@@ -38,7 +38,7 @@ static void expire(struct list *barriers, uint64_t now_us, int status)
 
 void replica__ask_reads(struct replica *r)
 {
-    struct raft_event event = {.type = RAFT_READ};
+    SCRATCH struct raft_event event;
     struct read_batch *batch;
 
     if (r->lacks_content || r->is_damaged) { /* another node has it */
@@ -50,7 +50,7 @@ void replica__ask_reads(struct replica *r)
     batch = xmalloc(sizeof(*batch));
     batch->id = r->next_batch++;
     list_init(&batch->barriers);
-    event.read.context = batch->id;
+    event = (struct raft_event){.type = RAFT_READ, .read.context = batch->id};
     if (replica__step(r, &event) != DKV_OK) {
         free(batch); /* the barriers stay and are asked again next turn, until their time is up */
         return;

@@ -171,7 +171,7 @@ static void tell_recovery(struct replica *r, const struct raft_output *out)
 /* Calls that step Raft come last: they end the life of the output's spans. */
 static void carry_out(struct replica *r, const struct raft_output *out)
 {
-    raft_id snapshots[MEMBERS_MAX];
+    SCRATCH raft_id snapshots[MEMBERS_MAX];
     uint32_t snapshots_count = out->want_snapshot_count;
 
     if (out->fatal) {
@@ -206,12 +206,10 @@ static void carry_out(struct replica *r, const struct raft_output *out)
 
 static void tick(struct replica *r)
 {
-    struct raft_event event = {.type = RAFT_TICK};
-
     if (r->held_until_us != 0 && r->now_us >= r->held_until_us)
         r->held_until_us = 0;
     if (r->held_until_us == 0 && raft_deadline_us(r->raft) <= r->now_us)
-        (void)replica__step(r, &event);
+        (void)replica__step(r, &(struct raft_event){.type = RAFT_TICK});
     wal_tick(r->wal, r->now_us);
     if (r->now_us < r->expiry_us)
         return;
@@ -238,7 +236,7 @@ static void tick(struct replica *r)
 void replica_turn(struct replica *replica)
 {
     struct replica *r = replica;
-    struct raft_output out;
+    SCRATCH struct raft_output out;
 
     if (r->is_failed)
         return;

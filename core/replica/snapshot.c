@@ -143,7 +143,7 @@ static raft_index needed_cut(const struct replica *r)
 {
     uint64_t limit = 2 * r->config.log_bytes_max + 3 * r->config.segment_bytes;
     raft_index cut = wal_cut_for(r->wal, wal_is_full(r->wal) ? 0 : limit);
-    struct raft_status status;
+    SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
     if (cut == status.compacted) /* of a file that was the last one then, and so had to stay */
@@ -177,7 +177,7 @@ static raft_index last_not_kept(const struct replica *r, const struct raft_statu
 /* The entry up to which the log can be cut now; 0: it stays as it is. */
 static raft_index cut_point(const struct replica *r, raft_index safe)
 {
-    struct raft_status status;
+    SCRATCH struct raft_status status;
     raft_index cut;
 
     raft_status(r->raft, &status);
@@ -375,7 +375,7 @@ static void post(struct replica *r, enum apply_kind kind, enum snapshot_making m
 static bool log_is_long(const struct replica *r)
 {
     raft_index from = r->snapshots->newest.index;
-    struct raft_status status;
+    SCRATCH struct raft_status status;
 
     if (r->config.storage_is_durable) {
         raft_status(r->raft, &status);
@@ -392,7 +392,7 @@ static bool log_is_long(const struct replica *r)
 static bool is_older_too_old(const struct replica *r)
 {
     raft_index newest = r->snapshots->startable;
-    struct raft_status status;
+    SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
     return newest != 0 && wal_bytes_after(r->wal, status.compacted) > 3 * r->config.log_bytes_max &&

@@ -383,7 +383,7 @@ static struct relay_node_info encode_info(struct replica *r)
 
 void replica__send_info(struct replica *r)
 {
-    struct relay_node_info info;
+    SCRATCH struct relay_node_info info;
 
     if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
         return;
