@@ -30,6 +30,7 @@ include tests/plugins/Makefile.inc
 endif
 include tests/conformance/Makefile.inc
 include tests/sim/Makefile.inc
+include tests/mutants/Makefile.inc
 include tests/integration/Makefile.inc
 include tests/fuzz/Makefile.inc
 include tests/bench/Makefile.inc

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "kv/machine_private.h"
 
 struct first_load {
@@ -109,7 +110,7 @@ static int decode_commands(struct kv_machine *m, const struct kv_batch *batch, s
 
         batch->results[i] = (struct kv_result){.outcome = KV_OUTCOME_NONE};
         memset(command, 0, sizeof(*command));
-        if (entry->type != RAFT_ENTRY_DATA || entry->index <= m->state.index)
+        if (entry->type != RAFT_ENTRY_DATA || (entry->index <= m->state.index && !MUTANT(60)))
             continue;
         if (kv_command_decode(entry->data, entry->len, command) != DKV_OK)
             return DKV_ECORRUPT;
@@ -164,7 +165,7 @@ static void note_fetch(struct kv_machine *m, const struct overlay_item *item, in
 {
     if (status == DKV_OK)
         status = item->fetch_status;
-    if (status != DKV_OK && status != DKV_ENOENT)
+    if (status != DKV_OK && status != DKV_ENOENT && !MUTANT(65))
         m->fetch_error = of_storage(status);
 }
 
@@ -177,7 +178,7 @@ static void fetch_done(struct dkv_op *op, int status)
     struct kv_machine *m = item->owner;
 
     note_fetch(m, item, status);
-    if (--m->fetches_pending > 0)
+    if (--m->fetches_pending > 0 && !MUTANT(69))
         return;
     status = continue_batch(m);
     if (status != DKV_PENDING)
@@ -220,11 +221,12 @@ static void fetch_all(struct kv_machine *m)
 static bool condition_holds(const struct overlay_item *item, const struct kv_command *command)
 {
     if (command->flags & KV_IF_REVISION)
-        return item->exists && item->revision == command->match;
+        return item->exists && (item->revision == command->match ||
+                                (MUTANT(61) && item->revision > command->match));
     if (command->flags & KV_IF_EXISTS)
         return item->exists;
     if (command->flags & KV_IF_ABSENT)
-        return !item->exists;
+        return MUTANT(62) ? !item->existed : !item->exists;
     return true;
 }
 
@@ -233,7 +235,7 @@ static void carry_out_put(struct kv_machine *m, struct overlay_item *item,
 {
     struct kv_record record = {
         .changes = item->exists ? item->changes + 1 : 1,
-        .create_revision = item->exists ? item->create_revision : index,
+        .create_revision = item->exists && !MUTANT(63) ? item->create_revision : index,
         .revision = index,
     };
     uint8_t *at = m->arena.data + m->arena.len;
@@ -263,7 +265,7 @@ static struct kv_result carry_out(struct kv_machine *m, struct overlay_item *ite
         carry_out_put(m, item, command, index);
         return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, index};
     }
-    if (!existed)
+    if (!existed && !MUTANT(68))
         return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
     item->exists = false;
     item->changed = true;
@@ -288,7 +290,7 @@ static void carry_out_all(struct kv_machine *m)
 
 static void mutate(struct kv_machine *m, const struct overlay_item *item)
 {
-    if (item->existed)
+    if (item->existed && (item->exists || !MUTANT(64)))
         kv_digest_subtract(&m->next_state.digest, item->digest_before);
     if (item->exists)
         kv_digest_add(&m->next_state.digest, kv_digest_of(item->key, item->stored));
@@ -362,7 +364,7 @@ static void tell_tokens(const struct kv_machine *m)
 
 static void finish(struct kv_machine *m, int status)
 {
-    if (status == DKV_OK) {
+    if (status == DKV_OK || MUTANT(67)) {
         tell_tokens(m);
         m->state = m->next_state;
         m->is_judged = false;
@@ -426,7 +428,7 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
     dkv_assert(!m->is_judged || m->next_state.index == batch->entries[batch->count - 1].index);
     m->batch = batch;
     m->is_async = false;
-    status = m->is_judged ? write_batch(m) : judge_batch(m);
+    status = m->is_judged && !MUTANT(66) ? write_batch(m) : judge_batch(m);
     if (status == DKV_PENDING)
         m->is_async = true;
     else

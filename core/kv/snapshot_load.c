@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "kv/snapshot_format.h"
 #include "kv/state.h"
 
@@ -115,7 +116,7 @@ static int walk_chunk(struct walk *w, const uint8_t *header, snapshot__chunk_fn 
         read_exactly(w->file, w->payload, len, w->offset + SNAPSHOT__CHUNK_HEADER, "chunk", err);
     if (status != DKV_OK)
         return status;
-    if (get_u64(header + 8) != XXH3_64bits_withSeed(w->payload, len, w->chunks))
+    if (get_u64(header + 8) != XXH3_64bits_withSeed(w->payload, len, w->chunks) && !MUTANT(70))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "chunk %llu at offset %llu: checksum does not match",
                              (unsigned long long)w->chunks, (unsigned long long)w->offset);
@@ -365,7 +366,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
         goto done_file;
     }
     status = load_all(file, &l, info, header_len, err);
-    if (status == DKV_OK)
+    if (status == DKV_OK || MUTANT(71))
         status = commit_restore(l.restore, err);
     else
         store->ops->restore_abort(l.restore);

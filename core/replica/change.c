@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 static int refuse(struct request_members *q, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
 static int refuse(struct request_members *q, int status, const char *fmt, ...)
@@ -93,7 +94,7 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
             add_name(missing, sizeof(missing), peer == NULL ? "" : peer->member.name);
     }
     free(next);
-    if (rc != DKV_OK || 2 * there > voters)
+    if (rc != DKV_OK || 2 * there + MUTANT(90) > voters)
         return DKV_OK; /* what cannot be at all is refused by Raft */
     snprintf(why, size,
              "%u of %u voters would be left that can be reached, which is no majority; missing: %s",
@@ -259,7 +260,7 @@ static int demote(struct replica *r, struct request_members *q)
     if (peer->member.is_learner && peer->member.stays_learner)
         return DKV_OK;
     m = as_logged(peer);
-    m.stays_learner = true;
+    m.stays_learner = !MUTANT(92);
     m.replaces = 0;
     return put(r, q, &m, RAFT_CHANGE_LEARNER);
 }
@@ -350,5 +351,6 @@ int replica__change(struct replica *r, struct request_members *request)
     request->if_late = DKV_PENDING;
     status = steps[request->action](r, request);
     /* What is so already may not be committed yet. */
-    return status == DKV_OK && !replica_members_are_settled(r, &index) ? DKV_PENDING : status;
+    return status == DKV_OK && !replica_members_are_settled(r, &index) && !MUTANT(91) ? DKV_PENDING
+                                                                                      : status;
 }

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "kv/command.h"
 
 enum { FORWARD_BYTES_MAX = 1 << 20 };
@@ -176,7 +177,7 @@ static struct request_write *find_relayed(struct replica *r, uint64_t ticket)
     for (struct list *at = r->writes_relayed.next; at != &r->writes_relayed; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
-        if (write->ticket == ticket)
+        if (write->ticket == ticket || MUTANT(77))
             return write;
         if (write->ticket > ticket)
             return NULL;
@@ -214,7 +215,7 @@ void replica__on_forward_result(struct replica *r, raft_id from, const struct bl
 
         if (write == NULL || write->relayed_to != from)
             continue; /* answered already: its time was up */
-        if (result.status == DKV_EUNAVAIL) {
+        if (result.status == DKV_EUNAVAIL || (MUTANT(78) && result.status == DKV_EUNCERTAIN)) {
             /* Certainly not done there; somebody else may lead now. */
             r->refused_by = from;
             r->refused_until_us = r->now_us + r->config.heartbeat_us;
@@ -264,7 +265,7 @@ void replica__relay_lost(struct replica *r, raft_id peer)
 
         at = at->next;
         if (write->relayed_to == peer)
-            replica__fail_write(r, write, DKV_EUNCERTAIN);
+            replica__fail_write(r, write, MUTANT(75) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
     }
     for (at = r->queries.next; at != &r->queries; at = at->next)
         container_of(at, struct request_cluster, head.link)->is_asked = false;
@@ -281,6 +282,6 @@ void replica__expire_forwarded(struct replica *r, uint64_t now_us)
 
         at = at->next;
         if (write->head.deadline_us <= now_us)
-            replica__fail_write(r, write, DKV_EUNCERTAIN);
+            replica__fail_write(r, write, MUTANT(76) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
     }
 }

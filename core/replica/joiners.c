@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 enum { FORGET_US = 10 * 1000 * 1000 };
 
@@ -92,7 +93,7 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
     }
     joiner->seen_us = r->now_us;
     r->needs_turn = true;
-    if (r->config.auto_join)
+    if (r->config.auto_join || MUTANT(96))
         let_in(r, joiner);
 }
 

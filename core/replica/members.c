@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 /* --- what Raft keeps of a member: name, address; since 0.2 maybe u8 1 = stays a learner, u64 whom it replaces --- */
 
@@ -67,7 +68,7 @@ int replica__starting_members(const struct replica_config *config,
 {
     int status;
 
-    if (recovery->base_data_len == 0) {
+    if (recovery->base_data_len == 0 || MUTANT(95)) {
         first_members(config, members_out);
         return DKV_OK;
     }

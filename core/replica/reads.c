@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 static void complete(struct request_barrier *barrier, int status)
 {
@@ -41,7 +42,7 @@ void replica__ask_reads(struct replica *r)
     SCRATCH struct raft_event event;
     struct read_batch *batch;
 
-    if (r->lacks_content || r->is_damaged) { /* another node has it */
+    if (r->lacks_content || (r->is_damaged && !MUTANT(87))) { /* another node has it */
         expire(&r->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
@@ -94,7 +95,7 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 
         barrier->index = index;
-        if (index <= r->state.index)
+        if (index <= (MUTANT(85) ? r->commit_index : r->state.index))
             complete(barrier, DKV_OK);
         else
             wait_for(r, barrier);
@@ -123,7 +124,7 @@ void replica__release_barriers(struct replica *r)
         struct request_barrier *first =
             container_of(r->barriers_waiting.next, struct request_barrier, head.link);
 
-        if (first->index > r->state.index)
+        if (first->index > r->state.index + MUTANT(86))
             return;
         complete(first, DKV_OK);
     }

@@ -158,7 +158,7 @@ static raft_index last_dispensable(const struct replica *r, raft_index safe, raf
 {
     raft_index last = least(safe, r->state.index);
 
-    last = least(last, durable); /* the own disk may be behind the storage */
+    last = MUTANT(204) ? last : least(last, durable); /* the own disk may be behind the storage */
     return least(last, replica__first_fetched(r) - 1);
 }
 
@@ -354,6 +354,8 @@ static void sync_done(struct apply_job *job)
 
     r->snapshots->making = MAKING_NOTHING;
     r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
+    if (MUTANT(201))
+        cut_log(r, r->state.index);
     if (job->status != DKV_OK)
         return;
     r->snapshots->synced = job->durable_index;

@@ -281,7 +281,7 @@ void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload)
         begin(r, from, &chunk);
     }
     in->term = chunk.term;
-    if (chunk.offset == in->queued && in->queued - in->written < window)
+    if ((chunk.offset == in->queued || MUTANT(200)) && in->queued - in->written < window)
         queue_chunk(in, payload, &chunk);
     else
         acknowledge(r, from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 enum { RESEND_US = 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
 
@@ -142,7 +143,8 @@ static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
 {
     const struct snapshots *all = r->snapshots;
 
-    return all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad;
+    return all->newest.index > 0 && (all->newest.index >= s->least || MUTANT(202)) &&
+           !all->newest_is_bad;
 }
 
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
@@ -207,7 +209,7 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     if (s->total == 0)
         return; /* of an earlier transfer: nothing was sent yet */
     s->progress_us = r->now_us;
-    if (ack.refused == RELAY_DAMAGED) {
+    if (ack.refused == RELAY_DAMAGED && !MUTANT(203)) {
         log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "kv/command.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
@@ -169,7 +170,7 @@ void replica__answer_applied(struct replica *r, const struct kv_batch *batch)
         if (batch->entries[i].term != s.term)
             replica__fail_write(r, s.write, DKV_EUNAVAIL);
         else
-            replica__complete_write(r, s.write, DKV_OK, batch->results[i]);
+            replica__complete_write(r, s.write, DKV_OK, batch->results[MUTANT(81) ? 0 : i]);
     }
 }
 
@@ -198,7 +199,7 @@ void replica__drop_pending(struct replica *r, raft_index from, raft_term term)
 
         pending_pop_last(&r->pending);
         if (write != NULL)
-            replica__fail_write(r, write, DKV_EUNCERTAIN);
+            replica__fail_write(r, write, MUTANT(80) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
     }
 }
 
@@ -246,7 +247,7 @@ void replica__expire_writes(struct replica *r)
 {
     expire_list(r, &r->writes_new, r->now_us, held_for(r));
     replica__expire_forwarded(r, r->now_us);
-    expire_pending(r, r->now_us, DKV_EUNCERTAIN);
+    expire_pending(r, r->now_us, MUTANT(82) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
 }
 
 void replica__cancel_writes(struct replica *r)

@@ -18,6 +18,7 @@ static const char usage[] =
     "  --profile NAME  what the plans of seeds are like [swarm]\n"
     "  --minutes N     simulated, before everything heals [10]\n"
     "  --jobs N        runs at a time [1]\n"
+    "  --stop          begins no more runs when one has failed\n"
     "  --bug N         plants one of tests/sim/host.h, which must be found\n"
     "  --print         writes the plan and runs nothing\n"
     "  --shrink FILE   a plan that fails is made as short as possible, and written there\n"
@@ -30,7 +31,7 @@ struct options {
     const char *profile;
     uint64_t first, last, minutes, jobs, bug;
     const char *shrink_to; /* NULL: no */
-    bool is_plan, prints, traces, logs;
+    bool is_plan, prints, traces, logs, stops;
 };
 
 static struct {
@@ -119,6 +120,8 @@ static bool run_all(const struct options *o, char **paths, uint64_t count)
         }
         report(&runs[ended % o->jobs], &plans[ended % o->jobs], o);
         ended++;
+        if (o->stops && totals.failed > 0)
+            count = begun;
     }
     return true;
 }
@@ -137,13 +140,19 @@ static bool read_seeds(const char *text, struct options *o)
 
 static bool read_options(int argc, char **argv, struct options *o)
 {
-    static const struct option names[] = {
-        {"profile", required_argument, NULL, 'p'}, {"seed", required_argument, NULL, 's'},
-        {"seeds", required_argument, NULL, 's'},   {"minutes", required_argument, NULL, 'm'},
-        {"jobs", required_argument, NULL, 'j'},    {"bug", required_argument, NULL, 'b'},
-        {"plan", no_argument, NULL, 'f'},          {"print", no_argument, NULL, 'w'},
-        {"shrink", required_argument, NULL, 'k'},  {"trace", no_argument, NULL, 't'},
-        {"log", no_argument, NULL, 'l'},           {NULL, 0, NULL, 0}};
+    static const struct option names[] = {{"profile", required_argument, NULL, 'p'},
+                                          {"seed", required_argument, NULL, 's'},
+                                          {"seeds", required_argument, NULL, 's'},
+                                          {"minutes", required_argument, NULL, 'm'},
+                                          {"jobs", required_argument, NULL, 'j'},
+                                          {"bug", required_argument, NULL, 'b'},
+                                          {"plan", no_argument, NULL, 'f'},
+                                          {"print", no_argument, NULL, 'w'},
+                                          {"shrink", required_argument, NULL, 'k'},
+                                          {"trace", no_argument, NULL, 't'},
+                                          {"log", no_argument, NULL, 'l'},
+                                          {"stop", no_argument, NULL, 'x'},
+                                          {NULL, 0, NULL, 0}};
     bool has_seed = false;
     int c;
 
@@ -168,6 +177,8 @@ static bool read_options(int argc, char **argv, struct options *o)
             o->traces = true;
         else if (c == 'l')
             o->logs = true;
+        else if (c == 'x')
+            o->stops = true;
         else
             return false;
     }

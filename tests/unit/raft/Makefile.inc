@@ -46,9 +46,3 @@ tests_unit_raft_test_cluster_LDADD = $(UNIT_LIBS)
 tests_unit_raft_test_random_SOURCES = tests/unit/raft/test_random.c $(RAFT_SIM_SOURCES)
 tests_unit_raft_test_random_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
 tests_unit_raft_test_random_LDADD = $(UNIT_LIBS)
-
-# Seeded bugs in the core, each of which the tests must find; takes minutes.
-EXTRA_DIST += tests/unit/raft/mutants.sh
-.PHONY: mutants
-mutants:
-	DKV_SRCDIR='$(abs_top_srcdir)' CC='$(CC)' $(SHELL) $(srcdir)/tests/unit/raft/mutants.sh

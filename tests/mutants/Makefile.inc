@@ -1,0 +1,5 @@
+# Planted mistakes, each of which a test must find. `make mutants MUTANTS='5 42'` tries only these.
+EXTRA_DIST += tests/mutants/run.sh tests/mutants/table
+.PHONY: mutants
+mutants:
+	@MAKE='$(MAKE)' $(SHELL) $(srcdir)/tests/mutants/run.sh $(MUTANTS)

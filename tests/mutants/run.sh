@@ -1,0 +1,111 @@
+#!/bin/sh
+# Plants each mistake (core/base/mutant.h) and expects a test to fail.  Run it in a build directory, or as
+# `make mutants`.  Arguments: numbers; without any, all that the code or the table names.
+#
+# It uses the objects of that build.  Only the files that name a mutant are compiled again, and the linker
+# takes them in place of those in the library.
+set -eu
+DKV_SRCDIR=$(cd "$(dirname "$0")/../.." && pwd)
+export DKV_SRCDIR CMOCKA_TEST_ABORT=1
+table=$DKV_SRCDIR/tests/mutants/table
+make="${MAKE:-make} -s --no-print-directory"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+die() {
+    echo "mutants: $*" >&2
+    exit 2
+}
+
+# variables NAME...: their values in the Makefile.
+variables() {
+    # shellcheck disable=SC2016
+    printf 'dkv-print:\n\t@:$(info %s)\n' "$(printf '$(%s) ' "$@")" | $make -f Makefile -f - dkv-print
+}
+
+program_of() {
+    case $1 in
+    plans | sim:*) echo tests/sim/dkv-sim ;;
+    *) echo "tests/unit/$1" ;;
+    esac
+}
+
+# passes TEST PROGRAM.  A test that does not end has not found anything.
+passes() {
+    case $1 in
+    plans) set -- "$2" --plan "$DKV_SRCDIR"/tests/sim/regress/*.plan ;;
+    sim:*) set -- "$2" --profile "${1#sim:}" --minutes 3 --seeds 1..60 --stop ;;
+    *) set -- "$2" ;;
+    esac
+    { timeout 600 "$@" || [ $? = 124 ]; } >"$work/output" 2>&1
+}
+
+# kills TEST: it fails with the mutant, and passes without.
+kills() {
+    program=$(program_of "$1")
+    name=$(echo "$program" | tr /- __)
+    if [ ! -f "$work/$name" ]; then
+        $make "$program" >/dev/null || die "$program cannot be built"
+        variables "${name}_OBJECTS" "${name}_LDADD" LIBS >"$work/$name"
+    fi
+    eval "$link -o \"\$work/program\" \"\$work\"/*.o $(cat "$work/$name")" || die "$1 cannot be linked"
+    ! passes "$1" "$work/program" || return 1
+    grep -qsx "$1" "$work/good" || passes "$1" "$program" || die "$1 fails without a mutant"
+    echo "$1" >>"$work/good"
+}
+
+# plant NUMBER: leaves its objects in $work, and the folder of its code in $folder.
+plant() {
+    rm -f "$work"/*.o
+    files=$(cd "$DKV_SRCDIR/core" && grep -rlF --include='*.c' "MUTANT($1)" -- *) ||
+        die "no file names mutant $1"
+    for file in $files; do
+        folder=${file%%/*}
+        eval "$compile -O0 -w -DDKV_MUTANT=$1 -c \"\$DKV_SRCDIR/core/$file\" -o \"\$work/$folder-${file##*/}.o\""
+    done
+}
+
+# candidates NUMBER: the test of the table, those of the same folder, the simulator, and the others.
+candidates() {
+    {
+        awk -v n="$1" '$1 == n { print $2 }' "$table"
+        echo "$units" | grep "^$folder/" || true
+        printf '%s\n' plans sim:swarm sim:members
+        echo "$units" | grep -E '^(raft|wal|kv|replica|datadir)/'
+    } | awk '!seen[$0]++'
+}
+
+all_numbers() {
+    {
+        grep -rhoE 'MUTANT\([0-9]+\)' "$DKV_SRCDIR/core" | tr -dc '0-9\n'
+        grep -oE '^[0-9]+' "$table"
+    } | sort -nu
+}
+
+[ -f config.h ] || die "this is no build directory"
+$make libdkvcore.a >/dev/null
+compile=$(variables CC DEFS DEFAULT_INCLUDES libdkvcore_a_CPPFLAGS CPPFLAGS libdkvcore_a_CFLAGS CFLAGS)
+link=$(variables CCLD AM_CFLAGS CFLAGS AM_LDFLAGS LDFLAGS)
+units=$(variables check_PROGRAMS | tr ' ' '\n' | sed -n 's|^tests/unit/||p')
+count=0
+survivors=
+printf '%6s  %-28s %7s  %s\n' mutant "killed by" seconds mistake
+numbers=${*:-$(all_numbers)}
+for number in $numbers; do
+    began=$(date +%s)
+    killer=
+    plant "$number"
+    for test in $(candidates "$number"); do
+        if kills "$test"; then
+            killer=$test
+            break
+        fi
+    done
+    count=$((count + 1))
+    [ -n "$killer" ] || survivors="$survivors $number"
+    mistake=$(sed -n "s/^$number  *[^ ]*  *//p" "$table")
+    printf '%6s  %-28s %7s  %s\n' "$number" "${killer:-SURVIVED}" $(($(date +%s) - began)) \
+        "${mistake:-(not in the table)}"
+done
+echo "$count mutants; survived:${survivors:- none}"
+[ -z "$survivors" ]
