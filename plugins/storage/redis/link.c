@@ -365,7 +365,7 @@ struct link *link_open(struct redis_store *store, struct event_base *base)
         return NULL;
     link->store = store;
     link->base = base;
-    link->jitter = (uint64_t)(uintptr_t)link ^ (uint64_t)getpid() << 32 ^ store->now.epoch;
+    link->jitter = (uint64_t)(uintptr_t)link ^ (uint64_t)getpid() << 32 ^ store_moment(store).epoch;
     link->look = evtimer_new(base, look, link);
     if (link->look == NULL) {
         free(link);

@@ -175,14 +175,21 @@ static int see_colour(void *ctx, struct dkv_slice key, struct dkv_slice value)
     return 0;
 }
 
+static struct dkv_reader *open_reader(struct dkv_store *store, struct event_base *base)
+{
+    struct dkv_error err = {0};
+    struct dkv_reader *reader;
+
+    CHECK_STATUS(store->ops->reader_open(store, base, &reader, &err), DKV_OK);
+    return reader;
+}
+
 static void *look_on(void *context)
 {
     struct onlooker *o = context;
     struct event_base *base = event_base_new();
-    struct dkv_error err = {0};
-    struct dkv_reader *reader;
+    struct dkv_reader *reader = open_reader(o->store, base);
 
-    CHECK_STATUS(o->store->ops->reader_open(o->store, base, &reader, &err), DKV_OK);
     while (!o->is_over) {
         struct colours colours = {.count = 0};
         struct scan_range all = {.limit = 0};
@@ -192,6 +199,18 @@ static void *look_on(void *context)
         o->looks++;
     }
     o->store->ops->reader_close(reader);
+    event_base_free(base);
+    return NULL;
+}
+
+/* A reader may be opened at any time.  This one reads nothing, because the locks of a read would hide a
+ * race from the thread sanitizer. */
+static void *open_and_close(void *context)
+{
+    struct dkv_store *store = context;
+    struct event_base *base = event_base_new();
+
+    store->ops->reader_close(open_reader(store, base));
     event_base_free(base);
     return NULL;
 }
@@ -248,7 +267,11 @@ static void readers_meanwhile(void)
     snapshot = snapshot_open(&db);
     CHECK_EQ((uint64_t)pthread_create(&o.thread, NULL, look_on, &o), 0);
     for (uint64_t i = 1; i <= suite_amount(60); i++) {
+        pthread_t opener;
+
+        CHECK_EQ((uint64_t)pthread_create(&opener, NULL, open_and_close, db.store), 0);
         db_restore(&db, &models[i % 2]);
+        (void)pthread_join(opener, NULL);
         wait_for_a_look(&o);
     }
     o.is_over = true;
