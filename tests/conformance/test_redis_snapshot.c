@@ -168,6 +168,24 @@ static void a_commit_whose_answer_is_lost(void **state)
     proxy_stop(proxy);
 }
 
+/* The thread of a reader may stand still between the answer of Redis and its look at it. */
+static void an_answer_from_between_two_restores(void **state)
+{
+    struct fixture *f = *state;
+    struct redis_store *store;
+    struct moment asked;
+    struct meta answer;
+
+    fill(f);
+    store = store_of(f->store);
+    asked = store_moment(store);
+    assert_int_equal(commit(f, begin_restore(f)), DKV_OK);
+    meta_write(&answer, store_moment(store), store->owner);
+    assert_int_equal(commit(f, begin_restore(f)), DKV_OK);
+    assert_int_equal(store_judge(store, asked, (struct dkv_slice){answer.text, answer.len}),
+                     DKV_OK);
+}
+
 static void new_content_that_is_lost(void **state)
 {
     struct fixture *f = *state;
@@ -210,7 +228,7 @@ static int run(void)
         TEST(what_is_kept_is_exact_and_removed), TEST(what_is_kept_is_removed_by_others),
         TEST(memory_is_more_important),          TEST(away_while_it_is_read),
         TEST(a_commit_whose_answer_is_lost),     TEST(new_content_that_is_lost),
-        TEST(no_memory_for_new_content),
+        TEST(no_memory_for_new_content),         TEST(an_answer_from_between_two_restores),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -51,13 +51,14 @@ int store_fail(struct redis_store *store, int status, const char *why)
     return status;
 }
 
-/* An epoch that this process has made after it had asked. */
+/* An epoch that this process has made after it had asked.  Each restore takes the next number, and there
+ * may have been several. */
 static bool is_own(struct redis_store *store, uint64_t epoch)
 {
     bool is_own;
 
     (void)pthread_mutex_lock(&store->lock);
-    is_own = epoch == store->now.epoch || epoch == store->epoch_next;
+    is_own = epoch <= store->now.epoch || epoch == store->epoch_next;
     (void)pthread_mutex_unlock(&store->lock);
     return is_own;
 }
