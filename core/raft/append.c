@@ -181,9 +181,11 @@ void raft__on_heartbeat(struct raft *r, const struct raft_message *m)
 
 raft_index raft__durable_match(const struct raft *r)
 {
+    raft_index durable = raft__intact_durable(r);
+
     if (MUTANT(5))
         return r->matched;
-    return r->durable < r->matched ? r->durable : r->matched;
+    return durable < r->matched ? durable : r->matched;
 }
 
 void raft__follower_send(struct raft *r)

@@ -81,6 +81,14 @@ int raft__on_applied(struct raft *r, raft_index index)
     return DKV_OK;
 }
 
+int raft__on_state_lost(struct raft *r)
+{
+    if (r->restoring || r->apply_handed > r->applied)
+        return RAFT_EBUSY;
+    r->lacks_state = true;
+    return DKV_OK;
+}
+
 /* The log has everything since, so it need not be replaced as an install does. */
 int raft__on_restored(struct raft *r, raft_index index)
 {

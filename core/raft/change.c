@@ -51,13 +51,17 @@ int raft__change(struct raft *r, const struct raft_event *event)
 
 /* The entry begins a new term.  No leader of that term can contradict it, because this node has voted for
  * itself there, and nobody else is asked. */
-int raft__force_members(struct raft *r, const struct raft_members *members)
+int raft__force_members(struct raft *r, const struct raft_start *start)
 {
+    const struct raft_members *members = start->forced_members;
     const struct raft_member *self = raft_members_find(members, r->config.self);
 
     if (raft_members_check(members) != DKV_OK || self == NULL || self->flags != RAFT_MEMBER_VOTER ||
         members->count != 1 || r->hard.term >= RAFT_NUMBER_MAX)
         return DKV_EINVAL;
+    if (start->forced_cut > r->commit && start->forced_cut <= r->tail.last)
+        raft__truncate(r, start->forced_cut);
+    r->hard.cut_index = 0; /* the operator has accepted the loss */
     r->hard.term++;
     r->hard.vote = r->config.self;
     return append_members(r, members);

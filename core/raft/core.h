@@ -114,6 +114,7 @@ struct raft {
     bool leader_gone;                   /* its connection broke since */
     uint64_t round;                     /* of pre-votes */
     uint64_t granted, refused, partial; /* partial: granted, but counts only if all grant */
+    uint64_t were_cut;                  /* of those: RAFT_WAS_CUT */
     bool campaign_forced, vote_requested;
     raft_id vote_reply_to; /* granted, not yet durable */
     uint32_t vote_reply_flags;
@@ -127,6 +128,7 @@ struct raft {
     raft_index durable;       /* the log's prefix that is on disk */
     raft_index persist_next;  /* first entry not yet handed out */
     raft_index truncate_from; /* to be handed out; 0 = none */
+    raft_index damaged_first, damaged_last; /* entries whose payload is missing; 0 = none */
     struct raft_stash apply_stash;
     raft_index apply_fetch_first; /* 0 = nothing asked */
     uint64_t apply_retry_us;
@@ -253,7 +255,7 @@ void raft__conf_fini(struct raft *r);
 
 /* change.c */
 int raft__change(struct raft *r, const struct raft_event *event);
-int raft__force_members(struct raft *r, const struct raft_members *members); /* at a start */
+int raft__force_members(struct raft *r, const struct raft_start *start);
 void raft__change_poll(struct raft *r); /* the leader: goes on with a change that was begun */
 
 /* persist.c */
@@ -270,6 +272,7 @@ void raft__hand_apply(struct raft *r, struct raft_output *out);
 int raft__on_applied(struct raft *r, raft_index index);
 int raft__on_compacted(struct raft *r, raft_index index, raft_term term);
 int raft__on_restored(struct raft *r, raft_index index);
+int raft__on_state_lost(struct raft *r);
 void raft__evict(struct raft *r);
 
 /* install.c */
@@ -307,6 +310,12 @@ bool raft__peer_speaks(struct raft *r, struct raft_peer *p, const struct raft_me
 bool raft__peer_is_whole_again(const struct raft *r, const struct raft_peer *p);
 uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value);
 enum raft_vote_result raft__agreed_vote(const struct raft *r);
+
+/* damage.c: entries that the log has by index and term only */
+int raft__on_damaged(struct raft *r, raft_index first, raft_index last);
+int raft__abandon(struct raft *r, raft_index index);
+bool raft__has_open_damage(const struct raft *r); /* not known to be committed */
+raft_index raft__intact_durable(const struct raft *r);
 
 /* transfer.c */
 int raft__transfer(struct raft *r, raft_id target);

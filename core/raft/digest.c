@@ -124,6 +124,9 @@ static void mix_election(uint64_t *h, const struct raft *r)
     mix(h, r->hard.vote);
     mix(h, r->hard.lost_term);
     mix(h, r->hard.lost_index);
+    mix(h, r->hard.cut_index);
+    mix(h, r->damaged_first);
+    mix(h, r->damaged_last);
     mix(h, r->hard_durable.lost_term);
     mix(h, r->recovery);
     mix(h, r->partial);

@@ -105,7 +105,7 @@ bool raft__is_promotable(const struct raft *r)
 {
     const struct raft_conf *latest = &r->confs[r->confs_count - 1];
 
-    if (r->installing)
+    if (r->installing || (raft__has_open_damage(r) && !MUTANT(152)))
         return false;
     return votes_in(r, latest) ||
            (latest->index > r->commit && r->confs_count > 1 && votes_in(r, latest - 1));
@@ -116,11 +116,27 @@ static uint64_t self_bit(const struct raft *r)
     return r->self_slot == MEMBERS_MAX ? 0 : (uint64_t)1 << r->self_slot;
 }
 
+/* What this node's vote is worth for a log that ends there. */
+static uint32_t vote_flags(const struct raft *r, raft_term log_term, raft_index last)
+{
+    if (raft__covers_loss(r, log_term, last))
+        return 0;
+    return RAFT_PARTIAL | (r->hard.cut_index != 0 ? (uint32_t)RAFT_WAS_CUT : 0);
+}
+
+/* The first answer to a request counts; another one is a copy. */
+static void note_grant(struct raft *r, uint64_t bit, uint32_t flags)
+{
+    if ((r->granted & bit) != 0)
+        return;
+    r->granted |= bit;
+    r->partial |= (flags & RAFT_PARTIAL) != 0 ? bit : 0;
+    r->were_cut |= (flags & RAFT_WAS_CUT) != 0 ? bit : 0;
+}
+
 static void vote_for_self(struct raft *r)
 {
-    r->granted |= self_bit(r);
-    if (!raft__covers_loss(r, raft__tail_last_term(&r->tail), r->tail.last))
-        r->partial |= self_bit(r);
+    note_grant(r, self_bit(r), vote_flags(r, raft__tail_last_term(&r->tail), r->tail.last));
 }
 
 static void ask_for_votes(struct raft *r, uint32_t type, raft_term term)
@@ -177,7 +193,7 @@ static void campaign_for_real(struct raft *r)
     raft__become_follower(r, r->hard.term + 1, 0, r->why);
     r->hard.vote = r->config.self;
     r->role = RAFT_CANDIDATE;
-    r->granted = r->refused = r->partial = 0;
+    r->granted = r->refused = r->partial = r->were_cut = 0;
     r->vote_requested = false;
     r->elections_started++;
     timer_candidate(r);
@@ -236,7 +252,7 @@ void raft__campaign(struct raft *r, uint32_t why)
     r->role = RAFT_PRECANDIDATE;
     r->why = why;
     r->round++;
-    r->granted = r->refused = r->partial = 0;
+    r->granted = r->refused = r->partial = r->were_cut = 0;
     vote_for_self(r);
     r->campaign_forced = false;
     timer_candidate(r);
@@ -276,7 +292,7 @@ static bool log_is_good_enough(const struct raft *r, const struct raft_message *
  * who does not know that gets none. */
 static bool may_grant(const struct raft *r, const struct raft_message *m, uint32_t *flags_out)
 {
-    *flags_out = raft__covers_loss(r, m->log_term, m->index) ? 0 : RAFT_PARTIAL;
+    *flags_out = vote_flags(r, m->log_term, m->index);
     return log_is_good_enough(r, m) &&
            (*flags_out == 0 || (m->flags & RAFT_KNOWS_PARTIAL) != 0 || MUTANT(40));
 }
@@ -310,16 +326,6 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
         r->election_at_us = soon;
 }
 
-/* The first answer to a request counts; another one is a copy. */
-static void note_grant(struct raft *r, const struct raft_message *m, uint32_t slot)
-{
-    uint64_t bit = (uint64_t)1 << slot;
-
-    if ((r->granted & bit) == 0 && (m->flags & RAFT_PARTIAL) != 0)
-        r->partial |= bit;
-    r->granted |= bit;
-}
-
 void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
 {
     uint32_t slot = raft__slot(r, m->from);
@@ -333,7 +339,7 @@ void raft__on_prevote_reply(struct raft *r, const struct raft_message *m)
     if ((m->flags & RAFT_REJECT) != 0)
         r->refused |= (uint64_t)1 << slot;
     else if (m->term == r->hard.term + 1)
-        note_grant(r, m, slot);
+        note_grant(r, (uint64_t)1 << slot, m->flags);
     count_votes(r);
 }
 
@@ -392,7 +398,7 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m)
             slot++;
         r->granted |= (uint64_t)1 << slot;
     } else {
-        note_grant(r, m, slot);
+        note_grant(r, (uint64_t)1 << slot, m->flags);
     }
     count_votes(r);
 }

@@ -49,6 +49,7 @@ enum raft_message_flags {
     RAFT_KNOWS_PARTIAL = 8, /* the sender counts so: VOTE, PREVOTE, APPEND, HEARTBEAT */
     RAFT_RECOVERS = 16,     /* replies: the sender has lost something that it had acknowledged */
     RAFT_WHOLE = 32,        /* HEARTBEAT: it has all of it again */
+    RAFT_WAS_CUT = 128,     /* a partial vote: the sender has lost durable entries for certain */
 };
 
 struct raft_message {

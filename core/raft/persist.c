@@ -67,7 +67,7 @@ void raft__truncate(struct raft *r, raft_index from)
 static bool is_changed(const struct raft_hard_state *a, const struct raft_hard_state *b)
 {
     return a->term != b->term || a->vote != b->vote || a->lost_term != b->lost_term ||
-           a->lost_index != b->lost_index;
+           a->lost_index != b->lost_index || a->cut_index != b->cut_index;
 }
 
 void raft__issue_ticket(struct raft *r, struct raft_output *out)

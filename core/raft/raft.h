@@ -87,6 +87,9 @@ enum raft_event_type {
     RAFT_SNAPSHOT_STORED,    /* follower: the log's part of output.install is durable; optional */
     RAFT_SNAPSHOT_INSTALLED, /* follower: output.install is done and durable */
     RAFT_RESTORED,           /* the state machine, which had lost its state, has that of index */
+    RAFT_STATE_LOST, /* the state machine, which is idle, needs a snapshot: RAFT_RESTORED follows */
+    RAFT_DAMAGED,    /* which entries of the own log cannot be read now */
+    RAFT_ABANDON,    /* no voter has a copy of the damaged entry index: the log is cut there */
 };
 
 /* Start from what recovery found.  The configuration is the one in force at snapshot_index; config
@@ -117,6 +120,8 @@ struct raft_start {
     /* An operator says that these are the members from now on, without asking a majority of those before: they
      * are lost for good.  This node is the only voter.  Their entry is the first that is appended.  NULL: no. */
     const struct raft_members *forced_members;
+    raft_index
+        forced_cut; /* with them: a damaged entry above applied_index, which goes with all later ones */
 };
 
 struct raft_payload {
@@ -152,6 +157,9 @@ struct raft_event {
         /* APPLIED, SNAPSHOT_STORED, SNAPSHOT_INSTALLED; RESTORED: committed and durable here */
         raft_index index;
         raft_id peer; /* UNREACHABLE */
+        struct {
+            raft_index first, last; /* 0, 0: none any more */
+        } damaged;
         struct {
             raft_term term;     /* of the leader that knew it */
             raft_term log_term; /* of the entry */

@@ -46,6 +46,13 @@ void raft__lose(struct raft *r, raft_term term, raft_index index)
     r->recovery++;
 }
 
+static void become_whole(struct raft *r)
+{
+    r->hard.lost_term = 0;
+    r->hard.lost_index = 0;
+    r->hard.cut_index = 0;
+}
+
 static bool has_entry(const struct raft *r, raft_index index, raft_term term)
 {
     return r->installing || index <= r->tail.base || raft__tail_term(&r->tail, index) == term;
@@ -108,8 +115,7 @@ void raft__recovery_ends(struct raft *r, const struct raft_message *m)
         return;
     if (raft__has_lost_votes(r))
         r->hard.vote = m->from;
-    r->hard.lost_term = 0;
-    r->hard.lost_index = 0;
+    become_whole(r);
 }
 
 /* A leader of version 0.1 has never heard of recoveries.  Where only the end of the log was lost, votes
@@ -122,8 +128,7 @@ void raft__recovery_ends_alone(struct raft *r)
     if (!raft__is_recovering(r) || raft__has_lost_votes(r) || r->leader == 0 ||
         r->leader_is_careful || !raft__covers_loss(r, raft__tail_term(&r->tail, has), has))
         return;
-    r->hard.lost_term = 0;
-    r->hard.lost_index = 0;
+    become_whole(r);
 }
 
 /* --- the leader --- */
@@ -133,8 +138,7 @@ void raft__recovery_ends_leading(struct raft *r)
 {
     if (!raft__is_recovering(r) || !raft__commit_is_current(r))
         return;
-    r->hard.lost_term = 0;
-    r->hard.lost_index = 0;
+    become_whole(r);
 }
 
 static void begin(struct raft *r, struct raft_peer *p, uint64_t number)
@@ -205,6 +209,13 @@ uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value)
     return of_quorum > of_all ? of_quorum : of_all;
 }
 
+/* If a majority has lost entries for certain that the candidate lacks, they may have been committed.  Only an
+ * operator decides to go on without them. */
+static bool may_all_copies_be_cut(const struct raft *r)
+{
+    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON && !MUTANT(151);
+}
+
 enum raft_vote_result raft__agreed_vote(const struct raft *r)
 {
     uint64_t partial = MUTANT(38) ? 0 : r->partial;
@@ -214,6 +225,6 @@ enum raft_vote_result raft__agreed_vote(const struct raft *r)
     if (partial == 0 || result == RAFT_VOTE_WON)
         return result;
     if ((raft__voters(r) & ~r->granted) == 0)
-        return RAFT_VOTE_WON;
+        return may_all_copies_be_cut(r) ? RAFT_VOTE_LOST : RAFT_VOTE_WON;
     return r->refused == 0 ? RAFT_VOTE_PENDING : result;
 }

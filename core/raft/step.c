@@ -170,7 +170,7 @@ static int start(struct raft *r, const struct raft_start *s)
     r->matched = r->commit;
     r->told.term = s->hard.term;
     if (s->forced_members != NULL)
-        rc = raft__force_members(r, s->forced_members);
+        rc = raft__force_members(r, s);
     if (rc != DKV_OK)
         return rc;
     r->started = true;
@@ -314,6 +314,30 @@ void raft__contradicted(struct raft *r, raft_index conflict)
     stop(r, RAFT_WHY_CONFLICT);
 }
 
+static int dispatch_snapshot(struct raft *r, const struct raft_event *event)
+{
+    switch (event->type) {
+    case RAFT_SNAPSHOT_STARTED:
+        return raft__on_snapshot_started(r, event);
+    case RAFT_SNAPSHOT_SENT:
+        return raft__on_snapshot_sent(r, event);
+    case RAFT_SNAPSHOT_CHUNK:
+        return raft__on_snapshot_chunk(r, event);
+    case RAFT_SNAPSHOT_RECEIVED:
+        return raft__on_snapshot_received(r, event);
+    case RAFT_SNAPSHOT_STORED:
+        return raft__on_snapshot_stored(r, event->index);
+    case RAFT_SNAPSHOT_INSTALLED:
+        return raft__on_snapshot_installed(r, event->index);
+    case RAFT_RESTORED:
+        return raft__on_restored(r, event->index);
+    case RAFT_STATE_LOST:
+        return raft__on_state_lost(r);
+    default:
+        return DKV_EINVAL;
+    }
+}
+
 static int dispatch(struct raft *r, const struct raft_event *event)
 {
     switch (event->type) {
@@ -360,22 +384,12 @@ static int dispatch(struct raft *r, const struct raft_event *event)
         return DKV_OK;
     case RAFT_REMEMBERED:
         return raft__on_remembered(r, event);
-    case RAFT_SNAPSHOT_STARTED:
-        return raft__on_snapshot_started(r, event);
-    case RAFT_SNAPSHOT_SENT:
-        return raft__on_snapshot_sent(r, event);
-    case RAFT_SNAPSHOT_CHUNK:
-        return raft__on_snapshot_chunk(r, event);
-    case RAFT_SNAPSHOT_RECEIVED:
-        return raft__on_snapshot_received(r, event);
-    case RAFT_SNAPSHOT_STORED:
-        return raft__on_snapshot_stored(r, event->index);
-    case RAFT_SNAPSHOT_INSTALLED:
-        return raft__on_snapshot_installed(r, event->index);
-    case RAFT_RESTORED:
-        return raft__on_restored(r, event->index);
+    case RAFT_DAMAGED:
+        return raft__on_damaged(r, event->damaged.first, event->damaged.last);
+    case RAFT_ABANDON:
+        return raft__abandon(r, event->index);
     default:
-        return DKV_EINVAL;
+        return dispatch_snapshot(r, event);
     }
 }
 
