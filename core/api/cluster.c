@@ -140,6 +140,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "digest", digest(&view.digest));
     json_object_set_new(body, "content", json_string(content_names[view.content]));
     json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
+    json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
     json_object_set_new(body, "certificate_expires", certificate_expires(call->api->backend));

@@ -102,8 +102,11 @@ static void live_checks(struct call *call, struct health *h)
         view.is_restoring
             ? "a snapshot is being restored"
             : "the storage was damaged or lost, and its content is fetched from another node");
-    add_check(h, "not_recovering", !view.is_recovering,
-              "the node lacks something that it had acknowledged, until a leader has sent it");
+    add_check(
+        h, "not_recovering", !view.is_recovering,
+        view.damaged_entries > 0
+            ? "entries of the log are damaged, until another node has sent them"
+            : "the node lacks something that it had acknowledged, until a leader has sent it");
     (void)snprintf(h->trouble, sizeof(h->trouble), "storage %s does not answer: %s", view.storage,
                    view.storage_trouble);
     add_check(h, "storage_answers", view.storage_trouble[0] == '\0', h->trouble);

@@ -34,7 +34,9 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_ACKNOWLEDGED = 13,    /* what members have acknowledged to the leader */
                   FRAME_MEMBERS = 14,         /* a change of members, asked of the leader */
                   FRAME_MEMBERS_ANSWER = 15,
-                  FRAME_JOINER = 16 /* somebody wants to be a member */
+                  FRAME_JOINER = 16,       /* somebody wants to be a member */
+                  FRAME_ENTRY_WANTED = 17, /* the sender's copy of an entry is damaged */
+                  FRAME_ENTRY = 18
 };
 
 struct frame_header {

@@ -51,6 +51,12 @@ static int read_data(struct survivor *s, FILE *to)
         "is left, or put back a copy of this node's own data directory.");
 }
 
+static bool needs_nobody(const struct survivor *s)
+{
+    return s->members_count == 1 && s->found.log.hard.cut_index == 0 &&
+           s->found.log.holes_count == 0;
+}
+
 static int check_members(struct survivor *s, FILE *to)
 {
     bool is_member = false;
@@ -67,12 +73,12 @@ static int check_members(struct survivor *s, FILE *to)
             to, EXIT_CODE_DATA,
             "This node was removed from the cluster before its log ends.  Use another node "
             "that is left.");
-    if (s->found.log.last_index == 0)
+    if (s->found.log.last_index == 0 && s->found.log.hard.cut_index == 0)
         return refuse(
             to, EXIT_CODE_DATA,
             "This node never had an entry, so there is nothing to go on with.  Use another "
             "node that is left.");
-    if (s->members_count == 1)
+    if (needs_nobody(s))
         return refuse(to, EXIT_CODE_OK,
                       "This node is the only member already.  It needs no other node: start it.");
     return EXIT_CODE_OK;
@@ -91,6 +97,13 @@ static void explain_data(const struct survivor *s, FILE *to)
         fprintf(to,
                 "            CAREFUL: it lacks entries that it once had.  Another node may have "
                 "them.\n");
+    if (log->cut[0] != '\0')
+        fprintf(to, "            CAREFUL: %s\n", log->cut);
+    if (log->holes_count > 0)
+        fprintf(to,
+                "            CAREFUL: entry %llu is damaged.  If neither the storage nor a "
+                "snapshot has it,\n            it is lost with all entries behind it.\n",
+                (unsigned long long)log->first_hole);
     if (s->found.snapshots.damaged[0] != '\0')
         fprintf(to, "            CAREFUL: %s\n", s->found.snapshots.damage.text);
     if (log->base_index > s->found.snapshots.newest.index)
@@ -173,7 +186,7 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
     code = read_data(s, to);
     if (code == EXIT_CODE_OK)
         code = check_members(s, to);
-    if (code != EXIT_CODE_OK || s->members_count == 1)
+    if (code != EXIT_CODE_OK || needs_nobody(s))
         return code;
     explain(s, to);
     if (!is_told_yes(in))

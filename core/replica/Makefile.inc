@@ -16,8 +16,10 @@ libdkvcore_a_SOURCES += \
     core/replica/promote.c \
     core/replica/rebuild.c \
     core/replica/relay.h core/replica/relay.c \
+    core/replica/repair.h core/replica/repair.c core/replica/repair_answer.c \
     core/replica/replica.h core/replica/replica.c \
     core/replica/request.h \
+    core/replica/scrub.c \
     core/replica/slow.c \
     core/replica/snapshot.c core/replica/snapshots.h \
     core/replica/snapshot_folder.h core/replica/snapshot_folder.c \

@@ -54,13 +54,9 @@ void replica__begin_anew(struct replica *r)
 static void verify_work(struct env_job *job)
 {
     struct snapshots *s = container_of(job, struct snapshots, verify_job);
-    struct kv_snapshot_info *info = xmalloc(sizeof(*info));
-    char path[SNAPSHOT_PATH_MAX];
 
-    snapshot__path(path, &s->verified);
     s->verify_status =
-        kv_snapshot_verify(s->verify_owner->env->fs, path, info, &s->is_stopping, &s->verify_err);
-    free(info);
+        snapshot__verify(s->verify_owner->env->fs, &s->verified, &s->is_stopping, &s->verify_err);
 }
 
 static void verify_done(struct env_job *job)

@@ -8,6 +8,7 @@
 #include "replica/wire.h"
 #include "replica/pending.h"
 #include "replica/phases.h"
+#include "replica/repair.h"
 #include "replica/replica.h"
 #include "raft/raft.h"
 #include "wal/wal.h"
@@ -31,6 +32,12 @@ struct replica_peer {
     struct replica_acknowledged acknowledged, acknowledged_told; /* to this node, when it led */
     struct snapshot_sender *sender; /* a snapshot is on its way there */
     struct buf results;             /* of relayed writes, sent at the end of a turn */
+
+    bool is_asked_for_entry; /* repair.asked */
+    enum repair_answer repair_answer;
+    bool is_looked_up_for;   /* the log is being read for an entry that it wants */
+    raft_index wanted_index; /* the one that it wants next; 0: none */
+    raft_term wanted_term;
 };
 
 /* Who asks to be a member. */
@@ -131,6 +138,8 @@ struct replica {
 
     struct raft_entry *appended; /* scratch of replica__log */
     size_t appended_cap;
+    struct repair repair;
+    struct scrub *scrub; /* NULL before the first */
 
     /* Content that was lost, rebuild.c.  state is all zero as long as it is missing. */
     bool lacks_content;
@@ -146,6 +155,7 @@ struct replica {
      * this node may have shown all of it before. */
     raft_index shown_index;
     raft_term shown_term;
+    bool was_cut; /* its log, because of damage, and it does not have all of it again yet */
 
     struct snapshots *snapshots;
     uint64_t info_sent_us, info_sent_index;

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "replica/internal.h"
@@ -38,6 +37,25 @@ static void on_reset(void *ctx)
     replica__log_was_reset(r);
 }
 
+static void tell_losses(const struct wal_recovery *found)
+{
+    if (found->cut[0] != '\0')
+        log_error("wal", "wal.cut",
+                  "the log is damaged, and ends before the damage until a leader has sent the "
+                  "rest; look for errors of the disk",
+                  LOG_STR("err", found->cut), LOG_U64("last_index", found->last_index), LOG_END);
+    else if (found->tail_unknown)
+        log_warn("wal", "wal.torn_end",
+                 "the log has a torn end, from a write that was under way, which is cut off",
+                 LOG_U64("last_index", found->last_index),
+                 LOG_U64("cut_off_index", found->torn_index), LOG_END);
+    if (found->has_lost_vote)
+        log_error("wal", "wal.vote_lost",
+                  "the vote file is missing, damaged or old: this node only learns until a leader "
+                  "has brought it up to date; look for errors of the disk",
+                  LOG_END);
+}
+
 int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, struct dkv_error *err)
 {
     const struct replica_config *c = &r->config;
@@ -49,6 +67,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .is_volatile = c->is_volatile,
                                 .is_alone = replica__is_alone(c),
                                 .was_used = c->has_log,
+                                .storage_term = c->state.term,
                                 .ctx = r,
                                 .on_durable = on_durable,
                                 .on_vote = on_vote,
@@ -57,11 +76,8 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
 
     memcpy(config.identity.cluster_id, c->cluster_id, sizeof(config.identity.cluster_id));
     status = wal_open(&config, &r->wal, recovery_out, err);
-    if (status == DKV_OK && recovery_out->tail_unknown)
-        log_warn("wal", "wal.torn_end",
-                 "the log has a torn end, from a write that was under way, which is cut off",
-                 LOG_U64("last_index", recovery_out->last_index),
-                 LOG_U64("cut_off_index", recovery_out->torn_index), LOG_END);
+    if (status == DKV_OK)
+        tell_losses(recovery_out);
     return status;
 }
 
@@ -107,12 +123,6 @@ struct fetch {
     raft_id peer;
 };
 
-/* The rest passes: an entry that was just cut off, memory or descriptors that are short. */
-static bool is_damage(int status)
-{
-    return status == DKV_ECORRUPT || status == DKV_EIO;
-}
-
 static void on_fetched(struct wal_read *read)
 {
     struct fetch *f = container_of(read, struct fetch, read);
@@ -121,19 +131,12 @@ static void on_fetched(struct wal_read *read)
 
     list_remove(&f->link);
     (void)replica__now(r);
-    if (is_damage(read->status)) {
-        replica__fail(
-            r, EXIT_CODE_DAMAGE,
-            "the log is damaged at entry %llu or after it (%s); keep the data directory and see "
-            "what dkvd --check-recovery says of it",
-            (unsigned long long)read->first, status_text(read->status));
-    } else {
-        event.fetched.peer = f->peer;
-        event.fetched.first = read->first;
-        event.fetched.entries = read->entries;
-        event.fetched.count = read->count;
-        (void)replica__step(r, &event);
-    }
+    replica__note_read(r, read);
+    event.fetched.peer = f->peer;
+    event.fetched.first = read->first;
+    event.fetched.entries = read->entries;
+    event.fetched.count = read->count;
+    (void)replica__step(r, &event);
     free(read->entries);
     blob_unref(read->payload);
     free(f);

@@ -105,7 +105,8 @@ void replica__ask_for_content(struct replica *r)
     s->wanted_us = r->now_us + ASK_US;
     raft_status(r->raft, &status);
     buf_reset(&r->frame);
-    buf_add_u64(&r->frame, status.compacted);
+    buf_add_u64(&r->frame, status.compacted > r->repair.content_least ? status.compacted
+                                                                      : r->repair.content_least);
     (void)replica__send(r, r->leader, FRAME_SNAPSHOT_WANTED, &r->frame);
 }
 
@@ -121,7 +122,8 @@ void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct b
         r->frames_refused++;
         return;
     }
-    if (r->role == RAFT_LEADER && !r->lacks_content && peer->sender == NULL)
+    if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
+        peer->sender == NULL)
         replica__send_snapshot(r, from, least);
 }
 
@@ -163,7 +165,8 @@ static void restored(struct apply_job *job)
 
 void replica__rebuild_from(struct replica *r, raft_index index, raft_term term)
 {
-    if ((!r->lacks_content && !r->is_damaged) || r->snapshots->is_rebuilding)
+    if ((!r->lacks_content && !r->is_damaged) || r->snapshots->is_rebuilding ||
+        index < r->repair.content_least)
         return;
     r->snapshots->content = (struct snapshot_file){index, term};
     r->snapshots->wanted_us = 0;

@@ -155,6 +155,12 @@ static void tell_recovery(struct replica *r, const struct raft_output *out)
     bool is_recovering = out->hard.lost_term != 0;
     raft_index had = out->hard.lost_index == RAFT_NUMBER_MAX ? 0 : out->hard.lost_index;
 
+    /* Nobody knows how much this node has shown of what was cut off: all that is committed, at most. */
+    if (r->was_cut) {
+        r->shown_index = out->hard.cut_index != 0 ? RAFT_NUMBER_MAX : out->commit;
+        r->shown_term = out->term;
+    }
+    r->was_cut = r->was_cut && out->hard.cut_index != 0;
     if (is_recovering == r->is_recovering)
         return;
     r->is_recovering = is_recovering;
@@ -221,6 +227,7 @@ static void tick(struct replica *r)
     replica__rebuild(r);
     replica__replace_damaged(r);
     replica__check_storage(r);
+    replica__scrub(r);
     replica__look_at_storage(r);
     replica__tell_if_others_are_full(r);
     replica__give_way(r);
@@ -244,6 +251,7 @@ void replica_turn(struct replica *replica)
     if (r->was_refused && r->leader == 0)
         replica_cancel(r);
     r->needs_turn = false; /* but for what this turn leaves to the next */
+    replica__repair(r);
     tick(r);
     replica__propose(r);
     replica__ask_reads(r);
@@ -419,6 +427,12 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
         break;
     case FRAME_MEMBERS_ANSWER:
         replica__on_change_answer(replica, payload);
+        break;
+    case FRAME_ENTRY_WANTED:
+        replica__on_entry_wanted(replica, from, payload);
+        break;
+    case FRAME_ENTRY:
+        replica__on_entry(replica, from, payload);
         break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);

@@ -116,7 +116,8 @@ struct node_view {
     uint8_t cluster_id[16];
     enum view_role role;
     uint64_t term, commit_index, applied_index, keys;
-    uint64_t snapshot_index; /* of the newest snapshot file; 0: none */
+    uint64_t snapshot_index;  /* of the newest snapshot file; 0: none */
+    uint64_t damaged_entries; /* of its log; they are fetched from other nodes */
     struct kv_digest digest;
     enum view_content content;
     struct storage_check_view check;

@@ -134,7 +134,8 @@ static raft_index harmless_cut(const struct replica *r)
 
     if (replica__is_full(r) || wal_bytes_after(r->wal, wanted - 1) > r->config.log_catch_up_bytes)
         return UINT64_MAX;
-    return wanted - 1;
+    return wanted > r->repair.forget ? wanted - 1
+                                     : r->repair.forget; /* nobody can be sent a hole */
 }
 
 /* Up to where the log has to be cut for its files to keep within limits, whatever else would like to
@@ -146,6 +147,8 @@ static raft_index needed_cut(const struct replica *r)
     SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
+    if (r->repair.forget > status.compacted && r->repair.forget > cut)
+        return r->repair.forget;
     if (cut == status.compacted) /* of a file that was the last one then, and so had to stay */
         return cut;
     cut = least(cut, harmless_cut(r));
@@ -194,7 +197,7 @@ static raft_index cut_point(const struct replica *r, raft_index safe)
  * why. */
 static void tell_if_harmful(const struct replica *r, raft_index cut)
 {
-    if (r->role != RAFT_LEADER || cut < first_wanted(r))
+    if (r->role != RAFT_LEADER || cut < first_wanted(r) || cut <= r->repair.forget)
         return;
     log_warn(
         "snapshot", "snapshot.log_given_up",

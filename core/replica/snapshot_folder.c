@@ -98,19 +98,30 @@ void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log)
     }
 }
 
+int snapshot__verify(struct fs *fs, const struct snapshot_file *file,
+                     const atomic_bool *is_cancelled, struct dkv_error *err)
+{
+    struct kv_snapshot_info *info = xmalloc(sizeof(*info));
+    char path[SNAPSHOT_PATH_MAX];
+    int status;
+
+    snapshot__path(path, file);
+    status = kv_snapshot_verify(fs, path, info, is_cancelled, err);
+    free(info);
+    return status;
+}
+
 /* A file that cannot be read is as good as none; one of a newer format says that a newer daemon was
  * here, and more may be newer than this one knows. */
 static int look_at(struct fs *fs, const struct snapshot_file *file, struct snapshot_found *found,
                    struct dkv_error *err)
 {
-    struct kv_snapshot_info *info = xmalloc(sizeof(*info));
     struct dkv_error why = {0};
     char path[SNAPSHOT_PATH_MAX];
     int status;
 
     snapshot__path(path, file);
-    status = kv_snapshot_verify(fs, path, info, NULL, &why);
-    free(info);
+    status = snapshot__verify(fs, file, NULL, &why);
     if (status == DKV_ENOTSUP)
         return dkv_error_set(err, status, "%s; it was written by a newer dkvd: use that one",
                              why.text);

@@ -4,6 +4,8 @@
 #ifndef REPLICA_SNAPSHOT_FOLDER_H
 #define REPLICA_SNAPSHOT_FOLDER_H
 
+#include <stdatomic.h>
+
 #include "base/env.h"
 #include "wal/wal.h"
 
@@ -32,6 +34,9 @@ void snapshot__path(char to[SNAPSHOT_PATH_MAX], const struct snapshot_file *file
  * begins after it, and that may never happen. */
 int snapshot__publish(struct fs *fs, const char *temporary, const struct snapshot_file *file,
                       raft_index keep_from);
+/* Reads the file to its end; errors as kv_snapshot_verify. */
+int snapshot__verify(struct fs *fs, const struct snapshot_file *file,
+                     const atomic_bool *is_cancelled, struct dkv_error *err);
 /* DKV_ENOTSUP: one of a newer format lies in the log; err says which. */
 int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapshot_found *found_out,
                    struct dkv_error *err);

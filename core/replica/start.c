@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "replica/wire.h"
 
 bool replica__is_alone(const struct replica_config *config)
@@ -83,6 +84,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
  * was lost, has nothing or an old snapshot, until a leader says how much of the log is committed. */
 static void note_shown(struct replica *r, const struct wal_recovery *recovery)
 {
+    r->was_cut = recovery->hard.cut_index != 0;
     if (r->config.storage_is_durable && r->config.state.index != 0)
         return;
     r->shown_index = recovery->last_index;
@@ -113,11 +115,26 @@ static bool is_storage_ahead(const struct replica *r, const struct wal_recovery 
     return r->state.index > last ? r->state.term >= term : r->state.term > term;
 }
 
+/* What was cut off because of damage may have changed the members, so the log cannot begin after the storage.
+ * The storage stays as it is until the leader's snapshot replaces it. */
+static bool is_storage_past_cut(const struct replica *r, const struct wal_recovery *recovery)
+{
+    return recovery->hard.cut_index != 0 && !r->begins_alone &&
+           r->state.index > recovery->base_index && !MUTANT(163) &&
+           (r->state.index > recovery->last_index ||
+            r->state.term != wal_recovery_term(recovery, r->state.index));
+}
+
 static int check_storage(struct replica *r, const struct wal_recovery *recovery,
                          struct dkv_error *err)
 {
     raft_term term;
 
+    if (is_storage_past_cut(r, recovery)) {
+        r->repair.content_least = r->state.index;
+        replica__lose_content(r, r->state.index, recovery->base_index);
+        return DKV_OK;
+    }
     if (is_storage_ahead(r, recovery))
         return DKV_OK;
     if (!replica__is_alone(&r->config) && !knows_members(r, recovery) &&
@@ -178,20 +195,22 @@ static int start_raft(struct replica *r, const struct wal_recovery *recovery,
     struct raft_event event = {.type = RAFT_START};
     int status;
 
-    event.start = (struct raft_start){.hard = recovery->hard,
-                                      .snapshot_index = recovery->base_index,
-                                      .snapshot_term = recovery->base_term,
-                                      .members = members,
-                                      .log_prev_index = recovery->base_index,
-                                      .log_prev_term = recovery->base_term,
-                                      .runs = recovery->runs,
-                                      .runs_count = recovery->runs_count,
-                                      .last_index = recovery->last_index,
-                                      .applied_index = found_index(r, recovery),
-                                      .lacks_state = r->lacks_content,
-                                      .configs = recovery->configs,
-                                      .configs_count = recovery->configs_count,
-                                      .forced_members = forced};
+    event.start =
+        (struct raft_start){.hard = recovery->hard,
+                            .snapshot_index = recovery->base_index,
+                            .snapshot_term = recovery->base_term,
+                            .members = members,
+                            .log_prev_index = recovery->base_index,
+                            .log_prev_term = recovery->base_term,
+                            .runs = recovery->runs,
+                            .runs_count = recovery->runs_count,
+                            .last_index = recovery->last_index,
+                            .applied_index = found_index(r, recovery),
+                            .lacks_state = r->lacks_content,
+                            .configs = recovery->configs,
+                            .configs_count = recovery->configs_count,
+                            .forced_members = forced,
+                            .forced_cut = wal_hole_from(r->wal, found_index(r, recovery) + 1)};
     if (is_storage_ahead(r, recovery)) {
         event.start.snapshot_index = event.start.log_prev_index = r->state.index;
         event.start.snapshot_term = event.start.log_prev_term = r->state.term;
@@ -199,6 +218,7 @@ static int start_raft(struct replica *r, const struct wal_recovery *recovery,
         event.start.runs_count = 0;
         event.start.configs_count = 0; /* members has the newest */
     }
+    r->term = recovery->hard.term; /* Raft tells only when it changes */
     r->raft = raft_new(&config);
     (void)replica__now(r);
     status = replica__step(r, &event);
@@ -289,7 +309,9 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         status = start_raft(r, &recovery, members, forced, err);
     if (status == DKV_OK)
         follow_newest_members(r);
-    if (status == DKV_OK && !r->config.is_volatile)
+    /* A snapshot behind the end of a log that was cut may be the last copy of something. */
+    if (status == DKV_OK && !r->config.is_volatile &&
+        (recovery.hard.cut_index == 0 || r->begins_alone))
         snapshot__remove_strays(r->env->fs, &recovery);
     if (status == DKV_OK)
         begin_log_after_storage(r, &recovery);
@@ -366,6 +388,7 @@ void replica_close(struct replica **replica)
     pending_fini(&r->pending);
     wire_entries_fini(&r->received);
     buf_fini(&r->frame);
+    free(r->scrub);
     free(r->payloads);
     free(r->proposed);
     free(r->entries);

@@ -86,7 +86,8 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->is_disk_full = replica__is_full(r);
     view_out->snapshot_index = r->snapshots->newest.index;
     view_out->lacks_snapshot_space = r->snapshots->lacks_space;
-    view_out->is_recovering = r->is_recovering;
+    view_out->damaged_entries = wal_holes_count(r->wal);
+    view_out->is_recovering = r->is_recovering || view_out->damaged_entries > 0;
     copy_text(view_out->full, sizeof(view_out->full),
               r->refuses_values == NULL ? "" : r->refuses_values);
     name_trouble(r, view_out->storage_trouble, sizeof(view_out->storage_trouble));

@@ -4,11 +4,14 @@ libdkvcore_a_SOURCES += \
     core/wal/check.c \
     core/wal/compact.c \
     core/wal/format.h core/wal/format.c \
+    core/wal/holes.c \
     core/wal/job.c \
+    core/wal/loss.c \
     core/wal/open.c \
     core/wal/read.c \
     core/wal/recover.c \
     core/wal/renew.c \
+    core/wal/scan.h core/wal/scan.c \
     core/wal/spare.c \
     core/wal/view.h core/wal/view.c \
     core/wal/vote.h core/wal/vote.c

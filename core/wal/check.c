@@ -16,13 +16,25 @@ static const struct env_ops check_ops = {.now_us = no_time};
 
 static void describe(const struct wal *w, const struct wal_recovery *r, struct buf *report)
 {
-    buf_addf(report, "vote file   good, generation %llu, term %llu\n",
-             (unsigned long long)w->vote.gen, (unsigned long long)r->hard.term);
+    if (r->has_lost_vote)
+        buf_add_text(report, "vote file   lost: this node's vote counts again when a leader has "
+                             "brought it up to date\n");
+    else
+        buf_addf(report, "vote file   good, generation %llu, term %llu\n",
+                 (unsigned long long)w->vote.gen, (unsigned long long)r->hard.term);
     buf_addf(report, "segments    %u\n", w->segments_count);
     buf_addf(report, "begins      after entry %llu, term %llu\n", (unsigned long long)r->base_index,
              (unsigned long long)r->base_term);
     buf_addf(report, "ends        at entry %llu, term %llu\n", (unsigned long long)r->last_index,
              (unsigned long long)wal_recovery_term(r, r->last_index));
+    if (r->holes_count > 0)
+        buf_addf(report,
+                 "damaged     %u of the entries, the first is %llu: a start gets them from the "
+                 "other nodes\n",
+                 r->holes_count, (unsigned long long)r->first_hole);
+    if (r->cut[0] != '\0')
+        buf_addf(report, "damaged     %s: a start gets the rest of the log from a leader\n",
+                 r->cut);
     if (r->tail_unknown)
         buf_add_text(report,
                      "torn end    yes: a write that was under way when the machine stopped is cut "
@@ -40,11 +52,7 @@ int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone,
     w->config = (struct wal_config){.env = &env, .identity = *identity, .is_alone = is_alone};
     list_init(&w->jobs);
     *recovery_out = (struct wal_recovery){0};
-    status = wal__vote_open(fs, identity, false, false, &w->vote, &err);
-    if (status == DKV_ENOENT)
-        status = wal__vote_is_missing(&err);
-    if (status == DKV_OK)
-        status = wal__recover(w, recovery_out, &err);
+    status = wal__recover(w, false, recovery_out, &err);
     if (status == DKV_OK)
         describe(w, recovery_out, report);
     else

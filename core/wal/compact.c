@@ -15,6 +15,7 @@ struct compaction {
     struct wal__super *gone; /* segments to remove, oldest first */
     uint32_t gone_count;
     uint64_t recycled_id; /* what the first of them becomes; 0 = none is kept */
+    bool removes_cut_files;
     int status;
 };
 
@@ -63,6 +64,7 @@ static void compact_work(struct env_job *job)
         return;
     if (!keep_first(fs, c))
         c->recycled_id = 0;
+    wal__remove_remains(fs, c->base.index, c->removes_cut_files);
     remove_segments(fs, c->gone, c->gone_count);
 }
 
@@ -157,7 +159,9 @@ void wal_compact(struct wal *wal, raft_index index, raft_term term, const void *
     c->base = (struct wal__base){.index = index, .term = term, .data_len = base_data_len};
     c->base.data = xmalloc(base_data_len);
     memcpy(c->base.data, base_data, base_data_len);
+    c->removes_cut_files = !wal->keeps_cut_files;
     wal->base_index = index;
+    wal__keep_holes(wal, index + 1, UINT64_MAX);
     start_compaction(wal, c);
 }
 

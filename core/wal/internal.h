@@ -80,6 +80,12 @@ struct wal__base {
     uint32_t data_len;
 };
 
+struct wal__hole {
+    raft_index index;
+    raft_term term;
+    bool is_filled; /* a file of its own has the entry */
+};
+
 struct wal {
     struct wal_config config;
     struct wal__vote vote; /* the log queue's */
@@ -116,6 +122,12 @@ struct wal {
     uint64_t recycled_id; /* of the file that the next spare is made from; 0 = none */
 
     struct compaction *compaction; /* under way */
+
+    struct wal__hole *holes; /* by index */
+    uint32_t holes_count;
+    struct wal__filling *filling; /* under way */
+    bool base_is_lost;            /* at this start */
+    bool keeps_cut_files;         /* until the node has all again that was in them */
 };
 
 /* wal.c */
@@ -141,7 +153,6 @@ int wal__run_job(struct wal__job *job); /* on the log queue, or with no job unde
 /* open.c */
 uint64_t wal__mark_due_us(const struct wal *w); /* UINT64_MAX: none is needed */
 void wal__mark(struct wal *w);
-int wal__vote_is_missing(struct dkv_error *err);
 
 /* read.c */
 int wal__read_now(struct wal *w, struct wal_read *read); /* blocking; done() is not called */
@@ -166,8 +177,35 @@ int wal__base_write(struct fs *fs, const struct wal_identity *identity,
                     const struct wal__base *base);
 int wal__base_create(struct fs *fs, const struct wal_identity *identity); /* a whole log */
 
-/* recover.c: fills in segments, base, last and durable index.  Blocking. */
-int wal__recover(struct wal *w, struct wal_recovery *recovery_out, struct dkv_error *err);
+/* holes.c */
+const struct wal__hole *wal__next_hole(const struct wal *w, raft_index from); /* filled or not */
+struct wal__hole *wal__add_hole(struct wal *w, raft_index index,
+                                raft_term term); /* NULL: too many */
+void wal__keep_holes(struct wal *w, raft_index first,
+                     raft_index last); /* the others leave the log */
+/* Blocking.  Gives the entry with a reference to its owner.  DKV_ENOENT, DKV_ECORRUPT: there is no good one. */
+int wal__read_filling(const struct wal *w, const struct wal__hole *hole,
+                      struct raft_entry *entry_out);
+void wal__free_holes(struct wal *w);
+
+/* loss.c */
+void wal__note_loss(struct raft_hard_state *hard, raft_term term, raft_index index);
+int wal__write_loss(struct wal *w,
+                    const struct wal_recovery *recovery); /* blocking, at the start */
+/* Blocking: the files of filled holes up to index, and maybe those of segments that were cut off. */
+void wal__remove_remains(struct fs *fs, raft_index index, bool with_cut_files);
+
+/* recover.c: opens the vote file, and fills in segments, holes, base, last and durable index.  Blocking; writes
+ * nothing. */
+int wal__recover(struct wal *w, bool may_write, struct wal_recovery *recovery_out,
+                 struct dkv_error *err);
+struct wal__names { /* of segments */
+    struct {
+        uint64_t seq, first_index;
+    } * items; /* by seq; the caller frees them */
+    size_t count, cap;
+};
+int wal__list_segments(struct fs *fs, uint64_t first_seq, struct wal__names *names_out);
 int wal__is_new(struct fs *fs, bool *is_new_out); /* no segment and no base */
 
 /* compact.c */

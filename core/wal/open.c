@@ -9,15 +9,6 @@
 
 enum { MARK_IDLE_US = 20 * 1000 };
 
-int wal__vote_is_missing(struct dkv_error *err)
-{
-    return dkv_error_set(err, DKV_ECORRUPT,
-                         WAL__VOTE_PATH
-                         ": missing, but this node has run before; without it, it could vote twice "
-                         "and forget what it has acknowledged. Put the folder " WAL__DIR
-                         " back as it was, or set the node up anew");
-}
-
 /* Both copies of vote and base are good again after a start. */
 static int repair_copies(struct wal *w, const struct wal_recovery *recovery)
 {
@@ -26,7 +17,7 @@ static int repair_copies(struct wal *w, const struct wal_recovery *recovery)
                              .first_seq = w->base_first_seq,
                              .data = recovery->base_data,
                              .data_len = recovery->base_data_len};
-    int status = wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
+    int status = wal__write_loss(w, recovery);
 
     if (status == DKV_OK && !w->base_is_whole)
         status = wal__base_write(w->config.env->fs, &w->config.identity, &base);
@@ -71,20 +62,13 @@ static int sync_last_segment(struct wal *w)
     return sync_file(w->config.env->fs, path);
 }
 
-/* What was cut off may have been acknowledged, and the next start does not see it any more.  It had no
- * entry of a later term than the vote file's. */
-static void note_loss(struct wal *w, struct wal_recovery *recovery)
+static int create_files(struct wal *w, struct dkv_error *err)
 {
-    struct raft_hard_state *hard = &w->vote.hard;
-    raft_index index = recovery->torn_index == 0 ? RAFT_NUMBER_MAX : recovery->torn_index;
+    struct fs *fs = w->config.env->fs;
+    int status = wal__vote_open(fs, &w->config.identity, true, true, &w->vote, err);
 
-    if (MUTANT(120) || !recovery->tail_unknown || w->config.is_alone ||
-        hard->lost_term == RAFT_LOST_VOTES ||
-        (hard->lost_term == hard->term && hard->lost_index >= index))
-        return;
-    hard->lost_term = hard->term;
-    hard->lost_index = index;
-    recovery->hard = *hard;
+    wal__vote_close(&w->vote);
+    return status == DKV_OK ? wal__base_create(fs, &w->config.identity) : status;
 }
 
 static int open_folder(struct wal *w, struct wal_recovery *recovery, struct dkv_error *err)
@@ -101,20 +85,18 @@ static int open_folder(struct wal *w, struct wal_recovery *recovery, struct dkv_
         status = wal__is_new(fs, &is_new);
     if (status != DKV_OK)
         return dkv_error_set(err, status, WAL__DIR ": %s", status_text(status));
-    status =
-        wal__vote_open(fs, &w->config.identity, is_new && !w->config.was_used, true, &w->vote, err);
-    if (status == DKV_ENOENT)
-        return wal__vote_is_missing(err);
-    /* A node that ran before has a base: recovery says that it is missing. */
-    if (status == DKV_OK && is_new && !w->config.was_used)
-        status = wal__base_create(fs, &w->config.identity);
+    /* A node that ran before has these files: recovery says that they are missing. */
+    if (is_new && !w->config.was_used)
+        status = create_files(w, err);
     if (status == DKV_OK)
-        status = wal__recover(w, recovery, err);
-    if (status == DKV_OK) {
-        note_loss(w, recovery);
-        status = repair_copies(w, recovery);
-    }
-    return status == DKV_OK ? wal__find_spares(w) : status;
+        status = wal__recover(w, true, recovery, err);
+    if (status != DKV_OK)
+        return status;
+    status = repair_copies(w, recovery);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, WAL__DIR ": write what the start has found: %s",
+                             status_text(status));
+    return wal__find_spares(w);
 }
 
 int wal_open(const struct wal_config *config, struct wal **wal_out,
@@ -135,7 +117,7 @@ int wal_open(const struct wal_config *config, struct wal **wal_out,
             if (status == DKV_OK)
                 status = wal__first_spare(w);
             /* An end that was cut off stays to be seen until something is written behind it. */
-            if (status == DKV_OK && !recovery_out->tail_unknown)
+            if (status == DKV_OK && !recovery_out->tail_unknown && recovery_out->cut[0] == '\0')
                 status = wal__renew_last(w);
             if (status != DKV_OK)
                 (void)dkv_error_set(err, status, WAL__DIR ": make the log ready: %s",
@@ -217,6 +199,7 @@ void wal_close(struct wal **wal)
     while ((node = list_pop(&w->jobs)) != NULL)
         wal__free_job(container_of(node, struct wal__job, link));
     wal__free_compaction(w);
+    wal__free_holes(w);
     wal__close_spares(w);
     if (w->current != NULL)
         (void)w->current->fs->ops->close(w->current);

@@ -14,6 +14,7 @@ struct plan {
     uint32_t count;
     uint64_t begin, end; /* bytes of the file that hold them; a header at least */
     uint32_t *offsets;
+    struct wal__hole hole; /* if the first entry is one; else its index is 0 */
 };
 
 static const struct wal__segment *find_segment(const struct wal *w, raft_index index)
@@ -36,6 +37,7 @@ static uint64_t begin_of(const struct wal__segment *s, uint32_t n)
 static struct plan *make_plan(const struct wal *w, const struct wal_read *read)
 {
     const struct wal__segment *s = find_segment(w, read->first);
+    const struct wal__hole *hole = wal__next_hole(w, read->first);
     struct plan *plan;
     uint32_t from, most;
 
@@ -48,6 +50,10 @@ static struct plan *make_plan(const struct wal *w, const struct wal_read *read)
     most = s->count - from;
     if (read->last - read->first + 1 < most)
         most = (uint32_t)(read->last - read->first + 1);
+    if (hole != NULL && hole->index == read->first)
+        plan->hole = *hole;
+    if (hole != NULL && hole->index - read->first < most)
+        most = (uint32_t)(hole->index - read->first);
     plan->begin = begin_of(s, from);
     plan->count = 1;
     while (plan->count < most &&
@@ -68,9 +74,10 @@ static int load(struct wal_read *read, const struct plan *plan)
     int status;
 
     wal__segment_path(path, &plan->super);
-    status = fs->ops->open(fs, path, FS_READ, &file);
+    status = fs->ops->open(fs, path, FS_READ | (read->is_direct ? FS_DIRECT : 0), &file);
     if (status != DKV_OK)
         return status;
+    blob_unref(read->payload);
     read->payload = blob_try((uint32_t)len);
     status = read->payload == NULL
                  ? DKV_ENOMEM
@@ -131,15 +138,56 @@ static int parse(struct wal_read *read, const struct plan *plan)
     return DKV_OK;
 }
 
+static int read_hole(struct wal_read *read, const struct wal__hole *hole)
+{
+    int status;
+
+    if (!hole->is_filled)
+        return DKV_ECORRUPT;
+    read->entries = xcalloc(1, sizeof(read->entries[0]));
+    status = wal__read_filling(read->wal, hole, read->entries);
+    read->payload = read->entries->owner;
+    read->count = 1;
+    return status;
+}
+
+/* What lies before damage is given, so that a failure names exactly one entry. */
+static int read_segment(struct wal_read *read, struct plan *plan)
+{
+    int status = load(read, plan);
+
+    while ((status == DKV_EIO || status == DKV_ECORRUPT) && plan->count > 1) {
+        plan->count /= 2;
+        plan->end = (uint64_t)plan->offsets[plan->count] * 8;
+        status = load(read, plan);
+    }
+    if (status == DKV_OK)
+        status = parse(read, plan);
+    return read->count > 0 ? DKV_OK : status;
+}
+
 static void work(struct env_job *job)
 {
     struct wal_read *read = container_of(job, struct wal_read, job);
+    struct plan *plan = read->plan;
 
-    if (read->plan == NULL)
-        return;
-    read->status = load(read, read->plan);
-    if (read->status == DKV_OK)
-        read->status = parse(read, read->plan);
+    if (plan != NULL)
+        read->status =
+            plan->hole.index != 0 ? read_hole(read, &plan->hole) : read_segment(read, plan);
+}
+
+/* The entry may have left the log, or its hole may have been filled, while it was read.  If neither is so, a file
+ * that is not there is damage too. */
+static int judge_failure(const struct wal_read *read, const struct plan *plan)
+{
+    const struct wal__segment *s = find_segment(read->wal, read->first);
+    const struct wal__hole *hole = wal__next_hole(read->wal, read->first);
+
+    if (s == NULL || s->super.seq != plan->super.seq || read->first <= read->wal->base_index)
+        return DKV_ENOENT;
+    if (hole != NULL && hole->index == read->first && hole->is_filled && !plan->hole.is_filled)
+        return DKV_EUNAVAIL;
+    return read->status == DKV_ENOENT ? DKV_ECORRUPT : read->status;
 }
 
 static void end(struct wal_read *read)
@@ -163,6 +211,8 @@ static void done(struct env_job *job)
 {
     struct wal_read *read = container_of(job, struct wal_read, job);
 
+    if (read->status != DKV_OK && read->plan != NULL)
+        read->status = judge_failure(read, read->plan);
     end(read);
     read->done(read);
 }

@@ -98,14 +98,16 @@ int wal__renew_last(struct wal *w)
     struct wal_read read = {.bytes_max = UINT32_MAX};
     int status = DKV_OK;
 
-    if (s == NULL || w->ready_count == 0 || !may_be_short(w, s))
+    if (s == NULL || w->ready_count == 0 || w->holes_count > 0 || !may_be_short(w, s))
         return DKV_OK;
     if (s->count > 0) {
         read.first = s->first;
         read.last = s->first + s->count - 1;
         status = wal__read_now(w, &read);
     }
-    if (status == DKV_OK && is_short(w, &read))
+    if (status == DKV_ECORRUPT || status == DKV_EIO)
+        return DKV_OK; /* a segment with damage stays as it is */
+    if (status == DKV_OK && read.count == s->count && is_short(w, &read))
         status = replace(w, &read);
     free(read.entries);
     blob_unref(read.payload);

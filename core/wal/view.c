@@ -17,7 +17,7 @@ static void read_blocks(struct wal__view *v, uint64_t from, uint64_t to)
         if (v->file->fs->ops->read(v->file, v->bytes + at, want, at, &got) == DKV_OK && got == want)
             continue;
         memset(v->bytes + at, 0xa5, want);
-        v->has_holes = true;
+        v->is_unreadable = true;
     }
 }
 

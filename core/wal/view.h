@@ -12,7 +12,7 @@ struct wal__view {
     uint8_t *bytes; /* as many as the file has; those not asked for are not read */
     uint64_t size;
     uint64_t zone_end, data_end; /* up to where each zone was read */
-    bool has_holes;              /* the disk does not give all of it: no torn write does that */
+    bool is_unreadable;          /* the disk does not give all of it: no torn write does that */
 };
 
 /* Gives a view, closed by wal__view_close, with the superheaders in it. */

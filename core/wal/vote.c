@@ -15,6 +15,21 @@ enum { COPIES = 2 };
 /* This node has lost what it had acknowledged, and two more fields say how much.  A version that does not
  * know what that means must not run: it would vote. */
 enum { FEATURE_LOST = 1 };
+/* Only together with that: the log was cut because of damage, and one more field says where. */
+enum { FEATURE_CUT = 2 };
+
+static uint32_t features_of(const struct raft_hard_state *hard)
+{
+    if (hard->lost_term == 0)
+        return 0;
+    return hard->cut_index == 0 ? FEATURE_LOST : FEATURE_LOST | FEATURE_CUT;
+}
+
+/* A checksum covers all of the copy before it. */
+static bool has_sum_at(const uint8_t *block, size_t offset, int number)
+{
+    return get_u64(block + offset) == XXH3_64bits_withSeed(block, offset, (uint64_t)number);
+}
 
 struct copy {
     struct wal_identity identity;
@@ -26,8 +41,7 @@ static void encode(uint8_t *block, const struct wal_identity *identity, uint64_t
                    const struct raft_hard_state *hard, int number)
 {
     memset(block, 0, WAL__BLOCK);
-    wal__head_encode(block, vote_magic, WAL__MINOR, hard->lost_term == 0 ? 0 : FEATURE_LOST,
-                     identity);
+    wal__head_encode(block, vote_magic, WAL__MINOR, features_of(hard), identity);
     put_u64(block + 48, gen);
     put_u64(block + 56, hard->term);
     put_u64(block + 64, hard->vote);
@@ -37,23 +51,30 @@ static void encode(uint8_t *block, const struct wal_identity *identity, uint64_t
         return;
     put_u64(block + 88, hard->lost_index);
     put_u64(block + 96, XXH3_64bits_withSeed(block, 96, (uint64_t)number));
+    if (hard->cut_index == 0)
+        return;
+    put_u64(block + 104, hard->cut_index);
+    put_u64(block + 112, XXH3_64bits_withSeed(block, 112, (uint64_t)number));
 }
 
 static int decode(const uint8_t *block, int number, struct copy *copy_out)
 {
-    if (memcmp(block, vote_magic, 8) != 0 ||
-        get_u64(block + 80) != XXH3_64bits_withSeed(block, 80, (uint64_t)number))
+    bool has_lost = (get_u32(block + 12) & FEATURE_LOST) != 0;
+    bool was_cut = has_lost && (get_u32(block + 12) & FEATURE_CUT) != 0;
+
+    if (memcmp(block, vote_magic, 8) != 0 || !has_sum_at(block, 80, number))
         return DKV_ECORRUPT;
-    if (wal__head_decode(block, FEATURE_LOST, &copy_out->identity) != DKV_OK)
+    if (wal__head_decode(block, FEATURE_LOST | FEATURE_CUT, &copy_out->identity) != DKV_OK)
         return DKV_ENOTSUP;
-    if (get_u32(block + 12) == FEATURE_LOST &&
-        get_u64(block + 96) != XXH3_64bits_withSeed(block, 96, (uint64_t)number))
+    if ((has_lost && !has_sum_at(block, 96, number)) ||
+        (was_cut && !has_sum_at(block, 112, number)))
         return DKV_ECORRUPT;
     copy_out->gen = get_u64(block + 48);
     copy_out->hard.term = get_u64(block + 56);
     copy_out->hard.vote = get_u64(block + 64);
     copy_out->hard.lost_term = get_u64(block + 72);
     copy_out->hard.lost_index = copy_out->hard.lost_term == 0 ? 0 : get_u64(block + 88);
+    copy_out->hard.cut_index = was_cut ? get_u64(block + 104) : 0;
     return DKV_OK;
 }
 
@@ -84,18 +105,18 @@ int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
     return DKV_OK;
 }
 
-static int create(struct fs *fs, const struct wal_identity *identity, struct wal__vote *vote)
+int wal__vote_create(struct fs *fs, const struct wal_identity *identity, struct wal__vote *vote)
 {
-    const struct raft_hard_state nobody = {.term = 0};
     int status;
 
+    wal__vote_close(vote);
     (void)fs->ops->remove(fs, VOTE_TMP);
     status = fs->ops->open(fs, VOTE_TMP, FS_READ | FS_WRITE | FS_CREATE, &vote->file);
     if (status != DKV_OK)
         return status;
     status = fs->ops->allocate(vote->file, COPIES * WAL__BLOCK);
     if (status == DKV_OK)
-        status = wal__vote_write(vote, identity, &nobody);
+        status = wal__vote_write(vote, identity, &vote->hard);
     if (status == DKV_OK)
         status = fs->ops->rename(fs, VOTE_TMP, WAL__VOTE_PATH);
     if (status == DKV_OK)
@@ -152,7 +173,7 @@ int wal__vote_open(struct fs *fs, const struct wal_identity *identity, bool may_
     *vote_out = (struct wal__vote){.gen = 0};
     status = fs->ops->open(fs, WAL__VOTE_PATH, flags, &vote_out->file);
     if (status == DKV_ENOENT && may_create) {
-        status = create(fs, identity, vote_out);
+        status = wal__vote_create(fs, identity, vote_out);
         return status == DKV_OK ? DKV_OK
                                 : dkv_error_set(err, status, "create " WAL__VOTE_PATH ": %s",
                                                 status_text(status));

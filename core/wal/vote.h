@@ -21,6 +21,8 @@ struct wal__vote {
  * no copy verifies.  STATUS_EFOREIGN: another node's. */
 int wal__vote_open(struct fs *fs, const struct wal_identity *identity, bool may_create,
                    bool may_write, struct wal__vote *vote_out, struct dkv_error *err);
+/* A new file with what `vote` holds takes the place of the old one, in one step. */
+int wal__vote_create(struct fs *fs, const struct wal_identity *identity, struct wal__vote *vote);
 int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
                     const struct raft_hard_state *hard);
 void wal__vote_close(struct wal__vote *vote);

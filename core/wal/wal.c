@@ -302,10 +302,12 @@ void wal_submit(struct wal *wal, const struct wal_batch *batch)
             job = wal__new_job(wal);
         job->has_hard = true;
         job->hard = *batch->hard;
+        wal->keeps_cut_files = batch->hard->cut_index != 0;
     }
     if (batch->truncate_from != 0) {
         dkv_assert(batch->truncate_from <= wal->last_index);
         job = roll(wal, job, batch->truncate_from);
+        wal__keep_holes(wal, 0, batch->truncate_from - 1);
         wal->last_index = job->last_index = batch->truncate_from - 1;
     }
     job = gather_entries(wal, job, batch);
@@ -328,6 +330,7 @@ void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const v
         wal->segments[i].first = 0;
         wal->segments[i].count = 0;
     }
+    wal->holes_count = 0;
     job = roll(wal, job, index + 1);
     wal->last_index = job->last_index = index;
     wal__start_jobs(wal);

@@ -8,7 +8,10 @@
  * its lengths is trusted; a batch begins on a block of its own, so a torn write never touches what
  * was synced; every start writes to a new file; truncation is a new segment, never a cut; a torn
  * end is told from damage by the durable mark that every header carries.  Any failed write or sync
- * ends the node (env->fail_stop, 74), and nothing is retried. */
+ * ends the node (env->fail_stop, 74), and nothing is retried.
+ *
+ * A node that is alone does not start on a damaged log.  Any other does, and is told what it has to get from the
+ * others (docs/decisions/0032-repair.md). */
 #ifndef WAL_WAL_H
 #define WAL_WAL_H
 
@@ -34,6 +37,8 @@ struct wal_config {
     bool is_volatile;        /* nothing is written; all is durable at the next turn */
     bool is_alone;           /* a cluster of one: nobody to ask for what is damaged */
     bool was_used;           /* not the first start: vote and log must be there */
+    raft_term
+        storage_term; /* of the last applied entry: a vote file that is made anew has no lower one */
     void *ctx;
     /* All tickets up to this one are on disk. */
     void (*on_durable)(void *ctx, uint64_t ticket);
@@ -64,6 +69,12 @@ struct wal_recovery {
      * read there.  The term may be too low if the batch had entries of several. */
     raft_index torn_index;
     raft_term torn_term;
+
+    /* Damage that other nodes can repair.  `hard` says what the last two mean for this node's vote. */
+    uint32_t holes_count; /* entries whose payload is missing: wal_hole_from */
+    raft_index first_hole;
+    char cut[256];      /* why the log ends early; "": it does not */
+    bool has_lost_vote; /* the vote file is missing, damaged, or older than the log */
 };
 
 /* Blocking; start of the process only.  No job is under way until the first call of another function,
@@ -101,8 +112,11 @@ void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const v
 struct wal_read {
     raft_index first, last;
     uint32_t bytes_max; /* as they are on disk; one entry is read even if it has more */
+    bool is_direct;     /* past the page cache */
     void (*done)(struct wal_read *read);
-    int status; /* out: DKV_OK, DKV_ENOENT if they are gone, DKV_ECORRUPT, DKV_EIO */
+    /* Out.  DKV_OK: the entries end before one that is damaged.  DKV_ECORRUPT, DKV_EIO: `first` is damaged.
+     * DKV_ENOENT: it is not in the log any more.  Others may pass. */
+    int status;
     struct raft_entry *entries;
     uint32_t count;
     struct blob *payload;
@@ -111,6 +125,24 @@ struct wal_read {
     void *plan;
 };
 void wal_read(struct wal *wal, struct wal_read *read);
+
+/* --- holes: entries that the log has by index and term, while their payload is damaged --- */
+
+enum {
+    WAL_HOLES_MAX = 1024
+}; /* those that are filled count too, until the log is cut behind them */
+
+/* The first hole at index or behind it; 0: none. */
+raft_index wal_hole_from(const struct wal *wal, raft_index index);
+/* The last hole at index or before it; 0: none. */
+raft_index wal_hole_until(const struct wal *wal, raft_index index);
+uint32_t wal_holes_count(const struct wal *wal);
+/* A read has found one.  False: there are too many. */
+bool wal_note_hole(struct wal *wal, raft_index index, raft_term term);
+/* Takes another node's copy of an entry, with a reference of its own; the hole is gone when that is on disk.
+ * False: no hole has this index and term, or another one is being filled. */
+bool wal_fill_hole(struct wal *wal, const struct raft_entry *entry);
+bool wal_is_filling(const struct wal *wal);
 
 /* Entries up to index are not needed any more.  Whole segments go, in the background, the oldest
  * first, once the new base is on disk.  Not while wal_is_cutting. */

@@ -66,9 +66,12 @@ recover n1 ''
 check "only yes is yes" said 77 'Nothing was changed'
 is "and nothing was changed" "$before" "$(sum "$work/n1")"
 cp -a "$work/n1" "$work/damaged"
-rm "$work/damaged/wal/vote"
+rm "$work/damaged/wal/base"
+recover damaged no
+check "of a damaged log it says so" said 77 'CAREFUL: wal/base: missing or damaged'
+rm "$work/damaged/wal/"*
 recover damaged yes
-check "a node whose data is damaged is refused, with the next step" said 70 \
+check "a node without any log is refused, with the next step" said 70 \
     'wal/vote: missing' 'Use another node that is left' 'Nothing was changed'
 rm -rf "$work/damaged"
 recover nowhere yes

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A node comes back without something that it had acknowledged: with an older copy of its data
-# directory, or with one flipped bit in its newest record. It finds out, gets everything again, and
+# directory, with one flipped bit, or without a file of its log. It finds out, gets everything again, and
 # until then no leader is elected that lacks a write.
 # shellcheck disable=SC2317
 set -u
@@ -100,13 +100,9 @@ has_twenty() {
     [ "$(get "${http[other]}" '/kv/w20?consistency=stale')" = needle ]
 }
 
-ready_or_gone() {
-    is_ready "$other" || ! kill -0 "${pids[other]}" 2>/dev/null
-}
-
 # A stream of writes, and the node is killed in the middle of it. At times a later write has already
-# marked the newest record as durable, or the kill came late: then the start finds damage (70), and
-# the record is put right for another try.
+# marked the newest record as durable, or the kill came late: then the start finds damage, which
+# is repaired, and there is another try.
 lose_newest() {
     local file offset writer before
     before=$(told "$other" raft.recovering)
@@ -121,7 +117,7 @@ lose_newest() {
     [ -n "$offset" ] || return 1
     printf 'N' | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
     node_start "$other"
-    wait_for 20 ready_or_gone || give_up "the node starts, or says why not"
+    wait_for 20 is_ready "$other" || give_up "the node starts"
     has_told_more "$other" raft.recovering "$before" && return 0
     if ! kill -0 "${pids[$other]}" 2>/dev/null; then
         wait "${pids[$other]}"
@@ -147,4 +143,38 @@ if [ "$(told "$other" raft.recovering)" -gt 0 ]; then
 else
     note "no kill came before the mark of the newest record: test_lost.c has that case"
 fi
+
+# --- one node is down, the log of another is damaged, and the third is behind ---
+
+for i in 1 2 3; do node_kill "$i"; done
+rm -rf "$work"/n[123] "$work"/*.log
+cluster_new 3 memory
+cluster_start
+wait_for 30 all_ready || give_up "three nodes form a cluster"
+node_kill 3
+for value in before needle after; do wait_for 30 writes 1 "key-${value:0:1}" "$value" || give_up "a write"; done
+node_kill 1
+node_stop 2 || give_up "a node stops"
+other=2
+read -r file offset <<<"$(newest)"
+printf 'N' | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
+check "--check-recovery names the damage" grep -q '^damaged .* gets them from the other nodes' \
+    <<<"$("$DKVD" --check-recovery "$work/n2")"
+node_start 2
+node_start 3
+check "a node with a damaged entry starts, and says what it waits for" wait_for 30 has_told_more 2 wal.waits_for_copy 0
+is "/node counts it" 1 "$(field damaged_entries 2)"
+is "the node that is behind does not serve without it" 503 "$(status_of "http://${http[3]}/readyz")"
+node_start 1
+check "it is repaired when the intact copy is back" wait_for 30 has_told_more 2 wal.repaired 0
+same "a damaged entry"
+is "nothing is lost" needle "$(get "${http[3]}" '/kv/key-n?consistency=stale')"
+
+for lost in vote:vote_lost base:cut; do
+    node_kill 2
+    rm "$work/n2/wal/${lost%:*}"
+    node_start 2
+    check "without wal/${lost%:*} a node starts, and says so" wait_for 30 has_told_more 2 "wal.${lost#*:}" 0
+    same "wal/${lost%:*} lost"
+done
 finish

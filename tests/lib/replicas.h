@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "../sim/host.h"
 
-enum { REPLICAS_MAX = 3, FRAMES_MAX = 4096, FRAME_TYPES = 17 };
+enum { REPLICAS_MAX = 3, FRAMES_MAX = 4096, FRAME_TYPES = 32 };
 #define T_US          ((uint64_t)400 * 1000)  /* election timeout */
 #define LOG_SIZE      ((uint64_t)16 << 10)    /* a longer log is cut */
 #define CHUNK         ((uint32_t)4 << 10)     /* of snapshots */

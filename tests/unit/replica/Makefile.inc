@@ -1,4 +1,5 @@
 replica_world = tests/lib/replicas.h
+replica_harm = tests/unit/replica/harm.h tests/unit/replica/harm.c
 
 check_PROGRAMS += tests/unit/replica/test_replica
 tests_unit_replica_test_replica_SOURCES = tests/unit/replica/test_replica.c $(replica_world)
@@ -14,6 +15,16 @@ check_PROGRAMS += tests/unit/replica/test_snapshots
 tests_unit_replica_test_snapshots_SOURCES = tests/unit/replica/test_snapshots.c $(replica_world)
 tests_unit_replica_test_snapshots_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_snapshots_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_repair
+tests_unit_replica_test_repair_SOURCES = tests/unit/replica/test_repair.c $(replica_harm)
+tests_unit_replica_test_repair_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_repair_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_cut
+tests_unit_replica_test_cut_SOURCES = tests/unit/replica/test_cut.c $(replica_harm)
+tests_unit_replica_test_cut_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_cut_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_large
 tests_unit_replica_test_large_SOURCES = tests/unit/replica/test_large.c $(replica_world)
@@ -94,7 +105,7 @@ tests_unit_replica_test_crash_images_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -
 tests_unit_replica_test_crash_images_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_bit_flips
-tests_unit_replica_test_bit_flips_SOURCES = tests/unit/replica/test_bit_flips.c $(replica_world)
+tests_unit_replica_test_bit_flips_SOURCES = tests/unit/replica/test_bit_flips.c $(replica_harm) $(replica_world)
 tests_unit_replica_test_bit_flips_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_bit_flips_LDADD = $(UNIT_LIBS)
 

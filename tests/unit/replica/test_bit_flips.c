@@ -1,9 +1,8 @@
 /* One bit of a small data directory is another one than was written, each of them in turn: whatever the node
  * had acknowledged is there when it starts, or it says that something is wrong.
  *
- * A node that is alone refuses to start, or has mended it.  One of three may also start with less and say so
- * to the others (it recovers), who give it back.  What it refuses today although they could help is counted,
- * and may only become less (REFUSED_OF_THREE_MAX).
+ * A node that is alone refuses to start, or has repaired it.  One of three always starts.  If it has less, it says
+ * so, and for each such bit it is run with the others, who must give it back.
  *
  * BIT_FLIPS=all takes each bit where nothing was ever written, too; else it is one of 512. */
 #include <setjmp.h>
@@ -18,9 +17,9 @@
 #include "base/log.h"
 #include "raft/core.h"
 #include "replica/snapshots.h"
-#include "replicas.h"
+#include "tests/unit/replica/harm.h"
 
-enum { SEGMENT = 64 << 10, FILES_MAX = 16, LINE = 64, REFUSED_OF_THREE_MAX = 3000 };
+enum { SEGMENT = 64 << 10, FILES_MAX = 16, LINE = 64 };
 
 enum outcome {
     WHOLE,    /* all is there */
@@ -33,7 +32,7 @@ enum outcome {
 
 struct flips {
     struct replicas *lab;
-    uint32_t node;
+    struct replicas *cluster;    /* that the node is one of; NULL: it is alone */
     const struct fs *disk;       /* as it was written */
     struct raft_hard_state hard; /* what has to be there */
     raft_index last;
@@ -104,7 +103,9 @@ static enum outcome start(struct flips *f, struct fs *image, bool looks_at_conte
         struct raft_status status;
 
         raft_status(raft, &status);
-        if (has_all(f, raft) && (!looks_at_content || has_content(f)))
+        if (replicas_view(f->lab, 0).damaged_entries > 0)
+            outcome = RECOVERS;
+        else if (has_all(f, raft) && (!looks_at_content || has_content(f)))
             outcome = node->replica->snapshots->newest.index < f->snapshot ? OLDER : WHOLE;
         else if (f->lab->count > 1 && status.is_recovering)
             outcome = RECOVERS;
@@ -118,18 +119,42 @@ static enum outcome start(struct flips *f, struct fs *image, bool looks_at_conte
 static struct fs *flipped(const struct flips *f, const char *path, size_t bit)
 {
     struct fs *image = fs_mem_crash(f->disk, FS_MEM_KEEP_ALL, 1);
-    struct fs_file *file;
-    struct iovec iov;
-    size_t len;
-    uint8_t byte = fs_mem_bytes(image, path, &len)[bit / 8] ^ (uint8_t)(1u << bit % 8);
 
-    /* Also what a power cut would leave. */
-    iov = (struct iovec){.iov_base = &byte, .iov_len = 1};
-    assert_int_equal(image->ops->open(image, path, FS_WRITE, &file), DKV_OK);
-    assert_int_equal(image->ops->write(file, &iov, 1, bit / 8), DKV_OK);
-    assert_int_equal(image->ops->sync(file), DKV_OK);
-    assert_int_equal(image->ops->close(file), DKV_OK);
+    harm_flip(image, path, bit);
     return image;
+}
+
+static bool is_back(const struct flips *f)
+{
+    struct node_view view = replicas_view(f->cluster, 0);
+
+    return !view.is_recovering && view.applied_index >= f->last && view.keys == f->state.keys &&
+           memcmp(&view.digest, &f->state.digest, sizeof(view.digest)) == 0;
+}
+
+/* The other two begin with the same disks each time, so that they know nothing of earlier repairs. */
+static void join(const struct flips *f, const char *path, size_t bit)
+{
+    struct replicas *all = f->cluster;
+    struct fs *disks[3];
+
+    for (uint32_t n = 0; n < 3; n++) {
+        disks[n] = all->nodes[n].fs;
+        all->nodes[n].fs =
+            n == 0 ? flipped(f, path, bit) : fs_mem_crash(disks[n], FS_MEM_KEEP_ALL, 1);
+        memset(all->nodes[n].remembers, 0, sizeof(all->nodes[n].remembers));
+    }
+    log_capture(drop_line, NULL);
+    harm_start_all(all);
+    for (uint64_t us = 0; !is_back(f); us += T_US) {
+        if (us > HARM_SETTLE_US)
+            fail_msg("%s, bit %zu: the node does not come back", path, bit);
+        replicas_run(all, T_US);
+    }
+    harm_kill_all(all);
+    log_capture(NULL, NULL);
+    for (uint32_t n = 0; n < 3; n++)
+        host_replace_disk(&all->nodes[n], disks[n]);
 }
 
 /* --- all of them --- */
@@ -167,6 +192,8 @@ static void flip_file(struct flips *f, const char *path, unsigned sums[OUTCOMES]
         if (outcome == REFUSED && counts[REFUSED] == 0)
             (void)snprintf(first_refusal, sizeof(first_refusal), "; bit %zu: %.200s", bit,
                            f->err.text);
+        if (outcome == RECOVERS || (outcome == OLDER && f->cluster != NULL && number % 64 == 1))
+            join(f, path, bit);
         counts[outcome]++;
         sums[outcome]++;
         image->ops->free(image);
@@ -248,59 +275,10 @@ static void test_alone_a_node_loses_nothing_without_a_word(void **state)
     replicas_start(*state, 0);
 }
 
-/* --- in a cluster that runs --- */
-
-/* The others go on meanwhile, and nothing is written: each time the node comes back to the same log. */
-static void join(struct replicas *all, const char *path, size_t bit, unsigned counts[OUTCOMES],
-                 const struct flips *f)
-{
-    struct host *node = &all->nodes[0];
-    struct node_view one, other;
-    struct dkv_error err;
-
-    node->fs = flipped(f, path, bit);
-    node->has_log = true;
-    log_capture(drop_line, NULL);
-    if (replicas_try_start(all, 0, &err) != 0) {
-        counts[REFUSED]++;
-    } else {
-        replicas_run(all, 3 * T_US);
-        one = replicas_view(all, 0);
-        other = replicas_view(all, replicas_leader(all));
-        if (one.applied_index != other.applied_index || one.is_recovering ||
-            memcmp(&one.digest, &other.digest, sizeof(one.digest)) != 0)
-            fail_msg("%s, bit %zu: the node does not come back", path, bit);
-        counts[WHOLE]++;
-        replicas_kill(all, 0);
-    }
-    log_capture(NULL, NULL);
-    node->fs->ops->free(node->fs);
-}
-
-static void join_with_some(struct replicas *all, const struct flips *f, unsigned counts[OUTCOMES])
-{
-    struct fs *disk = all->nodes[0].fs;
-    struct file_names names = {.folder = "wal"};
-
-    (void)disk->ops->list(disk, "wal", note_name, &names);
-    names.folder = "snap";
-    (void)disk->ops->list(disk, "snap", note_name, &names);
-    for (unsigned i = 0; i < names.count; i++) {
-        size_t len, step = 89 * POINTS_STEP;
-        const uint8_t *bytes = fs_mem_bytes(disk, names.paths[i], &len);
-
-        for (size_t bit = 0; bit < len * 8; bit += step) {
-            if (bytes[bit / 8] != 0)
-                join(all, names.paths[i], bit, counts, f);
-        }
-    }
-    all->nodes[0].fs = disk;
-}
-
-static void test_one_of_three_loses_nothing_without_a_word(void **state)
+static void test_one_of_three_is_repaired_without_a_hand(void **state)
 {
     struct replicas *all = *state;
-    unsigned sums[OUTCOMES] = {0}, joined[OUTCOMES] = {0};
+    unsigned sums[OUTCOMES] = {0};
     struct client_write w;
     struct flips f;
 
@@ -310,13 +288,11 @@ static void test_one_of_three_loses_nothing_without_a_word(void **state)
     replicas_settle(all);
     assert_answer(&w, DKV_OK);
     begin(&f, all);
+    harm_kill_all(all);
+    f.cluster = all;
     flip_all(&f, sums);
-    (void)replicas_leader(all);
-    join_with_some(all, &f, joined);
-    print_message("# joined the others: %u mended by itself, %u refused\n", joined[WHOLE],
-                  joined[REFUSED]);
-    assert_true(joined[WHOLE] > 10 && sums[RECOVERS] > 10);
-    assert_true(sums[REFUSED] <= REFUSED_OF_THREE_MAX);
+    assert_true(sums[RECOVERS] > 10);
+    assert_int_equal(sums[REFUSED], 0);
     end(&f);
     replicas_start(all, 0);
 }
@@ -325,7 +301,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         ONE_IN_MEMORY(test_alone_a_node_loses_nothing_without_a_word),
-        IN_MEMORY(test_one_of_three_loses_nothing_without_a_word),
+        IN_MEMORY(test_one_of_three_is_repaired_without_a_hand),
     };
 
     (void)log_set_level(NULL, LOG_WARN);

@@ -415,7 +415,7 @@ static int make_unreadable(void *ctx, const char *name)
 }
 
 /* Or the follower would wait for it for ever, and nobody would know why. */
-static void test_who_cannot_read_its_log_any_more_stops(void **state)
+static void test_who_cannot_read_its_log_any_more_gets_it_from_another(void **state)
 {
     struct replicas *all = *state;
     struct client_write w;
@@ -436,11 +436,10 @@ static void test_who_cannot_read_its_log_any_more_stops(void **state)
             replicas_start(all, n);
     }
     node = &all->nodes[replicas_leader(all)];
-    node->may_stop = true;
     assert_int_equal(node->fs->ops->list(node->fs, "wal", make_unreadable, node->fs), DKV_OK);
     replicas_start(all, follower);
-    replicas_run(all, T_US);
-    assert_int_equal(node->e.exit_code, EXIT_CODE_DAMAGE);
+    replicas_run(all, 3 * T_US);
+    assert_equal_states(all);
 }
 
 static void test_who_resigns_has_answered_all_when_it_has_no_writes(void **state)
@@ -568,7 +567,7 @@ int main(void)
         WITH(test_who_was_refused_a_read_does_not_ask_again_at_once),
         WITH(test_a_killed_node_comes_back_to_the_same_state),
         WITH(test_who_stops_says_so_whether_it_leads_or_not),
-        WITH(test_who_cannot_read_its_log_any_more_stops),
+        WITH(test_who_cannot_read_its_log_any_more_gets_it_from_another),
         WITH(test_who_resigns_has_answered_all_when_it_has_no_writes),
         WITH(test_who_is_refused_by_the_others_keeps_nobody_waiting),
         WITH(test_when_who_resigns_may_go_all_know_of_the_next_leader),

@@ -133,8 +133,10 @@ static void note_promised(struct witness *w)
 
 static int start(struct witness *w, struct replicas *all, bool *is_own_out, struct dkv_error *err)
 {
-    struct datadir_identity identity = {
-        .node_name = "n1", .cluster_name = "c", .members = "n1=127.0.0.1:9000", .incarnation = all == w->all ? INCARNATION : 1};
+    struct datadir_identity identity = {.node_name = "n1",
+                                        .cluster_name = "c",
+                                        .members = "n1=127.0.0.1:9000",
+                                        .incarnation = all == w->all ? INCARNATION : 1};
     struct host *node = &all->nodes[w->node];
     int status = datadir_identify(node->fs, "of the witness", &identity, err);
 

@@ -1,0 +1,110 @@
+/* What a node says to another one whose copy of an entry is damaged.  Any node answers, whether it leads or not.
+ * It says "absent" only if it is sure: the other node may give the entry up because of that. */
+#include "replica/internal.h"
+
+#include "base/mutant.h"
+
+/* One read of the log for each peer at a time.  A question that comes meanwhile waits for it, and a later one
+ * takes its place. */
+struct lookup {
+    struct wal_read read;
+    struct replica *replica;
+    raft_id peer;
+    raft_term term;
+};
+
+static void answer(struct replica *r, raft_id to, const struct raft_entry *entry,
+                   enum repair_answer what)
+{
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, entry->index);
+    buf_add_u64(&r->frame, entry->term);
+    buf_add_u8(&r->frame, (uint8_t)what);
+    if (what == REPAIR_COPY) {
+        buf_add_u8(&r->frame, (uint8_t)entry->type);
+        buf_add(&r->frame, entry->data, entry->len);
+    }
+    (void)replica__send(r, to, FRAME_ENTRY, &r->frame);
+}
+
+/* REPAIR_COPY: as far as is known without reading it. */
+static enum repair_answer judge(const struct replica *r, const struct raft_entry *wanted)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (wanted->index <= status.compacted)
+        return REPAIR_COMPACTED;
+    if (raft_term_at(r->raft, wanted->index) == wanted->term || MUTANT(160)) {
+        if (wal_hole_from(r->wal, wanted->index) != wanted->index)
+            return REPAIR_COPY;
+        return MUTANT(161) ? REPAIR_ABSENT : REPAIR_DAMAGED;
+    }
+    if (!status.is_recovering || MUTANT(162))
+        return REPAIR_ABSENT;
+    return status.hard.cut_index != 0 || status.hard.lost_term == RAFT_LOST_VOTES ? REPAIR_DAMAGED
+                                                                                  : REPAIR_TORN;
+}
+
+static void look_up(struct replica *r, struct replica_peer *peer);
+
+/* Without an answer the peer asks again. */
+static void on_read(struct wal_read *read)
+{
+    struct lookup *l = container_of(read, struct lookup, read);
+    struct replica *r = l->replica;
+    struct replica_peer *peer = replica__peer(r, l->peer);
+
+    replica__note_read(r, read);
+    if (read->status == DKV_OK && read->entries[0].term == l->term)
+        answer(r, l->peer, &read->entries[0], REPAIR_COPY);
+    free(read->entries);
+    blob_unref(read->payload);
+    free(l);
+    if (peer == NULL)
+        return;
+    peer->is_looked_up_for = false;
+    if (peer->wanted_index != 0 && !r->is_stopping)
+        look_up(r, peer);
+}
+
+static void look_up(struct replica *r, struct replica_peer *peer)
+{
+    struct raft_entry wanted = {.index = peer->wanted_index, .term = peer->wanted_term};
+    const struct raft_entry *in_memory = raft_entry_at(r->raft, wanted.index);
+    enum repair_answer what = judge(r, &wanted);
+    struct lookup *l;
+
+    peer->wanted_index = 0;
+    if (what != REPAIR_COPY || in_memory != NULL) {
+        answer(r, peer->member.id, what == REPAIR_COPY ? in_memory : &wanted, what);
+        return;
+    }
+    l = xmalloc(sizeof(*l));
+    *l = (struct lookup){.read = {.first = wanted.index, .last = wanted.index, .done = on_read},
+                         .replica = r,
+                         .peer = peer->member.id,
+                         .term = wanted.term};
+    peer->is_looked_up_for = true;
+    wal_read(r->wal, &l->read);
+}
+
+void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct replica_peer *peer = replica__peer(r, from);
+    struct decoder d;
+    raft_index index;
+    raft_term term;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    index = decoder_u64(&d);
+    term = decoder_u64(&d);
+    if (peer == NULL || d.failed || index == 0 || term == 0) {
+        r->frames_refused++;
+        return;
+    }
+    peer->wanted_index = index;
+    peer->wanted_term = term;
+    if (!peer->is_looked_up_for && !r->is_stopping)
+        look_up(r, peer);
+}

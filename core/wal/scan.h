@@ -1,0 +1,44 @@
+/* Private to core/wal: a start's walk through the records of one segment after another.  Blocking. */
+#ifndef WAL_SCAN_H
+#define WAL_SCAN_H
+
+#include "wal/internal.h"
+#include "wal/view.h"
+
+struct scan {
+    struct wal *w;
+    struct wal_recovery *out;
+    struct wal__view view;
+    struct wal__segment *segment;
+    char path[WAL__PATH_MAX];
+    uint64_t at;   /* where the next header is due */
+    uint32_t slot; /* and its copy */
+    uint32_t chain, batch_seq;
+    uint16_t batch_left; /* records of the open batch that are due */
+    raft_index mark;     /* highest durable mark of all segments */
+    uint32_t runs_cap, configs_cap;
+    uint32_t last_batch_seq; /* of this segment; 0: nobody has looked yet */
+    uint64_t vote_gen;       /* highest of all segments */
+    bool is_sealed;
+    const char *fault;     /* the first damage that was found, */
+    raft_index fault_from; /* and the first entry it concerns */
+};
+
+/* The headers that verify behind a place that the walk does not get past. */
+struct beyond {
+    bool is_there;
+    uint32_t batch_seq;     /* highest */
+    raft_index index, mark; /* highest */
+    raft_term term;         /* of that index */
+    uint64_t end;           /* of the last record, in the data zone */
+    bool ends_batch;        /* that record */
+};
+
+/* Notes the fault, which is put in words when the rest has been looked at.  Returns DKV_ECORRUPT. */
+int wal__scan_fault(struct scan *s, raft_index from, const char *what);
+void wal__scan_begin(struct scan *s, const struct wal__super *super); /* s->view is open */
+/* Of a segment with others after it only what they do not replace is needed, and so is read. */
+int wal__scan_records(struct scan *s, bool is_last, raft_index last_needed);
+struct beyond wal__scan_beyond(struct scan *s, const struct wal__super *super);
+
+#endif

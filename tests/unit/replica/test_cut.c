@@ -1,0 +1,189 @@
+/* Damage after which a node does not know what it had: its log ends early, or its vote is lost.  It comes back
+ * with the help of a leader, and decides nothing until then. */
+#include "tests/unit/replica/harm.h"
+
+#include <stdio.h>
+
+#include "base/log.h"
+#include "kv/command.h"
+#include "replica/internal.h"
+
+enum harm {
+    HEADERS,
+    SEGMENT_GONE,
+    FIRST_GONE,
+    SUPERHEADERS,
+    ZEROED,
+    BASE_GONE,
+    VOTE_GONE,
+    VOTE_ZEROED,
+    HARMS
+};
+
+static void do_harm(struct replicas *all, uint32_t n, enum harm harm)
+{
+    struct fs *fs = all->nodes[n].fs;
+    struct place at = harm_find(fs, "wal", ".seg", harm == FIRST_GONE ? 1 : 15);
+
+    if (harm == HEADERS)
+        harm_identity(all, n, 15);
+    else if (harm == SUPERHEADERS || harm == ZEROED)
+        harm_zero(fs, at.path, 0, harm == ZEROED ? all->segment_size : 8192);
+    else if (harm == VOTE_ZEROED)
+        harm_zero(fs, "wal/vote", 0, 8192);
+    else
+        assert_int_equal(fs->ops->remove(fs, harm == BASE_GONE   ? "wal/base"
+                                             : harm == VOTE_GONE ? "wal/vote"
+                                                                 : at.path),
+                         DKV_OK);
+    assert_int_equal(fs->ops->sync_dir(fs, "wal"), DKV_OK);
+}
+
+static struct trio write_without_b(struct replicas *all)
+{
+    struct trio t = harm_begin(all);
+
+    harm_write(all, t.leader, 1, 10);
+    replicas_kill(all, t.b);
+    harm_write(all, t.leader, 11, 40);
+    harm_kill_all(all);
+    return t;
+}
+
+static void test_r_d6_it_waits_for_the_node_that_has_all(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2 * HARMS; i++) {
+        struct replicas *all = i % 2 == 0 ? replicas_new(3) : replicas_new_in_memory(3);
+        struct trio t = write_without_b(all);
+
+        do_harm(all, t.a, (enum harm)(i / 2));
+        replicas_start(all, t.a);
+        replicas_start(all, t.b);
+        assert_nobody_leads(all);
+        replicas_start(all, t.leader);
+        assert_repaired(all, 40);
+        replicas_kill(all, t.a);
+        replicas_start(all, t.a);
+        replicas_kill(all, t.leader);
+        harm_write(all, replicas_leader(all), 41, 41); /* its vote counts again */
+        replicas_free(all);
+    }
+}
+
+/* Nobody else runs who could remind it. */
+static void test_no_power_cut_makes_it_forget_the_loss(void **state)
+{
+    (void)state;
+    for (unsigned harm = 0; harm < HARMS; harm++) {
+        struct replicas *all = replicas_new_in_memory(3);
+        struct trio t = write_without_b(all);
+        struct host *a = &all->nodes[t.a];
+        struct dkv_error err;
+        struct fs *disk;
+        bool has_started = false;
+
+        do_harm(all, t.a, (enum harm)harm);
+        disk = fs_mem_crash(a->fs, FS_MEM_KEEP_ALL, 1);
+        for (unsigned point = 1; !has_started; point++) {
+            host_replace_disk(a, fs_mem_crash(disk, FS_MEM_KEEP_ALL, 1));
+            fs_mem_power_off_at(a->fs, point);
+            has_started = replicas_try_start(all, t.a, &err) == 0;
+            harm_kill_all(all);
+            host_replace_disk(a, fs_mem_crash(a->fs, FS_MEM_KEEP_SOME, point));
+            replicas_start(all, t.a);
+            replicas_settle(all);
+            assert_true(replicas_view(all, t.a).is_recovering);
+            harm_kill_all(all);
+        }
+        harm_start_all(all);
+        assert_repaired(all, 40);
+        disk->ops->free(disk);
+        replicas_free(all);
+    }
+}
+
+static void test_two_that_know_where_their_logs_ended_elect_the_third(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = harm_begin(all);
+
+    harm_write(all, t.leader, 1, 40);
+    harm_kill_all(all);
+    harm_identity(all, t.a, 5);
+    harm_identity(all, t.leader, 38);
+    harm_start_all(all);
+    assert_int_equal(replicas_leader(all), t.b);
+    assert_repaired(all, 40);
+}
+
+static void test_r_d7_a_majority_that_has_lost_entries_does_not_go_on(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = write_without_b(all);
+
+    harm_identity(all, t.a, 15);
+    harm_identity(all, t.leader, 17);
+    for (int starts = 0; starts < 2; starts++) {
+        harm_start_all(all);
+        assert_nobody_leads(all);
+        assert_int_not_equal(replicas_view(all, t.a).content, VIEW_CONTENT_THERE);
+        harm_kill_all(all);
+    }
+    assert_true(harm_count_files(all->nodes[t.a].fs, ".cut") > 0);
+}
+
+static void test_what_was_cut_off_goes_when_the_node_is_whole(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = write_without_b(all);
+
+    harm_identity(all, t.a, 15);
+    all->log_size = LOG_SIZE;
+    harm_start_all(all);
+    assert_true(harm_count_files(all->nodes[t.a].fs, ".cut") > 0);
+    assert_repaired(all, 40);
+    harm_write(all, replicas_leader(all), 41, 90);
+    assert_int_equal(harm_count_files(all->nodes[t.a].fs, ".cut"), 0);
+}
+
+static void answered(struct request *request)
+{
+    assert_int_equal(request->status, DKV_OK);
+}
+
+static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
+{
+    struct request_members demote = {.head = {.kind = REQUEST_MEMBERS, .done = answered},
+                                     .action = MEMBER_DEMOTE};
+    struct replicas *all = *state;
+    struct trio t;
+
+    for (uint32_t n = 0; n < 3; n++)
+        all->nodes[n].entry_version = KV_COMMAND_VERSION;
+    t = harm_begin(all);
+    harm_write(all, t.leader, 1, 5);
+    (void)snprintf(demote.name, sizeof(demote.name), "n%u", t.b + 1);
+    replica_ask(all->nodes[t.leader].replica, &demote.head);
+    harm_write(all, t.leader, 6, 20);
+    replicas_kill(all, t.a);
+    harm_identity(all, t.a, 3);
+    replicas_start(all, t.a);
+    assert_repaired(all, 20);
+    assert_true(replica_member(all->nodes[t.a].replica, REPLICA_ID(t.b))->is_learner);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_r_d6_it_waits_for_the_node_that_has_all),
+        cmocka_unit_test(test_no_power_cut_makes_it_forget_the_loss),
+        BOTH(test_two_that_know_where_their_logs_ended_elect_the_third),
+        BOTH(test_r_d7_a_majority_that_has_lost_entries_does_not_go_on),
+        BOTH(test_what_was_cut_off_goes_when_the_node_is_whole),
+        DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
+    };
+
+    (void)log_set_level(NULL, LOG_FATAL);
+    return cmocka_run_group_tests_name("cut", tests, NULL, NULL);
+}
