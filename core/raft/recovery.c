@@ -213,7 +213,7 @@ uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value)
  * operator decides to go on without them. */
 static bool may_all_copies_be_cut(const struct raft *r)
 {
-    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON && !MUTANT(151);
+    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON && !MUTANT(164);
 }
 
 enum raft_vote_result raft__agreed_vote(const struct raft *r)
