@@ -21,11 +21,13 @@ struct peer {
     uint32_t verdict; /* of its last answer; NET_WELCOME: none, or it let this node in */
 };
 
+enum { LINKS_MAX = 2 * MEMBERS_MAX }; /* also to nodes that are no members yet, or no more */
+
 struct links {
     struct links_config config;
     struct inbound *inbound;
     struct event *check_names;
-    struct peer peers[MEMBERS_MAX];
+    struct peer peers[LINKS_MAX];
     uint32_t count;
 };
 
@@ -146,7 +148,7 @@ void links_add(struct links *links, uint64_t peer_id, const char *name, const ch
                                .refused = on_refused,
                                .note = on_link_note};
 
-    dkv_assert(links->count < MEMBERS_MAX);
+    dkv_assert(links->count < LINKS_MAX);
     dkv_assert(find(links, peer_id) == NULL);
     links->peers[links->count++] = (struct peer){.id = peer_id, .link = link_new(&link)};
 }

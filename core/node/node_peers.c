@@ -141,8 +141,20 @@ static const struct net_known *find_contradiction(const struct node *n,
     return NULL;
 }
 
+/* Answers go over a connection of this node's own. */
+static void call_stranger(struct node *n, const struct net_hello *hello)
+{
+    log_info("net", "net.stranger", "a node that may have joined while this one was away is let in",
+             LOG_STR("peer", hello->name), LOG_STR("address", hello->peer), LOG_END);
+    links_add(n->links, hello->from, hello->name, hello->peer, NULL);
+    n->strangers[n->strangers_count++] = hello->from;
+    n->has_guests = true;
+}
+
 static void welcome(struct node *n, const struct net_hello *hello)
 {
+    if (replica_member(n->replica, hello->from) == NULL && !links_has(n->links, hello->from))
+        call_stranger(n, hello);
     learn(n, &(struct datadir_peer){.id = hello->from,
                                     .incarnation = hello->incarnation,
                                     .key_max = hello->key_max,
@@ -181,13 +193,13 @@ static bool limits_fit(const struct node *n, const struct net_hello *hello)
     return hello->key_max >= n->key_max && hello->value_max >= n->value_max;
 }
 
-/* Ids are never used twice.  So who was a member of a committed entry, and is none of a later one, never will be. */
-static bool was_removed(const struct node *n, const struct net_hello *hello)
+static bool admits_stranger(const struct node *n, const struct net_hello *hello)
 {
-    raft_index index;
+    bool can_call_back = links_has(n->links, hello->from) ||
+                         (hello->peer[0] != '\0' && n->strangers_count < NODE_STRANGERS_MAX);
 
-    return replica_member(n->replica, hello->from) == NULL &&
-           replica_members_are_settled(n->replica, &index) && index > hello->members_index;
+    return can_call_back && hello->from != 0 && hello->from != n->identity.self &&
+           replica_admits_stranger(n->replica, hello->from, hello->members_index);
 }
 
 /* This node lost its data, and is about to replace what it was. */
@@ -222,9 +234,9 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
         refuse_hello(answer_out, NET_WRONG_NODE,
                      "this address is node %s; correct cluster.peers of node %s", us->node_name,
                      hello->name);
-    else if (was_removed(n, hello))
+    else if (replica_was_removed(n->replica, hello->from, hello->members_index))
         refuse_hello(answer_out, NET_REMOVED, "node %s was removed from the cluster", hello->name);
-    else if (replica_member(n->replica, hello->from) == NULL)
+    else if (replica_member(n->replica, hello->from) == NULL && !admits_stranger(n, hello))
         refuse_hello(answer_out, NET_UNKNOWN_NODE,
                      "node %s is no member of the cluster that node %s knows", hello->name,
                      us->node_name);
@@ -340,12 +352,19 @@ static void on_note(void *ctx, const char *text)
     log_warn("net", "net.note", "peer connection", LOG_STR("err", text), LOG_END);
 }
 
-/* A member leaves when its removal is committed, and a leader does not before another one leads. */
-static bool is_gone(const struct node *n, uint64_t id)
+/* One that turns out to be a member greets again: only now can its name be compared, and what it says be kept. */
+static void review_strangers(struct node *n)
 {
-    raft_index index;
+    for (uint32_t i = n->strangers_count; i > 0; i--) {
+        uint64_t id = n->strangers[i - 1];
 
-    return replica_members_are_settled(n->replica, &index) && replica_leader(n->replica) != id;
+        if (replica_member(n->replica, id) != NULL) {
+            links_remove(n->links, id);
+            replica_peer_lost(n->replica, id);
+        }
+        if (!links_has(n->links, id))
+            n->strangers[i - 1] = n->strangers[--n->strangers_count];
+    }
 }
 
 void node__follow_members(struct node *n)
@@ -371,13 +390,14 @@ void node__follow_members(struct node *n)
     for (uint32_t i = 0; (id = links_peer_at(n->links, i)) != 0;) {
         if (replica_member(n->replica, id) != NULL) {
             i++;
-        } else if (!is_gone(n, id)) {
+        } else if (replica_keeps_guest(n->replica, id)) {
             n->has_guests = true;
             i++;
         } else {
             links_remove(n->links, id); /* another one is at its place now */
         }
     }
+    review_strangers(n);
     for (size_t i = 0; (m = replica_member_at(n->replica, i)) != NULL; i++) {
         if (m->id != n->identity.self && !links_has(n->links, m->id))
             links_add(n->links, m->id, m->name, m->address, m->other_address);

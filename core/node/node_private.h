@@ -31,6 +31,8 @@ enum node_stop {
     NODE_STOPPED
 };
 
+enum { NODE_STRANGERS_MAX = 16 };
+
 struct node {
     struct conf *conf;
     const struct settings *settings;
@@ -93,10 +95,12 @@ struct node {
 
     /* Where the content of the storage is damaged or gone, or the storage comes late, the node closes
      * everything and opens it anew, in the same process. */
-    atomic_int verdict;   /* as kv_reader_open's; on any thread */
-    bool is_first;        /* life of this process */
-    bool is_anew;         /* what is stored is set aside when it is opened */
-    bool has_guests;      /* connections to nodes that are about to leave */
+    atomic_int verdict;                     /* as kv_reader_open's; on any thread */
+    bool is_first;                          /* life of this process */
+    bool is_anew;                           /* what is stored is set aside when it is opened */
+    bool has_guests;                        /* connections to nodes that are no members here */
+    uint64_t strangers[NODE_STRANGERS_MAX]; /* those of them that this node has never known */
+    uint32_t strangers_count;
     bool is_held;         /* no leader is elected yet */
     bool forgets_cluster; /* in the next life, because there is another one, which it joins */
     struct env_job identity_job; /* writes what has changed in identity.dir */

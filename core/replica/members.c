@@ -165,6 +165,44 @@ raft_id replica_leader(const struct replica *replica)
     return replica->leader;
 }
 
+/* Ids are never used twice.  So who was a member of a committed entry, and is none of a later one, never will be. */
+bool replica_was_removed(const struct replica *replica, raft_id id, raft_index members_index)
+{
+    raft_index index;
+
+    return replica_member(replica, id) == NULL && replica_members_are_settled(replica, &index) &&
+           index > members_index;
+}
+
+/* For longer than an election takes. */
+static bool misses_leader(const struct replica *r)
+{
+    uint64_t heard_us = raft_leader_contact_us(r->raft);
+
+    if (heard_us < r->led_until_us)
+        heard_us = r->led_until_us;
+    return r->role != RAFT_LEADER && r->now_us >= heard_us + 4 * r->config.election_us;
+}
+
+/* Only the leader can tell this node of new members, and it may be one of them.  A node that hears its leader
+ * will be told, and so it lets no other stranger in. */
+bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_index members_index)
+{
+    const struct replica *r = replica;
+    bool may_know_more = members_index > r->members_index || r->members_index > r->commit_index;
+
+    return may_know_more && (r->leader == id || misses_leader(r)) && !MUTANT(97);
+}
+
+/* A member leaves when its removal is committed, and a leader does not before another one leads. */
+bool replica_keeps_guest(const struct replica *replica, raft_id id)
+{
+    raft_index index;
+
+    return !replica_members_are_settled(replica, &index) || replica->leader == id ||
+           misses_leader(replica);
+}
+
 /* Addresses may change between two starts: what the configuration file says comes first, as long as the log
  * tells nothing new. */
 static const char *address_in(const struct replica_config *config, raft_id id)

@@ -138,6 +138,13 @@ uint64_t replica_members_version(const struct replica *replica);
 /* Where the log has the members that replica_member() tells, if they are committed and no change is under way; else
  * false, and who is missing there may be a member all the same. */
 bool replica_members_are_settled(const struct replica *replica, raft_index *index_out);
+/* Of a node that calls.  `members_index` is the newest committed entry about members that it knows to have it
+ * among them.  It was removed for certain; or it is no member here, but may have become one while this node was
+ * away, and has to be heard. */
+bool replica_was_removed(const struct replica *replica, raft_id id, raft_index members_index);
+bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_index members_index);
+/* The connection to this node, which is no member here, may still be needed. */
+bool replica_keeps_guest(const struct replica *replica, raft_id id);
 raft_id replica_leader(const struct replica *replica); /* 0: unknown */
 /* Somebody who is no member wants to be one; said again each second or so, to every node that he knows. */
 void replica_wants_to_join(struct replica *replica, const struct replica_member *who);

@@ -120,9 +120,14 @@ is "a node with the same cluster.peers line asks to join" "n1 n2 n3 n4?" "$(memb
 is "and is not ready meanwhile" 503 "$(request 4 GET /readyz)"
 done_by "an operator lets it in" 2 POST /cluster/members '{"name":"n4"}'
 become "it votes when it has caught up" 3 "n1 n2 n3 n4"
+node_kill 3
 node_start 5
 done_by "the fifth may be let in before it has asked" 4 POST /cluster/members '{"name":"n5"}'
 become "then there are five" 4 "n1 n2 n3 n4 n5"
+takes_lead() { [ "$(request "$1" POST /cluster/leader "{\"name\":\"n$1\"}")" = 200 ]; }
+check "the new one leads" wait_for 60 takes_lead 5
+node_start 3
+check "a node that was away meanwhile follows a leader that it has never met" wait_for 120 is_ready 3
 
 node_kill 2
 rm -rf "$work/n2"

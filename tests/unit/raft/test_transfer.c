@@ -24,6 +24,21 @@ static void test_r_t1_the_target_is_told_when_it_has_everything(void **state)
     assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
 }
 
+static void test_r_t1_it_is_not_enough_that_others_have_everything(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    lone_propose(l, 1, 10);
+    lone_persist(l);
+    lone_ack(l, 3, 2);
+    transfer(l, 2);
+    assert_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 0));
+    lone_ack(l, 2, 2);
+    assert_non_null(lone_sent(l, RAFT_MSG_TIMEOUT_NOW, 2));
+}
+
 /* Such as one whose disk is full, and that hands over for that reason. */
 static void test_a_leader_that_cannot_commit_hands_over_all_the_same(void **state)
 {
@@ -163,6 +178,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         LONE(test_r_t1_the_target_is_told_when_it_has_everything),
+        LONE(test_r_t1_it_is_not_enough_that_others_have_everything),
         LONE(test_a_leader_that_cannot_commit_hands_over_all_the_same),
         LONE(test_r_t2_a_hand_over_gives_up_after_one_timeout),
         LONE(test_r_t3_another_target_replaces_the_same_changes_nothing),

@@ -178,6 +178,9 @@ static void test_who_asks_to_join_is_let_in_where_that_is_allowed(void **state)
     struct replicas *all = *state;
     uint32_t leader = replicas_leader(all);
 
+    want_to_join(all, leader, "n4");
+    replicas_run(all, T_US);
+    assert_null(named(all, leader, "n4"));
     all->nodes[leader].replica->config.auto_join = true;
     want_to_join(all, (leader + 1) % 3, "n4");
     replicas_run(all, T_US);
@@ -250,6 +253,63 @@ static void test_a_power_cut_does_not_forget_who_the_members_are(void **state)
     assert_equal_states(all);
 }
 
+static void test_a_stranger_is_heard_only_where_the_leader_is_missed(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), other = (leader + 1) % 3;
+    const struct replica *r = all->nodes[other].replica;
+
+    replicas_run(all, 5 * T_US);
+    assert_false(replica_admits_stranger(all->nodes[leader].replica, NEW_ID, 100));
+    assert_false(replica_admits_stranger(r, NEW_ID, 100));
+    replicas_cut(all, other, true);
+    replicas_run(all, 3 * T_US);
+    assert_false(replica_admits_stranger(r, NEW_ID, 100));
+    replicas_run(all, 2 * T_US);
+    assert_true(replica_admits_stranger(r, NEW_ID, 100));
+    assert_false(replica_admits_stranger(r, NEW_ID, 0));
+    assert_true(replica_keeps_guest(r, NEW_ID));
+    replicas_cut(all, other, false);
+    replicas_run(all, 2 * T_US);
+    assert_false(replica_keeps_guest(r, NEW_ID));
+}
+
+static void test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), other = (leader + 1) % 3;
+    const char *name = all->members[other].name;
+    struct client_write w = {0};
+    struct asking a = {0};
+
+    assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, name), DKV_OK);
+    all->nodes[other].is_disk_slow = true;
+    replicas_write(all, leader, &w, "k", "v");
+    (void)answer(all, leader, &a, MEMBER_PROMOTE, name);
+    assert_answer(&w, DKV_OK);
+    assert_true(named(all, leader, name)->is_learner);
+    all->nodes[other].is_disk_slow = false;
+    replicas_run(all, 4 * T_US);
+    assert_false(named(all, leader, name)->is_learner);
+}
+
+/* It has not heard of its removal, and so it stands for election again and again. */
+static void test_r_m10_a_removed_node_disturbs_nobody(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), gone = (leader + 1) % 3;
+    uint64_t term = replicas_view(all, leader).term;
+    struct asking a = {0};
+
+    replicas_cut(all, gone, true);
+    assert_int_equal(answer(all, leader, &a, MEMBER_REMOVE, all->members[gone].name), DKV_OK);
+    replicas_cut(all, gone, false);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(all->nodes[leader].replica->role, RAFT_LEADER);
+    assert_int_equal(replicas_view(all, leader).term, term);
+    assert_true(replica_was_removed(all->nodes[leader].replica, REPLICA_ID(gone), 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +323,9 @@ int main(void)
         REPLICAS_TEST(test_a_member_without_its_data_replaces_what_it_was, "", set_up),
         REPLICAS_TEST(test_a_request_outlives_the_leader_it_was_sent_to, "", set_up),
         REPLICAS_TEST(test_a_power_cut_does_not_forget_who_the_members_are, "", set_up),
+        REPLICAS_TEST(test_a_stranger_is_heard_only_where_the_leader_is_missed, "", set_up),
+        REPLICAS_TEST(test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up, "", set_up),
+        REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", set_up),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
