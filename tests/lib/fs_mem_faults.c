@@ -178,6 +178,15 @@ uint64_t fs_mem_ops(const struct fs *fs)
     return mem_of(fs)->done;
 }
 
+unsigned fs_mem_open_files(const struct fs *fs)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < mem_of(fs)->inodes_count; i++)
+        count += mem_of(fs)->inodes[i]->opens;
+    return count;
+}
+
 uint64_t fs_mem_bytes_read(const struct fs *fs)
 {
     return mem_of(fs)->bytes_read;

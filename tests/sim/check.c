@@ -2,6 +2,8 @@
  * core's own state, which is the only way to see it a million times in a second. */
 #include "world.h"
 
+#include <stdlib.h>
+
 #include "raft/core.h"
 #include "replica/internal.h"
 
@@ -14,20 +16,15 @@ const struct raft *core_of(const struct node *n)
 
 /* --- leaders --- */
 
-/* Who leads in a term is told by the first entry of the term that others can get: its no-op. */
 static void check_leader(struct node *n, const struct raft *r)
 {
     struct world *w = n->world;
     raft_index committed = ledger_committed(w);
 
-    for (uint32_t i = 0; i < w->count; i++) {
-        if (i != n->number && w->nodes[i]->seen.role == RAFT_LEADER &&
-            w->nodes[i]->seen.term == r->hard.term)
-            world_fail(w, n->number, "I-1: n%u leads term %llu too", i + 1, U(r->hard.term));
-    }
-    if (committed > r->tail.last ||
-        (committed > r->tail.base &&
-         raft__tail_term(&r->tail, committed) != ledger_term(w, committed)))
+    past_leader(n, r->hard.term);
+    /* Votes that were long on their way may elect it after a later leader has committed more. */
+    if (ledger_term(w, committed) <= r->hard.term && committed > r->tail.base &&
+        raft__tail_term(&r->tail, committed) != ledger_term(w, committed))
         world_fail(w, n->number, "I-4: the leader of term %llu lacks committed entry %llu",
                    U(r->hard.term), U(committed));
     w->totals.elections++;
@@ -52,6 +49,40 @@ static void check_role(struct node *n, const struct raft *r)
     seen->role = r->role;
     seen->last = r->tail.last;
     seen->last_term = raft__tail_last_term(&r->tail);
+}
+
+/* --- the log --- */
+
+static void check_entries(struct node *n, const struct raft *r)
+{
+    const struct seen *seen = &n->seen;
+    bool was_cut = raft__tail_term(&r->tail, seen->last) != seen->last_term;
+    raft_index i = (was_cut ? seen->commit : seen->last) + 1;
+
+    for (i = i > r->tail.ring_first ? i : r->tail.ring_first; i <= r->tail.last; i++)
+        past_entry(n, raft__tail_at(&r->tail, i), raft__tail_term(&r->tail, i - 1));
+}
+
+static int is_snapshot_from(void *ctx, const char *name)
+{
+    char *end;
+
+    return strtoull(name, &end, 16) >= *(raft_index *)ctx && *end == '-';
+}
+
+static void check_cut(struct node *n, const struct raft *r)
+{
+    struct fs *fs = n->host.fs;
+
+    if (r->tail.base == n->seen.base)
+        return;
+    n->seen.base = r->tail.base;
+    if (n->host.synced->index < r->tail.base &&
+        fs->ops->list(fs, "snap", is_snapshot_from, &n->seen.base) == 0)
+        world_fail(
+            n->world, n->number,
+            "D3-15: the log is cut up to %llu, which neither a snapshot nor the synced storage has",
+            U(r->tail.base));
 }
 
 /* --- commits --- */
@@ -93,8 +124,9 @@ static bool is_rightly_committed(struct world *w, const struct raft *r)
     return false;
 }
 
-static void check_commit(struct node *n, const struct raft *r)
+void check_commit(struct node *n)
 {
+    const struct raft *r = core_of(n);
     struct world *w = n->world;
     struct seen *seen = &n->seen;
     raft_index from = seen->commit > r->tail.base ? seen->commit : r->tail.base;
@@ -107,6 +139,10 @@ static void check_commit(struct node *n, const struct raft *r)
         check_tell(w);
         world_fail(w, n->number, "I-6: entry %llu is committed and not on the disks of a majority",
                    U(r->commit));
+    }
+    for (uint32_t i = 1; i < r->confs_count; i++) {
+        if (r->confs[i].index > ledger_committed(w) && r->confs[i].index <= r->commit)
+            past_members(n, r->confs[i].members);
     }
     for (raft_index i = from + 1; i <= r->commit; i++)
         ledger_commit(w, n->number, i, raft__tail_term(&r->tail, i));
@@ -124,7 +160,10 @@ static void check_order(struct node *n, const struct raft *r)
     if (r->applied > r->commit || r->commit > r->tail.last || r->durable > r->tail.last)
         world_fail(w, n->number, "I-12: applied %llu, commit %llu, durable %llu, last %llu",
                    U(r->applied), U(r->commit), U(r->durable), U(r->tail.last));
-    if (r->uncommitted_bytes > r->config.uncommitted_bytes_max + (1 << 20) ||
+    if (r->confs_count > 2 && r->confs[r->confs_count - 2].index > ledger_committed(w))
+        world_fail(w, n->number, "I-15: the log has two changes of members that are not committed");
+    if (r->reads_count > r->config.reads_max ||
+        r->uncommitted_bytes > r->config.uncommitted_bytes_max + (1 << 20) ||
         n->host.replica->writes_count > n->host.replica->config.requests_pending_max)
         world_fail(w, n->number, "I-16: more waits than may");
 }
@@ -138,6 +177,15 @@ static void check_view(struct node *n, const struct raft *r)
     if (view.term > r->hard.term || view.commit_index > r->commit ||
         view.applied_index > n->host.store->index)
         world_fail(n->world, n->number, "I-12: the view is ahead of the node");
+}
+
+/* A leak has no limit, so a generous one finds it. */
+static void check_files(struct node *n)
+{
+    unsigned open = fs_mem_open_files(n->host.fs);
+
+    if (open > 8 + core_of(n)->peers_count)
+        world_fail(n->world, n->number, "D3-20: %u files are open", open);
 }
 
 /* What a new leader replaces may go, though it was confirmed to an older one. */
@@ -178,13 +226,17 @@ void check_turn(struct node *n)
 {
     const struct raft *r = core_of(n);
 
+    check_entries(n, r);
+    check_cut(n, r);
     check_role(n, r);
-    check_commit(n, r);
+    check_commit(n);
     check_order(n, r);
-    if (n->world->events % 1024 == 0)
+    if (++n->world->turns % 1021 == 0) {
         check_view(n, r);
-    if (n->world->events % 65536 < 64 && n->rot.path[0] == '\0' &&
-        n->world->plan->settings.bug == 0)
+        check_files(n);
+    }
+    if (!list_is_empty(&n->host.e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
+        n->rot.path[0] == '\0' && n->world->plan->settings.bug == 0)
         check_disk(n, r);
 }
 
@@ -209,6 +261,32 @@ static void check_vote(struct node *n, const struct raft *r, uint32_t to, raft_t
     n->seen.kept.vote = to + 1;
 }
 
+/* A vote that counts in full. */
+static void check_full_vote(struct node *n, const struct raft *r, uint32_t to, raft_term term)
+{
+    const struct seen *candidate = &n->world->nodes[to]->seen;
+
+    if (candidate->role == RAFT_CANDIDATE && candidate->term == term &&
+        (candidate->last_term < r->hard.lost_term ||
+         (candidate->last_term == r->hard.lost_term && candidate->last < r->hard.lost_index)))
+        world_fail(n->world, n->number,
+                   "D3-19: votes for a log that may lack what it has lost itself");
+}
+
+/* A peer that says nothing gets one window of entries, and then one try for each heartbeat at most. */
+static void check_append(struct node *n, uint32_t to, const struct buf *payload)
+{
+    enum { EMPTY_BYTES = 46 };
+    struct world *w = n->world;
+    const struct replica_config *c = &n->host.replica->config;
+    struct link *link = &w->links[n->number][to];
+
+    link->appends += payload->len > EMPTY_BYTES;
+    if (link->appends > c->messages_in_flight + 1 + (w->now_us - link->heard_us) / c->heartbeat_us)
+        world_fail(w, n->number, "I-18: %llu messages with entries to n%u, without an answer",
+                   U(link->appends), to + 1);
+}
+
 void check_frame(struct node *n, uint32_t to, const struct buf *payload)
 {
     const struct raft *r = core_of(n);
@@ -223,12 +301,16 @@ void check_frame(struct node *n, uint32_t to, const struct buf *payload)
     case RAFT_MSG_VOTE_REPLY:
         if ((flags & RAFT_REJECT) == 0)
             check_vote(n, r, to, term);
+        if ((flags & (RAFT_REJECT | RAFT_PARTIAL)) == 0)
+            check_full_vote(n, r, to, term);
         break;
     case RAFT_MSG_VOTE:
     case RAFT_MSG_APPEND:
         if (r->hard_durable.term < term)
             world_fail(n->world, n->number, "I-14: sends in term %llu, which is not on the disk",
                        U(term));
+        if (type == RAFT_MSG_APPEND)
+            check_append(n, to, payload);
         break;
     default:
         break;
@@ -256,6 +338,7 @@ void check_start(struct node *n)
     seen->last_term = raft__tail_last_term(&r->tail);
     seen->commit = r->commit;
     seen->applied = r->applied;
+    seen->base = r->tail.base;
 }
 
 /* --- the end --- */
@@ -282,7 +365,7 @@ bool check_is_settled(struct world *w)
 void check_tell(struct world *w)
 {
     printf("clients are %s, changes of members %s, %llu is committed\n",
-           clients_are_quiet(w) ? "quiet" : "waiting", w->members_are_open ? "open" : "over",
+           clients_are_quiet(w) ? "quiet" : "waiting", members_are_calm(w) ? "over" : "open",
            U(ledger_committed(w)));
     for (uint32_t i = 0; i < w->count; i++) {
         const struct node *n = w->nodes[i];

@@ -12,7 +12,7 @@
 #include "kv/command.h"
 #include "kv/record.h"
 
-enum { PATIENCE_US = 2000000, RETRY_US = 30000, PUT_BYTES = 8 };
+enum { PATIENCE_US = 500000, RETRY_US = 30000, PUT_BYTES = 8 };
 
 struct operation {
     union {
@@ -29,20 +29,21 @@ struct operation {
 
 struct client {
     struct operation *waits_for; /* NULL: for nothing, or not any more */
-    uint64_t gives_up_us;
-    struct operation again; /* what failed, if again.world is set */
+    uint64_t acts_us;            /* asks, or gives up; other events for it are out of date */
+    struct operation again;      /* what failed, if again.world is set */
     uint64_t known_revision;
     uint32_t known_key;
 };
 
 struct clients {
     struct client *client;
-    uint64_t count, open;
+    uint64_t count, open, burst_until_us;
     bool are_stopped;
 };
 
 static void act_in(struct world *w, uint32_t client, uint64_t in_us)
 {
+    w->clients->client[client].acts_us = w->now_us + in_us;
     world_push(w, (struct event){
                       .at_us = w->now_us + in_us, .kind = EVENT_CLIENT, .from = (uint16_t)client});
 }
@@ -61,6 +62,24 @@ void clients_free(struct world *w)
 {
     free(w->clients->client);
     free(w->clients);
+}
+
+void clients_burst(struct world *w, uint64_t for_us)
+{
+    struct clients *c = w->clients;
+
+    c->burst_until_us = w->now_us + for_us;
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (c->client[i].waits_for == NULL)
+            act_in(w, i, world_chance(w, w->plan->settings.think_us));
+    }
+}
+
+static uint64_t think_us(const struct world *w)
+{
+    const struct plan_settings *s = &w->plan->settings;
+
+    return s->idle_us == 0 || w->now_us < w->clients->burst_until_us ? s->think_us : s->idle_us;
 }
 
 void clients_stop(struct world *w)
@@ -114,35 +133,50 @@ static void check_write(struct operation *o)
         world_fail(w, o->node, "I-19: a condition held, and the write was refused");
 }
 
+/* Answers the revision. */
+static uint64_t check_key(struct node *n, uint32_t key, const char *rule)
+{
+    struct world *w = n->world;
+    const struct fake_store *store = n->host.store;
+    char name[KEY_BYTES + 8];
+    const struct fake_pair *pair;
+    struct kv_record record = {.revision = 0};
+    uint64_t put = 0, revision = ledger_revision(w, key, store->index);
+
+    (void)snprintf(name, sizeof(name), "%ck%07u", KV_SPACE_USER, key);
+    pair = fake_store_find(store, name, KEY_BYTES + 1);
+    if (pair != NULL) {
+        if (kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record) != DKV_OK)
+            world_fail(w, n->number, "I-21: a record is damaged");
+        put = get_u64(record.value.data);
+    }
+    if (record.revision != revision || put != ledger_put(w, key, store->index))
+        world_fail(w, n->number, "%s: a read gives revision %llu of key %u instead of %llu", rule,
+                   (unsigned long long)record.revision, key, (unsigned long long)revision);
+    return revision;
+}
+
+void clients_check_content(struct node *n)
+{
+    const struct plan_settings *s = &n->world->plan->settings;
+
+    for (uint32_t key = 0; key < s->keys + s->cold_keys; key++)
+        (void)check_key(n, key, "I-21");
+}
+
 /* A worker reads the storage as soon as it hears that it may. */
 static void check_read(struct operation *o)
 {
     struct world *w = o->world;
     const struct fake_store *store = w->nodes[o->node]->host.store;
-    char name[KEY_BYTES + 2];
-    const struct fake_pair *pair;
-    struct kv_record record = {.revision = 0};
-    uint64_t put = 0;
 
     if (store->index < o->since)
         world_fail(w, o->node,
                    "I-19: a read sees what was so at entry %llu, and %llu was applied before "
                    "it was asked",
                    (unsigned long long)store->index, (unsigned long long)o->since);
-    (void)snprintf(name, sizeof(name), "%ck%07u", KV_SPACE_USER, o->key);
-    pair = fake_store_find(store, name, KEY_BYTES + 1);
-    if (pair != NULL) {
-        if (kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record) != DKV_OK)
-            world_fail(w, o->node, "I-21: a record is damaged");
-        put = get_u64(record.value.data);
-    }
-    if (record.revision != ledger_revision(w, o->key, store->index) ||
-        put != ledger_put(w, o->key, store->index))
-        world_fail(w, o->node, "I-19: a read gives revision %llu of key %u instead of %llu",
-                   (unsigned long long)record.revision, o->key,
-                   (unsigned long long)ledger_revision(w, o->key, store->index));
     w->clients->client[o->client].known_key = o->key;
-    w->clients->client[o->client].known_revision = record.revision;
+    w->clients->client[o->client].known_revision = check_key(w->nodes[o->node], o->key, "I-19");
 }
 
 static void check_answer(struct operation *o)
@@ -185,7 +219,7 @@ static void on_done(struct request *request)
             client->again = *o;
             act_in(w, o->client, RETRY_US + world_chance(w, RETRY_US));
         } else {
-            act_in(w, o->client, world_chance(w, 2 * w->plan->settings.think_us));
+            act_in(w, o->client, world_chance(w, 2 * think_us(w)));
         }
     }
     free(o);
@@ -267,7 +301,9 @@ static void ask(struct world *w, uint32_t number, struct node *n)
     if (o->command.op != 0)
         encode(o);
     client->waits_for = o;
-    client->gives_up_us = w->now_us + PATIENCE_US;
+    client->acts_us = NEVER;
+    if (world_chance(w, 8) == 0)
+        act_in(w, number, world_chance(w, PATIENCE_US));
     w->clients->open++;
     node_touch(n);
     replica_ask(n->host.replica, &o->head);
@@ -280,8 +316,11 @@ void clients_act(struct world *w, uint32_t number)
     struct client *client = &all->client[number];
     struct node *n;
 
-    if (client->waits_for != NULL || all->are_stopped)
+    if (client->acts_us != w->now_us || all->are_stopped)
         return;
+    if (client->waits_for != NULL) /* its answer is checked all the same when it comes */
+        client->again = *client->waits_for;
+    client->waits_for = NULL;
     n = any_node(w);
     if (n == NULL)
         act_in(w, number, 10 * RETRY_US);

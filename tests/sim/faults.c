@@ -16,48 +16,6 @@ static void look_at_end(struct world *w, const struct node *n, uint64_t for_us)
                                  .from = (uint16_t)n->number});
 }
 
-static void split(struct world *w, uint64_t nodes, uint64_t for_us)
-{
-    for (uint32_t a = 0; a < w->count; a++) {
-        for (uint32_t b = 0; b < w->count; b++) {
-            if (a != b && (nodes >> a & 1) != (nodes >> b & 1))
-                net_cut(w, a, b, for_us);
-        }
-    }
-}
-
-/* What takes two nodes, or many. */
-static void to_net(struct world *w, const struct plan_item *item)
-{
-    uint32_t from = item->node - 1, to = item->to - 1; /* 0 - 1 is no node */
-
-    switch (item->verb) {
-    case PLAN_SPLIT:
-        split(w, item->nodes, item->for_us);
-        return;
-    case PLAN_ISOLATE:
-        if (from < w->count)
-            split(w, 1ull << from, item->for_us);
-        return;
-    case PLAN_LOSS:
-        w->loss_until_us = w->now_us + item->for_us;
-        w->loss_ppm = item->amount;
-        return;
-    default:
-        break;
-    }
-    if (from >= w->count || to >= w->count || from == to)
-        return;
-    if (item->verb == PLAN_CUT)
-        net_cut(w, from, to, item->for_us);
-    if (item->verb == PLAN_RESET)
-        net_reset(w, from, to);
-    if (item->verb == PLAN_SLOW_LINK) {
-        until(w, &w->links[from][to].slow_until_us, item->for_us);
-        w->links[from][to].slow_us = item->amount;
-    }
-}
-
 static void fill_disk(const struct world *w, struct node *n, const struct plan_item *item)
 {
     n->host.may_stop = true; /* where there is no room to start */
@@ -80,6 +38,10 @@ static void to_disk(struct world *w, struct node *n, const struct plan_item *ite
         break;
     case PLAN_FULL_DISK:
         fill_disk(w, n, item);
+        break;
+    case PLAN_IO_ERROR:
+        n->has_io_error = true;
+        fs_mem_fail_at(n->host.fs, item->amount + 1, DKV_EIO);
         break;
     case PLAN_STALL_STORE:
         until(w, &n->store_until_us, item->for_us);
@@ -146,55 +108,67 @@ static uint32_t find_leader(const struct world *w)
     return 1;
 }
 
+/* A plan cannot know who will be a member.  The number of a node that is none counts round those that are. */
+static uint32_t find_node(const struct world *w, uint32_t number)
+{
+    uint32_t there[NODES_MAX], count = 0;
+
+    if (number == PLAN_LEADER)
+        number = find_leader(w);
+    if (number == 0 || (number <= w->count && w->nodes[number - 1]->is_there))
+        return number;
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->nodes[i]->is_there)
+            there[count++] = i + 1;
+    }
+    return count == 0 ? 0 : there[(number - 1) % count];
+}
+
+static bool is_among(const struct plan_item *item, enum plan_verb first, enum plan_verb last)
+{
+    return item->verb >= first && item->verb <= last;
+}
+
+/* False: it was not done. */
+static bool to_node(struct node *n, const struct plan_item *item)
+{
+    if (is_among(item, PLAN_SLOW_DISK, PLAN_NO_SYNC)) {
+        to_disk(n->world, n, item);
+        return true;
+    }
+    if (!node_is_up(n))
+        return false;
+    if (is_among(item, PLAN_SAVE, PLAN_LOSE_STORE)) {
+        losses_carry_out(n, item->verb);
+        return n->world->loser != NULL;
+    }
+    to_process(n, item);
+    return true;
+}
+
 void faults_carry_out(struct world *w, const struct plan_item *planned)
 {
     struct plan_item this = *planned, *item = &this;
-    struct node *n;
 
-    if (item->node == PLAN_LEADER)
-        item->node = find_leader(w);
-    n = item->node == 0 || item->node > w->count ? NULL : w->nodes[item->node - 1];
-    world_note(w, item->node == 0 ? 0 : item->node - 1, "planned", (uint64_t)item->verb,
-               item->for_us);
-    if (losses_are_open(w))
+    item->node = find_node(w, item->node);
+    item->to = find_node(w, item->to);
+    if (item->verb != PLAN_BURST && losses_are_open(w)) {
+        world_note(w, w->loser->number, "holds up a fault", 0, 0);
         return;
-    switch (item->verb) {
-    case PLAN_CUT:
-    case PLAN_SPLIT:
-    case PLAN_ISOLATE:
-    case PLAN_RESET:
-    case PLAN_SLOW_LINK:
-    case PLAN_LOSS:
-        to_net(w, item);
-        break;
-    case PLAN_ADD:
-    case PLAN_REMOVE:
-    case PLAN_REPLACE:
-        members_change(w, item);
-        break;
-    case PLAN_SLOW_DISK:
-    case PLAN_STALL_DISK:
-    case PLAN_STALL_REST:
-    case PLAN_FULL_DISK:
-    case PLAN_STALL_STORE:
-    case PLAN_FULL_STORE:
-    case PLAN_AWAY_STORE:
-    case PLAN_NO_SYNC:
-        if (n != NULL)
-            to_disk(w, n, item);
-        break;
-    case PLAN_SAVE:
-    case PLAN_PUT_BACK:
-    case PLAN_ROT:
-    case PLAN_LOSE_STORE:
-        if (n != NULL && node_is_up(n))
-            losses_carry_out(n, item->verb);
-        break;
-    default:
-        if (n != NULL && node_is_up(n))
-            to_process(n, item);
-        break;
     }
+    world_note(w, item->node == 0 ? 0 : item->node - 1, plan_verb_text(item->verb), item->amount,
+               item->for_us);
+    w->totals.faults += is_among(item, PLAN_CUT, PLAN_LOSS);
+    if (item->verb == PLAN_BURST)
+        clients_burst(w, item->for_us);
+    else if (item->verb == PLAN_FLAP)
+        partitions_flap(w, (uint32_t)(planned - w->plan->items));
+    else if (is_among(item, PLAN_CUT, PLAN_LOSS))
+        partitions_carry_out(w, item);
+    else if (is_among(item, PLAN_ADD, PLAN_LEAD))
+        members_change(w, item);
+    else if (item->node != 0)
+        w->totals.faults += to_node(w->nodes[item->node - 1], item);
 }
 
 void faults_heal(struct world *w)
@@ -215,6 +189,7 @@ void faults_heal(struct world *w)
         }
         for (uint32_t to = 0; to < w->count; to++) {
             w->links[i][to].cut_until_us = w->links[i][to].slow_until_us = w->now_us;
+            w->links[i][to].clog_until_us = w->now_us;
             if (to != i)
                 net_look_later(w, i, to, 1000);
         }

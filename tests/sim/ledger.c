@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
@@ -111,19 +112,9 @@ void ledger_commit(struct world *w, uint32_t node, raft_index index, raft_term t
 
 /* --- what it does --- */
 
-static uint64_t hash_of(const struct raft_entry *e)
+uint64_t ledger_hash(const struct raft_entry *e)
 {
-    const uint8_t *at = e->data;
-    uint64_t h = e->type, left = e->len, word = 0;
-
-    for (; left >= 8; left -= 8, at += 8) {
-        memcpy(&word, at, 8);
-        h = (h ^ word) * 0x9e3779b97f4a7c15u;
-        h ^= h >> 32;
-    }
-    for (; left > 0; left--)
-        h = (h ^ *at++) * 0x100000001b3u;
-    return h | 1;
+    return (XXH3_64bits(e->data, e->len) + 2 * e->type) | 1;
 }
 
 static struct key *find_key(struct world *w, struct dkv_slice name)
@@ -216,11 +207,11 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
                        (unsigned long long)e->index);
         r = record_at(l, e->index);
         if (e->index == l->applied + 1) {
-            r->hash = hash_of(e);
+            r->hash = ledger_hash(e);
             r->result = judge(w, n->number, e);
             l->applied = e->index;
         }
-        if (r->term != e->term || r->hash != hash_of(e))
+        if (r->term != e->term || r->hash != ledger_hash(e))
             world_fail(w, n->number, "I-5: applies something else as entry %llu than others",
                        (unsigned long long)e->index);
         if (r->result.outcome != result->outcome || r->result.revision != result->revision)

@@ -22,7 +22,8 @@ static bool is_well(const struct world *w, uint32_t n)
         r->is_restoring || r->raft->hard.lost_term != 0 || node->rot.path[0] != '\0')
         return false;
     for (uint32_t i = 0; i < w->count; i++) {
-        if (i != n && (!w->links[n][i].is_up || w->now_us < w->links[n][i].cut_until_us))
+        if (i != n && w->nodes[i]->is_there &&
+            (!w->links[n][i].is_up || w->now_us < w->links[n][i].cut_until_us))
             return false;
     }
     return true;
@@ -33,6 +34,8 @@ static bool are_all_well(const struct world *w, bool needs_leader)
     uint32_t leaders = 0;
 
     for (uint32_t i = 0; i < w->count; i++) {
+        if (!w->nodes[i]->is_there)
+            continue;
         if (!is_well(w, i))
             return false;
         leaders += w->nodes[i]->host.replica->role == RAFT_LEADER;
@@ -182,7 +185,7 @@ void losses_carry_out(struct node *n, enum plan_verb verb)
 {
     if (verb == PLAN_SAVE)
         save(n);
-    else if (!are_all_well(n->world, true))
+    else if (!members_are_calm(n->world) || !are_all_well(n->world, true))
         world_note(n->world, n->number, "may not lose anything now", (uint64_t)verb, 0);
     else if (verb == PLAN_PUT_BACK)
         put_back(n);

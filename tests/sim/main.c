@@ -10,12 +10,13 @@
 enum { JOBS_MAX = 64 };
 
 static const char usage[] =
-    "usage: dkv-sim [--profile light|swarm|heavy] [--minutes N] --seed N | --seeds A..B\n"
+    "usage: dkv-sim [--profile NAME] [--minutes N] --seed N | --seeds A..B\n"
     "       dkv-sim --plan FILE...\n"
     "\n"
     "Runs clusters of replicas in virtual time and checks what dkv promises after every event.\n"
     "\n"
-    "  --profile NAME  what the plans of seeds are like [swarm]\n"
+    "  --profile NAME  what the plans of seeds are like: light, swarm, heavy, members, long "
+    "[swarm]\n"
     "  --minutes N     simulated, before everything heals [10]\n"
     "  --jobs N        runs at a time [1]\n"
     "  --stop          begins no more runs when one has failed\n"
@@ -35,7 +36,7 @@ struct options {
 };
 
 static struct {
-    uint64_t runs, failed, events, writes, reads, elections, seconds;
+    uint64_t runs, failed, events, writes, reads, elections, changes, faults, seconds;
     double cpu_s;
 } totals;
 
@@ -68,6 +69,8 @@ static void report(struct run *run, struct plan *plan, const struct options *o)
         totals.writes += run->writes;
         totals.reads += run->reads;
         totals.elections += run->elections;
+        totals.changes += run->changes;
+        totals.faults += run->faults;
         totals.seconds += plan->settings.seconds;
         totals.cpu_s += run->cpu_s;
     }
@@ -205,7 +208,8 @@ int main(int argc, char **argv)
     if (totals.cpu_s > 0)
         printf(" (%.0f x real time, %.2f million events/s)", (double)totals.seconds / totals.cpu_s,
                (double)totals.events / totals.cpu_s / 1e6);
-    printf(", %" PRIu64 " writes, %" PRIu64 " reads, %" PRIu64 " elections\n", totals.writes,
-           totals.reads, totals.elections);
+    printf(", %" PRIu64 " writes, %" PRIu64 " reads, %" PRIu64 " elections, %" PRIu64
+           " changes, %" PRIu64 " faults\n",
+           totals.writes, totals.reads, totals.elections, totals.changes, totals.faults);
     return totals.failed == 0 ? 0 : 1;
 }

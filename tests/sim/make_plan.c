@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "fs_mem.h"
+#include "host.h"
 #include "plan.h"
 
 struct fault {
@@ -22,12 +22,19 @@ static const struct fault faults[] = {
     {PLAN_CUT, 8, 8000, 0},
     {PLAN_SPLIT, 8, 8000, 0},
     {PLAN_ISOLATE, 8, 8000, 0},
+    {PLAN_DEAF, 3, 4000, 0},
+    {PLAN_MUTE, 3, 4000, 0},
+    {PLAN_BRIDGE, 4, 8000, 0},
+    {PLAN_RING, 3, 8000, 0},
+    {PLAN_FLAP, 4, 8000, 1000000},
+    {PLAN_CLOG, 4, 3000, 0},
     {PLAN_RESET, 6, 0, 0},
     {PLAN_SLOW_LINK, 6, 8000, 600000},
     {PLAN_LOSS, 4, 8000, 300000},
     {PLAN_SLOW_DISK, 6, 8000, 100000},
     {PLAN_STALL_DISK, 6, 6000, 0},
     {PLAN_FULL_DISK, 4, 8000, 400000},
+    {PLAN_IO_ERROR, 3, 0, 60},
     {PLAN_STALL_STORE, 5, 6000, 0},
     {PLAN_FULL_STORE, 3, 6000, 0},
     {PLAN_AWAY_STORE, 3, 6000, 0},
@@ -41,6 +48,8 @@ static const struct fault faults[] = {
     {PLAN_ADD, 8, 0, 0},
     {PLAN_REMOVE, 8, 0, 0},
     {PLAN_REPLACE, 8, 0, 0},
+    {PLAN_DEMOTE, 6, 0, 0},
+    {PLAN_LEAD, 6, 0, 0},
 };
 enum { FAULTS_COUNT = sizeof(faults) / sizeof(faults[0]) };
 
@@ -49,14 +58,15 @@ struct profile {
     uint64_t nodes, clients, think_us;
     uint64_t pause_ms; /* between two faults, on the average */
     bool is_drawn;     /* its faults and its numbers */
-    bool has_changes;  /* of members; then no disk forgets what it had promised to keep */
+    bool has_changes;  /* of members, whatever is drawn */
+    uint64_t
+        calm_ms; /* between two groups of faults, on the average; clients are almost idle then */
 };
 
 static const struct profile profiles[] = {
-    {"light", 3, 4, 78000, 60000, false, false},
-    {"swarm", 0, 0, 0, 0, true, false},
-    {"heavy", 5, 16, 28000, 4000, false, false},
-    {"members", 0, 0, 0, 0, true, true},
+    {"light", 3, 4, 78000, 60000, false, false, 0}, {"swarm", 0, 0, 0, 0, true, false, 0},
+    {"heavy", 5, 16, 28000, 4000, false, false, 0}, {"members", 0, 0, 0, 0, true, true, 0},
+    {"long", 0, 0, 0, 0, true, true, 120000},
 };
 
 static uint64_t between(struct rng *rng, uint64_t min, uint64_t max)
@@ -68,6 +78,7 @@ static void set_common(struct plan_settings *s, uint64_t seed, uint64_t seconds)
 {
     *s = (struct plan_settings){.seed = seed,
                                 .seconds = seconds,
+                                .nodes_max = 9,
                                 .keys = 4,
                                 .cold_keys = 20,
                                 .value_max = 200,
@@ -85,6 +96,7 @@ static void draw(struct rng *rng, struct plan_settings *s)
     static const uint8_t sizes[] = {3, 3, 3, 4, 5, 5, 6, 7, 9};
 
     s->nodes = sizes[rng_below(rng, sizeof(sizes))];
+    s->nodes_max = s->nodes < 7 ? s->nodes + 2 : 9;
     s->in_memory = rng_below(rng, 2);
     s->clients = between(rng, 2, 8);
     s->think_us = between(rng, 30000, 150000);
@@ -95,12 +107,23 @@ static void draw(struct rng *rng, struct plan_settings *s)
     s->delay_us = between(rng, 50, 5000);
     s->jitter_us = between(rng, 50, 10000);
     s->loss_ppm = rng_below(rng, 3) == 0 ? rng_below(rng, 20000) : 0;
-    s->duplicate_ppm = rng_below(rng, 3) == 0 ? rng_below(rng, 100000) : 0;
+    s->duplicate_ppm = rng_below(rng, 3) == 0 ? rng_below(rng, 500000) >> rng_below(rng, 4) : 0;
+    s->queue_frames = rng_below(rng, 6) == 0 ? between(rng, 2, 20) : 0;
     s->reorder_ppm = rng_below(rng, 3) == 0 ? rng_below(rng, 100000) : 0;
     s->disk_us = between(rng, 50, 3000);
     s->drift_ppm = rng_below(rng, 2) * 100000;
     s->check_ms = rng_below(rng, 3) == 0 ? between(rng, 500, 20000) : 0;
-    s->log_bytes = 128u << (10 + rng_below(rng, 5));
+    s->log_bytes = 32u << (10 + rng_below(rng, rng_below(rng, 4) == 0 ? 7 : 4));
+}
+
+/* Of the first members each number is as likely as another.  Those that join take any side. */
+static uint64_t choose_side(struct rng *rng, uint64_t nodes)
+{
+    uint64_t side = 0, size = between(rng, 1, nodes - 1);
+
+    while ((uint64_t)__builtin_popcountll(side) < size)
+        side |= 1ull << rng_below(rng, nodes);
+    return side | rng_below(rng, 1ull << (HOSTS_MAX - nodes)) << nodes;
 }
 
 static void choose(struct rng *rng, const struct fault *fault, const struct plan_settings *s,
@@ -112,17 +135,14 @@ static void choose(struct rng *rng, const struct fault *fault, const struct plan
             1000 * between(rng, 50, rng_below(rng, 4) == 0 ? 3 * fault->for_ms : fault->for_ms);
     if (fault->amount != 0)
         item->amount = rng_below(rng, fault->amount);
-    if (fault->verb == PLAN_LOSS)
+    if (fault->verb == PLAN_SPLIT || fault->verb == PLAN_BRIDGE || fault->verb == PLAN_FLAP)
+        item->nodes = choose_side(rng, s->nodes);
+    if (fault->verb == PLAN_LOSS || fault->verb == PLAN_SPLIT || fault->verb == PLAN_FLAP ||
+        fault->verb == PLAN_RING || fault->verb == PLAN_ADD)
         return;
-    if (fault->verb == PLAN_SPLIT) {
-        item->nodes = 1 + rng_below(rng, (1u << s->nodes) - 2);
-        return;
-    }
-    item->node = (uint32_t)between(rng, 1, s->nodes);
-    if (fault->verb == PLAN_REMOVE || fault->verb == PLAN_REPLACE)
-        item->node = (uint32_t)between(rng, 1, 2 * s->nodes); /* also one that has joined */
+    item->node = (uint32_t)between(rng, 1, HOSTS_MAX);
     if (fault->verb == PLAN_CUT || fault->verb == PLAN_RESET || fault->verb == PLAN_SLOW_LINK)
-        item->to = 1 + (item->node + (uint32_t)rng_below(rng, s->nodes - 1)) % (uint32_t)s->nodes;
+        item->to = 1 + (item->node + (uint32_t)rng_below(rng, s->nodes - 1)) % HOSTS_MAX;
     if (rng_below(rng, 3) == 0 && fault->verb != PLAN_SAVE)
         item->node = PLAN_LEADER; /* whoever that is: there is more to lose */
     if (fault->verb == PLAN_POWER || fault->verb == PLAN_POWER_AT)
@@ -132,7 +152,7 @@ static void choose(struct rng *rng, const struct fault *fault, const struct plan
 /* The power of all fails at once, now and then. */
 static void add_black_out(struct rng *rng, struct plan *plan, struct plan_item item)
 {
-    for (uint32_t n = 1; n <= plan->settings.nodes; n++) {
+    for (uint32_t n = 1; n <= HOSTS_MAX; n++) {
         item.node = n;
         item.mode = (uint32_t)rng_below(rng, FS_MEM_CRASH_MODES);
         item.for_us = 1000 * between(rng, 100, 3000);
@@ -164,37 +184,81 @@ static void add_lost_entries(struct rng *rng, struct plan *plan, uint64_t at_us)
     plan_add(plan, &item);
 }
 
-static void add_put_back(struct rng *rng, struct plan *plan, struct plan_item item)
+static void add_later(struct rng *rng, struct plan *plan, struct plan_item item,
+                      enum plan_verb verb)
 {
-    item.verb = PLAN_PUT_BACK;
+    item.verb = verb;
     item.at_us += 1000 * between(rng, 500, 20000);
     plan_add(plan, &item);
 }
 
-static void add_faults(struct rng *rng, struct plan *plan, uint64_t pause_ms, const bool *is_on)
+/* More nodes are clogged one after another, and come free in another order ("swizzle"). */
+static void add_clogs(struct rng *rng, struct plan *plan, struct plan_item item)
 {
-    uint64_t at_us = 3000000, end_us = plan->settings.seconds * 1000000;
+    for (uint64_t left = rng_below(rng, plan->settings.nodes); left > 0; left--) {
+        item.at_us += 1000 * between(rng, 1, 500);
+        item.node = (uint32_t)between(rng, 1, HOSTS_MAX);
+        item.for_us = 1000 * between(rng, 50, 3000);
+        plan_add(plan, &item);
+    }
+}
 
+static void add_fault(struct rng *rng, struct plan *plan, const bool *is_on, uint64_t at_us)
+{
+    struct plan_item item = {.at_us = at_us, .mode = FS_MEM_LOSE_ALL};
+    const struct fault *fault;
+
+    do
+        fault = &faults[rng_below(rng, FAULTS_COUNT)];
+    while (!is_on[fault - faults] || rng_below(rng, 10) >= fault->weight);
+    choose(rng, fault, &plan->settings, &item);
+    if (item.verb == PLAN_POWER && rng_below(rng, 6) == 0)
+        add_black_out(rng, plan, item);
+    else
+        plan_add(plan, &item);
+    if (item.verb == PLAN_SAVE)
+        add_later(rng, plan, item, PLAN_PUT_BACK);
+    if (item.verb == PLAN_DEMOTE)
+        add_later(rng, plan, (struct plan_item){.at_us = at_us}, PLAN_PROMOTE);
+    if (item.verb == PLAN_CLOG)
+        add_clogs(rng, plan, item);
+    if (item.verb == PLAN_STALL_DISK && rng_below(rng, 3) == 0)
+        add_lost_entries(rng, plan, at_us);
+    if (item.verb == PLAN_REPLACE && rng_below(rng, 2) == 0) { /* because it is dead */
+        item.verb = PLAN_KILL;
+        item.for_us = 1000 * between(rng, 5000, 30000);
+        plan_add(plan, &item);
+    }
+}
+
+static void add_faults(struct rng *rng, struct plan *plan, uint64_t pause_ms, const bool *is_on,
+                       uint64_t at_us, uint64_t end_us)
+{
     for (;;) {
-        const struct fault *fault = &faults[rng_below(rng, FAULTS_COUNT)];
-        struct plan_item item = {.mode = FS_MEM_LOSE_ALL};
-
-        if (!is_on[fault - faults] || rng_below(rng, 10) >= fault->weight)
-            continue;
         /* What comes together finds more than what comes alone. */
         at_us += 1000 * between(rng, 1, rng_below(rng, 3) == 0 ? 300 : 2 * pause_ms);
         if (at_us >= end_us)
             return;
-        item.at_us = at_us;
-        choose(rng, fault, &plan->settings, &item);
-        if (item.verb == PLAN_POWER && rng_below(rng, 6) == 0)
-            add_black_out(rng, plan, item);
-        else
-            plan_add(plan, &item);
-        if (item.verb == PLAN_SAVE)
-            add_put_back(rng, plan, item);
-        if (item.verb == PLAN_STALL_DISK && rng_below(rng, 3) == 0)
-            add_lost_entries(rng, plan, at_us);
+        add_fault(rng, plan, is_on, at_us);
+    }
+}
+
+/* As most clusters live: three to five nodes, and now and then some bad seconds.  Clients are busy from before
+ * the first fault of a group until after the last has begun. */
+static void add_groups(struct rng *rng, struct plan *plan, uint64_t calm_ms, const bool *is_on)
+{
+    struct plan_settings *s = &plan->settings;
+
+    s->nodes = rng_below(rng, 4) == 0 ? 5 : 3;
+    s->nodes_max = s->nodes == 3 ? 4 : 5;
+    s->idle_us = 3000000 * s->clients;
+    for (uint64_t at_us = 3000000; at_us < s->seconds * 1000000;) {
+        uint64_t for_us = 1000 * between(rng, 1000, 7000);
+
+        plan_add(plan, &(struct plan_item){
+                           .at_us = at_us, .verb = PLAN_BURST, .for_us = for_us + 2000000});
+        add_faults(rng, plan, 1000, is_on, at_us, at_us + for_us);
+        at_us += for_us + 1000 * rng_below(rng, 2 * calm_ms);
     }
 }
 
@@ -208,15 +272,11 @@ static void draw_faults(struct rng *rng, bool *is_on)
         is_on[0] = true;
 }
 
-static void choose_kinds(bool has_changes, bool *is_on)
+static void set_changes(bool *is_on, bool has_changes)
 {
     for (uint32_t i = 0; i < FAULTS_COUNT; i++) {
-        enum plan_verb verb = faults[i].verb;
-
-        if (verb == PLAN_ADD || verb == PLAN_REMOVE || verb == PLAN_REPLACE)
+        if (faults[i].verb >= PLAN_ADD && faults[i].verb <= PLAN_PROMOTE)
             is_on[i] = has_changes;
-        else if (has_changes && verb >= PLAN_DAMAGE && verb <= PLAN_LOSE_STORE)
-            is_on[i] = false;
     }
 }
 
@@ -247,7 +307,11 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         draw_faults(&rng, is_on);
         pause_ms = between(&rng, 500, 10000);
     }
-    choose_kinds(p->has_changes, is_on);
-    add_faults(&rng, plan_out, pause_ms, is_on);
+    if (p->has_changes || !p->is_drawn)
+        set_changes(is_on, p->has_changes);
+    if (p->calm_ms != 0)
+        add_groups(&rng, plan_out, p->calm_ms, is_on);
+    else
+        add_faults(&rng, plan_out, pause_ms, is_on, 3000000, seconds * 1000000);
     return true;
 }

@@ -9,13 +9,14 @@
 
 #include "base/mem.h"
 
-enum { LOOK_US = 300000, TRIES = 40 };
+enum { LOOK_US = 300000, TRIES = 10, VOTERS_MIN = 3 };
 
 struct change {
     struct request_members request;
     struct world *world;
-    uint32_t node; /* the new one; NODES_MAX: nobody is new */
-    uint32_t tries;
+    uint32_t node;  /* the new one; NODES_MAX: nobody is new */
+    uint32_t about; /* who is removed, demoted or promoted */
+    uint32_t asked, tries;
     bool is_open, is_over;
 };
 
@@ -36,6 +37,11 @@ static bool reach(const struct world *w, uint32_t from, uint32_t to)
            w->now_us >= w->links[to][from].cut_until_us;
 }
 
+static bool is_member(const struct world *w, uint32_t node)
+{
+    return (past_members_now(w).all >> node & 1) != 0;
+}
+
 /* --- the operator --- */
 
 static void on_done(struct request *request)
@@ -43,10 +49,17 @@ static void on_done(struct request *request)
     struct change *c = container_of(request, struct change, request.head);
 
     c->is_open = false;
+    if (request->status == DKV_OK) /* maybe by the turn that is not over yet */
+        check_commit(c->world->nodes[c->asked]);
     /* What was refused stays undone; what may have happened is asked for again, and is done once all the same. */
     c->is_over = request->status != DKV_EUNCERTAIN && request->status != DKV_EUNAVAIL &&
                  request->status != DKV_ECANCELED && request->status != DKV_ENOENT;
-    c->world->totals.changes += request->status == DKV_OK;
+    if (request->status == DKV_OK && c->request.action == MEMBER_PROMOTE)
+        c->world->nodes[c->about]->is_demoted = false;
+    if (request->status == DKV_OK && c->request.action == MEMBER_REMOVE &&
+        is_member(c->world, c->about))
+        world_fail(c->world, c->about,
+                   "D3-9: its removal is said to be done, and is not committed");
     world_note(c->world, 0, "members: answered", (uint64_t)-request->status, c->request.action);
 }
 
@@ -57,6 +70,7 @@ static void ask(struct world *w, struct change *c)
     if (!node_is_up(w->nodes[n]) || w->now_us < w->nodes[n]->paused_until_us)
         return;
     c->is_open = true;
+    c->asked = n;
     c->tries++;
     c->request.head = (struct request){.kind = REQUEST_MEMBERS, .done = on_done};
     node_touch(w->nodes[n]);
@@ -109,105 +123,131 @@ static void begin(struct world *w, uint32_t node)
 
 /* --- who leaves --- */
 
-/* The newest entry about members that it knows to be committed, and that has it among them. */
-static void note_membership(struct node *n)
+void members_leave(struct node *n)
 {
-    raft_index index;
-
-    if (replica_members_are_settled(n->host.replica, &index) &&
-        replica_member(n->host.replica, n->number + 1) != NULL && index > n->joined_index)
-        n->joined_index = index;
+    if (is_member(n->world, n->number))
+        world_fail(n->world, n->number, "R-M10: a member is told that it was removed");
+    world_note(n->world, n->number, "was removed", 0, 0);
+    n->is_there = false;
+    n->has_left = true;
+    node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
+    losses_free(n);
+    host_replace_disk(&n->host, fs_mem_new()); /* others can use the memory */
 }
 
-static bool is_told_removed(const struct world *w, uint32_t node)
+/* It was removed, and so were all that it knows.  Nobody can tell it, so the operator stops it. */
+static bool is_forgotten(const struct world *w, uint32_t node)
 {
-    raft_index index, own = w->nodes[node]->joined_index;
+    if (!node_is_up(w->nodes[node]) || is_member(w, node))
+        return false;
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (is_member(w, i) && replica_member(w->nodes[node]->host.replica, i + 1) != NULL)
+            return false;
+    }
+    return true;
+}
+
+/* --- step by step --- */
+
+bool members_are_calm(const struct world *w)
+{
+    struct member_sets now = past_members_now(w);
 
     for (uint32_t i = 0; i < w->count; i++) {
-        const struct replica *r = w->nodes[i]->host.replica;
-
-        if (i != node && reach(w, node, i) && replica_members_are_settled(r, &index) &&
-            replica_member(r, node + 1) == NULL && replica_leader(r) != node + 1 &&
-            replica_member(r, i + 1) != NULL && index > own)
-            return true;
+        if (w->nodes[i]->is_there != is_member(w, i))
+            return false;
     }
-    return false;
+    return w->changes_count == 0 && now.outgoing == 0;
 }
-
-static void leave(struct world *w, uint32_t node)
-{
-    world_note(w, node, "was removed", 0, 0);
-    w->nodes[node]->is_there = false;
-    node_end(w->nodes[node], END_STOP, FS_MEM_KEEP_ALL, 0);
-}
-
-/* --- */
 
 void members_look(struct world *w)
 {
-    bool is_open = false;
+    for (uint32_t i = w->changes_count; i > 0; i--) {
+        struct change *c = w->changes[i - 1];
 
-    for (uint32_t i = 0; i < w->changes_count; i++) {
-        struct change *c = w->changes[i];
-
-        if (c->is_over || (!c->is_open && (w->is_healed || c->tries >= TRIES)))
+        if (!c->is_open && (c->is_over || w->is_healed || c->tries >= TRIES)) {
+            free(c);
+            w->changes[i - 1] = w->changes[--w->changes_count];
             continue;
-        is_open = true;
-        if (c->node != NODES_MAX && !w->nodes[c->node]->is_there)
+        }
+        if (c->node != NODES_MAX && w->nodes[c->node]->members_count == 0)
             want_to_join(w, c->node);
         if (!c->is_open)
             ask(w, c);
     }
     for (uint32_t i = 0; i < w->count; i++) {
-        if (node_is_up(w->nodes[i]))
-            note_membership(w->nodes[i]);
-        if (!w->nodes[i]->is_there && !w->nodes[i]->has_left && w->nodes[i]->members_count == 0)
+        if (!w->nodes[i]->is_there && !w->nodes[i]->has_left)
             begin(w, i);
-        else if (node_is_up(w->nodes[i]) && is_told_removed(w, i)) {
-            w->nodes[i]->has_left = true;
-            leave(w, i);
-        }
+        else if (is_forgotten(w, i))
+            members_leave(w->nodes[i]);
     }
-    w->members_are_open = is_open;
     look_later(w);
 }
 
 static uint32_t make_room(struct world *w)
 {
-    uint32_t node = w->count;
+    uint32_t node = w->count++;
 
-    if (node == NODES_MAX)
-        return NODES_MAX;
     w->nodes[node] = node_new(w, node);
     w->nodes[node]->is_there = false;
-    w->count++;
     return node;
+}
+
+static void add_change(struct world *w, enum member_action action, uint32_t about)
+{
+    bool is_new = action == MEMBER_ADD || action == MEMBER_REPLACE;
+    struct change *c;
+
+    if (w->changes_count == CHANGES_MAX || (is_new && w->count == NODES_MAX))
+        return;
+    c = w->changes[w->changes_count++] = xcalloc(1, sizeof(*c));
+    *c = (struct change){.world = w, .about = about, .node = is_new ? make_room(w) : NODES_MAX};
+    c->request.action = action;
+    name_of(c->request.name, is_new ? c->node : about);
+    if (action == MEMBER_REPLACE) {
+        name_of(c->request.old, about);
+        w->nodes[c->node]->replaces = 1u << about;
+    }
+    if (action == MEMBER_REPLACE || action == MEMBER_REMOVE)
+        w->nodes[about]->is_to_leave = true;
+    if (action == MEMBER_DEMOTE) {
+        w->nodes[about]->is_demoted = true;
+        w->nodes[about]->replaces = 0;
+    }
+    if (!w->members_are_watched)
+        look_later(w);
+    w->members_are_watched = true;
+}
+
+/* Also if all that was ever asked for is done. */
+static bool can_do_without(const struct world *w, uint32_t node)
+{
+    uint32_t voters = past_members_now(w).voters, left = 0;
+
+    for (uint32_t i = 0; i < w->count; i++)
+        left += i != node && (voters >> i & 1) != 0 && !w->nodes[i]->is_to_leave &&
+                !w->nodes[i]->is_demoted;
+    return left >= VOTERS_MIN;
 }
 
 void members_change(struct world *w, const struct plan_item *item)
 {
-    uint32_t old = item->node - 1;
-    struct change *c;
+    uint32_t node = item->node - 1, size = (uint32_t)__builtin_popcount(past_members_now(w).all);
 
-    if (w->changes_count == CHANGES_MAX || (item->verb != PLAN_ADD && old >= w->count))
-        return;
-    c = xcalloc(1, sizeof(*c));
-    c->world = w;
-    c->node = item->verb == PLAN_REMOVE ? NODES_MAX : make_room(w);
-    if (c->node == NODES_MAX && item->verb != PLAN_REMOVE) {
-        free(c);
-        return;
+    if (item->verb == PLAN_ADD && size + w->changes_count < w->plan->settings.nodes_max)
+        add_change(w, MEMBER_ADD, 0);
+    for (uint32_t i = 0; i < w->count && item->verb == PLAN_PROMOTE; i++) {
+        if (w->nodes[i]->is_demoted && is_member(w, i))
+            add_change(w, MEMBER_PROMOTE, i);
     }
-    name_of(c->request.name, item->verb == PLAN_REMOVE ? old : c->node);
+    if (node >= w->count)
+        return;
     if (item->verb == PLAN_REPLACE)
-        name_of(c->request.old, old);
-    c->request.action = item->verb == PLAN_ADD      ? MEMBER_ADD
-                        : item->verb == PLAN_REMOVE ? MEMBER_REMOVE
-                                                    : MEMBER_REPLACE;
-    if (w->changes_count == 0)
-        look_later(w);
-    w->changes[w->changes_count++] = c;
-    w->members_are_open = true;
+        add_change(w, MEMBER_REPLACE, node);
+    if (item->verb == PLAN_LEAD)
+        add_change(w, MEMBER_LEAD, node);
+    if ((item->verb == PLAN_REMOVE || item->verb == PLAN_DEMOTE) && can_do_without(w, node))
+        add_change(w, item->verb == PLAN_REMOVE ? MEMBER_REMOVE : MEMBER_DEMOTE, node);
 }
 
 /* Requests that are open belong to replicas that are gone by now. */

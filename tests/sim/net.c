@@ -10,6 +10,7 @@
 
 enum {
     CONNECT_US = 20000,  /* until a lost connection is made again, on the average */
+    AGAIN_US = 1000000,  /* after a refusal, at most */
     GIVE_UP_US = 2000000 /* a connection whose frames do not arrive breaks after that */
 };
 
@@ -40,6 +41,13 @@ static bool is_lost(struct world *w, const struct link *link)
            (ppm != 0 && !w->is_healed && world_chance(w, 1000000) < ppm);
 }
 
+static bool is_full(const struct world *w, const struct link *link)
+{
+    uint64_t most = w->plan->settings.queue_frames;
+
+    return most != 0 && link->frames >= most && !w->is_healed;
+}
+
 static uint64_t arrival(struct world *w, struct link *link, bool is_urgent)
 {
     const struct plan_settings *s = &w->plan->settings;
@@ -47,6 +55,8 @@ static uint64_t arrival(struct world *w, struct link *link, bool is_urgent)
 
     if (w->now_us < link->slow_until_us)
         at_us += link->slow_us;
+    if (w->now_us < link->clog_until_us)
+        at_us += link->clog_until_us - w->now_us;
     if (s->reorder_ppm != 0 && !w->is_healed && world_chance(w, 1000000) < s->reorder_ppm)
         return at_us + world_chance(w, 20 * s->delay_us); /* others overtake it */
     if (at_us < link->last_us[is_urgent])
@@ -65,6 +75,7 @@ static void send_one(struct world *w, uint32_t from, uint32_t to, enum frame_typ
                           .to = (uint16_t)to,
                           .epoch = link->epoch};
 
+    link->frames++;
     event.at_us = arrival(w, link, is_urgent);
     event.payload = blob_try((uint32_t)payload->len);
     memcpy(event.payload->bytes, payload->data, payload->len);
@@ -78,7 +89,7 @@ static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
     uint64_t twice = type == FRAME_FORWARD ? 0 : w->plan->settings.duplicate_ppm;
 
-    if (!is_reachable(ctx, to) || n->is_dying)
+    if (!is_reachable(ctx, to) || n->is_dying || is_full(w, &w->links[n->number][to - 1]))
         return false;
     w->totals.frames++;
     w->totals.snapshots += type == FRAME_SNAPSHOT_CHUNK;
@@ -129,10 +140,13 @@ void net_deliver(struct world *w, struct event *frame)
             return;
         }
         node_touch(to);
+        w->links[frame->to][frame->from].appends = 0;
+        w->links[frame->to][frame->from].heard_us = w->now_us;
         w->trace = w->trace * 31 + w->now_us + frame->payload->len;
         replica_frame(to->host.replica, frame->from + 1u, frame->frame_type, frame->payload);
         node_touched(to);
     }
+    w->links[frame->from][frame->to].frames--;
     blob_unref(frame->payload);
 }
 
@@ -144,6 +158,7 @@ static void greet(struct world *w, uint32_t from, uint32_t to)
     struct link *link = &w->links[from][to];
 
     link->is_up = true;
+    link->appends = 0;
     link->last_us[0] = link->last_us[1] = 0;
     node_touch(b);
     if (a->host.remembers[to].term != 0)
@@ -179,6 +194,28 @@ void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us)
                                  .to = (uint16_t)to});
 }
 
+/* The answer to a greeting, as in core/node/node_peers.c. */
+static void call(struct world *w, uint32_t from, uint32_t to)
+{
+    struct node *a = w->nodes[from], *b = w->nodes[to];
+    struct link *link = &w->links[from][to], *back = &w->links[to][from];
+    const struct replica *r = b->host.replica;
+
+    if (replica_member(r, from + 1) != NULL) {
+        greet(w, from, to);
+    } else if (replica_was_removed(r, from + 1, a->members_index)) {
+        members_leave(a);
+    } else if (replica_admits_stranger(r, from + 1, a->members_index)) {
+        back->is_stranger = back->is_stranger || !back->is_wanted;
+        back->is_wanted = b->has_guests = true;
+        net_look_later(w, to, from, world_chance(w, CONNECT_US));
+        greet(w, from, to);
+    } else if (link->again_us <= w->now_us) {
+        link->again_us = w->now_us + AGAIN_US - world_chance(w, AGAIN_US / 2);
+        net_look_later(w, from, to, link->again_us - w->now_us);
+    }
+}
+
 void net_look(struct world *w, uint32_t from, uint32_t to)
 {
     struct link *link = &w->links[from][to];
@@ -187,19 +224,58 @@ void net_look(struct world *w, uint32_t from, uint32_t to)
 
     if (link->is_up && !can)
         lose(w, from, to);
-    else if (!link->is_up && can)
-        greet(w, from, to);
+    else if (!link->is_up && can && link->is_wanted)
+        call(w, from, to);
+}
+
+static void follow_member(struct node *n, uint32_t other)
+{
+    struct world *w = n->world;
+    struct link *link = &w->links[n->number][other];
+    bool is_member = replica_member(n->host.replica, other + 1) != NULL;
+
+    if (link->is_wanted && !is_member && replica_keeps_guest(n->host.replica, other + 1)) {
+        n->has_guests = true;
+        return;
+    }
+    if (link->is_wanted && (!is_member || link->is_stranger)) {
+        net_reset(w, n->number, other);
+        net_reset(w, other, n->number);
+    }
+    if (is_member && !link->is_wanted)
+        net_look_later(w, n->number, other, world_chance(w, CONNECT_US));
+    link->is_wanted = is_member;
+    link->is_stranger = false;
+}
+
+void net_follow_members(struct node *n)
+{
+    const struct replica *r = n->host.replica;
+    raft_index index;
+
+    if (replica_members_are_settled(r, &index) && index > n->members_index &&
+        replica_member(r, n->number + 1) != NULL)
+        n->members_index = index;
+    if (n->members_version == replica_members_version(r) && !n->has_guests)
+        return;
+    n->members_version = replica_members_version(r);
+    n->has_guests = false;
+    for (uint32_t i = 0; i < n->world->count; i++) {
+        if (i != n->number)
+            follow_member(n, i);
+    }
 }
 
 void net_node_changed(struct world *w, uint32_t n)
 {
     bool is_up = node_is_up(w->nodes[n]);
 
+    w->nodes[n]->members_version = NEVER;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i == n)
             continue;
         if (!is_up) { /* frames that it has sent are lost with its sockets */
-            w->links[n][i].is_up = false;
+            w->links[n][i].is_up = w->links[n][i].is_wanted = false;
             w->links[n][i].epoch++;
             w->links[i][n].epoch++;
         }

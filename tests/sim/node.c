@@ -93,7 +93,7 @@ static bool has_ended(struct node *n)
 
     if (n->host.e.exit_code == 0 && !fs_mem_is_off(n->host.fs))
         return false;
-    if (!n->host.may_stop && has_power && n->rot.path[0] == '\0')
+    if (!n->host.may_stop && !n->has_io_error && has_power && n->rot.path[0] == '\0')
         world_fail(w, n->number, "the process ended by itself with code %d: %s",
                    n->host.e.exit_code, n->host.e.why);
     node_end(n, has_power ? END_KILL : END_POWER, n->mode, START_AGAIN_US);
@@ -130,6 +130,7 @@ static void turn(struct node *n)
     if (has_ended(n))
         return;
     check_turn(n);
+    net_follow_members(n);
     deadline = replica_deadline_us(n->host.replica);
     n->turn_us = deadline == 0 ? n->world->now_us + LOOP_US : when(n, deadline);
     plan_lanes(n);
@@ -226,7 +227,10 @@ void node_start(struct node *n)
     n->clock_us = 1000000 + world_chance(w, 1000000000); /* another boot */
     n->clock_at_us = w->now_us;
     n->drift_ppm = world_chance(w, w->plan->settings.drift_ppm + 1);
-    n->loses_power = false;
+    n->loses_power = n->has_io_error = false;
+    fs_mem_fail_at(n->host.fs, 0, DKV_OK);
+    n->host.may_stop = w->now_us < n->full_until_us;
+    n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;

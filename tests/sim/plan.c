@@ -21,6 +21,12 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_CUT] = "cut",
     [PLAN_SPLIT] = "split",
     [PLAN_ISOLATE] = "isolate",
+    [PLAN_DEAF] = "deaf",
+    [PLAN_MUTE] = "mute",
+    [PLAN_BRIDGE] = "bridge",
+    [PLAN_RING] = "ring",
+    [PLAN_FLAP] = "flap",
+    [PLAN_CLOG] = "clog",
     [PLAN_RESET] = "reset",
     [PLAN_SLOW_LINK] = "slow-link",
     [PLAN_LOSS] = "loss",
@@ -28,6 +34,7 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_STALL_DISK] = "stall-disk",
     [PLAN_STALL_REST] = "stall-rest",
     [PLAN_FULL_DISK] = "full-disk",
+    [PLAN_IO_ERROR] = "io-error",
     [PLAN_STALL_STORE] = "stall-store",
     [PLAN_FULL_STORE] = "full-store",
     [PLAN_AWAY_STORE] = "away-store",
@@ -40,6 +47,10 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_ADD] = "add",
     [PLAN_REMOVE] = "remove",
     [PLAN_REPLACE] = "replace",
+    [PLAN_DEMOTE] = "demote",
+    [PLAN_PROMOTE] = "promote",
+    [PLAN_LEAD] = "lead",
+    [PLAN_BURST] = "burst",
 };
 
 static const char *const modes[FS_MEM_CRASH_MODES] = {
@@ -62,10 +73,12 @@ struct setting {
 static const struct setting settings[] = {
     SETTING(seed, 1),
     SETTING(nodes, 3),
+    SETTING(nodes_max, 9),
     SETTING(seconds, 60),
     SETTING(in_memory, 0),
     SETTING(clients, 4),
     SETTING(think_us, 80000),
+    SETTING(idle_us, 0),
     SETTING(keys, 4),
     SETTING(cold_keys, 20),
     SETTING(value_max, 200),
@@ -77,6 +90,7 @@ static const struct setting settings[] = {
     SETTING(loss_ppm, 0),
     SETTING(duplicate_ppm, 0),
     SETTING(reorder_ppm, 0),
+    SETTING(queue_frames, 0),
     SETTING(disk_us, 300),
     SETTING(drift_ppm, 0),
     SETTING(log_bytes, 1 << 20),
@@ -281,6 +295,11 @@ int plan_read(struct plan *plan_out, const char *path, struct dkv_error *err)
 }
 
 /* --- to text --- */
+
+const char *plan_verb_text(enum plan_verb verb)
+{
+    return verbs[verb];
+}
 
 static void write_seconds(uint64_t us, FILE *to)
 {

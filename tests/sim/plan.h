@@ -14,20 +14,23 @@ enum { PLAN_NAME_MAX = 16, PLAN_LEADER = 1000 };
 struct plan_settings {
     uint64_t seed;      /* of all chance in the run */
     uint64_t nodes;     /* members at the start */
+    uint64_t nodes_max; /* no more are added */
     uint64_t seconds;   /* until everything heals */
     uint64_t in_memory; /* storage forgets everything when its node ends */
     uint64_t clients, think_us, keys, cold_keys, value_max;
+    uint64_t idle_us; /* in place of think_us while there is no burst; 0: clients are always busy */
     uint64_t reads_percent, deletes_percent, conditions_percent;
     uint64_t delay_us, jitter_us; /* of a frame */
     uint64_t loss_ppm, duplicate_ppm, reorder_ppm;
-    uint64_t disk_us; /* of a job, on the average */
+    uint64_t queue_frames; /* a link takes no more while so many are on their way; 0: any number */
+    uint64_t disk_us;      /* of a job, on the average */
     uint64_t drift_ppm;
     uint64_t log_bytes; /* a longer log is cut */
     uint64_t check_ms;  /* how often storage is looked through for damage; 0: never */
     uint64_t bug;       /* enum host_sabotage, which must be found */
 };
 
-/* What can happen, in the order of plan_verbs. */
+/* What can happen, in groups that faults.c tells apart by their first and last. */
 enum plan_verb {
     PLAN_POWER,    /* node, mode, for: the power fails */
     PLAN_POWER_AT, /* the same, in the middle of what it writes: after that many changes of its disk */
@@ -37,14 +40,21 @@ enum plan_verb {
     PLAN_JUMP,     /* node, amount: its clock, ahead */
     PLAN_CUT,      /* node, to, for: frames from one to the other vanish */
     PLAN_SPLIT,    /* nodes, for: between these and all others, both ways */
-    PLAN_ISOLATE,     /* node, for: from all others */
-    PLAN_RESET,       /* node, to: the connection breaks */
-    PLAN_SLOW_LINK,   /* node, to, amount, for: microseconds more */
-    PLAN_LOSS,        /* amount, for: of a million frames, on all links */
-    PLAN_SLOW_DISK,   /* node, amount, for: microseconds more for each job */
+    PLAN_ISOLATE,   /* node, for: from all others */
+    PLAN_DEAF,      /* node, for: hears nobody, and is heard */
+    PLAN_MUTE,      /* node, for: the other way round */
+    PLAN_BRIDGE,    /* node, nodes, for: a split, but this one reaches both sides */
+    PLAN_RING,      /* for: each reaches a majority, and no two the same */
+    PLAN_FLAP,      /* nodes, amount, for: a split that comes and goes every so many microseconds */
+    PLAN_CLOG,      /* node, for: frames from and to it wait, and then all arrive */
+    PLAN_RESET,     /* node, to: the connection breaks */
+    PLAN_SLOW_LINK, /* node, to, amount, for: microseconds more */
+    PLAN_LOSS,      /* amount, for: of a million frames, on all links */
+    PLAN_SLOW_DISK, /* node, amount, for: microseconds more for each job */
     PLAN_STALL_DISK,  /* node, for: no job ends */
     PLAN_STALL_REST,  /* node, for: none but those of the log */
     PLAN_FULL_DISK,   /* node, amount, for: so many bytes are left */
+    PLAN_IO_ERROR,    /* node, amount: after so many changes of its disk one fails */
     PLAN_STALL_STORE, /* node, for: nothing is applied */
     PLAN_FULL_STORE,  /* node, for */
     PLAN_AWAY_STORE,  /* node, for: says that it cannot now */
@@ -54,9 +64,13 @@ enum plan_verb {
     PLAN_PUT_BACK,    /* node: the copy takes the place of the disk */
     PLAN_ROT,         /* node: it is killed, and a bit of its disk changes */
     PLAN_LOSE_STORE,  /* node: its storage and its snapshots are gone */
-    PLAN_ADD,         /* node: joins */
+    PLAN_ADD,         /* a new node joins */
     PLAN_REMOVE,      /* node: leaves */
-    PLAN_REPLACE,     /* node, to: another one takes its place */
+    PLAN_REPLACE,     /* node: a new one takes its place */
+    PLAN_DEMOTE,      /* node: becomes a learner */
+    PLAN_PROMOTE,     /* all learners vote again */
+    PLAN_LEAD,        /* node: takes the lead */
+    PLAN_BURST,       /* for: clients are busy */
     PLAN_VERBS
 };
 
@@ -82,6 +96,7 @@ bool plan_make(struct plan *plan_out, const char *profile, uint64_t seed, uint64
 int plan_read(struct plan *plan_out, const char *path, struct dkv_error *err);
 void plan_write(const struct plan *plan, FILE *to);
 void plan_write_item(const struct plan_item *item, FILE *to);
+const char *plan_verb_text(enum plan_verb verb);
 void plan_add(struct plan *plan, const struct plan_item *item);
 void plan_copy(struct plan *to, const struct plan *from);
 void plan_fini(struct plan *plan);

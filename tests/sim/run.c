@@ -39,11 +39,11 @@ void run_here(const struct plan *plan, bool is_verbose)
     log_capture(log_line, w);
     world_run(w);
     printf("settled: trace %016" PRIx64 " events %" PRIu64 " writes %" PRIu64 " reads %" PRIu64
-           " elections %" PRIu64 " cpu %.6f unknown %" PRIu64 " refused %" PRIu64 " starts %" PRIu64
-           " snapshots %" PRIu64 "\n",
+           " elections %" PRIu64 " changes %" PRIu64 " faults %" PRIu64 " cpu %.6f unknown %" PRIu64
+           " refused %" PRIu64 " starts %" PRIu64 " snapshots %" PRIu64 "\n",
            w->trace, w->events, w->totals.writes, w->totals.reads, w->totals.elections,
-           cpu_s() - began, w->totals.unknown, w->totals.refused, w->totals.starts,
-           w->totals.snapshots);
+           w->totals.changes, w->totals.faults, cpu_s() - began, w->totals.unknown,
+           w->totals.refused, w->totals.starts, w->totals.snapshots);
     world_free(w);
     log_capture(NULL, NULL);
 }
@@ -72,9 +72,9 @@ static void read_line(struct run *run, const char *line)
                        line + 11);
     (void)sscanf(line,
                  "settled: trace %" SCNx64 " events %" SCNu64 " writes %" SCNu64 " reads %" SCNu64
-                 " elections %" SCNu64 " cpu %lf",
+                 " elections %" SCNu64 " changes %" SCNu64 " faults %" SCNu64 " cpu %lf",
                  &run->trace, &run->events, &run->writes, &run->reads, &run->elections,
-                 &run->cpu_s);
+                 &run->changes, &run->faults, &run->cpu_s);
 }
 
 void run_end(struct run *run)

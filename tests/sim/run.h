@@ -14,7 +14,7 @@ struct run {
     /* After run_end. */
     bool has_failed;
     char what[400]; /* the violation, or how the process ended */
-    uint64_t trace, events, writes, reads, elections;
+    uint64_t trace, events, writes, reads, elections, changes, faults;
     double cpu_s;
 };
 

@@ -4,14 +4,12 @@
 
 #include "run.h"
 
-/* Two failures are the same if they begin with the same words: what follows are numbers. */
+/* Two failures are the same if they have the same rule, as "I-19:", or else the same words before any number. */
 static bool is_same(const char *a, const char *b)
 {
-    size_t len = strcspn(a, ":0123456789");
+    size_t name = strcspn(a, ":");
 
-    if (a[len] == '-') /* a name as I-19 */
-        len = strcspn(a, ":");
-    return strncmp(a, b, len < 3 ? strlen(a) : len) == 0;
+    return strncmp(a, b, memchr(a, '-', name) != NULL ? name + 1 : strcspn(a, "0123456789")) == 0;
 }
 
 static bool fails(const struct plan *plan, const char *what)

@@ -9,7 +9,7 @@ runs=${DKV_SIM_RUNS:-200}
 minutes=10
 # A sanitizer takes ten times as long.
 if grep -q '^#define DKV_SANITIZED' "${DKV_BUILDDIR:-.}/config.h"; then
-    runs=${DKV_SIM_RUNS:-12}
+    runs=${DKV_SIM_RUNS:-8}
     minutes=2
 fi
 n=0
@@ -46,8 +46,9 @@ for plan in "$srcdir"/tests/sim/regress/*.plan; do
     [ ! -f "$plan" ] || check "$(basename "$plan")" "$sim" --plan "$plan"
 done
 check "$runs seeds keep what is promised" "$sim" --jobs "$jobs" --minutes "$minutes" --seeds "1..$runs"
-check "a seed gives the same run each time" is_the_same_twice
+check "so do runs that are mostly calm" "$sim" --jobs "$jobs" --profile long --minutes "$minutes" --seeds 1..4
+check "I-17: a seed gives the same run each time" is_the_same_twice
 for bug in 1 2 3; do
-    check "planted bug $bug is found" fails "$sim" --jobs "$jobs" --minutes 2 --bug "$bug" --seeds 1..20
+    check "planted bug $bug is found" fails "$sim" --jobs "$jobs" --stop --minutes 2 --bug "$bug" --seeds 1..20
 done
 echo "1..$n"

@@ -92,6 +92,14 @@ static struct event pop(struct world *w)
     return top;
 }
 
+/* One at a time, which keeps the heap small. */
+static void push_item(struct world *w, uint32_t i)
+{
+    if (i < w->plan->count)
+        world_push(
+            w, (struct event){.at_us = w->plan->items[i].at_us, .kind = EVENT_ITEM, .epoch = i});
+}
+
 static void carry_out(struct world *w, struct event *event)
 {
     switch ((enum event_kind)event->kind) {
@@ -104,9 +112,14 @@ static void carry_out(struct world *w, struct event *event)
     case EVENT_CLIENT:
         clients_act(w, event->from);
         break;
+    case EVENT_FLAP:
+        partitions_flap(w, event->epoch);
+        break;
     case EVENT_ITEM:
-        if (!w->is_healed)
-            faults_carry_out(w, &w->plan->items[event->epoch]);
+        if (w->is_healed)
+            break;
+        push_item(w, event->epoch + 1);
+        faults_carry_out(w, &w->plan->items[event->epoch]);
         break;
     case EVENT_NODE:
         node_look(w->nodes[event->from]);
@@ -158,25 +171,39 @@ static void run_until(struct world *w, uint64_t end_us, bool (*is_over)(struct w
 
 static bool is_settled(struct world *w)
 {
-    return clients_are_quiet(w) && !w->members_are_open && check_is_settled(w);
+    return clients_are_quiet(w) && members_are_calm(w) && check_is_settled(w);
+}
+
+static void expect(struct world *w, bool is_so, const char *what)
+{
+    if (is_so)
+        return;
+    check_tell(w);
+    world_fail(w, 0, "I-22: after all faults were over, %s", what);
 }
 
 /* Clients go on for a while after the faults: a cluster that only looks whole would not answer them. */
 static void settle(struct world *w)
 {
-    uint64_t healed_us = w->now_us;
+    uint64_t healed_us = w->now_us, answers = w->totals.writes + w->totals.reads, elections;
 
     world_note(w, 0, "heals", 0, 0);
     w->is_healed = true;
     faults_heal(w);
+    clients_burst(w, SETTLE_US / 2);
     run_until(w, healed_us + SETTLE_US / 2, NULL);
     clients_stop(w);
     run_until(w, healed_us + SETTLE_US, is_settled);
-    if (!is_settled(w))
-        check_tell(w);
-    if (!is_settled(w))
-        world_fail(w, 0,
-                   "I-22: 30 seconds after all faults were over, the cluster has not settled");
+    expect(w, is_settled(w), "the cluster has not settled in 30 seconds");
+    expect(w, w->totals.writes + w->totals.reads > answers || w->plan->settings.clients == 0,
+           "no client was served");
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->nodes[i]->is_there)
+            clients_check_content(w->nodes[i]);
+    }
+    elections = w->totals.elections;
+    run_until(w, w->now_us + 2 * SETTLE_US, NULL);
+    expect(w, w->totals.elections <= elections + 1, "leaders still change");
 }
 
 void world_run(struct world *w)
@@ -196,6 +223,7 @@ struct world *world_new(const struct plan *plan, bool is_verbose)
     w->now_us = 1000;
     rng_init(&w->rng, plan->settings.seed);
     ledger_new(w);
+    past_new(w);
     dkv_assert(plan->settings.nodes > 0 && plan->settings.nodes <= NODES_MAX);
     w->count = (uint32_t)plan->settings.nodes;
     for (uint32_t i = 0; i < w->count; i++) {
@@ -209,9 +237,7 @@ struct world *world_new(const struct plan *plan, bool is_verbose)
     for (uint32_t i = 0; i < w->count; i++)
         node_start(w->nodes[i]);
     clients_new(w);
-    for (uint32_t i = 0; i < plan->count; i++)
-        world_push(w,
-                   (struct event){.at_us = plan->items[i].at_us, .kind = EVENT_ITEM, .epoch = i});
+    push_item(w, 0);
     return w;
 }
 
@@ -228,6 +254,7 @@ void world_free(struct world *w)
     clients_free(w);
     members_free(w);
     ledger_free(w);
+    past_free(w);
     free(w->heap);
     free(w);
 }

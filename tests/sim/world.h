@@ -16,24 +16,30 @@ enum {
     NODES_MAX = HOSTS_MAX,
     LANES = ENV_QUEUE_COUNT + 1, /* the queues of its environment, and the storage */
     LANE_STORE = ENV_QUEUE_COUNT,
-    KEY_BYTES = 8,   /* "k" and its number */
-    HISTORY = 256,   /* events that are told after a violation; a power of two */
-    CHANGES_MAX = 64 /* of members, in one run */
+    KEY_BYTES = 8,  /* "k" and its number */
+    HISTORY = 256,  /* events that are told after a violation; a power of two */
+    CHANGES_MAX = 4 /* of members, asked for at a time */
 };
 
 /* As one node makes it to another; the other has one of its own. */
 struct link {
     bool is_up;
+    bool is_wanted;    /* the other one is a member or a guest for this one */
+    bool is_stranger;  /* wanted only because the other one has called */
+    uint64_t again_us; /* it was refused, and is tried again then */
+    uint32_t frames;   /* on their way */
+    uint64_t appends,
+        heard_us;        /* frames with entries that were sent since the other one was heard */
     uint32_t epoch;      /* frames of an older one are lost */
     uint64_t last_us[2]; /* when the newest frame arrives: an ordinary one, an urgent one */
-    uint64_t cut_until_us, slow_until_us, slow_us;
+    uint64_t cut_until_us, clog_until_us, slow_until_us, slow_us;
 };
 
 /* What check.c has seen of a node.  What survives a crash is in `kept`. */
 struct seen {
     raft_term term;
     uint32_t role;
-    raft_index last, commit, applied;
+    raft_index base, last, commit, applied;
     raft_term last_term;
     struct {
         raft_term term, vote_term, acked_term;
@@ -57,7 +63,12 @@ struct node {
     bool has_left;                            /* and no place is taken twice */
     struct replica_member members[HOSTS_MAX]; /* with which it began, if it joined */
     size_t members_count;
-    raft_index joined_index;
+    raft_index joined_index, members_index; /* as its data directory and its greetings say */
+    uint64_t members_version;               /* that its links follow */
+    uint32_t replaces;                      /* the bit of that node, or 0 */
+    bool has_guests;
+    bool is_to_leave, is_demoted;     /* the operator has asked for it */
+    bool has_io_error;                /* its disk has failed, or is about to */
     uint64_t lane_us[LANES], turn_us; /* when the first job of each ends, and the loop turns */
     uint64_t next_us;                 /* the first of these */
     struct list applied;              /* worked, not done */
@@ -79,7 +90,15 @@ struct node {
     struct seen seen;
 };
 
-enum event_kind { EVENT_FRAME, EVENT_LINK, EVENT_CLIENT, EVENT_ITEM, EVENT_NODE, EVENT_MEMBERS };
+enum event_kind {
+    EVENT_FRAME,
+    EVENT_LINK,
+    EVENT_CLIENT,
+    EVENT_FLAP,
+    EVENT_ITEM,
+    EVENT_NODE,
+    EVENT_MEMBERS
+};
 
 struct event {
     uint64_t at_us, number;
@@ -97,12 +116,13 @@ struct moment { /* for people */
 
 struct change;
 struct ledger;
+struct past;
 struct clients;
 
 struct world {
     const struct plan *plan;
     struct rng rng;
-    uint64_t now_us, trace, events;
+    uint64_t now_us, trace, events, turns;
     bool is_verbose;
     struct node *nodes[NODES_MAX];
     uint32_t count;                           /* places in use; some may be empty */
@@ -120,12 +140,14 @@ struct world {
     uint64_t history_count;
 
     struct ledger *ledger;
+    struct past *past;
     struct clients *clients;
     struct change *changes[CHANGES_MAX];
     uint32_t changes_count;
-    bool members_are_open; /* some of them are not over */
+    bool members_are_watched; /* the operator looks at them from time to time */
     struct {
-        uint64_t changes, elections, starts, frames, snapshots, writes, reads, unknown, refused;
+        uint64_t faults, changes, elections, starts, frames, snapshots, writes, reads, unknown,
+            refused;
     } totals;
 };
 
@@ -163,8 +185,13 @@ void net_deliver(struct world *w, struct event *frame);
 void net_look(struct world *w, uint32_t from, uint32_t to);
 void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us);
 void net_node_changed(struct world *w, uint32_t n); /* it came or went */
+void net_follow_members(struct node *n);            /* after a turn */
 void net_cut(struct world *w, uint32_t from, uint32_t to, uint64_t for_us);
 void net_reset(struct world *w, uint32_t from, uint32_t to);
+
+/* partitions.c */
+void partitions_carry_out(struct world *w, const struct plan_item *item);
+void partitions_flap(struct world *w, uint32_t item); /* for one period, and plans the next */
 
 /* faults.c */
 void faults_carry_out(struct world *w, const struct plan_item *item);
@@ -180,12 +207,16 @@ void losses_free(struct node *n);
 void clients_new(struct world *w);
 void clients_free(struct world *w);
 void clients_act(struct world *w, uint32_t client);
+void clients_burst(struct world *w, uint64_t for_us);
+void clients_check_content(struct node *n);    /* every key, against the history */
 void clients_stop(struct world *w);            /* no new operations */
 bool clients_are_quiet(const struct world *w); /* and none is open */
 
 /* members.c */
 void members_change(struct world *w, const struct plan_item *item);
-void members_look(struct world *w); /* the next step of all that is under way */
+void members_look(struct world *w);           /* the next step of all that is under way */
+void members_leave(struct node *n);           /* it was removed, and ends for good */
+bool members_are_calm(const struct world *w); /* nobody is joining or leaving */
 void members_free(struct world *w);
 
 /* ledger.c: what is committed, for all time */
@@ -195,6 +226,7 @@ void ledger_commit(struct world *w, uint32_t node, raft_index index, raft_term t
 raft_term ledger_term(const struct world *w, raft_index index); /* 0: not committed yet */
 raft_index ledger_committed(const struct world *w);
 raft_index ledger_applied(const struct world *w);
+uint64_t ledger_hash(const struct raft_entry *e); /* never 0 */
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch);
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
 /* Every put has a number of its own, which is in its value. */
@@ -209,9 +241,22 @@ bool ledger_had(const struct world *w, uint32_t key, uint64_t revision, raft_ind
 uint64_t ledger_revision(const struct world *w, uint32_t key, raft_index index);
 uint64_t ledger_put(const struct world *w, uint32_t key, raft_index index);
 
+/* past.c: all leaders, entries and members that there ever were */
+void past_new(struct world *w);
+void past_free(struct world *w);
+void past_leader(struct node *n, raft_term term);
+void past_entry(struct node *n, const struct raft_entry *e, raft_term term_before);
+void past_members(struct node *n, const struct raft_members *committed);
+/* As they are committed; bit i is node i. */
+struct member_sets {
+    uint32_t all, voters, outgoing;
+};
+struct member_sets past_members_now(const struct world *w);
+
 /* check.c */
 const struct raft *core_of(const struct node *n);
 void check_turn(struct node *n);
+void check_commit(struct node *n); /* a part of it: the ledger hears what is committed */
 void check_start(struct node *n);
 void check_frame(struct node *n, uint32_t to, const struct buf *payload);
 bool check_is_settled(struct world *w);
