@@ -52,6 +52,7 @@ unsigned fs_mem_open_files(const struct fs *fs);
 uint64_t fs_mem_bytes_read(const struct fs *fs);
 /* Op number nth (from 1, counted from now) fails with this status and changes nothing; 0 = none. */
 void fs_mem_fail_at(struct fs *fs, uint64_t nth, int status);
+bool fs_mem_has_failed(const struct fs *fs); /* that op has come */
 /* Op number nth and all later ones, of any kind, fail with DKV_EIO and change nothing. */
 void fs_mem_power_off_at(struct fs *fs, uint64_t nth);
 bool fs_mem_is_off(const struct fs *fs); /* that point has come */

@@ -200,6 +200,11 @@ void fs_mem_fail_at(struct fs *fs, uint64_t nth, int status)
     m->fail_status = status;
 }
 
+bool fs_mem_has_failed(const struct fs *fs)
+{
+    return mem_of(fs)->fail_at != 0 && mem_of(fs)->done >= mem_of(fs)->fail_at;
+}
+
 void fs_mem_power_off_at(struct fs *fs, uint64_t nth)
 {
     struct fs_mem *m = mem_of(fs);

@@ -150,6 +150,18 @@ static void apply(struct node *n)
         host_sync_storage(&n->host);
 }
 
+static void write_log(struct node *n)
+{
+    uint64_t ops = fs_mem_ops(n->host.fs);
+    bool had_failed = fs_mem_has_failed(n->host.fs);
+
+    (void)env_test_work(&n->host.e, ENV_QUEUE_LOG);
+    if (n->log_has_failed && fs_mem_ops(n->host.fs) != ops)
+        world_fail(n->world, n->number, "D3-21: the log is written after an error of its disk");
+    if (!had_failed && fs_mem_has_failed(n->host.fs))
+        n->log_has_failed = true;
+}
+
 void node_step(struct node *n)
 {
     uint64_t now = n->world->now_us;
@@ -164,6 +176,8 @@ void node_step(struct node *n)
         n->lane_us[i] = NEVER;
         if (i == LANE_STORE)
             apply(n);
+        else if (i == ENV_QUEUE_LOG)
+            write_log(n);
         else
             (void)env_test_work(&n->host.e, (enum env_queue)i);
         break;
@@ -227,7 +241,7 @@ void node_start(struct node *n)
     n->clock_us = 1000000 + world_chance(w, 1000000000); /* another boot */
     n->clock_at_us = w->now_us;
     n->drift_ppm = world_chance(w, w->plan->settings.drift_ppm + 1);
-    n->loses_power = n->has_io_error = false;
+    n->loses_power = n->has_io_error = n->log_has_failed = false;
     fs_mem_fail_at(n->host.fs, 0, DKV_OK);
     n->host.may_stop = w->now_us < n->full_until_us;
     n->members_index = n->joined_index;

@@ -69,6 +69,7 @@ struct node {
     bool has_guests;
     bool is_to_leave, is_demoted;     /* the operator has asked for it */
     bool has_io_error;                /* its disk has failed, or is about to */
+    bool log_has_failed;              /* and it was a job of the log */
     uint64_t lane_us[LANES], turn_us; /* when the first job of each ends, and the loop turns */
     uint64_t next_us;                 /* the first of these */
     struct list applied;              /* worked, not done */
