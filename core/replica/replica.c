@@ -10,6 +10,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -58,11 +59,21 @@ static const struct raft_entry *entry_of(void *ctx, const struct raft_message *m
     return raft_message_entry(ctx, m, i);
 }
 
+/* After a start with a storage that was ahead, Raft takes the new beginning of the log for durable before it is
+ * (I-13).  The leader asks again, as after any answer that was lost. */
+static bool confirms_too_early(const struct replica *r, const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_APPEND_REPLY && (m->flags & RAFT_REJECT) == 0 &&
+           wal_is_resetting(r->wal) && !MUTANT(205);
+}
+
 static void send_messages(struct replica *r, const struct raft_output *out)
 {
     for (uint32_t i = 0; i < out->messages_count; i++) {
         const struct raft_message *m = &out->messages[i];
 
+        if (confirms_too_early(r, m))
+            continue;
         buf_reset(&r->frame);
         wire_encode(&r->frame, m, entry_of, r->raft);
         (void)replica__send(r, m->to, FRAME_RAFT, &r->frame);
