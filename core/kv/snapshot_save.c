@@ -167,7 +167,7 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
         status = DKV_ECORRUPT; /* nobody could use it */
     if (status == DKV_OK)
         status = save_end(&s);
-    if (status == DKV_OK && !MUTANT(151))
+    if (status == DKV_OK && !MUTANT(149))
         status = fs->ops->sync(s.file);
     closed = fs->ops->close(s.file);
     if (status == DKV_OK)

@@ -69,6 +69,21 @@ static void test_a_lost_connection_makes_a_relayed_write_uncertain_at_once(void 
     assert_answer(&w, DKV_EUNCERTAIN);
 }
 
+static void test_a_write_that_the_leader_calls_uncertain_is_not_sent_again(void **state)
+{
+    struct replicas *all = *state;
+    struct client_write w;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    all->nodes[leader].is_storage_slow = true;
+    replicas_write(all, follower, &w, "k", "v");
+    replicas_settle(all);
+    replica_cancel(all->nodes[leader].replica);
+    replicas_run(all, T_US);
+    assert_answer(&w, DKV_EUNCERTAIN);
+    assert_int_equal(all->sent[FRAME_FORWARD], 1);
+}
+
 /* Whoever led knows what became of it; but it may be cut off for ever. */
 static void
 test_after_a_change_of_leader_the_old_one_has_an_election_timeout_to_answer(void **state)
@@ -238,6 +253,7 @@ int main(void)
         WITH(test_a_turn_relays_all_its_writes_in_one_frame),
         WITH(test_a_write_relayed_to_a_node_that_leads_no_more_finds_the_leader),
         WITH(test_a_lost_connection_makes_a_relayed_write_uncertain_at_once),
+        WITH(test_a_write_that_the_leader_calls_uncertain_is_not_sent_again),
         WITH(test_after_a_change_of_leader_the_old_one_has_an_election_timeout_to_answer),
         WITH(test_a_restarted_node_ignores_answers_to_its_earlier_life),
         WITH(test_relayed_writes_of_any_size_fit_into_frames),
