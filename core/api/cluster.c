@@ -24,6 +24,13 @@ static const char *const content_names[] = {
     [VIEW_CONTENT_LOST] = "rebuilding",
 };
 
+static const char *const digest_names[] = {
+    [VIEW_DIGEST_NONE] = "none",
+    [VIEW_DIGEST_OK] = "ok",
+    [VIEW_DIGEST_UNDECIDED] = "undecided",
+    [VIEW_DIGEST_DIFFERS] = "differs",
+};
+
 static const char *const check_names[] = {
     [VIEW_CHECK_NONE] = "none",
     [VIEW_CHECK_RUNNING] = "running",
@@ -138,6 +145,8 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "storage", json_string(view.storage));
     json_object_set_new(body, "version", json_string(PACKAGE_VERSION));
     json_object_set_new(body, "digest", digest(&view.digest));
+    json_object_set_new(body, "digest_check", json_string(digest_names[view.digest_check]));
+    json_object_set_new(body, "agreed_index", number(view.agreed_index));
     json_object_set_new(body, "content", json_string(content_names[view.content]));
     json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));

@@ -20,7 +20,7 @@ struct check {
     const char *why; /* if not */
 };
 
-enum { CHECKS_MAX = 8 };
+enum { CHECKS_MAX = 10 };
 
 struct health {
     bool is_ready_asked, is_verbose;
@@ -85,6 +85,15 @@ static void answer(struct call *call)
     buf_fini(&text);
 }
 
+static void check_digest(struct health *h, enum view_digest digest)
+{
+    add_check(
+        h, "digest_agrees", digest == VIEW_DIGEST_NONE || digest == VIEW_DIGEST_OK,
+        digest == VIEW_DIGEST_DIFFERS
+            ? "the content differs from that of the majority, and is fetched from the leader"
+            : "the content differs from that of another node, and no majority says which is right");
+}
+
 static void live_checks(struct call *call, struct health *h)
 {
     struct node_view view;
@@ -107,6 +116,7 @@ static void live_checks(struct call *call, struct health *h)
         view.damaged_entries > 0
             ? "entries of the log are damaged, until another node has sent them"
             : "the node lacks something that it had acknowledged, until a leader has sent it");
+    check_digest(h, view.digest_check);
     (void)snprintf(h->trouble, sizeof(h->trouble), "storage %s does not answer: %s", view.storage,
                    view.storage_trouble);
     add_check(h, "storage_answers", view.storage_trouble[0] == '\0', h->trouble);

@@ -100,6 +100,13 @@ static void reserve_commands(struct kv_machine *m, size_t count)
     m->mutations_cap = count + 1;
 }
 
+static void clear_result(const struct kv_batch *batch, size_t i)
+{
+    batch->results[i] = (struct kv_result){.outcome = KV_OUTCOME_NONE};
+    if (batch->marks != NULL)
+        batch->marks[i] = 0;
+}
+
 static int decode_commands(struct kv_machine *m, const struct kv_batch *batch, size_t *bytes_out)
 {
     size_t bytes = KV_STATE_BYTES;
@@ -108,7 +115,7 @@ static int decode_commands(struct kv_machine *m, const struct kv_batch *batch, s
         const struct raft_entry *entry = &batch->entries[i];
         struct kv_command *command = &m->commands[i];
 
-        batch->results[i] = (struct kv_result){.outcome = KV_OUTCOME_NONE};
+        clear_result(batch, i);
         memset(command, 0, sizeof(*command));
         if (entry->type != RAFT_ENTRY_DATA || (entry->index <= m->state.index && !MUTANT(60)))
             continue;
@@ -152,7 +159,7 @@ static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     item->changes = record.changes;
     item->create_revision = record.create_revision;
     item->revision = record.revision;
-    item->digest_before = kv_digest_of(item->key, value);
+    item->digest = kv_digest_of(item->key, value);
     return 0;
 }
 
@@ -230,6 +237,19 @@ static bool condition_holds(const struct overlay_item *item, const struct kv_com
     return true;
 }
 
+static void leave_state(struct kv_state *state, const struct overlay_item *item)
+{
+    kv_digest_subtract(&state->digest, item->digest);
+    state->keys -= !kv_key_is_own(item->key);
+}
+
+static void enter_state(struct kv_state *state, struct overlay_item *item)
+{
+    item->digest = kv_digest_of(item->key, item->stored);
+    kv_digest_add(&state->digest, item->digest);
+    state->keys += !kv_key_is_own(item->key);
+}
+
 static void carry_out_put(struct kv_machine *m, struct overlay_item *item,
                           const struct kv_command *command, uint64_t index)
 {
@@ -261,8 +281,11 @@ static struct kv_result carry_out(struct kv_machine *m, struct overlay_item *ite
 
     if (!condition_holds(item, command))
         return (struct kv_result){KV_OUTCOME_CONDITION, existed ? item->revision : 0};
+    if (existed && (command->op == KV_OP_PUT || !MUTANT(64)))
+        leave_state(&m->next_state, item);
     if (command->op == KV_OP_PUT) {
         carry_out_put(m, item, command, index);
+        enter_state(&m->next_state, item);
         return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, index};
     }
     if (!existed && !MUTANT(68))
@@ -274,15 +297,19 @@ static struct kv_result carry_out(struct kv_machine *m, struct overlay_item *ite
     return (struct kv_result){KV_OUTCOME_DELETED, index};
 }
 
+/* The digest follows entry by entry, because batches end at different entries on different nodes. */
 static void carry_out_all(struct kv_machine *m)
 {
+    m->next_state = m->state;
     for (size_t i = 0; i < m->batch->count; i++) {
+        uint64_t index = m->batch->entries[i].index;
         bool is_new;
 
-        if (m->commands[i].key.len == 0)
-            continue;
-        m->batch->results[i] = carry_out(m, overlay_touch(&m->overlay, m->commands[i].key, &is_new),
-                                         &m->commands[i], m->batch->entries[i].index);
+        if (m->commands[i].key.len != 0)
+            m->batch->results[i] = carry_out(
+                m, overlay_touch(&m->overlay, m->commands[i].key, &is_new), &m->commands[i], index);
+        if (m->batch->marks != NULL && index > m->state.index)
+            m->batch->marks[i] = kv_state_mark(MUTANT(170) ? &m->state : &m->next_state);
     }
 }
 
@@ -290,14 +317,8 @@ static void carry_out_all(struct kv_machine *m)
 
 static void mutate(struct kv_machine *m, const struct overlay_item *item)
 {
-    if (item->existed && (item->exists || !MUTANT(64)))
-        kv_digest_subtract(&m->next_state.digest, item->digest_before);
-    if (item->exists)
-        kv_digest_add(&m->next_state.digest, kv_digest_of(item->key, item->stored));
     if (kv_key_is_own(item->key))
         m->own = item;
-    else
-        m->next_state.keys += (uint64_t)item->exists - (uint64_t)item->existed;
     if (!item->exists && !item->existed)
         return;
     m->mutations[m->apply.count++] = (struct dkv_mutation){
@@ -322,7 +343,6 @@ static void make_mutations(struct kv_machine *m)
     uint8_t *state;
 
     m->own = NULL;
-    m->next_state = m->state;
     m->next_state.index = m->batch->entries[m->batch->count - 1].index;
     m->next_state.term = m->batch->entries[m->batch->count - 1].term;
     m->apply = (struct dkv_apply){.index = m->next_state.index, .mutations = m->mutations};
@@ -419,7 +439,7 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
     dkv_assert(batch->count > 0);
     if (batch->entries[batch->count - 1].index <= m->state.index) {
         for (size_t i = 0; i < batch->count; i++)
-            batch->results[i] = (struct kv_result){.outcome = KV_OUTCOME_NONE};
+            clear_result(batch, i);
         batch->state = m->state;
         return DKV_OK;
     }

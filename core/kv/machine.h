@@ -18,8 +18,9 @@
 struct kv_batch {
     const struct raft_entry *entries; /* consecutive, in order */
     size_t count;
-    struct kv_result *results;                        /* out; count of them */
-    struct kv_state state;                            /* out */
+    struct kv_result *results; /* out; count of them */
+    uint64_t *marks;           /* out, or NULL: kv_state_mark() after each; 0 if it was skipped */
+    struct kv_state state;     /* out */
     void (*done)(struct kv_batch *batch, int status); /* on the home thread */
 };
 
@@ -53,7 +54,7 @@ void kv_machine_close(struct kv_machine **machine);
 
 /* One batch at a time.  Returns a status, or DKV_PENDING and calls done() later.  Entries at or
  * below the applied index are skipped and get KV_OUTCOME_NONE.  Any error is for the whole batch:
- * the node must not go on to the next entry, but may give the same batch again, with its results as
+ * the node must not go on to the next entry, but may give the same batch again, with its results and marks as
  * they were left.  DKV_ECORRUPT: an entry this version cannot read; KV_EDAMAGED: the
  * store has a record that it needs, and it is damaged. */
 int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch);

@@ -18,9 +18,9 @@ struct overlay_item {
     bool exists, existed, changed;
     uint32_t changes;
     uint64_t create_revision, revision;
-    uint64_t changed_by;            /* index of the last entry that changed it, if changed */
-    struct kv_digest digest_before; /* if existed */
-    struct dkv_slice stored;        /* header and value, if exists and changed */
+    uint64_t changed_by;     /* index of the last entry that changed it, if changed */
+    struct kv_digest digest; /* its part of the whole, if it exists */
+    struct dkv_slice stored; /* header and value, if exists and changed */
     int fetch_status;
 };
 

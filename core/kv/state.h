@@ -30,6 +30,14 @@ struct kv_home {
     uint64_t directory; /* the random id of the data directory; 0: no matter which */
 };
 
+/* The digest and the number of keys in 64 bits, for nodes to compare; never 0.  It is on the wire. */
+static inline uint64_t kv_state_mark(const struct kv_state *state)
+{
+    uint64_t mark = state->digest.low + state->digest.high + state->keys;
+
+    return mark == 0 ? 1 : mark;
+}
+
 struct dkv_slice kv_state_key(void);
 bool kv_state_is_at(struct dkv_slice key);
 

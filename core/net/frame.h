@@ -36,7 +36,9 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_MEMBERS_ANSWER = 15,
                   FRAME_JOINER = 16,       /* somebody wants to be a member */
                   FRAME_ENTRY_WANTED = 17, /* the sender's copy of an entry is damaged */
-                  FRAME_ENTRY = 18
+                  FRAME_ENTRY = 18,
+                  FRAME_DIGEST = 21, /* what the sender has at an index; it asks for the same */
+                  FRAME_DIGEST_ANSWER = 22
 };
 
 struct frame_header {

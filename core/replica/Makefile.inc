@@ -1,6 +1,7 @@
 libdkvcore_a_SOURCES += \
     core/replica/apply.c core/replica/apply_job.h \
     core/replica/check.c core/replica/damage.c \
+    core/replica/compare.h core/replica/compare.c \
     core/replica/forward.c \
     core/replica/full.c \
     core/replica/hand_over.c \

@@ -127,6 +127,7 @@ static void on_applied(struct apply_job *job)
         return;
     }
     r->storage_is_full = false;
+    replica__note_marks(r, &job->batch);
     r->state = job->state;
     note_room(r, job);
     replica__answer_applied(r, &job->batch);
@@ -142,6 +143,7 @@ static void reserve_entries(struct replica *r, size_t count)
         return;
     r->entries = xreallocarray(r->entries, count, sizeof(*r->entries));
     r->entry_results = xreallocarray(r->entry_results, count, sizeof(*r->entry_results));
+    r->entry_marks = xreallocarray(r->entry_marks, count, sizeof(*r->entry_marks));
     r->entries_cap = count;
 }
 
@@ -163,8 +165,10 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     }
     r->entries_job.kind = APPLY_ENTRIES;
     r->entries_job.done = on_applied;
-    r->entries_job.batch =
-        (struct kv_batch){.entries = r->entries, .count = count, .results = r->entry_results};
+    r->entries_job.batch = (struct kv_batch){.entries = r->entries,
+                                             .count = count,
+                                             .results = r->entry_results,
+                                             .marks = r->entry_marks};
     r->is_applying = true;
     r->applying_since_us = r->now_us;
     r->config.ops->apply(r->config.ctx, &r->entries_job);

@@ -158,6 +158,12 @@ void replica__check_storage(struct replica *r)
     }
 }
 
+void replica__check_soon(struct replica *r)
+{
+    if (r->check != NULL)
+        r->check->next_us = 0;
+}
+
 void replica__check_view(const struct replica *r, struct storage_check_view *view_out)
 {
     *view_out = r->check == NULL ? (struct storage_check_view){0} : r->check->told;

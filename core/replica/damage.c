@@ -6,7 +6,11 @@
  * is none, the leader is asked for one.
  *
  * A file beside the snapshots says so to the next start, which would show the same content again.  A start
- * with a storage that is empty removes it. */
+ * with a storage that is empty removes it.
+ *
+ * Content that differs from that of the majority is damaged too, but the node's own snapshots and its own log
+ * may have the same error, with correct checksums.  Only a snapshot of the leader replaces it, and a second
+ * file says that until the snapshot is there. */
 #include "replica/snapshots.h"
 
 #include <stdio.h>
@@ -15,10 +19,12 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "kv/snapshot.h"
 
-enum { TELL_US = 60 * 1000 * 1000 };
-#define NOTE SNAPSHOT_DIR "/storage-is-damaged"
+enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
+#define NOTE         SNAPSHOT_DIR "/storage-is-damaged"
+#define DIFFERS_NOTE SNAPSHOT_DIR "/content-differs"
 
 /* A node that is alone has nothing to wait for. */
 static void keep_damaged(struct replica *r)
@@ -39,14 +45,40 @@ static void keep_damaged(struct replica *r)
               LOG_STR("err", r->damage), LOG_END);
 }
 
+static void purge(struct env_job *job)
+{
+    const struct replica *r = container_of(job, struct replica, purge_job);
+    struct fs *fs = r->env->fs;
+
+    if (!MUTANT(181))
+        snapshot__remove_before(fs, r->replacement);
+    (void)fs->ops->remove(fs, DIFFERS_NOTE);
+    (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
+}
+
+static void purged(struct env_job *job)
+{
+    struct replica *r = container_of(job, struct replica, purge_job);
+
+    r->config.ops->begin_anew(r->config.ctx);
+}
+
 void replica__begin_anew(struct replica *r)
 {
+    if (r->begins_anew)
+        return;
     r->begins_anew = r->is_stopping = true;
     log_error("storage", "storage.damaged",
               "the storage is damaged; the node begins anew, and rebuilds its content",
               LOG_STR("err", r->damage), LOG_END);
     replica_cancel(r);
-    r->config.ops->begin_anew(r->config.ctx);
+    if (r->differs) {
+        r->replacement = r->snapshots->startable;
+        r->purge_job = (struct env_job){.work = purge, .done = purged};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->purge_job);
+    } else {
+        r->config.ops->begin_anew(r->config.ctx);
+    }
 }
 
 /* --- a snapshot on the own disk, which may have lain there for long --- */
@@ -90,6 +122,12 @@ static void verify(struct replica *r)
 
 /* --- the next step --- */
 
+static bool is_startable_suspect(const struct replica *r)
+{
+    return r->differs && (r->replacement == 0 || r->snapshots->startable < r->replacement) &&
+           !MUTANT(182);
+}
+
 void replica__replace_damaged(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
@@ -103,9 +141,9 @@ void replica__replace_damaged(struct replica *r)
         snapshot__note_startable(r, s->content.index);
         s->content.index = 0;
     }
-    if (status.compacted == 0 || r->lacks_content) {
+    if ((status.compacted == 0 || r->lacks_content) && (!r->differs || MUTANT(183))) {
         replica__begin_anew(r);
-    } else if (s->startable >= status.compacted) {
+    } else if (s->startable >= status.compacted && !is_startable_suspect(r)) {
         verify(r);
     } else {
         keep_damaged(r);
@@ -116,18 +154,36 @@ void replica__replace_damaged(struct replica *r)
 
 /* --- from one start to the next --- */
 
-static void write_note(struct env_job *job)
+static bool has_note(struct fs *fs, const char *path)
 {
-    struct fs *fs = container_of(job, struct replica, damage_job)->env->fs;
     struct fs_file *file;
 
-    if (fs->ops->open(fs, NOTE, FS_WRITE | FS_CREATE, &file) != DKV_OK)
+    if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
+        return false;
+    (void)fs->ops->close(file);
+    return true;
+}
+
+static void write_note(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+
+    if (fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) != DKV_OK)
         return; /* it is there, or the disk is full: then the next start finds the damage again */
     (void)fs->ops->close(file);
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 
-static void note_written(struct env_job *job)
+static void write_notes(struct env_job *job)
+{
+    const struct replica *r = container_of(job, struct replica, damage_job);
+
+    if (r->differs && !MUTANT(184))
+        write_note(r->env->fs, DIFFERS_NOTE);
+    write_note(r->env->fs, NOTE);
+}
+
+static void notes_written(struct env_job *job)
 {
     (void)job;
 }
@@ -142,11 +198,15 @@ static void distrust(struct replica *r, const char *what)
 void replica__recall_damage(struct replica *r)
 {
     struct fs *fs = r->env->fs;
-    struct fs_file *file;
 
-    if (r->config.is_volatile || fs->ops->open(fs, NOTE, FS_READ, &file) != DKV_OK)
+    if (r->config.is_volatile)
         return;
-    (void)fs->ops->close(file);
+    if (has_note(fs, DIFFERS_NOTE)) {
+        replica__content_differs(r);
+        return;
+    }
+    if (!has_note(fs, NOTE))
+        return;
     if (r->config.state.index == 0)
         (void)fs->ops->remove(fs, NOTE);
     else
@@ -163,10 +223,39 @@ void replica_storage_damaged(struct replica *replica, const char *what)
         return;
     distrust(r, what);
     if (!r->config.is_volatile) {
-        r->damage_job = (struct env_job){.work = write_note, .done = note_written};
+        r->damage_job = (struct env_job){.work = write_notes, .done = notes_written};
         r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->damage_job);
     }
     replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
     replica__refuse_reads(r);
     replica__replace_damaged(r);
+}
+
+/* --- content that differs --- */
+
+void replica__content_differs(struct replica *r)
+{
+    raft_index saved = r->snapshots->startable; /* after a power cut the storage may have less */
+    raft_index suspect = r->state.index > saved ? r->state.index : saved;
+
+    r->differs = true;
+    r->differs_us = r->now_us;
+    if (r->repair.content_least < suspect)
+        r->repair.content_least = suspect;
+    replica_storage_damaged(r, "its content differs from that of the majority");
+}
+
+/* The new content can only come from a leader.  If the others cannot elect one by themselves, this node helps:
+ * a vote is about the log, not about the content. */
+bool replica__abstains(const struct replica *r, const struct raft_message *m)
+{
+    uint64_t since_us = r->leader_since_us > r->differs_us ? r->leader_since_us : r->differs_us;
+
+    if (!r->differs || MUTANT(185))
+        return false;
+    if (r->leader == 0 && r->now_us >= since_us + ABSTAIN_ELECTIONS * r->config.election_us &&
+        !MUTANT(186))
+        return false;
+    return m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE ||
+           (m->type == RAFT_MSG_TIMEOUT_NOW && m->to == r->config.self);
 }

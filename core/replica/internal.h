@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/scratch.h"
+#include "replica/compare.h"
 #include "replica/relay.h"
 #include "replica/wire.h"
 #include "replica/pending.h"
@@ -30,6 +31,7 @@ struct replica_peer {
     raft_index round_index; /* promote.c: what the log had at round_us; 0: no round has begun */
     uint64_t round_us;
     struct replica_acknowledged acknowledged, acknowledged_told; /* to this node, when it led */
+    struct compare_peer compare;
     struct snapshot_sender *sender; /* a snapshot is on its way there */
     struct buf results;             /* of relayed writes, sent at the end of a turn */
 
@@ -126,6 +128,7 @@ struct replica {
     uint64_t applying_since_us;
     struct raft_entry *entries; /* of the job, with a reference each */
     struct kv_result *entry_results;
+    uint64_t *entry_marks;
     size_t entries_cap;
     uint64_t retry_apply_us; /* 0: no */
     bool storage_is_full;    /* it could not apply what is committed */
@@ -156,6 +159,14 @@ struct replica {
     raft_index shown_index;
     raft_term shown_term;
     bool was_cut; /* its log, because of damage, and it does not have all of it again yet */
+
+    /* Content that is not that of the others: compare.c finds it, damage.c replaces it. */
+    struct compare compare;
+    bool differs;        /* is_damaged is true as well */
+    uint64_t differs_us; /* since when */
+    raft_index
+        replacement; /* a snapshot of the leader with all that was applied here; 0: none yet */
+    struct env_job purge_job;
 
     struct snapshots *snapshots;
     uint64_t info_sent_us, info_sent_index;
@@ -257,7 +268,8 @@ void replica__relay_lost(struct replica *r, raft_id peer);
 void replica__expire_forwarded(struct replica *r, uint64_t now_us);
 
 /* versions.c */
-bool replica__all_know_changes(const struct replica *r); /* of members */
+bool replica__all_know_changes(const struct replica *r);    /* of members */
+bool replica__knows_marks(const struct replica_peer *peer); /* FRAME_DIGEST */
 void replica__refuse_unreadable(struct replica *r); /* new writes that some member cannot read */
 /* False: an entry is of a newer version, and the node stops. */
 bool replica__can_read(struct replica *r, const struct raft_message *m);
@@ -293,11 +305,27 @@ void replica__log_was_reset(struct replica *r);
 
 /* check.c */
 void replica__check_storage(struct replica *r); /* the next step, if one is due */
+void replica__check_soon(struct replica *r);    /* there is a reason to suspect damage */
 void replica__check_leave(struct replica *r);   /* the storage is about to be closed */
 void replica__check_fini(struct replica *r);
 void replica__check_view(const struct replica *r, struct storage_check_view *view_out);
 
+/* compare.c */
+void replica__note_marks(struct replica *r,
+                         const struct kv_batch *batch); /* before state follows */
+void replica__compare(struct replica *r);               /* in each turn */
+void replica__compare_tick(struct replica *r);
+void replica__on_digest(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+/* A snapshot of that index is sent when another voter has agreed, or none does in time; never while the
+ * content is in doubt. */
+void replica__ask_witnesses(struct replica *r);
+bool replica__may_share(const struct replica *r, raft_index index, uint64_t asked_us);
+enum view_digest replica__compare_view(const struct replica *r);
+
 /* damage.c */
+void replica__content_differs(struct replica *r); /* from that of the majority */
+/* True: the message belongs to an election that this node stays out of, and is dropped. */
+bool replica__abstains(const struct replica *r, const struct raft_message *m);
 void replica__recall_damage(struct replica *r); /* at a start: what an earlier one has found */
 /* Content that is damaged is given up as soon as what replaces it is on this disk. */
 void replica__replace_damaged(struct replica *r);

@@ -168,6 +168,8 @@ void replica__rebuild_from(struct replica *r, raft_index index, raft_term term)
     if ((!r->lacks_content && !r->is_damaged) || r->snapshots->is_rebuilding ||
         index < r->repair.content_least)
         return;
+    if (r->differs && !r->begins_anew)
+        r->replacement = index;
     r->snapshots->content = (struct snapshot_file){index, term};
     r->snapshots->wanted_us = 0;
 }

@@ -76,6 +76,24 @@ int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_in
     return d.failed ? DKV_EINVAL : DKV_OK;
 }
 
+void relay_mark_encode(struct buf *to, const struct relay_mark *mark)
+{
+    buf_add_u64(to, mark->index);
+    buf_add_u64(to, mark->term);
+    buf_add_u64(to, mark->mark);
+}
+
+int relay_mark_decode(const uint8_t *data, size_t len, struct relay_mark *mark_out)
+{
+    struct decoder d;
+
+    decoder_init(&d, data, len);
+    mark_out->index = decoder_u64(&d);
+    mark_out->term = decoder_u64(&d);
+    mark_out->mark = decoder_u64(&d);
+    return d.failed || mark_out->index == 0 || mark_out->mark == 0 ? DKV_EINVAL : DKV_OK;
+}
+
 void relay_chunk_encode(struct buf *to, const struct relay_chunk *chunk)
 {
     buf_add_u64(to, chunk->term);

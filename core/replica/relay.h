@@ -78,4 +78,12 @@ int relay_chunk_decode(const uint8_t *data, size_t len, struct relay_chunk *chun
 void relay_chunk_ack_encode(struct buf *to, const struct relay_chunk_ack *ack);
 int relay_chunk_ack_decode(const uint8_t *data, size_t len, struct relay_chunk_ack *ack_out);
 
+/* FRAME_DIGEST and its answer: u64 index | u64 term | u64 mark.  DKV_EINVAL: too short, or index or mark is 0. */
+struct relay_mark {
+    uint64_t index, term;
+    uint64_t mark; /* kv_state_mark() of the sender after that entry */
+};
+void relay_mark_encode(struct buf *to, const struct relay_mark *mark);
+int relay_mark_decode(const uint8_t *data, size_t len, struct relay_mark *mark_out);
+
 #endif

@@ -72,7 +72,7 @@ static void send_messages(struct replica *r, const struct raft_output *out)
     for (uint32_t i = 0; i < out->messages_count; i++) {
         const struct raft_message *m = &out->messages[i];
 
-        if (confirms_too_early(r, m))
+        if (confirms_too_early(r, m) || replica__abstains(r, m))
             continue;
         buf_reset(&r->frame);
         wire_encode(&r->frame, m, entry_of, r->raft);
@@ -235,6 +235,7 @@ static void tick(struct replica *r)
     replica__expire_reads(r);
     replica__retry_apply(r);
     replica__retry_restore(r);
+    replica__compare_tick(r);
     replica__rebuild(r);
     replica__replace_damaged(r);
     replica__check_storage(r);
@@ -263,6 +264,7 @@ void replica_turn(struct replica *replica)
         replica_cancel(r);
     r->needs_turn = false; /* but for what this turn leaves to the next */
     replica__repair(r);
+    replica__compare(r);
     tick(r);
     replica__propose(r);
     replica__ask_reads(r);
@@ -392,7 +394,7 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
     }
     if (message.type == RAFT_MSG_APPEND)
         replica_release(r); /* there is a leader */
-    if (r->held_until_us != 0 || !replica__can_read(r, &message))
+    if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
@@ -432,6 +434,10 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
         break;
     case FRAME_SNAPSHOT_WANTED:
         replica__on_snapshot_wanted(replica, from, payload);
+        break;
+    case FRAME_DIGEST:
+    case FRAME_DIGEST_ANSWER:
+        replica__on_digest(replica, from, type, payload);
         break;
     case FRAME_MEMBERS:
         replica__on_change(replica, from, payload);

@@ -87,6 +87,14 @@ enum view_content {
     VIEW_CONTENT_LOST    /* it is fetched from another node */
 };
 
+/* How the content compares with that of the other nodes. */
+enum view_digest {
+    VIEW_DIGEST_NONE, /* it was not compared since the start */
+    VIEW_DIGEST_OK,
+    VIEW_DIGEST_UNDECIDED, /* another voter has something else, and neither has a majority */
+    VIEW_DIGEST_DIFFERS    /* the majority has something else */
+};
+
 /* The last time that the storage was looked through for damage. */
 enum view_check { VIEW_CHECK_NONE, VIEW_CHECK_RUNNING, VIEW_CHECK_OK, VIEW_CHECK_FAILED };
 struct storage_check_view {
@@ -119,6 +127,8 @@ struct node_view {
     uint64_t snapshot_index;  /* of the newest snapshot file; 0: none */
     uint64_t damaged_entries; /* of its log; they are fetched from other nodes */
     struct kv_digest digest;
+    enum view_digest digest_check;
+    uint64_t agreed_index; /* the newest at which another voter had the same digest */
     enum view_content content;
     struct storage_check_view check;
     bool is_stopping, is_restoring, is_disk_full;

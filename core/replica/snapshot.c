@@ -327,7 +327,7 @@ static void pin_done(struct apply_job *job)
     /* The leader's snapshot overtook this one, or nobody is going to wait for it; or the log's disk is
      * behind, and a start uses no file of an entry that the log does not have. */
     if (job->state.index < status.compacted || job->state.index > status.durable ||
-        r->is_stopping) {
+        r->is_stopping || r->differs) {
         let_view_go(s);
         s->making = MAKING_NOTHING;
         return;
@@ -444,7 +444,7 @@ void replica__maybe_compact(struct replica *r)
     if (s->cut_later != 0 && !wal_is_cutting(r->wal))
         cut_log(r, s->cut_later);
     cut_what_can_go(r);
-    if (s->making != MAKING_NOTHING || s->retry_us > r->now_us)
+    if (s->making != MAKING_NOTHING || s->retry_us > r->now_us || r->differs)
         return;
     is_long = log_is_long(r);
     s->pinned = r->state.index;

@@ -73,6 +73,19 @@ int snapshot__publish(struct fs *fs, const char *temporary, const struct snapsho
     return DKV_OK;
 }
 
+void snapshot__remove_before(struct fs *fs, raft_index index)
+{
+    struct folder folder;
+    char path[SNAPSHOT_PATH_MAX];
+
+    (void)read_folder(fs, &folder);
+    for (size_t i = 0; i < folder.count; i++) {
+        snapshot__path(path, &folder.files[i]);
+        if (folder.files[i].index < index)
+            (void)fs->ops->remove(fs, path);
+    }
+}
+
 /* An entry of the same index but of another term was never committed, so it is not what the file
  * holds. */
 static bool is_in_log(const struct snapshot_file *file, const struct wal_recovery *log)

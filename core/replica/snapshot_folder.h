@@ -37,6 +37,8 @@ int snapshot__publish(struct fs *fs, const char *temporary, const struct snapsho
 /* Reads the file to its end; errors as kv_snapshot_verify. */
 int snapshot__verify(struct fs *fs, const struct snapshot_file *file,
                      const atomic_bool *is_cancelled, struct dkv_error *err);
+/* Not durable before the folder is synced. */
+void snapshot__remove_before(struct fs *fs, raft_index index);
 /* DKV_ENOTSUP: one of a newer format lies in the log; err says which. */
 int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapshot_found *found_out,
                    struct dkv_error *err);

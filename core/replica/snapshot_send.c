@@ -116,7 +116,8 @@ static void read_next(struct snapshot_sender *s)
     uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * s->replica->config.chunk_bytes;
 
     if (s->is_busy || s->what.index == 0 || (s->total > 0 && s->sent == s->total) ||
-        s->sent - s->acked >= window)
+        s->sent - s->acked >= window ||
+        !replica__may_share(s->replica, s->what.index, s->started_us))
         return;
     s->is_busy = true;
     s->job = (struct env_job){.work = read_work, .done = read_done};
@@ -129,13 +130,14 @@ static void start(struct snapshot_sender *s, const struct snapshot_file *file)
     struct replica *r = s->replica;
 
     s->what = *file;
-    s->progress_us = r->now_us;
+    s->started_us = s->progress_us = r->now_us;
     event.sent.peer = s->peer;
     event.sent.index = file->index;
     log_info("snapshot", "snapshot.sending", "sending a snapshot to a follower",
              LOG_STR("peer", replica__peer(r, s->peer)->member.name), LOG_U64("index", file->index),
              LOG_END);
     (void)replica__step(r, &event);
+    replica__ask_witnesses(r);
     read_next(s);
 }
 

@@ -20,7 +20,7 @@ struct snapshot_sender {
     bool is_busy, is_over; /* over: freed when the job comes back */
     struct fs_file *file;
     uint64_t total, acked, sent; /* total 0: not known yet */
-    uint64_t progress_us;
+    uint64_t started_us, progress_us;
     uint8_t *chunk;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
     size_t chunk_len;

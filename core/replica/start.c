@@ -55,7 +55,9 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
     }
     if (r->state.index >= recovery->base_index && r->state.index >= file.index)
         return DKV_OK;
-    if (r->state.index >= recovery->base_index && r->config.storage_is_durable)
+    /* An empty storage begins with the snapshot: it may replace what this log has led to. */
+    if (r->state.index >= recovery->base_index && r->config.storage_is_durable &&
+        r->state.index != 0)
         return DKV_OK; /* the log brings it up */
     if (file.index == 0 && has_company(r)) {
         replica__lose_content(r, r->state.index, recovery->base_index);
@@ -393,5 +395,7 @@ void replica_close(struct replica **replica)
     free(r->proposed);
     free(r->entries);
     free(r->entry_results);
+    free(r->entry_marks);
+    free(r->compare.marks);
     free(r);
 }

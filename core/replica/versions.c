@@ -48,6 +48,12 @@ bool replica__all_know_changes(const struct replica *r)
     return read_by_all(r) >= 2;
 }
 
+/* Version 0.1 does not.  If a member that was not met yet is of that version, it drops the frame. */
+bool replica__knows_marks(const struct replica_peer *peer)
+{
+    return peer->entry_version != 1;
+}
+
 void replica__refuse_unreadable(struct replica *r)
 {
     struct list *at = r->writes_new.next;

@@ -75,6 +75,8 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->applied_index = r->state.index;
     view_out->keys = r->state.keys;
     view_out->digest = r->state.digest;
+    view_out->digest_check = replica__compare_view(r);
+    view_out->agreed_index = r->compare.agreed_index;
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
@@ -373,7 +375,7 @@ static struct relay_node_info encode_info(struct replica *r)
                                    .has_reserve = !wal_is_exhausted(r->wal),
                                    .is_stuck = cannot_apply(r),
                                    .lacks_content = replica__cannot_judge(r),
-                                   .has_damage = r->is_damaged && !r->lacks_content};
+                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs};
 
     copy_text(info.http, sizeof(info.http), r->config.http_address);
     copy_text(info.storage, sizeof(info.storage), r->config.storage_name);

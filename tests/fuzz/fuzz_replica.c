@@ -21,11 +21,15 @@ static bool is_up(const struct replicas *all)
     return all->nodes[0].e.exit_code == 0 && !all->nodes[0].is_damaged;
 }
 
-/* What it is, how long it is, the bytes. */
+/* What it is, how long it is, the bytes.  No hello reaches a replica, so its number says that the first byte
+ * is the type: that is for those above 15. */
 static void act(struct replicas *all, struct clients *c, uint8_t what, const uint8_t *data,
                 size_t len)
 {
-    if ((what & 15) != 0)
+    if ((what & 15) == FRAME_HELLO && len > 0)
+        follower_hear(all, REPLICA_ID(1 + (what >> 4 & 1)), (enum frame_type)data[0], data + 1,
+                      len - 1);
+    else if ((what & 15) != 0)
         follower_hear(all, REPLICA_ID(1 + (what >> 4 & 1)), (enum frame_type)(what & 15), data,
                       len);
     else if ((what & 16) != 0 && c->writes_count < WRITES_MAX)

@@ -78,6 +78,25 @@ is "the key is there again" "200 kept" "$code $(cat "$work/body")"
 check "in the same process" kill -0 "$pid"
 check "what was damaged is kept" test -s "$work/n$n/store/lmdb/damaged.mdb"
 
+# --- one bit in a key while the node runs: its next write shows the others that it differs ---
+
+has_compared() {
+    [ "$(get "${http[$1]}" /node | jq '.digest_check == "ok" and .agreed_index == .applied_index')" = true ]
+}
+
+ask 1 PUT /kv/rotting-key --data-binary old
+settled || give_up "all nodes have the value"
+node_stop "$n" || give_up "it stops, and has the value in its file"
+node_start "$n"
+wait_for 60 is_checked "$n" || give_up "it has checked its storage"
+check "a node says that it has the digest of the others" wait_for 60 has_compared "$n"
+flip "$work/n$n/store/lmdb/data.mdb" rotting-key
+ask 1 PUT /kv/rotting-key --data-binary new
+check "a node that differs is told so by the others" wait_for 60 says "$n" digest.differs
+check "and gets their content" settled
+check "with which it agrees" wait_for 60 has_compared "$n"
+is "no other node gave up its content" 1 "$(grep -l event=digest.differs "$work"/n?.log | wc -l)"
+
 # --- the folder is gone ---
 
 node_stop "$n" || give_up "it stops"

@@ -308,10 +308,10 @@ is "in plain text" "text/plain; charset=utf-8" "$(header content-type)"
 ask 1 GET '/livez?verbose'
 is "/livez?verbose" $'[+]raft_loop ok\nok' "$(cat "$work/body")"
 ask 1 GET '/readyz?verbose'
-is "/readyz?verbose" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\n[+]not_recovering ok\n[+]storage_answers ok\n[+]disk_writable ok\n[+]linearizable_read ok\nok' \
+is "/readyz?verbose" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\n[+]not_recovering ok\n[+]digest_agrees ok\n[+]storage_answers ok\n[+]disk_writable ok\n[+]linearizable_read ok\nok' \
     "$(cat "$work/body")"
 ask 1 GET '/readyz?verbose&exclude=linearizable_read'
-is "a check can be left out" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\n[+]not_recovering ok\n[+]storage_answers ok\n[+]disk_writable ok\nok' \
+is "a check can be left out" $'[+]raft_loop ok\n[+]not_stopping ok\n[+]not_restoring ok\n[+]not_recovering ok\n[+]digest_agrees ok\n[+]storage_answers ok\n[+]disk_writable ok\nok' \
     "$(cat "$work/body")"
 ask 1 GET /readyz/disk_writable
 is "a check can be asked for by its name" $'200 [+]disk_writable ok\nok' "$code $(cat "$work/body")"

@@ -352,6 +352,11 @@ struct fake_store *fake_store_copy(const struct fake_store *store)
     return to;
 }
 
+void fake_store_add(struct fake_store *store, struct dkv_slice key, struct dkv_slice value)
+{
+    insert_at(store, position(store, key), key, value);
+}
+
 void fake_store_forget_one(struct fake_store *store)
 {
     if (store->count > 0 && store->pairs[0].key[0] == 'k')

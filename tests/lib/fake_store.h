@@ -39,6 +39,8 @@ struct fake_store *fake_store_new(void);
 struct fake_store *fake_store_copy(const struct fake_store *store); /* its content */
 void fake_store_free(struct fake_store *store);
 void fake_store_forget_one(struct fake_store *store); /* a user's key, if it has any */
+/* Copies both; the key is a new one. */
+void fake_store_add(struct fake_store *store, struct dkv_slice key, struct dkv_slice value);
 /* Completes what waits, also what that adds; returns how many. */
 size_t fake_store_run(struct fake_store *store);
 const struct fake_pair *fake_store_find(const struct fake_store *store, const void *key,

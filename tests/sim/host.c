@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "kv/machine_private.h"
 #include "kv/snapshot.h"
 
 static void store_becomes(struct host *h, struct fake_store *store)
@@ -69,6 +70,27 @@ static int restore(void *ctx, const char *path, struct kv_state *state_out, stru
     return status;
 }
 
+static const uint8_t stray_key[] = {KV_SPACE_USER, '~'};
+
+bool host_has_diverged(const struct host *h)
+{
+    return fake_store_find(h->store, stray_key, sizeof(stray_key)) != NULL;
+}
+
+/* Content and digest fit each other, so that only another node can tell. */
+static void diverge(struct host *h)
+{
+    uint8_t header[KV_RECORD_HEADER_BYTES];
+    struct dkv_slice record = {header, sizeof(header)}, name = {stray_key + 1, 1};
+
+    h->will_diverge = false;
+    kv_record_put_header(header,
+                         &(struct kv_record){.changes = 1, .create_revision = 1, .revision = 1});
+    fake_store_add(h->store, (struct dkv_slice){stray_key, sizeof(stray_key)}, record);
+    kv_digest_add(&h->machine->state.digest, kv_digest_of(name, record));
+    h->machine->state.keys++;
+}
+
 static int apply_batch(struct host *h, struct kv_batch *batch)
 {
     int status = kv_machine_apply(h->machine, batch);
@@ -88,6 +110,8 @@ static int do_job(struct host *h, struct apply_job *job)
             return DKV_EUNAVAIL;
         if (h->is_storage_full)
             return DKV_ENOSPC;
+        if (h->will_diverge)
+            diverge(h);
         return apply_batch(h, &job->batch);
     case APPLY_SYNC:
         if (h->is_sync_failing)

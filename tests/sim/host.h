@@ -43,6 +43,7 @@ struct host {
     bool has_no_room;      /* and no snapshot */
     bool is_sync_failing;  /* for lack of space: does not say how far it is durable */
     bool refuses_values;   /* its storage, but not what is committed */
+    bool will_diverge;     /* the next batch adds a key that nobody wrote, also to the digest */
 
     /* What happens to it. */
     struct replica_acknowledged remembers[HOSTS_MAX]; /* of the others; it survives */
@@ -76,6 +77,7 @@ void host_kill(struct host *h);
 
 /* From the next power cut on. */
 void host_plant_bug(struct host *h, enum host_sabotage bug);
+bool host_has_diverged(const struct host *h); /* its storage has the key of will_diverge */
 
 /* For replica_ops. */
 void host_apply(void *ctx, struct apply_job *job);

@@ -46,6 +46,11 @@ tests_unit_replica_test_last_content_SOURCES = tests/unit/replica/test_last_cont
 tests_unit_replica_test_last_content_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_last_content_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_compare
+tests_unit_replica_test_compare_SOURCES = tests/unit/replica/test_compare.c $(replica_world)
+tests_unit_replica_test_compare_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_compare_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_full
 tests_unit_replica_test_full_SOURCES = tests/unit/replica/test_full.c $(replica_world)
 tests_unit_replica_test_full_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
