@@ -158,6 +158,8 @@ const struct conf_key conf_schema[] = {
     {KEY("raft", "disk_stall_timeout", DURATION), .fallback = "2s", .min = MS(100), .max = MIN(10),
      FIELD(raft.disk_stall_timeout_us),
      .help = "A leader whose disk has not answered, or was full, for so long gives leadership up."},
+    {KEY("raft", "lease_reads", BOOL), .fallback = "no", FIELD(raft.lease_reads),
+     .help = "Faster linearizable reads that rely on clocks; a dead leader is replaced later."},
 
     {KEY("snapshot", "log_size", SIZE), .fallback = "64MiB", .min = KIB(4), .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.log_size),

@@ -98,6 +98,7 @@ struct settings_raft {
     uint64_t heartbeat_interval_us;
     uint64_t election_timeout_us; /* the least; each wait is drawn between it and twice as much */
     uint64_t disk_stall_timeout_us;
+    bool lease_reads;
 };
 
 struct settings_snapshot {

@@ -20,6 +20,7 @@
 #include "datadir/fs_kind.h"
 #include "node/node_private.h"
 #include "datadir/ownership.h"
+#include "raft/raft.h"
 
 /* What nobody has a reason to set.  Simulations use smaller ones, to meet the limits. */
 enum {
@@ -169,6 +170,7 @@ static void configure_replica(const struct node *n, struct replica_config *c)
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
+                                 .lease_reads = s->raft.lease_reads,
                                  .request_timeout_us = s->http.request_timeout_us,
                                  .slow_request_us = s->log.slow_request_us,
                                  .message_bytes_max = MESSAGE_BYTES_MAX,
@@ -370,6 +372,13 @@ static void close_rest(struct node *n)
     rest_close(&n->rest);
 }
 
+/* The next process may have other settings, or be an older version, and would vote at once. */
+static void outlast_promise(const struct node *n)
+{
+    if (n->settings->raft.lease_reads && n->replica != NULL && !n->begins_again)
+        clock_sleep_us(raft_promise_us(n->settings->raft.election_timeout_us));
+}
+
 static void close_all(struct node *n)
 {
     close_rest(n);
@@ -379,6 +388,7 @@ static void close_all(struct node *n)
     atomic_store(&n->addresses_are_left, true);
     daemon_env_close(&n->env);
     node__close_storage(n);
+    outlast_promise(n);
     replica_close(&n->replica);
     plugins_close(&n->plugins);
     if (n->has_from_workers)

@@ -188,6 +188,19 @@ raft_index raft__durable_match(const struct raft *r)
     return durable < r->matched ? durable : r->matched;
 }
 
+static void send_receipt(struct raft *r)
+{
+    uint64_t promise_us = raft__promise(r);
+
+    r->receipt_due = false;
+    r->receipt_sent = r->receipt_seq;
+    raft__reply(r, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_REPLY,
+                                         .flags = promise_us == 0 ? 0 : RAFT_PROMISES,
+                                         .to = r->leader,
+                                         .read_seq = r->receipt_seq,
+                                         .promise_us = promise_us});
+}
+
 void raft__follower_send(struct raft *r)
 {
     raft_index ack = raft__durable_match(r);
@@ -195,13 +208,8 @@ void raft__follower_send(struct raft *r)
 
     if (r->role != RAFT_FOLLOWER || r->leader == 0 || !raft__may_reply(r))
         return;
-    if (r->receipt_due) {
-        r->receipt_due = false;
-        r->receipt_sent = r->receipt_seq;
-        raft__reply(r, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_REPLY,
-                                             .to = r->leader,
-                                             .read_seq = r->receipt_seq});
-    }
+    if (r->receipt_due)
+        send_receipt(r);
     if ((!term_is_durable && !MUTANT(5)) || r->installing)
         return;
     if (ack > r->acked || (r->ack_due && ack == r->matched)) {

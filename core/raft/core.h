@@ -50,6 +50,7 @@ struct raft_peer {
     raft_index commit_sent;
     uint64_t contact_us, heartbeat_seq; /* heartbeat_seq: read_seq it was last told */
     uint64_t read_acked;                /* the last one that it has returned */
+    uint64_t lease_until_us;            /* it votes for nobody before, by our clock */
     bool heartbeat_due;
 
     /* While it recovers (recovery.c). */
@@ -91,6 +92,12 @@ struct raft_remote_read {
     uint64_t context;
     uint64_t seq; /* of the request that will answer it; 0 = not yet asked */
 };
+
+/* No message had this read_seq, or a higher one, before that time. */
+struct raft_lease_round {
+    uint64_t seq, begun_us;
+};
+enum { RAFT_LEASE_ROUNDS = 8 };
 
 struct raft {
     struct raft_config config;
@@ -164,6 +171,11 @@ struct raft {
     uint64_t transfer_at_us;
     bool transfer_sent;
     uint32_t transfer_failed;
+
+    /* leases */
+    uint64_t promised_until_us;
+    struct raft_lease_round lease_rounds[RAFT_LEASE_ROUNDS]; /* the latest first */
+    raft_term handed_over_term; /* the last one in which this node has sent TIMEOUT_NOW */
 
     /* reads of a follower */
     RAFT_LIST(struct raft_remote_read) remote_reads;
@@ -293,6 +305,15 @@ void raft__reads_remote(struct raft *r);  /* poll: ask the leader */
 void raft__reads_fail(struct raft *r, uint32_t why);
 void raft__reads_fail_remote(struct raft *r, uint32_t why);
 bool raft__commit_is_current(const struct raft *r);
+
+/* lease.c */
+uint64_t
+raft__promise(struct raft *r); /* not to vote: for how long from now on; 0 without leases */
+bool raft__has_promised(const struct raft *r);
+void raft__lease_renew(struct raft *r); /* poll, before sending */
+void raft__lease_extend(struct raft *r, struct raft_peer *p, const struct raft_message *m);
+void raft__lease_give_up(struct raft *r);
+bool raft__has_lease(const struct raft *r);
 
 /* recovery.c: what was acknowledged and is lost */
 bool raft__is_recovering(const struct raft *r);

@@ -67,6 +67,7 @@ static void mix_peer(uint64_t *h, const struct raft *r, const struct raft_peer *
     mix(h, p->is_partial);
     mix(h, p->heartbeat_seq);
     mix(h, p->read_acked);
+    mix(h, p->lease_until_us);
     mix(h, p->heartbeat_due);
     mix(h, p->snapshot_asked);
     mix(h, p->snapshot_index);
@@ -102,6 +103,12 @@ static void mix_reads(uint64_t *h, const struct raft *r)
     mix(h, r->remote_seq);
     mix(h, r->remote_retry_us);
     mix(h, r->remote_due);
+    mix(h, r->promised_until_us);
+    mix(h, r->handed_over_term);
+    for (uint32_t i = 0; i < RAFT_LEASE_ROUNDS; i++) {
+        mix(h, r->lease_rounds[i].seq);
+        mix(h, r->lease_rounds[i].begun_us);
+    }
 }
 
 static void mix_tickets(uint64_t *h, const struct raft *r)

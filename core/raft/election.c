@@ -248,6 +248,11 @@ void raft__campaign(struct raft *r, uint32_t why)
         raft__timer_reset(r);
         return;
     }
+    if (raft__has_promised(r) && !MUTANT(55)) {
+        r->election_at_us =
+            r->promised_until_us + random_between(r, 0, r->config.election_timeout_us / 4);
+        return;
+    }
     raft__become_follower(r, r->hard.term, 0, why);
     r->role = RAFT_PRECANDIDATE;
     r->why = why;
@@ -310,7 +315,8 @@ void raft__on_prevote(struct raft *r, const struct raft_message *m)
     uint64_t soon = r->now_us + r->config.election_timeout_us / 4;
     uint32_t flags;
 
-    if (m->term <= r->hard.term || has_live_leader(r) || !may_grant(r, m, &flags)) {
+    if (m->term <= r->hard.term || has_live_leader(r) || raft__has_promised(r) ||
+        !may_grant(r, m, &flags)) {
         refuse_vote(r, m, RAFT_MSG_PREVOTE_REPLY);
         return;
     }
@@ -352,6 +358,13 @@ static bool is_free_for(const struct raft *r, const struct raft_message *m)
     return r->hard.vote == m->from && ((m->flags & RAFT_RECOVERS) == 0 || MUTANT(39));
 }
 
+static bool protects_leader(const struct raft *r, const struct raft_message *m)
+{
+    if ((m->flags & RAFT_FORCED) != 0)
+        return false;
+    return raft__has_promised(r) || (m->term > r->hard.term && has_live_leader(r));
+}
+
 /* Judged by term and log alone, never by our own view of who is a member (D15): the candidate may
  * know a newer configuration. */
 void raft__on_vote(struct raft *r, const struct raft_message *m)
@@ -359,8 +372,7 @@ void raft__on_vote(struct raft *r, const struct raft_message *m)
     bool may_vote;
     uint32_t flags;
 
-    if (m->term < r->hard.term ||
-        (m->term > r->hard.term && (m->flags & RAFT_FORCED) == 0 && has_live_leader(r))) {
+    if (m->term < r->hard.term || protects_leader(r, m)) {
         refuse_vote(r, m, RAFT_MSG_VOTE_REPLY);
         return;
     }

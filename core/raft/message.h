@@ -13,6 +13,7 @@
  *                    entry that the receiver has acknowledged in this term; 0, 0: none that is known
  *     RAFT_WHOLE     seq: of the receiver's recovery, which is over
  *   HEARTBEAT_REPLY  read_seq: the receipt; does not wait for any disk
+ *     RAFT_PROMISES  promise_us: for so long the sender votes for nobody (core/raft/lease.c)
  *   READ_REQUEST     seq
  *   READ_REPLY       seq echoed; index; or RAFT_REJECT
  *   TIMEOUT_NOW      -
@@ -49,6 +50,7 @@ enum raft_message_flags {
     RAFT_KNOWS_PARTIAL = 8, /* the sender counts so: VOTE, PREVOTE, APPEND, HEARTBEAT */
     RAFT_RECOVERS = 16,     /* replies: the sender has lost something that it had acknowledged */
     RAFT_WHOLE = 32,        /* HEARTBEAT: it has all of it again */
+    RAFT_PROMISES = 64,     /* HEARTBEAT_REPLY: it has promise_us */
     RAFT_WAS_CUT = 128,     /* a partial vote: the sender has lost durable entries for certain */
 };
 
@@ -63,6 +65,7 @@ struct raft_message {
     raft_index commit;
     uint64_t read_seq;
     uint64_t seq;
+    uint64_t promise_us;
     uint32_t count; /* APPEND: entries index+1 .. index+count */
 
     /* Received: the entries, borrowed for the raft_step().  To be sent: ask

@@ -54,6 +54,7 @@ static void lead(struct raft *r)
     raft__change_poll(r);
     raft__recovery_ends_leading(r);
     raft__reads_confirm(r);
+    raft__lease_renew(r);
     raft__reads_start(r);
     raft__leader_send(r);
     raft__reads_confirm(r); /* a quorum of one needs no answers */

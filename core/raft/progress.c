@@ -36,6 +36,7 @@ void raft__peer_reset(struct raft *r, struct raft_peer *p)
     p->contact_us = 0;
     p->heartbeat_seq = 0;
     p->read_acked = 0;
+    p->lease_until_us = 0;
     p->heartbeat_due = false;
     p->recovery = 0;
     p->is_partial = false;

@@ -53,7 +53,16 @@ struct raft_config {
     /* RAFT_UNREACHABLE of the leader makes a follower ask for pre-votes at once instead of waiting
      * for its timeout.  Harmless to a leader that lives: nodes that still hear it refuse. */
     bool fast_failover;
+
+    /* As a follower, promise not to vote for a while; as the leader, serve reads by such promises.  Then now_us
+     * must count every pause of the machine, and that of a RAFT_READ or RAFT_RECEIVE must be taken after the
+     * request has come. */
+    bool lease_reads;
 };
+
+/* How long such a promise lasts.  The next start keeps it only if it has the same settings. */
+enum { RAFT_PROMISE_MAX_US = 1000 * 1000 };
+uint64_t raft_promise_us(uint64_t election_timeout_us);
 
 enum raft_role {
     RAFT_FOLLOWER = 0,

@@ -5,6 +5,7 @@
  * quorum has returned a number, all reads registered before that number was first sent are served.
  * A number is never used for a read that came later than its sending.  A new leader first has to
  * commit an entry of its own term, for only then does it know what is committed.
+ * With a lease (lease.c) the proof is there already.
  *
  * A follower asks its leader once per loop turn for all reads of that turn. */
 #include <stdlib.h>
@@ -87,12 +88,31 @@ void raft__on_read_request(struct raft *r, const struct raft_message *m)
                .type = RAFT_MSG_READ_REPLY, .flags = RAFT_REJECT, .to = m->from, .seq = m->seq});
 }
 
+static void serve_first(struct raft *r, raft_index index)
+{
+    const struct raft_read *read = read_at(r, 0);
+
+    if (read->peer == 0)
+        RAFT_PUSH(&r->reads_ok, ((struct raft_read_ok){read->context, index}));
+    else
+        raft__send(r, (struct raft_message){.type = RAFT_MSG_READ_REPLY,
+                                            .to = read->peer,
+                                            .seq = read->context,
+                                            .index = index});
+    pop_read(r);
+}
+
 void raft__reads_start(struct raft *r)
 {
     bool is_ready = raft__commit_is_current(r) || MUTANT(8);
 
     if (!is_ready || r->reads_assigned == r->reads_count)
         return;
+    if (raft__has_lease(r)) {
+        while (r->reads_count > 0)
+            serve_first(r, r->commit);
+        return;
+    }
     if (!MUTANT(7) || r->reads_assigned == 0)
         r->read_seq++;
     for (uint32_t i = r->reads_assigned; i < r->reads_count; i++) {
@@ -116,18 +136,8 @@ void raft__reads_confirm(struct raft *r)
     confirmed = raft__agreed_value(r, acked);
     if (MUTANT(31))
         confirmed = r->read_seq;
-    while (r->reads_assigned > 0 && read_at(r, 0)->seq <= confirmed) {
-        const struct raft_read *read = read_at(r, 0);
-
-        if (read->peer == 0)
-            RAFT_PUSH(&r->reads_ok, ((struct raft_read_ok){read->context, read->index}));
-        else
-            raft__send(r, (struct raft_message){.type = RAFT_MSG_READ_REPLY,
-                                                .to = read->peer,
-                                                .seq = read->context,
-                                                .index = read->index});
-        pop_read(r);
-    }
+    while (r->reads_assigned > 0 && read_at(r, 0)->seq <= confirmed)
+        serve_first(r, read_at(r, 0)->index);
 }
 
 /* A request may get lost: asked again with a new number, whose answer serves all older ones. */

@@ -142,6 +142,7 @@ void raft__on_heartbeat_reply(struct raft *r, const struct raft_message *m)
     p->contact_us = r->now_us;
     if (m->read_seq <= r->read_seq && m->read_seq > p->read_acked)
         p->read_acked = m->read_seq;
+    raft__lease_extend(r, p, m);
 
     if (p->state == RAFT_PEER_PROBE && p->next <= r->tail.base)
         p->probe_sent = false; /* the log was cut: the next is a snapshot */

@@ -62,6 +62,7 @@ void raft__transfer_poll(struct raft *r)
         r->now_us < r->transfer_at_us - r->config.election_timeout_us / 2)
         return;
     r->transfer_sent = true;
+    raft__lease_give_up(r);
     raft__send(r, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .to = p->id});
 }
 

@@ -82,6 +82,7 @@ struct replica_config {
     unsigned entry_version; /* the newest entries that this build reads: KV_COMMAND_VERSION */
 
     uint64_t heartbeat_us, election_us, disk_stall_us, request_timeout_us;
+    bool lease_reads;         /* as in struct raft_config */
     uint64_t slow_request_us; /* a write that takes longer gets a line; 0 = none does */
     uint32_t message_bytes_max, messages_in_flight, requests_pending_max;
     uint64_t uncommitted_bytes_max, log_memory_bytes;

@@ -193,6 +193,7 @@ static int start_raft(struct replica *r, const struct wal_recovery *recovery,
                                  .reads_max = c->requests_pending_max,
                                  .uncommitted_bytes_max = c->uncommitted_bytes_max,
                                  .ring_bytes_max = c->log_memory_bytes,
+                                 .lease_reads = c->lease_reads,
                                  .fast_failover = true};
     struct raft_event event = {.type = RAFT_START};
     int status;

@@ -48,6 +48,11 @@ static bool has_number(const struct raft_message *m)
     }
 }
 
+static bool has_promise(const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_HEARTBEAT_REPLY && (m->flags & RAFT_PROMISES) != 0;
+}
+
 static uint64_t *field_of(struct raft_message *m, uint8_t field)
 {
     switch (field) {
@@ -106,6 +111,8 @@ void wire_encode(struct buf *to, const struct raft_message *m, wire_entry_fn *en
         encode_fields(to, m, acknowledged);
     if (has_number(m))
         encode_fields(to, m, number);
+    if (has_promise(m))
+        buf_add_u64(to, m->promise_us);
     if (m->type != RAFT_MSG_APPEND)
         return;
     buf_add_u32(to, m->count);
@@ -176,6 +183,8 @@ int wire_decode(struct blob *payload, raft_id from, raft_id to, struct wire_entr
         decode_fields(&d, &m, acknowledged);
     if (has_number(&m))
         decode_fields(&d, &m, number);
+    if (has_promise(&m))
+        m.promise_us = decoder_u64(&d);
     if (m.index > RAFT_NUMBER_MAX)
         return DKV_EINVAL;
     if (m.type == RAFT_MSG_APPEND)

@@ -3,6 +3,7 @@
  *   u8 type | u8 flags | u64 term | the fields that the type has (raft/message.h), u64 each
  *   HEARTBEAT with RAFT_KNOWS_PARTIAL: ... | u64 index | u64 log_term
  *   VOTE, HEARTBEAT and replies (not to PREVOTE), with RAFT_RECOVERS or RAFT_WHOLE: ... | u64 seq
+ *   HEARTBEAT_REPLY with RAFT_PROMISES: ... | u64 promise_us
  *   APPEND: ... | u32 count | { u8 entry_type | u32 len | u64 entry_term | payload }*
  *
  * Little-endian.  Sender and receiver are known from the connection and are not repeated. */

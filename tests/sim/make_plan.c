@@ -114,6 +114,8 @@ static void draw(struct rng *rng, struct plan_settings *s)
     s->drift_ppm = rng_below(rng, 2) * 100000;
     s->check_ms = rng_below(rng, 3) == 0 ? between(rng, 500, 20000) : 0;
     s->log_bytes = 32u << (10 + rng_below(rng, rng_below(rng, 4) == 0 ? 7 : 4));
+    if (s->seed % 4 == 0)
+        s->leases = s->seed % 8 == 0 ? (1ull << HOSTS_MAX) - 1 : rng_below(rng, 1ull << HOSTS_MAX);
 }
 
 /* Of the first members each number is as likely as another.  Those that join take any side. */
@@ -211,6 +213,8 @@ static void add_fault(struct rng *rng, struct plan *plan, const bool *is_on, uin
     do
         fault = &faults[rng_below(rng, FAULTS_COUNT)];
     while (!is_on[fault - faults] || rng_below(rng, 10) >= fault->weight);
+    if (fault->verb == PLAN_JUMP && plan->settings.leases != 0)
+        return; /* leases assume that clocks do not jump */
     choose(rng, fault, &plan->settings, &item);
     if (item.verb == PLAN_POWER && rng_below(rng, 6) == 0)
         add_black_out(rng, plan, item);

@@ -211,6 +211,7 @@ static void configure(const struct node *n, struct replica_config *c)
                                 .heartbeat_us = ELECTION_US / 4,
                                 .election_us = ELECTION_US,
                                 .disk_stall_us = 5 * ELECTION_US,
+                                .lease_reads = (s->leases >> n->number & 1) != 0,
                                 .request_timeout_us = 3000000,
                                 .slow_request_us = 500000,
                                 .message_bytes_max = 64 << 10,

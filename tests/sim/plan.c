@@ -93,6 +93,7 @@ static const struct setting settings[] = {
     SETTING(queue_frames, 0),
     SETTING(disk_us, 300),
     SETTING(drift_ppm, 0),
+    SETTING(leases, 0),
     SETTING(log_bytes, 1 << 20),
     SETTING(check_ms, 0),
     SETTING(bug, 0),

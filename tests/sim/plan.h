@@ -25,6 +25,7 @@ struct plan_settings {
     uint64_t queue_frames; /* a link takes no more while so many are on their way; 0: any number */
     uint64_t disk_us;      /* of a job, on the average */
     uint64_t drift_ppm;
+    uint64_t leases;    /* the nodes with lease reads: a bit for each, the lowest for node 1 */
     uint64_t log_bytes; /* a longer log is cut */
     uint64_t check_ms;  /* how often storage is looked through for damage; 0: never */
     uint64_t bug;       /* enum host_sabotage, which must be found */

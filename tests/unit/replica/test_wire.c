@@ -74,6 +74,25 @@ static void test_every_message_survives_the_wire(void **state)
     }
 }
 
+static void test_a_promise_travels_behind_all_other_fields(void **state)
+{
+    struct raft_message back, m = {.type = RAFT_MSG_HEARTBEAT_REPLY,
+                                   .flags = RAFT_RECOVERS | RAFT_PROMISES,
+                                   .read_seq = 5,
+                                   .seq = 98,
+                                   .promise_us = 1234};
+    struct wire_entries entries = {0};
+    struct blob *blob = encode(&m);
+
+    (void)state;
+    assert_int_equal(wire_decode(blob, 1, 2, &entries, &back), DKV_OK);
+    assert_int_equal(back.promise_us, 1234);
+    blob->bytes[1] = RAFT_RECOVERS; /* as a node reads it that does not know the flag */
+    assert_int_equal(wire_decode(blob, 1, 2, &entries, &back), DKV_OK);
+    assert_true(back.read_seq == 5 && back.seq == 98 && back.promise_us == 0);
+    blob_unref(blob);
+}
+
 /* What 0.2 has added stands behind what 0.1 reads, and is there only with its flag. */
 static void test_recovery_travels_behind_the_old_fields(void **state)
 {
@@ -214,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_message_survives_the_wire),
+        cmocka_unit_test(test_a_promise_travels_behind_all_other_fields),
         cmocka_unit_test(test_recovery_travels_behind_the_old_fields),
         cmocka_unit_test(test_an_append_brings_its_entries),
         cmocka_unit_test(test_a_message_cut_anywhere_is_refused),
