@@ -1,6 +1,7 @@
 /* Any damage to the files of a log: each four bytes of the input change one byte, wipe a block,
  * exchange two blocks or remove a file.  A start must end, with a log or with a refusal, and every
- * entry that it gives must be one that was written. */
+ * entry that it gives must be one that was written.  What a node that is alone refuses is tried as one of a cluster.
+ * A log that takes new entries behind the damage is not cut again. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,13 +34,14 @@ static void ignore_reset(void *ctx)
     (void)ctx;
 }
 
-static int open_wal(struct env_test *e, struct wal **wal_out, struct wal_recovery *recovery_out)
+static int open_wal(struct env_test *e, bool is_alone, struct wal **wal_out,
+                    struct wal_recovery *recovery_out)
 {
     struct wal_config config = {.env = &e->env,
                                 .identity = identity,
                                 .segment_bytes = SEGMENT,
                                 .spare_segments = 2,
-                                .is_alone = true,
+                                .is_alone = is_alone,
                                 .on_durable = ignore_ticket,
                                 .on_vote = ignore_ticket,
                                 .on_reset = ignore_reset};
@@ -71,7 +73,7 @@ static struct fs *make_image(void)
     raft_index last = 0;
 
     env_test_init(&e, fs, 1);
-    dkv_assert(open_wal(&e, &w, &r) == DKV_OK);
+    dkv_assert(open_wal(&e, true, &w, &r) == DKV_OK);
     wal_recovery_fini(&r);
     for (uint64_t b = 1; b <= BATCHES; b++) {
         struct raft_hard_state hard = {.term = 1 + b / 10, .vote = 1};
@@ -166,6 +168,10 @@ static void check_entries(struct env_test *e, struct wal *w, const struct wal_re
         .first = r->base_index + 1, .last = r->last_index, .bytes_max = 1 << 20, .done = on_read};
 
     while (read.first <= read.last) {
+        if (wal_hole_from(w, read.first) == read.first) {
+            read.first++;
+            continue;
+        }
         wal_read(w, &read);
         env_test_run(e);
         dkv_assert(read.status == DKV_OK && read.count > 0);
@@ -184,14 +190,49 @@ static void check_entries(struct env_test *e, struct wal *w, const struct wal_re
     }
 }
 
+static void append_one(struct wal *w, const struct wal_recovery *r)
+{
+    struct raft_hard_state hard = {.term = 99};
+    uint8_t payload[300];
+    struct raft_entry entry = {.index = r->last_index + 1,
+                               .term = hard.term,
+                               .type = RAFT_ENTRY_DATA,
+                               .len = length_of(r->last_index + 1),
+                               .data = payload};
+
+    memset(payload, byte_of(entry.index, entry.term), entry.len);
+    wal_submit(w, &(struct wal_batch){.ticket = 1, .hard = &hard, .entries = &entry, .count = 1});
+}
+
+/* Gives the last index of the log, which gets one more entry; 0: the start is refused. */
+static raft_index live(struct fs *fs, bool is_alone, raft_index expected)
+{
+    struct env_test e;
+    struct wal *w;
+    struct wal_recovery r;
+    raft_index last;
+
+    env_test_init(&e, fs, 2 + expected);
+    if (open_wal(&e, is_alone, &w, &r) != DKV_OK)
+        return 0;
+    last = r.last_index;
+    dkv_assert(expected == 0 ? last <= BATCHES * BATCH : last == expected && r.cut[0] == '\0');
+    dkv_assert(r.cut[0] == '\0' || (r.hard.cut_index != 0 && r.hard.lost_term != 0));
+    dkv_assert(!is_alone || (r.holes_count == 0 && r.hard.lost_term == 0));
+    check_entries(&e, w, &r);
+    append_one(w, &r);
+    wal_recovery_fini(&r);
+    env_test_run(&e);
+    wal_close(&w);
+    return last + 1;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct fs *image;
     struct fs *fs;
     struct files files = {.count = 0};
-    struct env_test e;
-    struct wal *w;
-    struct wal_recovery r;
+    raft_index last;
 
     if (image == NULL)
         image = make_image();
@@ -200,14 +241,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     qsort(files.path, files.count, sizeof(files.path[0]), by_text);
     for (size_t at = 0; at + 4 <= size && at < 64; at += 4)
         damage(fs, &files, data + at);
-    env_test_init(&e, fs, 2);
-    if (open_wal(&e, &w, &r) == DKV_OK) {
-        dkv_assert(r.last_index <= BATCHES * BATCH);
-        check_entries(&e, w, &r);
-        wal_recovery_fini(&r);
-        env_test_run(&e);
-        wal_close(&w);
-    }
+    last = live(fs, true, 0);
+    if (last == 0)
+        last = live(fs, false, 0);
+    dkv_assert(last == 0 || live(fs, false, last) != 0);
     fs->ops->free(fs);
     return 0;
 }

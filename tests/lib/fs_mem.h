@@ -58,6 +58,8 @@ void fs_mem_power_off_at(struct fs *fs, uint64_t nth);
 bool fs_mem_is_off(const struct fs *fs); /* that point has come */
 /* Reads of the file that touch these bytes give DKV_EIO from now on. */
 void fs_mem_make_unreadable(struct fs *fs, const char *path, uint64_t offset, uint64_t len);
+/* These bits of a byte change, in the cache and on the disk: no power cut takes that back. */
+void fs_mem_rot(struct fs *fs, const char *path, size_t offset, uint8_t bits);
 /* Growing files beyond this many bytes in all gives DKV_ENOSPC. */
 void fs_mem_set_capacity(struct fs *fs, uint64_t bytes);
 uint64_t fs_mem_used(const struct fs *fs); /* by all files */

@@ -240,3 +240,13 @@ uint8_t *fs_mem_bytes(struct fs *fs, const char *path, size_t *len_out)
     *len_out = name->inode->now.len;
     return fs_mem__all(&name->inode->now);
 }
+
+void fs_mem_rot(struct fs *fs, const char *path, size_t offset, uint8_t bits)
+{
+    const struct name *name = fs_mem__find(&mem_of(fs)->now, path);
+
+    dkv_assert(name != NULL && offset < name->inode->now.len);
+    fs_mem__all(&name->inode->now)[offset] ^= bits;
+    if (offset < name->inode->disk.len)
+        fs_mem__all(&name->inode->disk)[offset] ^= bits;
+}

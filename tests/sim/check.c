@@ -207,8 +207,9 @@ static void check_disk(struct node *n, const struct raft *r)
     struct wal_recovery found = {0};
     struct buf report = {0};
 
-    if (wal_check(left, &identity, false, &report, &found) != DKV_OK)
-        world_fail(w, n->number, "D3-22: a start after a power cut would fail: %.*s",
+    if (wal_check(left, &identity, false, &report, &found) != DKV_OK || found.holes_count > 0 ||
+        found.cut[0] != '\0' || found.has_lost_vote)
+        world_fail(w, n->number, "D3-22: a start after a power cut would find damage: %.*s",
                    (int)report.len, (const char *)report.data);
     if (r->hard.lost_term == 0 &&
         (found.last_index < must_have(n) || found.hard.term < n->seen.kept.vote_term ||
@@ -236,7 +237,7 @@ void check_turn(struct node *n)
         check_files(n);
     }
     if (!list_is_empty(&n->host.e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
-        n->rot.path[0] == '\0' && n->world->plan->settings.bug == 0)
+        !n->has_rot && n->world->plan->settings.bug == 0)
         check_disk(n, r);
 }
 
@@ -247,6 +248,9 @@ static void check_append_reply(struct node *n, const struct raft *r, raft_index 
     if (index > r->durable)
         world_fail(n->world, n->number, "I-13: confirms entry %llu, and %llu is on the disk",
                    U(index), U(r->durable));
+    if (wal_hole_until(n->host.replica->wal, index) > ledger_committed(n->world))
+        world_fail(n->world, n->number, "R-D5: confirms entry %llu, and one up to there is damaged",
+                   U(index));
     n->seen.kept.acked = index;
     n->seen.kept.acked_term = raft__tail_term(&r->tail, index);
 }
@@ -317,6 +321,18 @@ void check_frame(struct node *n, uint32_t to, const struct buf *payload)
     }
 }
 
+void check_entry_answer(struct node *n, const struct buf *payload)
+{
+    raft_index index = get_u64(payload->data);
+    raft_term term = get_u64(payload->data + 8);
+    const struct raft *r = core_of(n);
+
+    if (payload->data[16] == REPAIR_ABSENT &&
+        (raft__tail_term(&r->tail, index) == term || r->hard.lost_term != 0))
+        world_fail(n->world, n->number,
+                   "D3-18: says that it lacks entry %llu, which it has or may have had", U(index));
+}
+
 /* What it said before the crash is still so. */
 void check_start(struct node *n)
 {
@@ -328,6 +344,8 @@ void check_start(struct node *n)
         (r->hard.term == seen->kept.vote_term && r->hard.vote != seen->kept.vote))
         world_fail(n->world, n->number, "I-11: a start forgets the vote of term %llu",
                    U(seen->kept.vote_term));
+    if (!n->has_rot && (r->hard.cut_index != 0 || wal_holes_count(n->host.replica->wal) > 0))
+        world_fail(n->world, n->number, "D3-22: a start takes a crash for damage");
     if (r->tail.last < acked && r->hard.lost_term == 0)
         world_fail(n->world, n->number,
                    "I-13: after a start the log ends at %llu, and %llu was confirmed",
@@ -354,7 +372,8 @@ bool check_is_settled(struct world *w)
         if (!n->is_there)
             continue;
         if (!node_is_up(n) || n->host.store->index != ledger_committed(w) ||
-            core_of(n)->hard.lost_term != 0 || (term != 0 && core_of(n)->hard.term != term))
+            core_of(n)->hard.lost_term != 0 || wal_holes_count(n->host.replica->wal) > 0 ||
+            (term != 0 && core_of(n)->hard.term != term))
             return false;
         term = core_of(n)->hard.term;
         leaders += core_of(n)->role == RAFT_LEADER;

@@ -1,17 +1,18 @@
 /* Disks that do not keep their word: a bit that rots, an older copy that is put back, storage that is gone.
  *
  * One node at a time, and only while all others are well: if every copy of an acknowledged write may be gone,
- * nobody can promise that it is there.  What comes next waits until the others have greeted the node, because
- * they know what it had (docs/decisions/0023). */
+ * nobody can promise that it is there.  After an older copy, what comes next waits until the others have
+ * greeted the node, because they know what it had (docs/decisions/0023). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "raft/core.h"
 #include "replica/internal.h"
+#include "wal/internal.h"
 #include "world.h"
 
-enum { START_US = 50000 };
+enum { START_US = 50000, PATH_BYTES = 80 };
 
 static bool is_well(const struct world *w, uint32_t n)
 {
@@ -19,7 +20,7 @@ static bool is_well(const struct world *w, uint32_t n)
     const struct replica *r = node->host.replica;
 
     if (r == NULL || w->now_us < node->paused_until_us || r->lacks_content || r->is_damaged ||
-        r->is_restoring || r->raft->hard.lost_term != 0 || node->rot.path[0] != '\0')
+        r->is_restoring || r->raft->hard.lost_term != 0 || wal_holes_count(r->wal) > 0)
         return false;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i != n && w->nodes[i]->is_there &&
@@ -120,79 +121,180 @@ static int note_file(void *ctx, const char *name)
     return 0;
 }
 
-/* Its surroundings, by which it is found again: a segment may have been written anew. */
-static bool is_there_still(const struct rot *rot, const uint8_t *bytes, size_t len)
+static void flip(struct node *n, const char *path, size_t at)
 {
-    return bytes != NULL && rot->at + sizeof(rot->around) <= len &&
-           memcmp(bytes + rot->at, rot->around, sizeof(rot->around)) == 0;
+    struct fs *fs = n->host.fs;
+    uint8_t bit = (uint8_t)(1u << world_chance(n->world, 8));
+
+    fs_mem_rot(fs, path, at, bit);
+    n->has_rot = true;
+    world_note(n->world, n->number, "a bit rots", at, bit);
 }
 
-static void flip_a_bit(struct node *n)
+/* Gives its bytes; NULL if the folder is empty. */
+static const uint8_t *choose_file(struct node *n, const char *folder, char path[PATH_BYTES],
+                                  size_t *len_out)
 {
-    struct world *w = n->world;
-    const char *folder = world_chance(w, 4) == 0 ? "snap" : "wal";
     struct files files = {.count = 0};
-    struct rot *rot = &n->rot;
-    uint8_t *bytes;
-    size_t len;
 
     (void)n->host.fs->ops->list(n->host.fs, folder, note_file, &files);
     if (files.count == 0)
-        return;
-    (void)snprintf(rot->path, sizeof(rot->path), "%s/%s", folder,
-                   files.name[world_chance(w, files.count)]);
-    bytes = fs_mem_bytes(n->host.fs, rot->path, &len);
-    if (bytes == NULL || len < sizeof(rot->around)) {
-        rot->path[0] = '\0';
-        return;
-    }
-    for (int tries = 0; tries < 50; tries++) { /* most of a file is zeros that nobody reads */
-        rot->at = world_chance(w, len - sizeof(rot->around) + 1);
-        if (bytes[rot->at] != 0)
-            break;
-    }
-    rot->bit = (uint8_t)(1u << world_chance(w, 8));
-    bytes[rot->at] ^= rot->bit;
-    memcpy(rot->around, bytes + rot->at, sizeof(rot->around));
-    world_note(w, n->number, "a bit rots", rot->at, rot->bit);
+        return NULL;
+    (void)snprintf(path, PATH_BYTES, "%s/%s", folder,
+                   files.name[world_chance(n->world, files.count)]);
+    return fs_mem_bytes(n->host.fs, path, len_out);
+}
+
+static void may_have_lost_entries(struct node *n)
+{
+    if (n->seen.kept.acked > n->seen.kept.had)
+        n->seen.kept.had = n->seen.kept.acked;
+    n->seen.kept.acked = 0;
 }
 
 static void rot(struct node *n)
 {
+    char path[PATH_BYTES];
+    const uint8_t *bytes;
+    size_t len = 0, at = 0;
+
     node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US);
-    flip_a_bit(n);
-    n->seen.kept.had = n->seen.kept.acked;
-    n->seen.kept.acked = 0; /* a newest batch that has rotted passes for a torn one */
-    n->world->loser = n;
+    bytes = choose_file(n, world_chance(n->world, 4) == 0 ? "snap" : "wal", path, &len);
+    if (bytes == NULL || len == 0)
+        return;
+    for (int tries = 0; tries < 50; tries++) { /* most of a file is zeros that nobody reads */
+        at = world_chance(n->world, len);
+        if (bytes[at] != 0)
+            break;
+    }
+    flip(n, path, at);
+    may_have_lost_entries(n); /* a newest batch that has rotted passes for a torn one */
 }
 
-/* The node has found it, and does not go on: somebody repairs the file. */
-void losses_repair(struct node *n)
+/* The node sees this loss by itself, so other faults need not wait. */
+static void lose_file(struct node *n)
 {
-    size_t len = 0;
-    uint8_t *bytes;
+    const struct wal *wal = n->host.replica->wal;
+    uint64_t which = world_chance(n->world, 3);
+    char path[PATH_BYTES] = WAL__BASE_PATH;
 
-    if (n->rot.path[0] == '\0')
-        return;
-    bytes = fs_mem_bytes(n->host.fs, n->rot.path, &len);
-    if (is_there_still(&n->rot, bytes, len))
-        bytes[n->rot.at] ^= n->rot.bit;
-    world_note(n->world, n->number, "is repaired", n->rot.at, 0);
-    n->rot.path[0] = '\0';
+    if (which == 0) {
+        (void)snprintf(path, sizeof(path), WAL__VOTE_PATH);
+        n->seen.kept.vote_term = 0;
+    } else if (which == 1 && wal->segments_count > 1 && list_is_empty(&wal->jobs)) {
+        wal__segment_path(path,
+                          &wal->segments[world_chance(n->world, wal->segments_count - 1)].super);
+    }
+    node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US);
+    (void)n->host.fs->ops->remove(n->host.fs, path);
+    n->has_rot = true;
+    may_have_lost_entries(n);
+}
+
+/* --- entries that rot on many nodes at once --- */
+
+static bool rot_payload(struct node *n, raft_index index)
+{
+    const struct wal *wal = n->host.replica->wal;
+
+    for (uint32_t i = 0; i < wal->segments_count; i++) {
+        const struct wal__segment *s = &wal->segments[i];
+        char path[WAL__PATH_MAX];
+        struct wal__record record;
+        const uint8_t *bytes;
+        size_t len, at;
+
+        if (index < s->first || index >= s->first + s->count)
+            continue;
+        wal__segment_path(path, &s->super);
+        at = (size_t)s->offsets[index - s->first] * 8;
+        bytes = fs_mem_bytes(n->host.fs, path, &len);
+        if (bytes == NULL || !wal__record_decode(bytes + at, s->super.salt, at, &record) ||
+            record.type != RAFT_ENTRY_DATA)
+            return false;
+        flip(n, path, at + WAL__RECORD_HEADER + world_chance(n->world, record.data_len));
+        return true;
+    }
+    return false;
+}
+
+/* A node that does not know what it has lost cannot say that it never had an entry.  If the only copy rots then,
+ * the cluster is right to wait for an operator. */
+static raft_index last_that_may_rot(struct world *w)
+{
+    for (uint32_t i = 0; i < w->count; i++) {
+        struct node *n = w->nodes[i];
+
+        n->has_lost = n->has_lost && n->is_there &&
+                      (!node_is_up(n) || core_of(n)->hard.lost_term != 0 ||
+                       core_of(n)->hard_durable.lost_term != 0);
+        if (n->has_lost)
+            return ledger_committed(w);
+    }
+    return UINT64_MAX;
+}
+
+/* At any time and on any node, but each index on one node only: then a committed entry has another copy.  The
+ * newest entries are the likeliest, because it is open what becomes of them. */
+static void rot_entries(struct node *n)
+{
+    struct world *w = n->world;
+    const struct raft *r = core_of(n);
+
+    for (uint64_t left = 1 + world_chance(w, 6); left > 0 && r->durable > r->tail.base; left--) {
+        raft_index index =
+            r->durable - (world_chance(w, r->durable - r->tail.base) >> world_chance(w, 6));
+        raft_index *rotted = &w->rotted[index % ROTTED_MAX];
+
+        if (*rotted < index && index > w->lost_until && index <= last_that_may_rot(w) &&
+            rot_payload(n, index))
+            *rotted = index;
+    }
+    if (world_chance(w, 3) != 0)
+        node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US << world_chance(w, 8));
+}
+
+/* An entry that has rotted may have its last copy on the node that is about to lose something. */
+static bool have_all_applied_what_rotted(const struct world *w)
+{
+    raft_index newest = 0;
+
+    for (uint32_t i = 0; i < ROTTED_MAX; i++)
+        newest = w->rotted[i] > newest ? w->rotted[i] : newest;
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->nodes[i]->is_there &&
+            (core_of(w->nodes[i])->applied < newest || core_of(w->nodes[i])->durable < newest))
+            return false;
+    }
+    return true;
+}
+
+static void lose(struct node *n, enum plan_verb verb)
+{
+    if (core_of(n)->tail.last > n->world->lost_until)
+        n->world->lost_until = core_of(n)->tail.last;
+    n->has_lost = true;
+    if (verb == PLAN_PUT_BACK)
+        put_back(n);
+    else if (verb == PLAN_ROT)
+        rot(n);
+    else if (verb == PLAN_LOSE_FILE)
+        lose_file(n);
+    else
+        lose_storage(n);
 }
 
 void losses_carry_out(struct node *n, enum plan_verb verb)
 {
     if (verb == PLAN_SAVE)
         save(n);
-    else if (!members_are_calm(n->world) || !are_all_well(n->world, true))
-        world_note(n->world, n->number, "may not lose anything now", (uint64_t)verb, 0);
-    else if (verb == PLAN_PUT_BACK)
-        put_back(n);
-    else if (verb == PLAN_ROT)
-        rot(n);
+    else if (verb == PLAN_ROT_ENTRY)
+        rot_entries(n);
+    else if (members_are_calm(n->world) && are_all_well(n->world, true) &&
+             have_all_applied_what_rotted(n->world))
+        lose(n, verb);
     else
-        lose_storage(n);
+        world_note(n->world, n->number, "may not lose anything now", (uint64_t)verb, 0);
 }
 
 void losses_free(struct node *n)

@@ -44,6 +44,8 @@ static const struct fault faults[] = {
     {PLAN_LOSE_STORE, 3, 0, 0},
     {PLAN_SAVE, 5, 0, 0},
     {PLAN_PUT_BACK, 5, 0, 0},
+    {PLAN_LOSE_FILE, 5, 0, 0},
+    {PLAN_ROT_ENTRY, 8, 0, 0},
     {PLAN_ROT, 5, 0, 0},
     {PLAN_ADD, 8, 0, 0},
     {PLAN_REMOVE, 8, 0, 0},
@@ -220,6 +222,10 @@ static void add_fault(struct rng *rng, struct plan *plan, const bool *is_on, uin
         add_black_out(rng, plan, item);
     else
         plan_add(plan, &item);
+    if (item.verb == PLAN_ROT_ENTRY && rng_below(rng, 3) == 0) { /* on all nodes */
+        for (item.node = 1; item.node <= plan->settings.nodes; item.node++)
+            plan_add(plan, &item);
+    }
     if (item.verb == PLAN_SAVE)
         add_later(rng, plan, item, PLAN_PUT_BACK);
     if (item.verb == PLAN_DEMOTE)

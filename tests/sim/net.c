@@ -95,6 +95,8 @@ static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct
     w->totals.snapshots += type == FRAME_SNAPSHOT_CHUNK;
     if (type == FRAME_RAFT)
         check_frame(n, (uint32_t)to - 1, payload);
+    if (type == FRAME_ENTRY)
+        check_entry_answer(n, payload);
     if (is_lost(w, &w->links[n->number][to - 1]))
         return true;
     send_one(w, n->number, (uint32_t)to - 1, type, payload);

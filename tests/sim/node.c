@@ -93,11 +93,10 @@ static bool has_ended(struct node *n)
 
     if (n->host.e.exit_code == 0 && !fs_mem_is_off(n->host.fs))
         return false;
-    if (!n->host.may_stop && !n->has_io_error && has_power && n->rot.path[0] == '\0')
+    if (!n->host.may_stop && !n->has_io_error && has_power)
         world_fail(w, n->number, "the process ended by itself with code %d: %s",
                    n->host.e.exit_code, n->host.e.why);
     node_end(n, has_power ? END_KILL : END_POWER, n->mode, START_AGAIN_US);
-    losses_repair(n);
     return true;
 }
 
@@ -253,11 +252,10 @@ void node_start(struct node *n)
     status = host_start(&n->host, &config, n->clock_us, rng_next(&w->rng) >> 24, &err);
     world_note(w, n->number, "starts", (uint64_t)-status, n->host.store->index);
     if (status != DKV_OK) {
-        if (!n->host.may_stop && n->rot.path[0] == '\0')
+        if (!n->host.may_stop)
             world_fail(w, n->number, "the node does not start: %s", err.text);
         if (w->is_verbose || w->is_healed)
             printf("n%u does not start: %s\n", n->number + 1, err.text);
-        losses_repair(n);
         n->starts_us = w->now_us + START_AGAIN_US;
         look_in(n, START_AGAIN_US);
         return;

@@ -63,6 +63,8 @@ enum plan_verb {
     PLAN_DAMAGE,      /* node: damage is found in its storage */
     PLAN_SAVE,        /* node: its disk is copied */
     PLAN_PUT_BACK,    /* node: the copy takes the place of the disk */
+    PLAN_LOSE_FILE,   /* node: it is killed, and a file of its log is gone */
+    PLAN_ROT_ENTRY,   /* node: some of its entries rot, and it may be killed */
     PLAN_ROT,         /* node: it is killed, and a bit of its disk changes */
     PLAN_LOSE_STORE,  /* node: its storage and its snapshots are gone */
     PLAN_ADD,         /* a new node joins */

@@ -16,7 +16,8 @@ enum {
     NODES_MAX = HOSTS_MAX,
     LANES = ENV_QUEUE_COUNT + 1, /* the queues of its environment, and the storage */
     LANE_STORE = ENV_QUEUE_COUNT,
-    KEY_BYTES = 8,  /* "k" and its number */
+    KEY_BYTES = 8, /* "k" and its number */
+    ROTTED_MAX = 256,
     HISTORY = 256,  /* events that are told after a violation; a power of two */
     CHANGES_MAX = 4 /* of members, asked for at a time */
 };
@@ -47,12 +48,6 @@ struct seen {
         raft_index acked; /* the log up to here was said to be on the disk */
         raft_index had;   /* and up to there, before the disk lost some of it */
     } kept;
-};
-
-struct rot { /* one bit of a file that is not as it was written */
-    char path[80];
-    uint64_t at;
-    uint8_t bit, around[32];
 };
 
 struct node {
@@ -87,7 +82,8 @@ struct node {
         struct fs *fs;
         struct fake_store *store;
     } copy;
-    struct rot rot;
+    bool has_lost; /* something that it had promised, and was not seen to be whole since */
+    bool has_rot;  /* its disk was damaged at some time */
     struct seen seen;
 };
 
@@ -131,7 +127,10 @@ struct world {
     struct link links[NODES_MAX][NODES_MAX];  /* from, to */
     uint64_t loss_until_us, loss_ppm;
     bool is_healed;
-    struct node *loser; /* has just lost something that it had promised to keep */
+    struct node *loser;    /* has just lost something that it had promised to keep */
+    raft_index lost_until; /* entries up to here may have one copy less because of such a loss */
+    raft_index
+        rotted[ROTTED_MAX]; /* the newest entry that has rotted, of those with this remainder */
 
     struct event *heap;
     uint32_t heap_count, heap_max;
@@ -201,7 +200,6 @@ void faults_heal(struct world *w);
 /* losses.c */
 void losses_carry_out(struct node *n, enum plan_verb verb);
 bool losses_are_open(struct world *w); /* nobody else may end or be cut off now */
-void losses_repair(struct node *n);
 void losses_free(struct node *n);
 
 /* clients.c */
@@ -260,6 +258,7 @@ void check_turn(struct node *n);
 void check_commit(struct node *n); /* a part of it: the ledger hears what is committed */
 void check_start(struct node *n);
 void check_frame(struct node *n, uint32_t to, const struct buf *payload);
+void check_entry_answer(struct node *n, const struct buf *payload);
 bool check_is_settled(struct world *w);
 void check_tell(struct world *w); /* for people: how the nodes are */
 

@@ -1,10 +1,8 @@
 #include "tests/unit/replica/harm.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "wal/format.h"
 
 void harm_kill_all(struct replicas *all)
@@ -109,30 +107,19 @@ unsigned harm_count_files(struct fs *fs, const char *ending)
     return s.count;
 }
 
-static void overwrite(struct fs *fs, const char *path, size_t offset, struct iovec bytes)
-{
-    struct fs_file *file;
-
-    assert_int_equal(fs->ops->open(fs, path, FS_WRITE, &file), DKV_OK);
-    assert_int_equal(fs->ops->write(file, &bytes, 1, offset), DKV_OK);
-    assert_int_equal(fs->ops->sync(file), DKV_OK);
-    assert_int_equal(fs->ops->close(file), DKV_OK);
-}
-
 void harm_flip(struct fs *fs, const char *path, size_t bit)
 {
-    size_t len;
-    uint8_t byte = fs_mem_bytes(fs, path, &len)[bit / 8] ^ (uint8_t)(1u << bit % 8);
-
-    overwrite(fs, path, bit / 8, (struct iovec){&byte, 1});
+    fs_mem_rot(fs, path, bit / 8, (uint8_t)(1u << bit % 8));
 }
 
 void harm_zero(struct fs *fs, const char *path, size_t offset, size_t len)
 {
-    void *zeros = xcalloc(1, len);
+    struct fs_file *file;
 
-    overwrite(fs, path, offset, (struct iovec){zeros, len});
-    free(zeros);
+    assert_int_equal(fs->ops->open(fs, path, FS_WRITE, &file), DKV_OK);
+    assert_int_equal(fs->ops->write_zeros(file, len, offset), DKV_OK);
+    assert_int_equal(fs->ops->sync(file), DKV_OK);
+    assert_int_equal(fs->ops->close(file), DKV_OK);
 }
 
 void harm_payload(struct replicas *all, uint32_t n, unsigned number)

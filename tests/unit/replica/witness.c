@@ -238,6 +238,8 @@ static const char *fault_of(struct witness *w, const struct found *f, bool is_ow
     const struct replica *r = w->lab->nodes[w->node].replica;
     const char *fault = w->promised.has_identity && !is_own ? "the identity is gone" : NULL;
 
+    if (wal_holes_count(r->wal) > 0)
+        fault = "a crash is taken for damage";
     if (fault == NULL)
         fault = fault_of_vote(w, f);
     if (fault == NULL)
