@@ -18,7 +18,7 @@ FUZZ_MAIN = tests/fuzz/main.c
 check_PROGRAMS += $(fuzz_programs)
 endif
 FUZZ_LIBS = libdkvtest.a $(CORE_LIBS) $(DKV_FUZZER_LDFLAGS)
-fuzz_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib $(JANSSON_CFLAGS)
+fuzz_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim $(JANSSON_CFLAGS)
 # A client of the REST API.
 fuzz_api = tests/fuzz/api_world.c tests/fuzz/api_world.h tests/fuzz/watch_log.h tests/unit/api/ask.c tests/unit/api/ask.h $(FUZZ_MAIN)
 fuzz_follower = tests/fuzz/follower.c tests/fuzz/follower.h tests/fuzz/watch_log.h $(FUZZ_MAIN)

@@ -19,7 +19,7 @@ static struct replicas *new_replicas(void)
 struct replicas *follower_start(void)
 {
     static struct replicas *all;
-    struct replicas_copy nothing = {fs_mem_new(), fake_store_new()};
+    struct host_copy nothing = {fs_mem_new(), fake_store_new()};
 
     if (all == NULL)
         all = new_replicas();

@@ -9,6 +9,6 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/unit/raft/cores/net.c tests/unit/raft/cores/disk.c tests/unit/raft/cores/check.c \
     tests/unit/raft/cores/loss.c
 if HAVE_CMOCKA
-libdkvtest_a_SOURCES += tests/lib/replicas.c tests/lib/replicas.h tests/lib/replicas_clients.c tests/unit/raft/lone.c tests/unit/raft/lone.h \
+libdkvtest_a_SOURCES += tests/sim/replicas.c tests/sim/replicas.h tests/sim/replicas_clients.c tests/unit/raft/lone.c tests/unit/raft/lone.h \
     tests/unit/raft/vectors.c tests/unit/raft/vectors.h
 endif

@@ -1,5 +1,7 @@
 #include "host.h"
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/error.h"
 #include "kv/machine_private.h"
@@ -49,6 +51,38 @@ void host_replace_storage(struct host *h, struct fake_store *store)
 {
     store_becomes(h, store);
     host_sync_storage(h);
+}
+
+struct host_copy host_save(const struct host *h)
+{
+    return (struct host_copy){fs_mem_crash(h->fs, FS_MEM_KEEP_ALL, 1), fake_store_copy(h->store)};
+}
+
+void host_put_back(struct host *h, struct host_copy *copy)
+{
+    dkv_assert(h->replica == NULL);
+    host_replace_disk(h, copy->fs);
+    if (h->is_in_memory)
+        fake_store_free(copy->store);
+    host_replace_storage(h, h->is_in_memory ? fake_store_new() : copy->store);
+    *copy = (struct host_copy){0};
+}
+
+static int remove_one(void *ctx, const char *name)
+{
+    struct fs *fs = ctx;
+    char path[64];
+
+    (void)snprintf(path, sizeof(path), "snap/%s", name);
+    return fs->ops->remove(fs, path) == DKV_OK; /* the folder has changed: begin again */
+}
+
+void host_lose_content(struct host *h)
+{
+    dkv_assert(h->replica == NULL);
+    host_replace_storage(h, fake_store_new());
+    while (h->fs->ops->list(h->fs, "snap", remove_one, h->fs) == 1)
+        continue;
 }
 
 /* --- its storage --- */
@@ -172,6 +206,43 @@ void host_plant_bug(struct host *h, enum host_sabotage bug)
 {
     h->sabotage = bug;
     note_disk(h);
+}
+
+struct replica_member host_member(uint32_t number)
+{
+    struct replica_member m = {.id = REPLICA_ID(number)};
+
+    (void)snprintf(m.name, sizeof(m.name), "n%u", number + 1);
+    (void)snprintf(m.address, sizeof(m.address), "127.0.0.1:%u", 9000 + number);
+    return m;
+}
+
+struct replica_config host_config(uint32_t number, uint64_t log_bytes)
+{
+    return (struct replica_config){.self = REPLICA_ID(number),
+                                   .cluster_id = {9},
+                                   .incarnation = 100 + number,
+                                   .http_address = "127.0.0.1:1",
+                                   .storage_name = "fake",
+                                   .heartbeat_us = T_US / 4,
+                                   .election_us = T_US,
+                                   .disk_stall_us = 5 * T_US,
+                                   .request_timeout_us = TIMEOUT_US,
+                                   .slow_request_us = T_US / 4,
+                                   .message_bytes_max = 64 << 10,
+                                   .messages_in_flight = 4,
+                                   .requests_pending_max = 1000,
+                                   .uncommitted_bytes_max = 1 << 20,
+                                   .log_memory_bytes = 1 << 20,
+                                   .segment_bytes = 128 << 10,
+                                   .spare_segments = 3,
+                                   .log_bytes_max = log_bytes,
+                                   .log_keep_bytes = log_bytes / 4,
+                                   .log_catch_up_bytes = 2 * log_bytes,
+                                   .chunk_bytes = CHUNK,
+                                   .key_max = 500,
+                                   .value_max = 64 << 10,
+                                   .check_bytes = 4 << 10};
 }
 
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,

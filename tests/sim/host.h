@@ -19,7 +19,11 @@ enum host_sabotage {
     SABOTAGE_COUNT
 };
 
-enum { HOSTS_MAX = 16 }; /* in one world; ids from 1 on */
+enum { HOSTS_MAX = 16 };                      /* in one world; ids from 1 on */
+#define T_US          ((uint64_t)400 * 1000)  /* election timeout */
+#define CHUNK         ((uint32_t)4 << 10)     /* of snapshots */
+#define TIMEOUT_US    ((uint64_t)3000 * 1000) /* of requests */
+#define REPLICA_ID(n) ((raft_id)(n) + 1)
 
 struct host {
     void *owner; /* the world, as it likes */
@@ -52,7 +56,7 @@ struct host {
     bool may_be_damaged; /* its storage: */
     bool is_damaged;     /* the node wants to begin anew */
 
-    /* How slow it is, in a world that goes in steps (tests/lib/replicas.c). */
+    /* How slow it is, in a world that goes in steps (tests/sim/replicas.c). */
     bool is_storage_slow;    /* applies nothing */
     bool is_disk_slow;       /* does no job */
     bool is_background_slow; /* does no slow job: those of the log go on */
@@ -63,6 +67,10 @@ struct host {
 
 void host_init(struct host *h, bool is_in_memory);
 void host_fini(struct host *h); /* it does not run */
+
+/* Of the node with this number, from 0.  The settings that all worlds share: the caller adds ops and members. */
+struct replica_member host_member(uint32_t number);
+struct replica_config host_config(uint32_t number, uint64_t log_bytes);
 
 /* Everything of `config` that is not the host's own; ops get the host as their ctx.  A start that is refused
  * answers a status, and err says why. */
@@ -87,5 +95,15 @@ void host_work(struct host *h, struct apply_job *job);               /* all but 
 void host_sync_storage(struct host *h);                              /* as a group commit would */
 void host_replace_disk(struct host *h, struct fs *disk);             /* takes it */
 void host_replace_storage(struct host *h, struct fake_store *store); /* takes it, as synced */
+
+/* Disk and storage as they were; the caller owns them. */
+struct host_copy {
+    struct fs *fs;
+    struct fake_store *store;
+};
+struct host_copy host_save(const struct host *h);
+/* These two while it does not run. */
+void host_put_back(struct host *h, struct host_copy *copy); /* takes it */
+void host_lose_content(struct host *h); /* storage and snapshots; log and vote stay */
 
 #endif

@@ -65,8 +65,7 @@ static void drop_copy(struct node *n)
 static void save(struct node *n)
 {
     drop_copy(n);
-    n->copy.fs = fs_mem_crash(n->host.fs, FS_MEM_KEEP_ALL, 1);
-    n->copy.store = fake_store_copy(n->host.store);
+    n->copy = host_save(&n->host);
 }
 
 static void put_back(struct node *n)
@@ -74,12 +73,7 @@ static void put_back(struct node *n)
     if (n->copy.fs == NULL || core_of(n)->role == RAFT_LEADER)
         return;
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
-    host_replace_disk(&n->host, n->copy.fs);
-    if (n->host.is_in_memory)
-        fake_store_free(n->copy.store);
-    else
-        host_replace_storage(&n->host, n->copy.store);
-    n->copy.fs = NULL;
+    host_put_back(&n->host, &n->copy);
     n->seen.kept.had = n->seen.kept.acked;
     n->seen.kept.acked = n->seen.kept.vote_term = 0;
     n->world->loser = n;
@@ -87,21 +81,10 @@ static void put_back(struct node *n)
 
 /* --- storage that is gone --- */
 
-static int remove_one(void *ctx, const char *name)
-{
-    struct fs *fs = ctx;
-    char path[64];
-
-    (void)snprintf(path, sizeof(path), "snap/%s", name);
-    return fs->ops->remove(fs, path) == DKV_OK; /* the folder has changed: begin again */
-}
-
 static void lose_storage(struct node *n)
 {
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
-    host_replace_storage(&n->host, fake_store_new());
-    while (n->host.fs->ops->list(n->host.fs, "snap", remove_one, n->host.fs) == 1)
-        continue;
+    host_lose_content(&n->host);
     n->world->loser = n;
 }
 

@@ -82,10 +82,8 @@ static void ask(struct world *w, struct change *c)
 
 static void want_to_join(struct world *w, uint32_t node)
 {
-    struct replica_member who = {.id = node + 1};
+    struct replica_member who = host_member(node);
 
-    name_of(who.name, node);
-    (void)snprintf(who.address, sizeof(who.address), "127.0.0.1:%u", 9000 + node);
     for (uint32_t i = 0; i < w->count; i++) {
         if (i == node || !reach(w, node, i))
             continue;

@@ -12,8 +12,7 @@
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
     START_AGAIN_US = 500000, /* after a process ended by itself, as a service manager does it */
-    STORE_US = 30,
-    ELECTION_US = 400000
+    STORE_US = 30
 };
 
 bool node_is_up(const struct node *n)
@@ -198,36 +197,12 @@ static void configure(const struct node *n, struct replica_config *c)
     const struct world *w = n->world;
     const struct plan_settings *s = &w->plan->settings;
 
-    *c =
-        (struct replica_config){.ops = &net_ops,
-                                .self = n->number + 1,
-                                .cluster_id = {9},
-                                .incarnation = 100 + n->number,
-                                .members = n->members_count > 0 ? n->members : w->members,
-                                .members_count = n->members_count > 0 ? n->members_count : s->nodes,
-                                .http_address = "127.0.0.1:1",
-                                .storage_name = "fake",
-                                .heartbeat_us = ELECTION_US / 4,
-                                .election_us = ELECTION_US,
-                                .disk_stall_us = 5 * ELECTION_US,
-                                .lease_reads = (s->leases >> n->number & 1) != 0,
-                                .request_timeout_us = 3000000,
-                                .slow_request_us = 500000,
-                                .message_bytes_max = 64 << 10,
-                                .messages_in_flight = 4,
-                                .requests_pending_max = 1000,
-                                .uncommitted_bytes_max = 1 << 20,
-                                .log_memory_bytes = 1 << 20,
-                                .segment_bytes = 128 << 10,
-                                .spare_segments = 3,
-                                .log_bytes_max = s->log_bytes,
-                                .log_keep_bytes = s->log_bytes / 4,
-                                .log_catch_up_bytes = 2 * s->log_bytes,
-                                .chunk_bytes = 4 << 10,
-                                .key_max = 500,
-                                .value_max = 64 << 10,
-                                .check_interval_us = 1000 * s->check_ms,
-                                .check_bytes = 4 << 10};
+    *c = host_config(n->number, s->log_bytes);
+    c->ops = &net_ops;
+    c->members = n->members_count > 0 ? n->members : w->members;
+    c->members_count = n->members_count > 0 ? n->members_count : s->nodes;
+    c->lease_reads = (s->leases >> n->number & 1) != 0;
+    c->check_interval_us = 1000 * s->check_ms;
 }
 
 void node_start(struct node *n)

@@ -227,11 +227,7 @@ struct world *world_new(const struct plan *plan, bool is_verbose)
     dkv_assert(plan->settings.nodes > 0 && plan->settings.nodes <= NODES_MAX);
     w->count = (uint32_t)plan->settings.nodes;
     for (uint32_t i = 0; i < w->count; i++) {
-        struct replica_member *m = &w->members[i];
-
-        m->id = i + 1;
-        (void)snprintf(m->name, sizeof(m->name), "n%u", i + 1);
-        (void)snprintf(m->address, sizeof(m->address), "127.0.0.1:%u", 9000 + i);
+        w->members[i] = host_member(i);
         w->nodes[i] = node_new(w, i);
     }
     for (uint32_t i = 0; i < w->count; i++)

@@ -78,10 +78,7 @@ struct node {
     enum fs_mem_crash_mode mode; /* of a power cut that comes in the middle of a write */
     bool loses_power;            /* it is no surprise that it stops */
     bool is_dying;               /* what it answers now, nobody gets */
-    struct {                     /* of its disk, as it was */
-        struct fs *fs;
-        struct fake_store *store;
-    } copy;
+    struct host_copy copy;       /* of its disk, as it was */
     bool has_lost; /* something that it had promised, and was not seen to be whole since */
     bool has_rot;  /* its disk was damaged at some time */
     struct seen seen;

@@ -1,98 +1,98 @@
-replica_world = tests/lib/replicas.h
+replica_world = tests/sim/replicas.h
 replica_harm = tests/unit/replica/harm.h tests/unit/replica/harm.c
 
 check_PROGRAMS += tests/unit/replica/test_replica
 tests_unit_replica_test_replica_SOURCES = tests/unit/replica/test_replica.c $(replica_world)
-tests_unit_replica_test_replica_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_replica_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_replica_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_change
 tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c $(replica_world)
-tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_change_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_snapshots
 tests_unit_replica_test_snapshots_SOURCES = tests/unit/replica/test_snapshots.c $(replica_world)
-tests_unit_replica_test_snapshots_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_snapshots_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_snapshots_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_repair
 tests_unit_replica_test_repair_SOURCES = tests/unit/replica/test_repair.c $(replica_harm)
-tests_unit_replica_test_repair_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_repair_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_repair_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_cut
 tests_unit_replica_test_cut_SOURCES = tests/unit/replica/test_cut.c $(replica_harm)
-tests_unit_replica_test_cut_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_cut_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_cut_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_large
 tests_unit_replica_test_large_SOURCES = tests/unit/replica/test_large.c $(replica_world)
-tests_unit_replica_test_large_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_large_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_large_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_start
 tests_unit_replica_test_start_SOURCES = tests/unit/replica/test_start.c $(replica_world)
-tests_unit_replica_test_start_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_start_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_start_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_rebuild
 tests_unit_replica_test_rebuild_SOURCES = tests/unit/replica/test_rebuild.c $(replica_world)
-tests_unit_replica_test_rebuild_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_rebuild_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_rebuild_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_last_content
 tests_unit_replica_test_last_content_SOURCES = tests/unit/replica/test_last_content.c $(replica_world)
-tests_unit_replica_test_last_content_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_last_content_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_last_content_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_compare
 tests_unit_replica_test_compare_SOURCES = tests/unit/replica/test_compare.c $(replica_world)
-tests_unit_replica_test_compare_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_compare_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_compare_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_full
 tests_unit_replica_test_full_SOURCES = tests/unit/replica/test_full.c $(replica_world)
-tests_unit_replica_test_full_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_full_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_full_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_slow
 tests_unit_replica_test_slow_SOURCES = tests/unit/replica/test_slow.c $(replica_world)
-tests_unit_replica_test_slow_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_slow_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_slow_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_schedule
 tests_unit_replica_test_schedule_SOURCES = tests/unit/replica/test_schedule.c $(replica_world)
-tests_unit_replica_test_schedule_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_schedule_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_schedule_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/replica/test_stuck
 tests_unit_replica_test_stuck_SOURCES = tests/unit/replica/test_stuck.c $(replica_world)
-tests_unit_replica_test_stuck_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_stuck_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_stuck_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_upgrade
 tests_unit_replica_test_upgrade_SOURCES = tests/unit/replica/test_upgrade.c $(replica_world)
-tests_unit_replica_test_upgrade_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_upgrade_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_upgrade_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_members
 tests_unit_replica_test_members_SOURCES = tests/unit/replica/test_members.c $(replica_world)
-tests_unit_replica_test_members_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_members_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_members_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_alone
 tests_unit_replica_test_alone_SOURCES = tests/unit/replica/test_alone.c $(replica_world)
-tests_unit_replica_test_alone_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_alone_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_alone_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_forward
 tests_unit_replica_test_forward_SOURCES = tests/unit/replica/test_forward.c $(replica_world)
-tests_unit_replica_test_forward_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_forward_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_forward_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_lost
 tests_unit_replica_test_lost_SOURCES = tests/unit/replica/test_lost.c $(replica_world)
-tests_unit_replica_test_lost_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_lost_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_lost_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_wire
@@ -106,15 +106,15 @@ tests_unit_replica_test_old_frames_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/replica/test_crash_images
 tests_unit_replica_test_crash_images_SOURCES = tests/unit/replica/test_crash_images.c \
     tests/unit/replica/witness.c tests/unit/replica/witness.h $(replica_world)
-tests_unit_replica_test_crash_images_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_crash_images_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_crash_images_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_bit_flips
 tests_unit_replica_test_bit_flips_SOURCES = tests/unit/replica/test_bit_flips.c $(replica_harm) $(replica_world)
-tests_unit_replica_test_bit_flips_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_bit_flips_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_bit_flips_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_snapshot_folder
 tests_unit_replica_test_snapshot_folder_SOURCES = tests/unit/replica/test_snapshot_folder.c
-tests_unit_replica_test_snapshot_folder_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_snapshot_folder_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_snapshot_folder_LDADD = $(UNIT_LIBS)

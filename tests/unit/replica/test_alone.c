@@ -110,7 +110,7 @@ static void test_a_crash_in_between_changes_nothing(void **state)
 
     dirs.alone_term[0] = term;
     for (int steps = 0; steps < 12; steps++) {
-        struct replicas_copy before;
+        struct host_copy before;
 
         replicas_save(all, 0, &before);
         replicas_start(all, 0);
@@ -129,7 +129,7 @@ static void test_a_crash_in_between_changes_nothing(void **state)
 static void test_what_only_the_storage_has_is_kept(void **state)
 {
     struct replicas *all = *state;
-    struct replicas_copy older, newer, mixed;
+    struct host_copy older, newer, mixed;
     uint32_t leader = replicas_leader(all);
 
     memset(&dirs, 0, sizeof(dirs));
@@ -144,7 +144,7 @@ static void test_what_only_the_storage_has_is_kept(void **state)
         replicas_kill(all, n);
     replicas_save(all, 0, &newer);
     replicas_kill(all, 0);
-    mixed = (struct replicas_copy){.fs = older.fs, .store = newer.store};
+    mixed = (struct host_copy){.fs = older.fs, .store = newer.store};
     newer.fs->ops->free(newer.fs);
     fake_store_free(older.store);
     replicas_put_back(all, 0, &mixed);
@@ -185,7 +185,7 @@ static bool votes(const struct replicas *all, uint32_t n)
 /* With an empty disk. */
 static void join(struct replicas *all, uint32_t n)
 {
-    struct replicas_copy empty = {.fs = fs_mem_new(), .store = fake_store_new()};
+    struct host_copy empty = {.fs = fs_mem_new(), .store = fake_store_new()};
     struct request_members q = {
         .head = {.kind = REQUEST_MEMBERS, .status = DKV_PENDING, .done = let_in_done},
         .action = MEMBER_ADD};

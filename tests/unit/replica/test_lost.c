@@ -130,7 +130,7 @@ static void test_two_go_on_while_one_of_them_recovers(void **state)
 
 static void put_back_older_copy(struct replicas *all, uint32_t leader, uint32_t n)
 {
-    struct replicas_copy copy;
+    struct host_copy copy;
 
     put(all, leader, "a", "first");
     replicas_run(all, T_US);
@@ -187,7 +187,7 @@ static void test_who_alone_has_a_committed_entry_ends_and_keeps_it(void **state)
 {
     struct replicas *all = *state;
     uint32_t leader = replicas_leader(all), last = (leader + 2) % 3;
-    struct replicas_copy copies[3];
+    struct host_copy copies[3];
 
     put(all, leader, "a", "v");
     replicas_run(all, T_US);

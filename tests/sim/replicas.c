@@ -127,35 +127,15 @@ static void run_apply(struct host *n, struct apply_job *job)
 
 static void configure(const struct replicas *all, uint32_t number, struct replica_config *c)
 {
-    *c = (struct replica_config){.ops = &ops,
-                                 .self = REPLICA_ID(number),
-                                 .cluster_id = {9},
-                                 .incarnation = 100 + number,
-                                 .members = all->members,
-                                 .members_count = all->count,
-                                 .http_address = "127.0.0.1:1",
-                                 .storage_name = "fake",
-                                 .heartbeat_us = T_US / 4,
-                                 .election_us = T_US,
-                                 .disk_stall_us = 5 * T_US,
-                                 .request_timeout_us = TIMEOUT_US,
-                                 .slow_request_us = T_US / 4,
-                                 .message_bytes_max = 64 << 10,
-                                 .messages_in_flight = 4,
-                                 .requests_pending_max = 1000,
-                                 .uncommitted_bytes_max = 1 << 20,
-                                 .log_memory_bytes = 1 << 20,
-                                 .segment_bytes = all->segment_size,
-                                 .spare_segments = 3,
-                                 .log_bytes_max = all->log_size,
-                                 .log_keep_bytes = all->log_size / 4,
-                                 .log_catch_up_bytes = all->catch_up_size,
-                                 .snapshot_interval_us = all->snapshot_interval_us,
-                                 .chunk_bytes = CHUNK,
-                                 .key_max = 500,
-                                 .value_max = 64 << 10,
-                                 .check_interval_us = all->check_interval_us,
-                                 .check_bytes = all->check_bytes};
+    *c = host_config(number, all->log_size);
+    c->ops = &ops;
+    c->members = all->members;
+    c->members_count = all->count;
+    c->segment_bytes = all->segment_size;
+    c->log_catch_up_bytes = all->catch_up_size;
+    c->snapshot_interval_us = all->snapshot_interval_us;
+    c->check_interval_us = all->check_interval_us;
+    c->check_bytes = all->check_bytes;
 }
 
 /* --- starts and ends --- */
@@ -247,16 +227,6 @@ void replicas_power_cut(struct replicas *all, uint32_t number, enum fs_mem_crash
     end(all, number, lose_power, &(struct power_cut){mode, seed});
 }
 
-static int remove_first(void *ctx, const char *name)
-{
-    struct fs *fs = ctx;
-    char path[64];
-
-    (void)snprintf(path, sizeof(path), "snap/%s", name);
-    assert_int_equal(fs->ops->remove(fs, path), DKV_OK);
-    return 1; /* there may be more */
-}
-
 void replicas_begin_anew(struct replicas *all, uint32_t number)
 {
     struct host *n = &all->nodes[number];
@@ -269,32 +239,17 @@ void replicas_begin_anew(struct replicas *all, uint32_t number)
 
 void replicas_lose_content(struct replicas *all, uint32_t number)
 {
-    struct host *n = &all->nodes[number];
-
-    assert_null(n->replica);
-    host_replace_storage(n, fake_store_new());
-    while (n->fs->ops->list(n->fs, "snap", remove_first, n->fs) == 1)
-        continue;
+    host_lose_content(&all->nodes[number]);
 }
 
-void replicas_save(struct replicas *all, uint32_t number, struct replicas_copy *copy_out)
+void replicas_save(struct replicas *all, uint32_t number, struct host_copy *copy_out)
 {
-    struct host *n = &all->nodes[number];
-
-    copy_out->fs = fs_mem_crash(n->fs, FS_MEM_KEEP_ALL, 1);
-    copy_out->store = fake_store_copy(n->store);
+    *copy_out = host_save(&all->nodes[number]);
 }
 
-void replicas_put_back(struct replicas *all, uint32_t number, struct replicas_copy *copy)
+void replicas_put_back(struct replicas *all, uint32_t number, struct host_copy *copy)
 {
-    struct host *n = &all->nodes[number];
-
-    assert_null(n->replica);
-    host_replace_disk(n, copy->fs);
-    if (all->is_in_memory)
-        fake_store_free(copy->store);
-    host_replace_storage(n, all->is_in_memory ? fake_store_new() : copy->store);
-    *copy = (struct replicas_copy){0};
+    host_put_back(&all->nodes[number], copy);
 }
 
 static struct replicas *new_replicas(uint32_t count, bool is_in_memory)
@@ -309,10 +264,7 @@ static struct replicas *new_replicas(uint32_t count, bool is_in_memory)
     all->count = count;
     all->now_us = 1000 * 1000;
     for (uint32_t i = 0; i < count; i++) {
-        all->members[i].id = REPLICA_ID(i);
-        snprintf(all->members[i].name, sizeof(all->members[i].name), "n%u", i + 1);
-        snprintf(all->members[i].address, sizeof(all->members[i].address), "127.0.0.1:%u",
-                 9000 + i);
+        all->members[i] = host_member(i);
         host_init(&all->nodes[i], is_in_memory);
         all->nodes[i].owner = all;
     }

@@ -5,14 +5,10 @@
 #define TESTS_REPLICAS_H
 
 #include "base/buf.h"
-#include "../sim/host.h"
+#include "host.h"
 
 enum { REPLICAS_MAX = 3, FRAMES_MAX = 4096, FRAME_TYPES = 32 };
-#define T_US          ((uint64_t)400 * 1000)  /* election timeout */
-#define LOG_SIZE      ((uint64_t)16 << 10)    /* a longer log is cut */
-#define CHUNK         ((uint32_t)4 << 10)     /* of snapshots */
-#define TIMEOUT_US    ((uint64_t)3000 * 1000) /* of requests */
-#define REPLICA_ID(n) ((raft_id)(n) + 1)
+#define LOG_SIZE ((uint64_t)16 << 10) /* a longer log is cut */
 
 struct replicas_frame {
     uint32_t from, to;
@@ -67,12 +63,8 @@ void replicas_begin_anew(struct replicas *all, uint32_t n);
 /* Its storage and its snapshot files are gone; the log and the vote are there.  It does not run. */
 void replicas_lose_content(struct replicas *all, uint32_t n);
 /* An older copy of a node's disk and storage; put back when it does not run. */
-struct replicas_copy {
-    struct fs *fs;
-    struct fake_store *store;
-};
-void replicas_save(struct replicas *all, uint32_t n, struct replicas_copy *copy_out);
-void replicas_put_back(struct replicas *all, uint32_t n, struct replicas_copy *copy); /* takes it */
+void replicas_save(struct replicas *all, uint32_t n, struct host_copy *copy_out);
+void replicas_put_back(struct replicas *all, uint32_t n, struct host_copy *copy); /* takes it */
 void replicas_cut(struct replicas *all, uint32_t n, bool is_cut); /* from all others */
 
 /* A turn of each node, and all frames arrive; false if nothing is left to do. */
