@@ -176,6 +176,43 @@ static void lose_file(struct node *n)
 
 /* --- entries that rot on many nodes at once --- */
 
+static bool has_other_copy(const struct world *w, raft_index index)
+{
+    return w->rotted[index % ROTTED_MAX] < index && index > w->lost_until;
+}
+
+/* Where the log would end after a power cut, if this byte had rotted. */
+static raft_index end_with_rot(const struct node *n, const char *path, size_t at)
+{
+    struct fs *left = fs_mem_crash(n->host.fs, FS_MEM_LOSE_ALL, 1);
+    struct wal_recovery found = {0};
+    struct buf report = {0};
+    raft_index last;
+
+    fs_mem_rot(left, path, at, 1);
+    (void)wal_check(left, &n->host.replica->wal->config.identity, false, &report, &found);
+    last = found.last_index;
+    wal_recovery_fini(&found);
+    buf_fini(&report);
+    left->ops->free(left);
+    return last;
+}
+
+/* Rot in the newest batch passes for a torn write, and all of that batch is cut off.  So it counts as rot of each
+ * of these entries.  False: one of them may have no other copy. */
+static bool note_torn_off(struct node *n, const char *path, size_t at)
+{
+    raft_index first = end_with_rot(n, path, at) + 1, last = core_of(n)->durable;
+
+    for (raft_index i = first; i <= last; i++) {
+        if (!has_other_copy(n->world, i))
+            return false;
+    }
+    for (raft_index i = first; i <= last; i++)
+        n->world->rotted[i % ROTTED_MAX] = i;
+    return true;
+}
+
 static bool rot_payload(struct node *n, raft_index index)
 {
     const struct wal *wal = n->host.replica->wal;
@@ -195,7 +232,10 @@ static bool rot_payload(struct node *n, raft_index index)
         if (bytes == NULL || !wal__record_decode(bytes + at, s->super.salt, at, &record) ||
             record.type != RAFT_ENTRY_DATA)
             return false;
-        flip(n, path, at + WAL__RECORD_HEADER + world_chance(n->world, record.data_len));
+        at += WAL__RECORD_HEADER + world_chance(n->world, record.data_len);
+        if (!note_torn_off(n, path, at))
+            return false;
+        flip(n, path, at);
         return true;
     }
     return false;
@@ -229,8 +269,8 @@ static void rot_entries(struct node *n)
             r->durable - (world_chance(w, r->durable - r->tail.base) >> world_chance(w, 6));
         raft_index *rotted = &w->rotted[index % ROTTED_MAX];
 
-        if (*rotted < index && index > w->lost_until && index <= last_that_may_rot(w) &&
-            rot_payload(n, index))
+        if (has_other_copy(w, index) && index <= last_that_may_rot(w) && rot_payload(n, index) &&
+            *rotted < index)
             *rotted = index;
     }
     if (world_chance(w, 3) != 0)
