@@ -22,6 +22,8 @@ static bool is_well(const struct world *w, uint32_t n)
     if (r == NULL || w->now_us < node->paused_until_us || r->lacks_content || r->is_damaged ||
         r->is_restoring || r->raft->hard.lost_term != 0 || wal_holes_count(r->wal) > 0)
         return false;
+    if (node->host.will_diverge || host_has_diverged(&node->host))
+        return false;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i != n && w->nodes[i]->is_there &&
             (!w->links[n][i].is_up || w->now_us < w->links[n][i].cut_until_us))
@@ -44,9 +46,11 @@ static bool are_all_well(const struct world *w, bool needs_leader)
     return leaders == 1 || !needs_leader;
 }
 
+/* A node that knows that it differs is safe from then on, so other faults may meet its repair. */
 bool losses_are_open(struct world *w)
 {
-    if (w->loser != NULL && node_is_up(w->loser) && is_well(w, w->loser->number))
+    if (w->loser != NULL && node_is_up(w->loser) &&
+        (is_well(w, w->loser->number) || w->loser->host.replica->differs))
         w->loser = NULL;
     return w->loser != NULL;
 }
@@ -64,6 +68,8 @@ static void drop_copy(struct node *n)
 
 static void save(struct node *n)
 {
+    if (host_has_diverged(&n->host))
+        return;
     drop_copy(n);
     n->copy = host_save(&n->host);
 }
@@ -79,6 +85,32 @@ static void put_back(struct node *n)
     n->world->loser = n;
 }
 
+/* --- content that differs --- */
+
+/* A leader that no other voter answers would pass its content on (docs/decisions/0033). */
+static bool can_all_compare(const struct world *w)
+{
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct node *n = w->nodes[i];
+        const struct replica *r = n->host.replica;
+
+        if (n->is_there && (r->voters_count < 3 || r->state.index != ledger_committed(w) ||
+                            w->now_us < n->store_until_us || w->now_us < n->full_store_until_us ||
+                            w->now_us < n->away_until_us || w->now_us < n->disk_until_us ||
+                            w->now_us < n->full_until_us))
+            return false;
+    }
+    return true;
+}
+
+static void diverge(struct node *n)
+{
+    if (!can_all_compare(n->world))
+        return;
+    n->host.will_diverge = n->may_differ = true;
+    n->world->loser = n;
+}
+
 /* --- storage that is gone --- */
 
 static void lose_storage(struct node *n)
@@ -86,6 +118,14 @@ static void lose_storage(struct node *n)
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
     host_lose_content(&n->host);
     n->world->loser = n;
+}
+
+bool losses_decide(struct node *n)
+{
+    if (!n->may_differ || !n->host.replica->compare.is_undecided || !host_has_diverged(&n->host))
+        return false;
+    lose_storage(n);
+    return true;
 }
 
 /* --- rot --- */
@@ -299,6 +339,8 @@ static void lose(struct node *n, enum plan_verb verb)
     n->has_lost = true;
     if (verb == PLAN_PUT_BACK)
         put_back(n);
+    else if (verb == PLAN_DIVERGE)
+        diverge(n);
     else if (verb == PLAN_ROT)
         rot(n);
     else if (verb == PLAN_LOSE_FILE)

@@ -41,6 +41,7 @@ static const struct fault faults[] = {
     {PLAN_NO_SYNC, 3, 8000, 0},
     {PLAN_STALL_REST, 5, 8000, 0},
     {PLAN_DAMAGE, 2, 0, 0},
+    {PLAN_DIVERGE, 3, 0, 0},
     {PLAN_LOSE_STORE, 3, 0, 0},
     {PLAN_SAVE, 5, 0, 0},
     {PLAN_PUT_BACK, 5, 0, 0},

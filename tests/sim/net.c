@@ -1,5 +1,6 @@
 /* The network, as the links of the daemon show it: each node makes a connection to each other one, which
  * begins with a greeting, keeps the order of its frames, and breaks when they do not arrive for long. */
+#include "replica/internal.h"
 #include "world.h"
 
 #include <string.h>
@@ -110,6 +111,8 @@ static void storage_damaged(void *ctx)
     struct node *n = node_of(ctx);
 
     world_note(n->world, n->number, "has damage", 0, 0);
+    if (node_is_up(n) && n->host.replica->differs && !n->may_differ)
+        world_fail(n->world, n->number, "I-21: correct content is taken for wrong");
 }
 
 static void begin_anew(void *ctx)

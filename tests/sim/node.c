@@ -142,7 +142,8 @@ static void apply(struct node *n)
     host_work(&n->host, job);
     if (job->kind == APPLY_ENTRIES && job->status == DKV_OK && job->batch.entries[0].index > had)
         ledger_apply(n->world, n, &job->batch);
-    ledger_state(n->world, n, &job->state);
+    if (!host_has_diverged(&n->host))
+        ledger_state(n->world, n, &job->state);
     list_push(&n->applied, &job->link);
     if (world_chance(n->world, 200) == 0)
         host_sync_storage(&n->host);
@@ -164,6 +165,8 @@ void node_step(struct node *n)
 {
     uint64_t now = n->world->now_us;
 
+    if (losses_decide(n))
+        return;
     if (n->turn_us <= now) {
         turn(n);
         return;

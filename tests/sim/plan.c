@@ -40,6 +40,7 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_AWAY_STORE] = "away-store",
     [PLAN_NO_SYNC] = "no-sync",
     [PLAN_DAMAGE] = "damage",
+    [PLAN_DIVERGE] = "diverge",
     [PLAN_SAVE] = "save",
     [PLAN_PUT_BACK] = "put-back",
     [PLAN_LOSE_FILE] = "lose-file",

@@ -62,6 +62,7 @@ enum plan_verb {
     PLAN_NO_SYNC,     /* node, for: the storage does not say what is durable */
     PLAN_DAMAGE,      /* node: damage is found in its storage */
     PLAN_SAVE,        /* node: its disk is copied */
+    PLAN_DIVERGE,     /* its next batch leaves other content than on the other nodes */
     PLAN_PUT_BACK,    /* node: the copy takes the place of the disk */
     PLAN_LOSE_FILE,   /* node: it is killed, and a file of its log is gone */
     PLAN_ROT_ENTRY,   /* node: some of its entries rot, and it may be killed */

@@ -76,6 +76,7 @@ struct node {
     uint64_t full_until_us, full_store_until_us, away_until_us, no_sync_until_us;
     uint64_t starts_us;          /* NEVER: it runs, or is not to run */
     enum fs_mem_crash_mode mode; /* of a power cut that comes in the middle of a write */
+    bool may_differ;             /* a plan has made it diverge */
     bool loses_power;            /* it is no surprise that it stops */
     bool is_dying;               /* what it answers now, nobody gets */
     struct host_copy copy;       /* of its disk, as it was */
@@ -195,6 +196,8 @@ void faults_carry_out(struct world *w, const struct plan_item *item);
 void faults_heal(struct world *w);
 
 /* losses.c */
+/* Where no majority says who differs, an operator does.  True: the node was stopped for that. */
+bool losses_decide(struct node *n);
 void losses_carry_out(struct node *n, enum plan_verb verb);
 bool losses_are_open(struct world *w); /* nobody else may end or be cut off now */
 void losses_free(struct node *n);
