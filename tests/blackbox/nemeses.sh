@@ -4,10 +4,22 @@
 # nemesis_NAME does one thing, and undoes it. It leaves in $bitten what shows that it had an effect, and returns
 # 0; 1 if it had none, which voids the run; 2 if it cannot be done on this machine, for the reason in $why.
 # `run --list` shows the text behind the #.
-# A nemesis that changes the members belongs here too.
+# More of them are in nemeses_files.sh and nemeses_members.sh.
 
 # hold: how long a fault lasts, in seconds
 : "${hold:=3}"
+
+add_bite() {
+    bitten="${bitten:+$bitten, }$1"
+}
+
+follower() {
+    echo $(($(leader) % nodes + 1))
+}
+
+succeeds() { # succeeds NODE METHOD PATH [BODY]
+    curl -sf -m 60 -o /dev/null -X "$2" ${4:+--data-binary "$4"} "http://${http[$1]}$3"
+}
 
 restart() { # restart NODE...: and wait until they serve
     local i
@@ -89,7 +101,7 @@ nemesis_power_cut() { # the leader's machine loses its power, then those of all 
 }
 
 needs_bad_disk() {
-    why="a sanitizer has its own functions for files"
+    why="a sanitizer has its own functions for files and memory"
     [ "$has_bad_disk" = 1 ]
 }
 
@@ -116,7 +128,7 @@ end_by_itself() {
     wait_for 30 has_ended "$node" || return 1
     wait "${pids[$node]}" || rc=$?
     rm "$faults/$node"
-    bitten="$bitten, n$node ended with $rc"
+    add_bite "n$node ended with $rc"
     [ "$rc" = 74 ] && restart "$node"
 }
 
@@ -124,15 +136,34 @@ nemesis_bad_disk() { # syncs, then writes, fail with an error: the leader, then 
     local first
     needs_bad_disk || return 2
     first=$(leader)
-    bitten=
     end_by_itself "$first" sync 5 && end_by_itself $((first % nodes + 1)) write 30
-    bitten=${bitten#, }
+}
+
+nemesis_bad_writes() { # writes of the leader are interrupted, and it goes on; then they fail, and it must end with 74
+    local node
+    needs_bad_disk || return 2
+    node=$(leader)
+    spoil_disk "$node" interrupt 0
+    nap "$hold"
+    wait_for 30 was_hit "$node" && ! has_ended "$node" || return 1
+    bitten="$(stat -c %s "$faults/$node.hits") writes were interrupted"
+    end_by_itself "$node" write 5
+}
+
+nemesis_quota() { # the leader may make no more files: that is a full disk, and no reason to end
+    local node
+    needs_bad_disk || return 2
+    node=$(leader)
+    spoil_disk "$node" create 122
+    wait_for 60 was_hit "$node" || return 1
+    nap "$hold"
+    bitten="$(stat -c %s "$faults/$node.hits") files of n$node were refused"
 }
 
 nemesis_unreadable_disk() { # a node starts on a disk that cannot be read: it must not serve from it
     local node rc=0
     needs_bad_disk || return 2
-    node=$(($(leader) % nodes + 1))
+    node=$(follower)
     node_kill "$node"
     spoil_disk "$node" read 5
     node_start "$node"
@@ -145,7 +176,7 @@ nemesis_unreadable_disk() { # a node starts on a disk that cannot be read: it mu
     restart "$node" && was_hit "$node" && [ "$rc" != 0 ]
 }
 
-nemesis_slow_disk() { # each sync of the leader takes 300 ms, and its writes stop half way
+nemesis_slow_disk() { # the leader's writes stop half way, its syncs take 300 ms; then those of a follower take 2 s
     local node
     needs_bad_disk || return 2
     node=$(leader)
@@ -156,6 +187,11 @@ nemesis_slow_disk() { # each sync of the leader takes 300 ms, and its writes sto
     wait_for 30 was_hit "$node" || return 1
     rm "$faults/$node"
     bitten="$(stat -c %s "$faults/$node.hits") syncs of n$node"
+    node=$(follower)
+    spoil_disk "$node" slow 2000
+    wait_for 30 was_hit "$node" || return 1
+    nap "$hold"
+    add_bite "$(stat -c %s "$faults/$node.hits") of n$node"
 }
 
 nemesis_hanging_disk() { # the leader's disk does not answer any more; another must take over
@@ -402,7 +438,7 @@ is_clogged() {
 
 nemesis_old_copy() { # a follower comes back with an older copy of its data directory
     local node before
-    node=$(($(leader) % nodes + 1))
+    node=$(follower)
     before=$(told "$node" raft.recovering)
     node_kill "$node"
     keep_copy "$node"
@@ -427,108 +463,47 @@ put_copy() { # put_copy NODE: back in its place, so that it survives a power cut
     rm -rf "$work/copy$1"
 }
 
-# flip_bit NODE: in the newest long value of its log, whose end is dots
-flip_bit() {
-    local file at
-    for file in "$work/n$1"/wal/*.seg; do
-        at=$(grep -abo '[.]\{9\}' "$file" | tail -n 1 | cut -d: -f1)
-        [ -z "$at" ] || echo "$file $at"
-    done | tail -n 1 >"$work/place"
-    read -r file at <"$work/place" && "$programs/fault" flip "$file" "$at"
-}
-
-has_long_value() {
-    grep -q '[.]\{9\}' "$work/n$1"/wal/*.seg
-}
-
-count_damage() { # count_damage NODE: how often it has noticed that it lacks something
-    told "$1" 'raft.recovering\|storage.damaged\|wal.torn_end'
-}
-
-# see_damage NODE COUNT: what became of a node with damage, which had noticed COUNT before. One that refuses to start
-# gets its intact data back. What it did is added to $bitten; false if it did nothing.
-see_damage() {
-    local rc=0 noticed
-    if has_ended "$1"; then
-        wait "${pids[$1]}" || rc=$?
-        bitten="${bitten:+$bitten, }n$1 refused to start: $rc"
-        put_copy "$1"
-        node_start "$1"
-        [ "$rc" = 70 ]
-        return
-    fi
-    noticed=$(($(count_damage "$1") - $2))
-    bitten="${bitten:+$bitten, }n$1 noticed $noticed times"
-    rm -rf "$work/copy$1"
-    [ "$noticed" -gt 0 ]
-}
-
 is_ready_or_ended() {
     is_ready "$1" || has_ended "$1"
 }
 
-nemesis_flipped_bit() { # a bit flips in the log of a node that is down
-    local node before
-    node=$(($(leader) % nodes + 1))
-    wait_for 60 has_long_value "$node" || return 1
-    before=$(count_damage "$node")
-    node_kill "$node"
-    keep_copy "$node"
-    flip_bit "$node" || return 1
-    node_start "$node"
-    wait_for 60 is_ready_or_ended "$node"
-    see_damage "$node" "$before"
+nemesis_no_memory() { # allocations of the leader fail now and then: it goes on, or ends and says why
+    local node rc=0 before
+    needs_bad_disk || return 2
+    why="bad_memory.c needs glibc"
+    "${CC:-cc}" -shared -fPIC -Wl,-z,defs -o "$work/bad_memory.so" "$(dirname "$0")/bad_memory.c" || return 2
+    node=$(follower)
+    before=$(grep -ac 'out of memory' "$work/n$node.log")
+    node_stop "$node" || return 1
+    start_with=(prlimit --core=0 env LD_PRELOAD="$work/bad_memory.so" BAD_MEMORY="$work/no_memory")
+    has_bad_disk=0 node_start "$node"
+    start_with=()
+    wait_for 60 is_ready "$node" && wait_for 60 succeeds "$node" POST /cluster/leader "{\"name\":\"n$node\"}" || return 1
+    : >"$work/no_memory"
+    wait_for 60 test -s "$work/no_memory" || return 1
+    nap "$hold"
+    bitten="$(stat -c %s "$work/no_memory") allocations failed"
+    rm "$work/no_memory"
+    node_stop "$node" >/dev/null || rc=$?
+    add_bite "n$node ended with $rc"
+    [ "$rc" = 0 ] || [ "$rc" = 74 ] || [ "$(grep -ac 'out of memory' "$work/n$node.log")" -gt "$before" ] || return 1
+    restart "$node"
 }
 
-nemesis_flipped_everywhere() { # a bit flips in the log of each node while all are down
-    local i rc=0 before=()
-    for ((i = 1; i <= nodes; i++)); do wait_for 60 has_long_value "$i" || return 1; done
+peak_mib() {
+    awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/${pids[$1]}/status"
+}
+
+# The limit is http.max_bytes_in_flight, and 64 MiB for everything else.
+nemesis_overload() { # 300 more clients write long values to the leader, whose memory must stay within its limit
+    local node written
+    needs_bad_disk || return 2
+    node=$(leader)
+    head -c 60000 /dev/urandom >"$work/filler"
     # shellcheck disable=SC2046
-    kill_at_once $(seq "$nodes")
-    for ((i = 1; i <= nodes; i++)); do
-        before[i]=$(count_damage "$i")
-        keep_copy "$i"
-        flip_bit "$i" || return 1
-    done
-    for ((i = 1; i <= nodes; i++)); do node_start "$i"; done
-    nap "$hold"
-    for ((i = 1; i <= nodes; i++)); do see_damage "$i" "${before[i]}" || rc=1; done
-    return "$rc"
-}
-
-nemesis_empty_disk() { # a follower comes back with an empty disk: it may not vote, until its data are back
-    local node before
-    node=$(($(leader) % nodes + 1))
-    before=$(told "$node" net.refused)
-    node_kill "$node"
-    keep_copy "$node"
-    find "$work/disk$node/data" -mindepth 1 -delete
-    node_start "$node"
-    wait_for 60 told_more "$node" net.refused "$before"
-    bitten="n$node was refused $(($(told "$node" net.refused) - before)) times"
-    nap 1
-    node_kill "$node"
-    put_copy "$node"
-    restart "$node" && [[ $bitten != *" 0 times" ]]
-}
-
-nemesis_flipped_and_behind() { # a bit flips on one node, while the one with all writes is down and the third lacks many
-    local damaged behind whole before
-    why="this is for three nodes"
-    [ "$nodes" = 3 ] || return 2
-    whole=$(leader)
-    damaged=$((whole % 3 + 1))
-    behind=$((damaged % 3 + 1))
-    wait_for 60 has_long_value "$damaged" || return 1
-    node_kill "$behind"
-    nap "$hold"
-    before=$(count_damage "$damaged")
-    kill_at_once "$whole" "$damaged"
-    keep_copy "$damaged"
-    flip_bit "$damaged" || return 1
-    node_start "$behind"
-    node_start "$damaged"
-    nap "$hold"
-    node_start "$whole"
-    see_damage "$damaged" "$before"
+    written=$(curl -s -m 60 -Z --parallel-immediate --parallel-max 300 -X PUT --data-binary "@$work/filler" \
+        -w '\n%{http_code}\n' $(yes "http://${http[node]}/kv/filler[1-100]" | head -n 10) 2>/dev/null | grep -c '^20')
+    bitten="$written of 1000 were written, n$node had $(peak_mib "$node") MiB at most"
+    each_filler DELETE
+    [ "$written" -gt 0 ] && [ "$(peak_mib "$node")" -le 128 ]
 }

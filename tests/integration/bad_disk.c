@@ -5,12 +5,16 @@
  *   write ERRNO   every write fails
  *   short 0       writes write half
  *   read ERRNO    every read fails
+ *   NAME OFFSET   reads of that byte of the file with that name fail with EIO
+ *   interrupt 0   every second write fails with EINTR
+ *   create ERRNO  no file can be made
  *   slow MS       every sync takes so much longer
  *
  * Each time, a byte is appended to the file with ".hits" behind its name. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,10 +37,10 @@ static void note_hit(const char *flag)
 }
 
 /* True if the disk has this fault now; its number is left in *number_out. */
-static int has_fault(const char *name, int *number_out)
+static int is_planned(const char *name, int *number_out)
 {
     const char *flag = getenv("BAD_DISK");
-    char text[32] = "", kind[16] = "sync";
+    char text[96] = "", kind[64] = "sync";
     int fd = flag == NULL ? -1 : open(flag, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
@@ -44,12 +48,49 @@ static int has_fault(const char *name, int *number_out)
     (void)!syscall(SYS_read, fd, text, sizeof(text) - 1);
     close(fd);
     *number_out = EIO;
-    (void)sscanf(text, "%15s %d", kind, number_out);
-    if (strcmp(kind, name) != 0)
+    (void)sscanf(text, "%63s %d", kind, number_out);
+    return strcmp(kind, name) == 0;
+}
+
+/* The same, and it counts as a hit. */
+static int has_fault(const char *name, int *number_out)
+{
+    if (!is_planned(name, number_out))
         return 0;
-    note_hit(flag);
+    note_hit(getenv("BAD_DISK"));
     return 1;
 }
+
+static int meets_bad_sector(int fd, size_t size, off64_t offset)
+{
+    char link[32], path[4096] = "";
+    const char *name;
+    int at;
+
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    name = readlink(link, path, sizeof(path) - 1) < 0 ? NULL : strrchr(path, '/');
+    return name != NULL && is_planned(name + 1, &at) && at >= offset &&
+           at < offset + (off64_t)size && has_fault(name + 1, &at);
+}
+
+int openat64(int dir, const char *path, int flags, ...)
+{
+    mode_t mode = 0;
+    va_list more;
+    int number;
+
+    va_start(more, flags);
+    if ((flags & O_CREAT) != 0)
+        mode = va_arg(more, mode_t);
+    va_end(more);
+    if ((flags & O_CREAT) != 0 && has_fault("create", &number)) {
+        errno = number;
+        return -1;
+    }
+    return (int)syscall(SYS_openat, dir, path, flags | O_LARGEFILE, mode);
+}
+
+int openat(int dir, const char *path, int flags, ...) __attribute__((alias("openat64")));
 
 /* 0, or -1 with errno. */
 static int before_sync(void)
@@ -81,6 +122,7 @@ int fsync(int fd)
 /* Both names: which one a program calls depends on how it was built. */
 ssize_t pwritev64v2(int fd, const struct iovec *iov, int iov_count, off64_t offset, int flags)
 {
+    static _Thread_local unsigned calls;
     struct iovec half = iov[0];
     int number;
 
@@ -88,6 +130,10 @@ ssize_t pwritev64v2(int fd, const struct iovec *iov, int iov_count, off64_t offs
         return -1;
     if (has_fault("write", &number)) {
         errno = number;
+        return -1;
+    }
+    if (calls++ % 2 == 0 && has_fault("interrupt", &number)) {
+        errno = EINTR;
         return -1;
     }
     if (half.iov_len > 1 && has_fault("short", &number)) {
@@ -108,6 +154,10 @@ ssize_t pread64(int fd, void *to, size_t size, off64_t offset)
 
     if (has_fault("read", &number)) {
         errno = number;
+        return -1;
+    }
+    if (meets_bad_sector(fd, size, offset)) {
+        errno = EIO;
         return -1;
     }
     return syscall(SYS_pread64, fd, to, size, offset);
