@@ -51,7 +51,8 @@ static void join(struct node *n, const struct net_hello_answer *answer)
 }
 
 /* A node that has never had an entry may have been configured for a new cluster while there is one already, or
- * had its data directory emptied.  Either way nothing of it is lost when it joins that cluster instead. */
+ * had its data directory emptied.  Either way nothing of it is lost when it joins that cluster instead.  The
+ * nodes that it calls may have been replaced too, and then have other ids than their names give. */
 static void join_instead(struct node *n, const struct net_hello_answer *answer)
 {
     log_warn(
@@ -80,7 +81,7 @@ bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer
     }
     if (answer->has_cluster && has_only_begun(n) &&
         (answer->verdict == NET_WRONG_CLUSTER || answer->verdict == NET_OTHER_INCARNATION ||
-         answer->verdict == NET_REMOVED)) {
+         answer->verdict == NET_REMOVED || answer->verdict == NET_WRONG_NODE)) {
         join_instead(n, answer);
         return true;
     }

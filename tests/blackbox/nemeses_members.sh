@@ -77,6 +77,17 @@ nemesis_empty_disk() { # a node comes back with an empty disk: it makes no major
     bitten="n$node waited, and replaced itself"
 }
 
+nemesis_replace_all() { # one node after another loses its disk and replaces itself; the last is removed, and joins anew
+    local node
+    needs_jq || return 2
+    for ((node = 1; node < nodes; node++)); do
+        add_bite "n$node"
+        start_empty "$node" 'joining voter' && change replace "$node" || return 1
+    done
+    add_bite "n$node"
+    change remove "$node" && start_empty "$node" joining && change add "$node"
+}
+
 nemesis_remove_leader() { # the leader becomes a learner and a voter again; the next one is removed, and joins anew
     local node
     needs_jq || return 2
