@@ -347,7 +347,7 @@ static void test_another_history_is_no_reason_to_give_up_content(void **state)
     struct node_view other = replicas_view(all, leader);
 
     other.term++;
-    other.keys++;
+    other.digest.low += 12345;
     assert_true(answers(all, leader, &other));
 }
 
