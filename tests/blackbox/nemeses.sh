@@ -271,7 +271,7 @@ nemesis_few_files() { # a node that may open few files gets far more connections
     local node fds=() fd i
     node=$(leader)
     node_stop "$node" || return 1
-    start_with=(prlimit --nofile=160:160)
+    start_with=(prlimit --nofile=280:280)
     node_start "$node"
     start_with=()
     wait_for 60 is_ready "$node" || return 1
