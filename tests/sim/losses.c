@@ -314,7 +314,7 @@ static void rot_entries(struct node *n)
             *rotted = index;
     }
     if (world_chance(w, 3) != 0)
-        node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US << world_chance(w, 8));
+        node_end(n, END_KILL, FS_MEM_KEEP_ALL, (uint64_t)START_US << world_chance(w, 8));
 }
 
 /* An entry that has rotted may have its last copy on the node that is about to lose something. */
