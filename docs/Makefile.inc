@@ -1,7 +1,7 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-plugin-check.1
 EXTRA_DIST += \
     docs/architecture.md docs/formats.md docs/http.md docs/rest.md docs/benchmarks.md docs/plugin-guide.md \
-    docs/operations.md docs/security.md docs/storage.md docs/testing.md \
+    docs/guarantees.md docs/operations.md docs/security.md docs/storage.md docs/testing.md \
     docs/decisions/0001-one-connection-each-way.md \
     docs/decisions/0002-node-ids-from-names.md \
     docs/decisions/0003-truncated-entries-are-unknown.md \
