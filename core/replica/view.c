@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/mutant.h"
 
 enum { INFO_INTERVAL_US = 100 * 1000, ELECTIONS_LONG = 3 };
 
@@ -54,7 +55,7 @@ bool replica_is_new(const struct replica *replica)
     struct raft_status status;
 
     raft_status(replica->raft, &status);
-    return status.last == 0;
+    return status.last == 0 && (status.hard.cut_index == 0 || MUTANT(252));
 }
 
 void replica_node_view(const struct replica *replica, struct node_view *view_out)

@@ -81,6 +81,16 @@ static int name_segment(struct wal__job *job)
     return status == DKV_OK && !MUTANT(103) ? fs->ops->sync_dir(fs, WAL__DIR) : status;
 }
 
+/* No segment shows that another one came after it.  Without this note, a log that has lost its newest file would
+ * look whole. */
+static int note_newest(struct wal *w, uint64_t seq)
+{
+    if (seq == w->vote.newest_seq || MUTANT(250))
+        return DKV_OK;
+    w->vote.newest_seq = seq;
+    return wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
+}
+
 /* A sync waits for the batch alone.  The copies of its headers, far away in the file, would be a
  * second request to the disk; they reach it with the next sync of the whole file. */
 static int write_records(struct wal__job *job)
@@ -151,6 +161,8 @@ int wal__run_job(struct wal__job *job)
     if (status == DKV_OK && job->opens_segment) {
         job->what = "open a segment";
         status = name_segment(job);
+        if (status == DKV_OK)
+            status = note_newest(job->wal, job->super.seq);
     }
     return status;
 }

@@ -46,6 +46,7 @@ int wal__write_loss(struct wal *w, const struct wal_recovery *recovery)
 
     if (MUTANT(156) && recovery->cut[0] != '\0')
         (void)set_aside(fs, w->next_seq);
+    w->vote.newest_seq = w->next_seq - 1;
     status = recovery->has_lost_vote
                  ? wal__vote_create(fs, &w->config.identity, &w->vote)
                  : wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);

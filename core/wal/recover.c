@@ -92,6 +92,16 @@ static int scan_segment(struct scan *s, const struct wal__names *names, size_t i
 
 /* --- damage --- */
 
+/* Where the vote file is lost too, it shows only if no segment is left. */
+static bool lacks_newest(const struct scan *s, const struct wal__names *names)
+{
+    uint64_t seq = s->w->vote.newest_seq;
+
+    if (names->count > 0)
+        return seq > names->items[names->count - 1].seq;
+    return s->out->has_lost_vote || (seq != 0 && seq >= s->w->base_first_seq);
+}
+
 /* What the headers of a segment say that can still be read.  True if they end as a segment does: with a whole
  * batch, and a blank block behind it. */
 static bool survey_segment(struct scan *s, struct wal__super *super, struct beyond *b_out)
@@ -130,7 +140,8 @@ static struct survey survey(struct scan *s, const struct wal__names *names, size
         wal__segment_path(s->path, &super);
         if (wal__view_open(s->w->config.env->fs, s->path, &s->view) != DKV_OK)
             continue;
-        if (survey_segment(s, &super, &one) && i + 1 == names->count) {
+        if (survey_segment(s, &super, &one) && i + 1 == names->count &&
+            (!lacks_newest(s, names) || MUTANT(251))) {
             all.last = one.index;
             all.last_term = one.term;
         }
@@ -182,6 +193,8 @@ static int judge_damage(struct scan *s, const struct wal__names *names, size_t f
 
     if (s->w->base_is_lost)
         snprintf(s->out->cut, sizeof(s->out->cut), WAL__BASE_PATH ": missing or damaged");
+    else if (s->path[0] == '\0')
+        snprintf(s->out->cut, sizeof(s->out->cut), WAL__DIR ": %s", s->fault);
     else
         snprintf(s->out->cut, sizeof(s->out->cut), "%s: offset %llu: %s", s->path,
                  (unsigned long long)s->at, s->fault);
@@ -319,6 +332,10 @@ static int read_segments(struct scan *s, struct dkv_error *err)
         status = wal__scan_fault(s, 1, "nobody knows where the log begins");
     for (; i < names.count && status == DKV_OK; i++)
         status = scan_segment(s, &names, i, err);
+    if (status == DKV_OK && lacks_newest(s, &names)) {
+        s->path[0] = '\0';
+        status = wal__scan_fault(s, s->out->last_index + 1, "the newest segment is missing");
+    }
     if (status == DKV_OK && s->out->last_index < s->mark)
         status = wal__scan_fault(s, s->out->last_index + 1, "the log ends before what was durable");
     if (status == DKV_ECORRUPT && s->fault != NULL)

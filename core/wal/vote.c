@@ -33,7 +33,7 @@ static bool has_sum_at(const uint8_t *block, size_t offset, int number)
 
 struct copy {
     struct wal_identity identity;
-    uint64_t gen;
+    uint64_t gen, newest_seq;
     struct raft_hard_state hard;
 };
 
@@ -57,6 +57,13 @@ static void encode(uint8_t *block, const struct wal_identity *identity, uint64_t
     put_u64(block + 112, XXH3_64bits_withSeed(block, 112, (uint64_t)number));
 }
 
+/* Version 0.1 does not read this field, and writes zeros in its place. */
+static void encode_newest(uint8_t *block, uint64_t seq, int number)
+{
+    put_u64(block + 120, seq);
+    put_u64(block + 128, XXH3_64bits_withSeed(block, 128, (uint64_t)number));
+}
+
 static int decode(const uint8_t *block, int number, struct copy *copy_out)
 {
     bool has_lost = (get_u32(block + 12) & FEATURE_LOST) != 0;
@@ -67,9 +74,11 @@ static int decode(const uint8_t *block, int number, struct copy *copy_out)
     if (wal__head_decode(block, FEATURE_LOST | FEATURE_CUT, &copy_out->identity) != DKV_OK)
         return DKV_ENOTSUP;
     if ((has_lost && !has_sum_at(block, 96, number)) ||
-        (was_cut && !has_sum_at(block, 112, number)))
+        (was_cut && !has_sum_at(block, 112, number)) ||
+        (!wal__is_blank(block + 120, 16) && !has_sum_at(block, 128, number)))
         return DKV_ECORRUPT;
     copy_out->gen = get_u64(block + 48);
+    copy_out->newest_seq = get_u64(block + 120);
     copy_out->hard.term = get_u64(block + 56);
     copy_out->hard.vote = get_u64(block + 64);
     copy_out->hard.lost_term = get_u64(block + 72);
@@ -96,6 +105,7 @@ int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
         int number = (vote->older + i + MUTANT(102)) % COPIES, status;
 
         encode(block, identity, vote->gen + 1, hard, number);
+        encode_newest(block, vote->newest_seq, number);
         status = write_copy(vote, block, number);
         if (status != DKV_OK)
             return status;
@@ -152,6 +162,7 @@ static int choose(struct wal__vote *vote, const struct wal_identity *identity,
         if (!found || copy.gen > vote->gen) {
             vote->gen = copy.gen;
             vote->hard = copy.hard;
+            vote->newest_seq = copy.newest_seq;
             vote->older = (number + 1) % COPIES;
         }
         found = true;

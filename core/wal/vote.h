@@ -15,6 +15,7 @@ struct wal__vote {
     uint64_t gen; /* of the last write */
     int older;    /* the copy that is written first: never the only good one */
     struct raft_hard_state hard;
+    uint64_t newest_seq; /* a segment whose name is on the disk; 0: not known */
 };
 
 /* Creates the file with term 0 if it is absent and may_create.  DKV_ENOENT: absent. DKV_ECORRUPT:

@@ -204,9 +204,8 @@ static void lose_file(struct node *n)
     if (which == 0) {
         (void)snprintf(path, sizeof(path), WAL__VOTE_PATH);
         n->seen.kept.vote_term = 0;
-    } else if (which == 1 && wal->segments_count > 1 && list_is_empty(&wal->jobs)) {
-        wal__segment_path(path,
-                          &wal->segments[world_chance(n->world, wal->segments_count - 1)].super);
+    } else if (which == 1 && wal->segments_count > 0 && list_is_empty(&wal->jobs)) {
+        wal__segment_path(path, &wal->segments[world_chance(n->world, wal->segments_count)].super);
     }
     node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US);
     (void)n->host.fs->ops->remove(n->host.fs, path);

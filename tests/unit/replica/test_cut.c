@@ -12,6 +12,7 @@ enum harm {
     HEADERS,
     SEGMENT_GONE,
     FIRST_GONE,
+    LAST_GONE,
     SUPERHEADERS,
     ZEROED,
     BASE_GONE,
@@ -23,7 +24,10 @@ enum harm {
 static void do_harm(struct replicas *all, uint32_t n, enum harm harm)
 {
     struct fs *fs = all->nodes[n].fs;
-    struct place at = harm_find(fs, "wal", ".seg", harm == FIRST_GONE ? 1 : 15);
+    struct place at = harm_find(fs, "wal", ".seg",
+                                harm == FIRST_GONE  ? 1
+                                : harm == LAST_GONE ? 40
+                                                    : 15);
 
     if (harm == HEADERS)
         harm_identity(all, n, 15);
@@ -173,6 +177,46 @@ static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
     assert_true(replica_member(all->nodes[t.a].replica, REPLICA_ID(t.b))->is_learner);
 }
 
+static void remove_segment(struct fs *fs, unsigned number)
+{
+    assert_int_equal(fs->ops->remove(fs, harm_find(fs, "wal", ".seg", number).path), DKV_OK);
+}
+
+/* The other node has all of the segments that are left, so their end must not pass for the end of the log. */
+static void test_without_its_newest_segment_it_does_not_know_where_its_log_ended(void **state)
+{
+    (void)state;
+    for (int has_more_damage = 0; has_more_damage < 2; has_more_damage++) {
+        struct replicas *all = replicas_new_in_memory(3);
+        struct trio t = harm_begin(all);
+
+        harm_write(all, t.leader, 1, 39);
+        replicas_kill(all, t.b);
+        harm_write(all, t.leader, 40, 40);
+        harm_kill_all(all);
+        remove_segment(all->nodes[t.a].fs, 40);
+        if (has_more_damage)
+            harm_identity(all, t.a, 5);
+        replicas_start(all, t.a);
+        replicas_start(all, t.b);
+        assert_nobody_leads(all);
+        replicas_start(all, t.leader);
+        assert_repaired(all, 40);
+        replicas_free(all);
+    }
+}
+
+/* A new node empties its data directory when it hears of another cluster. */
+static void test_a_log_that_has_lost_all_entries_is_not_new(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = write_without_b(all);
+
+    do_harm(all, t.a, BASE_GONE);
+    replicas_start(all, t.a);
+    assert_false(replica_is_new(all->nodes[t.a].replica));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +226,8 @@ int main(void)
         BOTH(test_r_d7_a_majority_that_has_lost_entries_does_not_go_on),
         BOTH(test_what_was_cut_off_goes_when_the_node_is_whole),
         DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
+        cmocka_unit_test(test_without_its_newest_segment_it_does_not_know_where_its_log_ended),
+        DURABLE(test_a_log_that_has_lost_all_entries_is_not_new),
     };
 
     (void)log_set_level(NULL, LOG_FATAL);
