@@ -38,7 +38,9 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_ENTRY_WANTED = 17, /* the sender's copy of an entry is damaged */
                   FRAME_ENTRY = 18,
                   FRAME_DIGEST = 21, /* what the sender has at an index; it asks for the same */
-                  FRAME_DIGEST_ANSWER = 22
+                  FRAME_DIGEST_ANSWER = 22,
+                  FRAME_VOUCH_WANTED = 25, /* is this node a member? */
+                  FRAME_VOUCH = 26
 };
 
 struct frame_header {

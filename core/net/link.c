@@ -376,6 +376,14 @@ void link_free(struct link **link)
     free(l);
 }
 
+void link_move(struct link *link, const char *address)
+{
+    if (strcmp(address, link->address) == 0)
+        return;
+    free(link->other_address);
+    link->other_address = xstrdup(address);
+}
+
 bool link_is_ready(const struct link *link)
 {
     return link->state == LINK_READY;

@@ -40,6 +40,8 @@ struct link_config {
 
 struct link *link_new(const struct link_config *config);
 void link_free(struct link **link); /* waits for nothing; a name look-up under way is disowned */
+/* From now on this address is tried too, in turn with the present one.  A connection that is open stays. */
+void link_move(struct link *link, const char *address);
 bool link_is_ready(const struct link *link);
 /* "NAME: why", if the last attempt has failed or the connection was lost; "" if it is ready. */
 const char *link_lost(const struct link *link);

@@ -153,6 +153,14 @@ void links_add(struct links *links, uint64_t peer_id, const char *name, const ch
     links->peers[links->count++] = (struct peer){.id = peer_id, .link = link_new(&link)};
 }
 
+void links_move(struct links *links, uint64_t peer_id, const char *address)
+{
+    struct peer *peer = find(links, peer_id);
+
+    dkv_assert(peer != NULL);
+    link_move(peer->link, address);
+}
+
 void links_remove(struct links *links, uint64_t peer_id)
 {
     struct peer *peer = find(links, peer_id);

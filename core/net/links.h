@@ -37,6 +37,7 @@ void links_close(struct links **links);
 /* other_address as in net/link.h. */
 void links_add(struct links *links, uint64_t peer_id, const char *name, const char *address,
                const char *other_address);
+void links_move(struct links *links, uint64_t peer_id, const char *address); /* see link_move */
 /* Not from inside a callback. */
 void links_remove(struct links *links, uint64_t peer_id);
 bool links_has(const struct links *links, uint64_t peer_id);

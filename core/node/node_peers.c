@@ -193,13 +193,36 @@ static bool limits_fit(const struct node *n, const struct net_hello *hello)
     return hello->key_max >= n->key_max && hello->value_max >= n->value_max;
 }
 
+/* As the data directory tells: it was met as a member, or named when this node joined. */
+static bool was_member(const struct node *n, const struct net_hello *hello)
+{
+    const struct datadir_peer *known = known_peers_find(&n->known, hello->from);
+
+    for (size_t i = 0; i < n->identity.members_count; i++) {
+        if (n->identity.members[i].id == hello->from)
+            return strcmp(n->identity.members[i].name, hello->name) == 0;
+    }
+    return known != NULL && known->incarnation == hello->incarnation;
+}
+
+/* Where names are not proved, a caller could as well use that of a member. */
+static bool is_believed(const struct node *n, const struct net_hello *hello)
+{
+    if ((n->plugins.peer_transport->caps & DKV_CAP_PEER_NAME) == 0)
+        return true;
+    if (replica_has_old_members(n->replica, n->identity.dir.joined_index) && was_member(n, hello))
+        return true;
+    return replica_believes_stranger(n->replica, hello->from, hello->name);
+}
+
 static bool admits_stranger(const struct node *n, const struct net_hello *hello)
 {
     bool can_call_back = links_has(n->links, hello->from) ||
                          (hello->peer[0] != '\0' && n->strangers_count < NODE_STRANGERS_MAX);
 
     return can_call_back && hello->from != 0 && hello->from != n->identity.self &&
-           replica_admits_stranger(n->replica, hello->from, hello->members_index);
+           replica_admits_stranger(n->replica, hello->from, hello->members_index) &&
+           is_believed(n, hello);
 }
 
 /* This node lost its data, and is about to replace what it was. */
@@ -399,7 +422,9 @@ void node__follow_members(struct node *n)
     }
     review_strangers(n);
     for (size_t i = 0; (m = replica_member_at(n->replica, i)) != NULL; i++) {
-        if (m->id != n->identity.self && !links_has(n->links, m->id))
+        if (links_has(n->links, m->id))
+            links_move(n->links, m->id, m->address);
+        else if (m->id != n->identity.self)
             links_add(n->links, m->id, m->name, m->address, m->other_address);
     }
 }

@@ -28,5 +28,6 @@ libdkvcore_a_SOURCES += \
     core/replica/start.c \
     core/replica/versions.c \
     core/replica/view.c \
+    core/replica/vouch.c \
     core/replica/wire.h core/replica/wire.c \
     core/replica/writes.c

@@ -54,6 +54,14 @@ struct joiners {
     size_t count;
 };
 
+/* A member has said that this node is one too. */
+struct vouched {
+    raft_id id;
+    char name[MEMBER_NAME_MAX];
+    uint64_t until_us;
+};
+enum { VOUCHED_MAX = 16 };
+
 /* A barrier's batch: all reads of one turn share one round. */
 struct read_batch {
     struct list link;
@@ -92,6 +100,7 @@ struct replica {
     raft_index members_index; /* of the entry that says who they are */
     bool members_are_joint;   /* a change is half done */
     struct joiners joiners;
+    struct vouched vouched[VOUCHED_MAX];
 
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -386,6 +395,9 @@ void replica__promote(struct replica *r); /* learners that have caught up */
 const struct joiner *replica__joiner(const struct replica *r, const char *name); /* NULL: nobody */
 void replica__on_joiner(struct replica *r, const struct blob *payload);
 void replica__expire_joiners(struct replica *r);
+
+/* vouch.c */
+void replica__on_vouch(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
 
 /* view.c */
 void replica__ask_cluster(struct replica *r, struct request_cluster *query);

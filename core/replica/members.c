@@ -194,6 +194,14 @@ bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_ind
     return may_know_more && (r->leader == id || misses_leader(r)) && !MUTANT(97);
 }
 
+bool replica_has_old_members(const struct replica *replica, raft_index joined_index)
+{
+    struct raft_status status;
+
+    raft_status(replica->raft, &status);
+    return status.hard.cut_index != 0 || status.last < joined_index;
+}
+
 /* A member leaves when its removal is committed, and a leader does not before another one leads. */
 bool replica_keeps_guest(const struct replica *replica, raft_id id)
 {

@@ -451,6 +451,10 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
     case FRAME_ENTRY:
         replica__on_entry(replica, from, payload);
         break;
+    case FRAME_VOUCH_WANTED:
+    case FRAME_VOUCH:
+        replica__on_vouch(replica, from, type, payload);
+        break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);
         break;

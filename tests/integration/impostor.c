@@ -2,7 +2,8 @@
  *
  *   impostor PORT CERTIFICATE KEY CLUSTER-ID INCARNATION NAME ID-OF TO
  *
- * NAME and the id of the node ID-OF stand in the hello; what the node TO answers is printed. */
+ * NAME and the id of the node ID-OF stand in the hello; what the node TO answers is printed.  TO may be #ID, in
+ * hexadecimal.  The caller claims to know newer members than TO does. */
 #include <arpa/inet.h>
 #include <event2/buffer.h>
 #include <netinet/in.h>
@@ -67,7 +68,10 @@ static int say_hello(SSL *ssl, const struct caller *caller)
 {
     struct net_hello hello = {.features = KV_COMMAND_VERSION - 1,
                               .from = identity_node_id(caller->id_of),
-                              .to = identity_node_id(caller->to),
+                              .to = caller->to[0] == '#' ? strtoull(caller->to + 1, NULL, 16)
+                                                         : identity_node_id(caller->to),
+                              .peer = "127.0.0.1:1",
+                              .members_index = UINT32_MAX,
                               .incarnation = strtoull(caller->incarnation, NULL, 16),
                               .key_max = 500,
                               .value_max = 1 << 20};

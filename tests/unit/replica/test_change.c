@@ -310,6 +310,34 @@ static void test_r_m10_a_removed_node_disturbs_nobody(void **state)
     assert_true(replica_was_removed(all->nodes[leader].replica, REPLICA_ID(gone), 0));
 }
 
+static bool is_believed(struct replicas *all, uint32_t n, raft_id id, const char *name)
+{
+    (void)replica_believes_stranger(all->nodes[n].replica, id, name);
+    replicas_settle(all);
+    return replica_believes_stranger(all->nodes[n].replica, id, name);
+}
+
+static void test_a_stranger_is_believed_while_a_member_knows_it(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), away = (leader + 1) % 3;
+    struct asking a = {0};
+
+    all->cut[leader][away] = true;
+    want_to_join(all, leader, "n4");
+    assert_false(is_believed(all, away, NEW_ID, "n4"));
+    assert_int_equal(answer(all, leader, &a, MEMBER_ADD, "n4"), DKV_OK);
+    assert_null(named(all, away, "n4"));
+    assert_true(is_believed(all, away, NEW_ID, "n4"));
+    assert_false(is_believed(all, away, NEW_ID, "n5"));
+    assert_false(is_believed(all, away, NEW_ID + 1, "n4"));
+    assert_int_equal(answer(all, leader, &a, MEMBER_REMOVE, "n4"), DKV_OK);
+    replicas_run(all, 25 * T_US);
+    assert_false(is_believed(all, away, NEW_ID, "n4"));
+    all->nodes[away].replica->config.auto_join = true;
+    assert_true(is_believed(all, away, NEW_ID, "n4"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -326,6 +354,7 @@ int main(void)
         REPLICAS_TEST(test_a_stranger_is_heard_only_where_the_leader_is_missed, "", set_up),
         REPLICAS_TEST(test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up, "", set_up),
         REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", set_up),
+        REPLICAS_TEST(test_a_stranger_is_believed_while_a_member_knows_it, "", set_up),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
