@@ -73,6 +73,16 @@ static void make_cluster_id(struct identity *identity)
     buf_fini(&text);
 }
 
+static const struct replica_member *find_name(const struct replica_member *members, size_t count,
+                                              const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(members[i].name, name) == 0)
+            return &members[i];
+    }
+    return NULL;
+}
+
 int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
                            const struct replica_member *members, size_t count)
 {
@@ -84,6 +94,9 @@ int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
         size_t room = DATADIR_MEMBERS_TEXT_MAX - used;
         const char *between = i == 0 ? "" : ", ";
 
+        /* One of the two replaces the other.  The text has each name once, and the log tells the rest. */
+        if (find_name(members, i, members[i].name) != NULL)
+            continue;
         used += (size_t)(members[i].id == identity_node_id(members[i].name)
                              ? snprintf(to, room, "%s%s=%s", between, members[i].name,
                                         members[i].address)
@@ -120,16 +133,6 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
             "bytes together; use shorter ones",
             sizeof(dir->members) - 1);
     return DKV_OK;
-}
-
-static const struct replica_member *find_name(const struct replica_member *members, size_t count,
-                                              const char *name)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(members[i].name, name) == 0)
-            return &members[i];
-    }
-    return NULL;
 }
 
 /* "name=host:port" or "name=host:port#id" */

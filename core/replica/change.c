@@ -15,6 +15,8 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 
+enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
+
 static int refuse(struct request_members *q, int status, const char *fmt, ...) DKV_PRINTF(3, 4);
 static int refuse(struct request_members *q, int status, const char *fmt, ...)
 {
@@ -290,6 +292,32 @@ static const struct replica_peer *find_old(const struct replica *r, const char *
     return NULL;
 }
 
+static uint64_t last_contact_us(const struct replica *r, raft_id id)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < status.peers_count; i++) {
+        if (status.peers[i].id == id)
+            return status.peers[i].contact_us;
+    }
+    return r->now_us;
+}
+
+/* The replacement may have lost its data before it caught up.  Then it is silent, and another node of its name
+ * asks to join. */
+static int check_heir(struct replica *r, struct request_members *q, const struct replica_peer *heir)
+{
+    const struct joiner *joiner = replica__joiner(r, q->name);
+    struct raft_change change = {.id = heir->member.id, .to = RAFT_CHANGE_GONE};
+    uint64_t contact_us = last_contact_us(r, heir->member.id);
+
+    if (joiner == NULL || joiner->member.id == heir->member.id || joiner->seen_us <= contact_us ||
+        replica__runs(r, heir))
+        return DKV_OK;
+    return joiner->seen_us < contact_us + HEIR_START_US ? DKV_PENDING : propose(r, q, &change, 1);
+}
+
 static int replace(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *old = find_old(r, q->old), *heir = replica__named(r, q->name);
@@ -302,7 +330,7 @@ static int replace(struct replica *r, struct request_members *q)
     if (heir == NULL || heir == old)
         return let_in(r, q, old->member.id);
     if (heir->member.replaces == old->member.id)
-        return DKV_OK;
+        return check_heir(r, q, heir);
     if (!heir->member.is_learner) {
         struct raft_change change = {.id = old->member.id, .to = RAFT_CHANGE_GONE};
 

@@ -46,7 +46,7 @@ struct replica_peer {
 struct joiner {
     struct replica_member member;
     uint64_t seen_us;
-    bool is_let_in; /* a change for it is under way, because of auto_join */
+    uint64_t again_us; /* until then a change for it may be under way, because of auto_join */
 };
 enum { JOINERS_MAX = 16 };
 struct joiners {

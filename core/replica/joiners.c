@@ -22,13 +22,19 @@ static struct joiner *find(struct replica *r, raft_id id)
     return NULL;
 }
 
+/* A node that was emptied while it waited is in the list twice, and only the new one still asks. */
 const struct joiner *replica__joiner(const struct replica *r, const char *name)
 {
+    const struct joiner *found = NULL;
+
     for (size_t i = 0; i < r->joiners.count; i++) {
-        if (strcmp(r->joiners.at[i].member.name, name) == 0)
-            return &r->joiners.at[i];
+        const struct joiner *joiner = &r->joiners.at[i];
+
+        if (strcmp(joiner->member.name, name) == 0 &&
+            (found == NULL || joiner->seen_us > found->seen_us))
+            found = joiner;
     }
-    return NULL;
+    return found;
 }
 
 static void let_in_done(struct request *request)
@@ -47,9 +53,9 @@ static void let_in(struct replica *r, struct joiner *joiner)
     const struct replica_peer *peer = replica__named(r, joiner->member.name);
     struct request_members *q;
 
-    if (joiner->is_let_in || (peer != NULL && replica__runs(r, peer)))
+    if (r->now_us < joiner->again_us || (peer != NULL && replica__runs(r, peer)))
         return;
-    joiner->is_let_in = true;
+    joiner->again_us = MUTANT(254) ? UINT64_MAX : r->now_us + r->config.request_timeout_us;
     q = xcalloc(1, sizeof(*q));
     q->head = (struct request){.kind = REQUEST_MEMBERS, .done = let_in_done};
     q->action = peer == NULL ? MEMBER_ADD : MEMBER_REPLACE;

@@ -111,6 +111,21 @@ static void test_a_list_that_has_a_name_twice_is_damaged(void **state)
     assert_int_equal(identity_adopt_members(&identity, "/d", &err), DKV_ECORRUPT);
 }
 
+static void test_a_node_can_join_while_another_replaces_what_it_was(void **state)
+{
+    const struct replica_member members[] = {
+        {.id = 1, .name = "n2", .address = "b:2"},
+        {.id = 2, .name = "n2", .address = "b:2", .replaces = 1},
+        {.id = 3, .name = "n1", .address = "a:1"}};
+    struct identity identity = {.dir.node_name = "n1"};
+    struct dkv_error err = {0};
+
+    (void)state;
+    assert_int_equal(identity_write_members(identity.dir.members, members, 3), DKV_OK);
+    assert_int_equal(identity_adopt_members(&identity, "/d", &err), DKV_OK);
+    assert_true(identity.self == 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -119,6 +134,7 @@ int main(void)
         cmocka_unit_test(test_ids_that_are_not_made_from_names_are_kept),
         cmocka_unit_test(test_other_addresses_are_taken_over),
         cmocka_unit_test(test_a_list_that_has_a_name_twice_is_damaged),
+        cmocka_unit_test(test_a_node_can_join_while_another_replaces_what_it_was),
     };
 
     return cmocka_run_group_tests_name("identity", tests, NULL, NULL);

@@ -338,6 +338,46 @@ static void test_a_stranger_is_believed_while_a_member_knows_it(void **state)
     assert_true(is_believed(all, away, NEW_ID, "n4"));
 }
 
+static void keep_asking(struct replicas *all, uint32_t n, raft_id id, const char *name, int seconds)
+{
+    struct replica_member who = {.id = id, .address = "d:4"};
+
+    snprintf(who.name, sizeof(who.name), "%s", name);
+    for (int i = 0; i < seconds; i++) {
+        replica_wants_to_join(all->nodes[n].replica, &who);
+        replicas_run(all, 1000 * 1000);
+    }
+}
+
+static void test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct asking a = {0};
+
+    keep_asking(all, leader, NEW_ID, "n4", 1);
+    keep_asking(all, leader, NEW_ID + 1, "n4", 1);
+    assert_int_equal(answer(all, leader, &a, MEMBER_ADD, "n4"), DKV_OK);
+    assert_true(named(all, leader, "n4")->id == NEW_ID + 1);
+}
+
+static void test_a_replacement_that_loses_its_data_too_is_replaced(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), lost = (leader + 1) % 3;
+    const char *name = all->members[lost].name;
+
+    all->nodes[leader].replica->config.auto_join = true;
+    replicas_kill(all, lost);
+    keep_asking(all, leader, NEW_ID, name, 1);
+    keep_asking(all, leader, NEW_ID + 1, name, 2);
+    assert_true(named(all, leader, name)->id == NEW_ID); /* it may still be starting */
+    keep_asking(all, leader, NEW_ID + 1, name, 10);
+    assert_null(replica_member(all->nodes[leader].replica, NEW_ID));
+    assert_true(named(all, leader, name)->id == NEW_ID + 1);
+    assert_true(named(all, leader, name)->replaces == REPLICA_ID(lost));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +395,9 @@ int main(void)
         REPLICAS_TEST(test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up, "", set_up),
         REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", set_up),
         REPLICAS_TEST(test_a_stranger_is_believed_while_a_member_knows_it, "", set_up),
+        REPLICAS_TEST(test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in, "",
+                      set_up),
+        REPLICAS_TEST(test_a_replacement_that_loses_its_data_too_is_replaced, "", set_up),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
