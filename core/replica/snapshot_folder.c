@@ -172,3 +172,19 @@ int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapsho
     }
     return DKV_OK;
 }
+
+struct snapshot_file snapshot__find_behind(struct fs *fs, const struct wal_recovery *log)
+{
+    struct folder folder;
+
+    (void)read_folder(fs, &folder);
+    for (size_t i = 0; i < folder.count && folder.files[i].index > log->last_index; i++) {
+        const struct snapshot_file *file = &folder.files[i];
+        struct dkv_error why = {0};
+
+        if (file->term >= wal_recovery_term(log, log->last_index) && file->term <= log->hard.term &&
+            snapshot__verify(fs, file, NULL, &why) == DKV_OK)
+            return *file;
+    }
+    return (struct snapshot_file){0};
+}

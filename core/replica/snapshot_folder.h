@@ -46,4 +46,7 @@ int snapshot__find(struct fs *fs, const struct wal_recovery *log, struct snapsho
  * the log. */
 void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log);
 
+/* The newest intact file that has more than the log, and with which the log can begin anew; index 0: none. */
+struct snapshot_file snapshot__find_behind(struct fs *fs, const struct wal_recovery *log);
+
 #endif

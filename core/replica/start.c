@@ -82,6 +82,24 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
     return restore(r->config.ctx, path, &r->state, err);
 }
 
+/* A snapshot has only what is committed.  Where the log ends before it and no leader will come, it is the most
+ * that is left. */
+static int restore_best(struct replica *r, const struct wal_recovery *recovery,
+                        replica_restore_fn *restore, struct dkv_error *err)
+{
+    struct snapshot_file file = {0};
+    char path[SNAPSHOT_PATH_MAX];
+
+    if (r->begins_alone && !MUTANT(255))
+        file = snapshot__find_behind(r->env->fs, recovery);
+    if (file.index <= r->state.index)
+        return restore_storage(r, recovery, restore, err);
+    r->snapshots->newest = file;
+    snapshot__note_startable(r, file.index);
+    snapshot__path(path, &file);
+    return restore(r->config.ctx, path, &r->state, err);
+}
+
 /* A storage that comes back with its content is behind by a second at most.  One in memory, or one that
  * was lost, has nothing or an old snapshot, until a leader says how much of the log is committed. */
 static void note_shown(struct replica *r, const struct wal_recovery *recovery)
@@ -301,7 +319,7 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
     if (status == DKV_OK)
         status = find_forced_members(r, &recovery, &forced, err);
     if (status == DKV_OK)
-        status = restore_storage(r, &recovery, restore, err);
+        status = restore_best(r, &recovery, restore, err);
     if (status == DKV_OK)
         status = check_storage(r, &recovery, err);
     note_shown(r, &recovery);
@@ -314,7 +332,8 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         follow_newest_members(r);
     /* A snapshot behind the end of a log that was cut may be the last copy of something. */
     if (status == DKV_OK && !r->config.is_volatile &&
-        (recovery.hard.cut_index == 0 || r->begins_alone))
+        (recovery.hard.cut_index == 0 || r->begins_alone) &&
+        r->snapshots->newest.index <= recovery.last_index)
         snapshot__remove_strays(r->env->fs, &recovery);
     if (status == DKV_OK)
         begin_log_after_storage(r, &recovery);

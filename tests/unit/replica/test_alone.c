@@ -168,6 +168,25 @@ static void test_without_its_content_it_does_not_begin(void **state)
     assert_non_null(strstr(err.text, "this node's data is incomplete"));
 }
 
+/* Storage in memory, so the file is the only copy.  The power goes a little later at each start. */
+static void test_a_snapshot_behind_a_damaged_log_is_used(void **state)
+{
+    struct replicas *all = *state;
+
+    dirs.alone_term[0] = lose_two(all);
+    assert_int_equal(all->nodes[0].fs->ops->remove(all->nodes[0].fs, "wal/base"), DKV_OK);
+    for (int steps = 0; steps < 12; steps++) {
+        replicas_start(all, 0);
+        for (int i = 0; i < steps; i++)
+            (void)replicas_step(all);
+        replicas_power_cut(all, 0, FS_MEM_KEEP_SOME, 7);
+    }
+    replicas_start(all, 0);
+    replicas_run(all, 2 * T_US);
+    put(all, 0, "c");
+    assert_true(has(all, 0, "a"));
+}
+
 /* --- others join --- */
 
 static void let_in_done(struct request *request)
@@ -238,6 +257,7 @@ int main(void)
         BOTH(test_a_crash_in_between_changes_nothing),
         DURABLE(test_what_only_the_storage_has_is_kept),
         BOTH(test_without_its_content_it_does_not_begin),
+        IN_MEMORY(test_a_snapshot_behind_a_damaged_log_is_used),
         BOTH(test_others_join_and_stay),
     };
 
