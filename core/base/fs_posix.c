@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -19,18 +21,22 @@
 #define DIRECT_ALIGN 4096u
 #define DIRECT_CHUNK ((size_t)1 << 20)
 
+enum { BULK_STEP_BYTES = 256 << 10, BULK_PAUSE_US = 1000, BUSY_US = 100 * 1000 };
+
 static uint8_t zeros[DIRECT_CHUNK] __attribute__((aligned(DIRECT_ALIGN))); /* nobody writes here */
 
 struct posix_fs {
     struct fs base;
     int root;
+    _Atomic uint64_t busy_until_us; /* BUSY_US after the last write_sync */
 };
 
 struct posix_file {
     struct fs_file base;
     int fd;
-    bool is_direct;
-    uint8_t *bounce; /* DIRECT_CHUNK bytes, made at the first direct read */
+    bool is_direct, is_bulk;
+    size_t bulk_bytes; /* since the last step */
+    uint8_t *bounce;   /* DIRECT_CHUNK bytes, made at the first direct read */
 };
 
 static int root_of(struct fs *fs)
@@ -110,6 +116,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     file->base.fs = fs;
     file->fd = fd;
     file->is_direct = is_direct;
+    file->is_bulk = (flags & FS_BULK) != 0;
     *file_out = &file->base;
     return DKV_OK;
 }
@@ -123,6 +130,22 @@ static int posix_close(struct fs_file *base)
     free(file->bounce);
     free(file);
     return status;
+}
+
+/* Leaves the disk and the processor to the log for a moment.  The pause is fixed, so it costs at most four
+ * seconds for a gigabyte however busy the node is; with a low priority a snapshot might never end. */
+static void pace(struct posix_file *file, size_t len)
+{
+    struct posix_fs *fs = container_of(file->base.fs, struct posix_fs, base);
+
+    if (!file->is_bulk)
+        return;
+    file->bulk_bytes += len;
+    if (file->bulk_bytes < BULK_STEP_BYTES)
+        return;
+    file->bulk_bytes = 0;
+    if (clock_now_us() < atomic_load_explicit(&fs->busy_until_us, memory_order_relaxed))
+        clock_sleep_us(BULK_PAUSE_US);
 }
 
 static int read_buffered(struct posix_file *file, uint8_t *to, size_t len, uint64_t offset,
@@ -201,6 +224,7 @@ static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offse
 
     if (!range_fits(offset, len))
         return DKV_EINVAL;
+    pace(file, len);
     if (!file->is_direct)
         return read_buffered(file, to, len, offset, len_out);
     if (file->bounce == NULL) {
@@ -259,14 +283,18 @@ static int write_all(int fd, const struct iovec *iov, int iov_count, uint64_t of
 static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_count,
                        uint64_t offset)
 {
+    for (int i = 0; i < iov_count; i++)
+        pace(posix_file(base), iov[i].iov_len);
     return write_all(posix_file(base)->fd, iov, iov_count, offset, 0);
 }
 
 static int posix_write_sync(struct fs_file *base, const struct iovec *iov, int iov_count,
                             uint64_t offset)
 {
+    struct posix_fs *fs = container_of(base->fs, struct posix_fs, base);
     int status = write_all(posix_file(base)->fd, iov, iov_count, offset, RWF_DSYNC);
 
+    atomic_store_explicit(&fs->busy_until_us, clock_now_us() + BUSY_US, memory_order_relaxed);
     if (status != DKV_ENOTSUP)
         return status;
     status = posix_write(base, iov, iov_count, offset);

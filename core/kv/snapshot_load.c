@@ -183,7 +183,7 @@ static int open_snapshot(struct fs *fs, const char *path, struct fs_file **file_
                          struct kv_snapshot_info *info_out, uint64_t *header_len_out,
                          struct dkv_error *err)
 {
-    int status = fs->ops->open(fs, path, FS_READ, file_out);
+    int status = fs->ops->open(fs, path, FS_READ | FS_BULK, file_out);
 
     if (status != DKV_OK)
         return dkv_error_set(err, status, "open: %s", status_text(status));

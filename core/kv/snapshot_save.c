@@ -10,7 +10,7 @@
 #include "kv/snapshot_format.h"
 
 /* One sync of a large file would hold up those of the log, so it is synced as it grows. */
-enum { SYNC_BYTES = 8 << 20 };
+enum { SYNC_BYTES = 512 << 10 };
 
 struct saver {
     struct dkv_snapshot_read read;
@@ -153,7 +153,7 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
     int status, closed;
 
     dkv_assert(info->members_len <= KV_SNAPSHOT_MEMBERS_MAX);
-    status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &s.file);
+    status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | FS_BULK, &s.file);
     if (status != DKV_OK)
         return dkv_error_set(err, status, "create snapshot %s: %s", path, status_text(status));
     s.sums = XXH3_createState();

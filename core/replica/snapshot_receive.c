@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 
-enum { SYNC_BYTES = 8 << 20 };
+enum { SYNC_BYTES = 512 << 10 };
 
 static void acknowledge(struct replica *r, raft_id to, uint64_t term, raft_index index,
                         uint64_t offset, enum relay_refusal refused)

@@ -56,7 +56,7 @@ static void read_work(struct env_job *job)
     s->status = DKV_OK;
     if (s->file == NULL) {
         snapshot__path(path, &s->what);
-        s->status = fs->ops->open(fs, path, FS_READ, &s->file);
+        s->status = fs->ops->open(fs, path, FS_READ | FS_BULK, &s->file);
         if (s->status == DKV_OK)
             s->status = fs->ops->size(s->file, &s->file_bytes);
     }

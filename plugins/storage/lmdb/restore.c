@@ -1,4 +1,4 @@
-/* New content is built in the database that is not active, in transactions of some MiB, and becomes
+/* New content is built in the database that is not active, in many transactions, and becomes
  * the content in one transaction that writes the state record: index and content turn together, and
  * a process killed at any point comes back with the old or the new.  What an unfinished restore has
  * left behind is emptied at the next open or restore.  Readers go on with the old content, then
@@ -12,11 +12,14 @@
 #include "aside.h"
 #include "fault.h"
 
+enum { IN_ORDER_BYTES = 512 << 10 };
+
 struct lmdb_restore {
     struct dkv_restore base;
     uint64_t index;
     struct generation *batch;
     unsigned target;
+    bool is_unordered; /* the keys of some chunk were */
 };
 
 static int database_clear(struct lmdb_store *store, unsigned which)
@@ -102,6 +105,14 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
     return DKV_OK;
 }
 
+/* The sync of a large transaction holds up the log on the same disk.  Small ones write no more pages if
+ * the keys come in order; otherwise they would write the same pages again and again. */
+static bool is_due(const struct lmdb_store *store, const struct lmdb_restore *restore)
+{
+    return restore->batch->bytes >= store->options.commit_bytes ||
+           (restore->batch->bytes >= IN_ORDER_BYTES && !restore->is_unordered);
+}
+
 int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write)
 {
     struct lmdb_restore *restore = (struct lmdb_restore *)base;
@@ -113,15 +124,15 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
             return DKV_EINVAL;
         if (write->puts[i].key.len > ENV_KEY_MAX || write->puts[i].value.len > ENV_VALUE_MAX)
             return DKV_ETOOBIG;
+        if (i > 0 && key_compare(write->puts[i - 1].key, write->puts[i].key) > 0)
+            restore->is_unordered = true;
     }
     status = generation_stage(restore->batch, store->hash_key, restore->batch->count, write->puts,
                               write->count);
     if (status != DKV_OK)
         return status;
     generation_publish(restore->batch, restore->index);
-    if (restore->batch->bytes < store->options.commit_bytes)
-        return DKV_OK;
-    return flush(store, restore);
+    return is_due(store, restore) ? flush(store, restore) : DKV_OK;
 }
 
 static int state_turn(struct lmdb_store *store, const struct lmdb_restore *restore)

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/fs.h"
 
 struct dir {
@@ -363,6 +364,28 @@ static void files_are_allocated_and_measured(void **state)
     assert_int_equal(fs->ops->close(file), DKV_OK);
 }
 
+/* Only a least time is expected, which a busy machine cannot spoil. */
+static void a_bulk_file_pauses_while_another_is_synced(void **state)
+{
+    static char step[256 << 10];
+    struct fs *fs = fs_of(state);
+    struct fs_file *log = must_open(fs, "log", FS_WRITE | FS_CREATE);
+    struct fs_file *bulk = must_open(fs, "bulk", FS_READ | FS_WRITE | FS_CREATE | FS_BULK);
+    uint64_t begun_us, synced_us, ended_us;
+    size_t got;
+
+    begun_us = clock_now_us();
+    assert_int_equal(fs->ops->write_sync(log, &(struct iovec){step, 1}, 1, 0), DKV_OK);
+    synced_us = clock_now_us();
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(fs->ops->read(bulk, step, sizeof(step), 0, &got), DKV_OK);
+    ended_us = clock_now_us();
+    if (ended_us - begun_us < 100000) /* after that the log counts as idle */
+        assert_true(ended_us - synced_us >= 10000);
+    assert_int_equal(fs->ops->close(bulk), DKV_OK);
+    assert_int_equal(fs->ops->close(log), DKV_OK);
+}
+
 static void a_root_that_is_missing_is_named_in_the_error(void **state)
 {
     struct dkv_error err;
@@ -390,6 +413,7 @@ int main(void)
         TEST(names_are_renamed_linked_listed_and_removed),
         TEST(a_listing_stops_where_it_is_told),
         TEST(files_are_allocated_and_measured),
+        TEST(a_bulk_file_pauses_while_another_is_synced),
         TEST(a_root_that_is_missing_is_named_in_the_error),
     };
 
