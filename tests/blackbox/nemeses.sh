@@ -47,9 +47,12 @@ count_frames() {
 
 # hold_network NAME: keeps the faults of the network for a while, and ends them.
 hold_network() {
+    local rc=0
     nap "${2:-$hold}"
+    wait_for 60 count_frames "$1" || rc=1
     tell_switch heal
-    count_frames "$1"
+    tell_switch count
+    return "$rc"
 }
 
 nemesis_kill() { # a node is killed and started again, first the leader, then one that follows
@@ -245,6 +248,7 @@ nemesis_pause() { # the leader, then all nodes, stand still for a while
     node=$(leader)
     kill -STOP "${pids[$node]}"
     nap "$hold"
+    wait_for 60 grep -q '^State:.T' "/proc/${pids[$node]}/status"
     bitten="n$node $(awk '{ print $3 }' "/proc/${pids[$node]}/stat")"
     kill -CONT "${pids[$node]}"
     nap 1

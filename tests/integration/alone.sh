@@ -44,8 +44,7 @@ cluster_new 3 lmdb
 cluster_start
 wait_for 60 all_ready || give_up "three nodes are ready"
 for ((i = 1; i <= KEYS; i++)); do
-    ask_settled "$((i % 3 + 1))" PUT "/kv/key$i" --data-binary "value$i"
-    [ "$code" = 201 ] || [ "$code" = 200 ] || give_up "a write is acknowledged: $code"
+    put_settled "$((i % 3 + 1))" "key$i" "value$i" || give_up "a write is acknowledged: $code"
 done
 wait_for 60 states_equal || give_up "all have everything"
 
@@ -89,13 +88,12 @@ node_start 1
 check "it goes on alone" wait_for 60 is_ready 1
 is "as the only member" n1 "$(members 1)"
 check "with every acknowledged write" has_all 1
-ask_settled 1 PUT /kv/new --data-binary more
-check "and takes new ones" answers 201
+check "and takes new ones" put_settled 1 new more
 check "it was told so once" wait_for 60 is_noted
 
 mv "$work/old" "$work/n2"
 node_start 2
-wait_for 60 has_ended 2
+wait_for 60 has_ended 2 || give_up "an old member ends"
 rc=0
 wait "${pids[2]}" || rc=$?
 pids[2]=
@@ -108,11 +106,10 @@ for i in 2 3; do
     node_start "$i"
 done
 check "empty, both ask to join" wait_for 60 members_are 1 "n1 n2? n3?"
-for i in 2 3; do
-    ask 1 POST /cluster/members --data-binary "{\"name\":\"n$i\"}"
-    check "n$i is let in" answers 200
-done
+lets_in() { ask 1 POST /cluster/members --data-binary "{\"name\":\"n$1\"}" && [ "$code" = 200 ]; }
+for i in 2 3; do check "n$i is let in" wait_for 60 lets_in "$i"; done
 check "and votes" wait_for 60 members_are 3 "n1 n2 n3"
+wait_for 60 lets_in 3 || give_up "the change is complete"
 check "all have the same state" wait_for 60 states_equal
 node_stop 1 || give_up "the first stops"
 check "the two that came go on without the first, with every write" has_all 2

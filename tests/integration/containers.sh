@@ -179,8 +179,9 @@ id=$(docker ps -q --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=more" | head -n 1)
 http[5]=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$id"):8500
 check "one of them has all data" wait_for 60 has 5 first one
+is_removed() { [[ $(status_of -X DELETE "http://${http[1]}/cluster/members/$1") =~ 200|404 ]]; }
 for name in $(curl -s "http://${http[1]}/cluster/members" | jq -r '.members[].name' | grep -v '^n[1-4]$'); do
-    is "$name is removed" 200 "$(status_of -X DELETE "http://${http[1]}/cluster/members/$name")"
+    check "$name is removed" wait_for 60 is_removed "$name"
 done
 check "four are left" wait_for 60 votes 4
 

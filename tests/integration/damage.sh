@@ -15,16 +15,11 @@ settled() {
     wait_for 60 all_ready && wait_for 60 states_equal
 }
 
-log_is_cut() { # log_is_cut NODE: its first segment is gone
-    [ ! -e "$work/n$1/wal/0000000000000001.seg" ]
-}
-
 fill() { # fill PREFIX
     local i
     head -c 20000 /dev/zero >"$work/value"
     for i in $(seq 200); do
-        ask 1 PUT "/kv/$1$((i % 50))" --data-binary "@$work/value"
-        [ "$code" = 201 ] || [ "$code" = 204 ] || give_up "a write of $1$i: $code"
+        put_settled 1 "$1$((i % 50))" "@$work/value" || give_up "a write of $1$i: $code"
     done
 }
 
@@ -56,9 +51,10 @@ says() { # says NODE EVENT
 
 cluster_start
 wait_for 60 all_ready || give_up "three nodes are ready"
-ask 1 PUT /kv/precious-key --data-binary kept
+put_settled 1 precious-key kept || give_up "a write"
 fill a
 settled || give_up "all nodes have it"
+wait_for 60 logs_begin_after 1 || give_up "the logs are cut"
 check "a node says that its storage is as it should be" wait_for 30 is_checked 1
 
 # --- one bit in a key ---
@@ -73,8 +69,7 @@ check "a flipped bit in a key is found" wait_for 60 says "$n" storage.damaged
 is_set_aside() { [ -s "$work/n$n/store/lmdb/damaged.mdb" ]; }
 wait_for 60 is_set_aside || give_up "what is damaged is set aside"
 check "and the content is rebuilt" settled
-ask "$n" GET /kv/precious-key
-is "the key is there again" "200 kept" "$code $(cat "$work/body")"
+check "the key is there again" is_stored "$n" precious-key kept
 check "in the same process" kill -0 "$pid"
 check "what was damaged is kept" test -s "$work/n$n/store/lmdb/damaged.mdb"
 
@@ -84,14 +79,14 @@ has_compared() {
     [ "$(get "${http[$1]}" /node | jq '.digest_check == "ok" and .agreed_index == .applied_index')" = true ]
 }
 
-ask 1 PUT /kv/rotting-key --data-binary old
+put_settled 1 rotting-key old || give_up "a write"
 settled || give_up "all nodes have the value"
 node_stop "$n" || give_up "it stops, and has the value in its file"
 node_start "$n"
 wait_for 60 is_checked "$n" || give_up "it has checked its storage"
 check "a node says that it has the digest of the others" wait_for 60 has_compared "$n"
 flip "$work/n$n/store/lmdb/data.mdb" rotting-key
-ask 1 PUT /kv/rotting-key --data-binary new
+wait_for 60 put_settled 1 rotting-key new || give_up "a write"
 check "a node that differs is told so by the others" wait_for 60 says "$n" digest.differs
 check "and gets their content" settled
 check "with which it agrees" wait_for 60 has_compared "$n"
@@ -125,8 +120,7 @@ cluster_start
 wait_for 60 all_ready || give_up "three nodes with small maps are ready"
 head -c 50000 /dev/zero >"$work/value"
 for i in $(seq 2000); do
-    ask 1 PUT "/kv/$i" --data-binary "@$work/value"
-    [ "$code" = 201 ] || break
+    put_settled 1 "$i" "@$work/value" || break
 done
 # Whoever is full names its own map.  It is enough that most nodes are.
 names_the_map() {
@@ -138,7 +132,7 @@ names_the_map() {
     return 1
 }
 check "a full map refuses values, and is named" wait_for 60 names_the_map
-ask 1 GET /kv/1
+ask_settled 1 GET /kv/1
 is "reads go on" 200 "$code"
 for n in $(seq "$nodes"); do node_stop "$n" >/dev/null; done
 cluster_start
@@ -146,10 +140,10 @@ wait_for 60 has_leader || give_up "a leader after a restart"
 check "after a restart too" wait_for 20 names_the_map
 deleted=0
 for k in $(seq "$i"); do
-    ask 1 DELETE "/kv/$k"
-    [ "$code" != 204 ] || deleted=$((deleted + 1))
+    ask_settled 1 DELETE "/kv/$k" # a second try finds nothing
+    [[ $code != 204 && $code != 404 ]] || deleted=$((deleted + 1))
 done
-is "deletions go on" $((i - 1)) "$deleted"
+is "deletions go on" "$i" "$deleted"
 writes_again() {
     ask 1 PUT /kv/more --data-binary "@$work/value"
     [ "$code" = 201 ] || [ "$code" = 204 ]

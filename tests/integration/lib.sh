@@ -333,6 +333,15 @@ ask_settled() {
     wait_for 60 lib_ask_once "$@"
 }
 
+# put_settled NODE KEY VALUE, is_stored NODE KEY VALUE: a write and a read, likewise.
+put_settled() {
+    ask_settled "$1" PUT "/kv/$2" --data-binary "$3" && [[ $code = 20[14] ]]
+}
+
+is_stored() {
+    ask_settled "$1" GET "/kv/$2" && [ "$code $(cat "$work/body")" = "200 $3" ]
+}
+
 lib_ask_once() {
     ask "$@"
     [ "$code" != 503 ] && [ "$code" != 504 ]

@@ -9,11 +9,6 @@ set -u
 ask_plainly=1
 need_tool curl jq
 
-writes() { # writes NODE KEY VALUE
-    ask "$1" PUT "/kv/$2" --data-binary "$3"
-    [ "$code" = 201 ] || [ "$code" = 204 ]
-}
-
 told() { # told NODE EVENT: how often its log has it
     grep -c "event=$2" "$work/n$1.log"
 }
@@ -61,15 +56,16 @@ for storage in lmdb memory; do
     cluster_start
     wait_for 30 all_ready || give_up "three nodes with $storage form a cluster"
     roles
-    writes "$lead" first x || give_up "a write"
+    put_settled "$lead" first x || give_up "a write"
     wait_for 20 states_equal || give_up "all have it"
     node_stop "$other" || give_up "a node stops"
     cp -a "$work/n$other" "$work/copy"
     node_start "$other"
     wait_for 30 all_ready || give_up "the node is back"
     follows "$other"
-    for i in $(seq 20); do writes "$lead" "later$i" x || give_up "write $i"; done
+    for i in $(seq 20); do put_settled "$lead" "later$i" x || give_up "write $i"; done
     wait_for 20 states_equal || give_up "all have them"
+    follows "$other"
     node_kill "$other"
     rm -rf "$work/n$other"
     mv "$work/copy" "$work/n$other"
@@ -80,8 +76,8 @@ for storage in lmdb memory; do
     same "$storage, an older copy put back"
 
     node_kill "$lead"
-    check "$storage: without the leader the two others go on" wait_for 30 writes "$other" more x
-    is "$storage: with every write" x "$(get "${http[third]}" /kv/later20)"
+    check "$storage: without the leader the two others go on" put_settled "$other" more x
+    check "$storage: with every write" is_stored "$third" later20 x
     node_kill "$other"
     node_kill "$third"
 done
@@ -106,7 +102,7 @@ has_twenty() {
 lose_newest() {
     local file offset writer before
     before=$(told "$other" raft.recovering)
-    curl -s -o /dev/null -X PUT -d needle "http://${http[$lead]}/kv/w[1-100000]" &
+    curl -s --retry 5 -o /dev/null -X PUT -d needle "http://${http[$lead]}/kv/w[1-100000]" &
     writer=$!
     lib_tests_pids+=("$writer")
     wait_for 10 has_twenty || give_up "the writes come"
@@ -152,7 +148,7 @@ cluster_new 3 memory
 cluster_start
 wait_for 30 all_ready || give_up "three nodes form a cluster"
 node_kill 3
-for value in before needle after; do wait_for 30 writes 1 "key-${value:0:1}" "$value" || give_up "a write"; done
+for value in before needle after; do put_settled 1 "key-${value:0:1}" "$value" || give_up "a write"; done
 node_kill 1
 node_stop 2 || give_up "a node stops"
 other=2

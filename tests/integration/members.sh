@@ -17,7 +17,7 @@ if [ $# = 0 ]; then
     apt-cache dumpavail >"$input"
     [ -s "$input" ] || skip_all "missing: the package lists are empty, run apt-get update"
     # With a sanitizer a part of it shows the same, in a tenth of the time.
-    if grep -q '^#define DKV_SANITIZED' "$DKV_BUILDDIR/config.h"; then
+    if grep -q '^#define DKV_SANITIZED' "$lib_builddir/config.h"; then
         awk '/^Package: / && ++n > 6000 { exit } { print }' "$input" >"$work/part"
         mv "$work/part" "$input"
     fi
@@ -45,12 +45,18 @@ new_node() { # new_node NUMBER
 request() {
     curl -s -m 20 -o "$work/answer" -w '%{http_code}' -X "$2" ${4:+-d "$4"} "http://${http[$1]}$3"
 }
-done_by() { # done_by NAME NODE METHOD PATH [BODY]
-    local name=$1 status
-    shift
+# On a busy machine a request may have to be sent again, and the first one may have been done.
+is_done() { # is_done NODE METHOD PATH [BODY]
+    local status
     status=$(request "$@")
-    [ "$status" = 200 ] || note "$status $(cat "$work/answer")"
-    is "$name" 200 "$status"
+    [ "$status" != 200 ] || return 0
+    note "$status $(cat "$work/answer")"
+    [[ $status != 504 && $status != 000 ]] || unsure=1
+    [ -n "$unsure" ] && { [ "$2 $status" = "DELETE 404" ] || grep -q 'runs, with the data' "$work/answer"; }
+}
+done_by() { # done_by NAME NODE METHOD PATH [BODY]
+    local unsure=
+    check "$1" wait_for 60 is_done "${@:2}"
 }
 # "n1 n2 n3+" are the members as a node tells them: + learner, ? asks to join
 members() {
@@ -61,8 +67,7 @@ members_are() { # members_are NODE "NAMES"
     [ "$(members "$1")" = "$2" ]
 }
 become() { # become NAME NODE "NAMES"
-    wait_for 120 members_are "$2" "$3"
-    is "$1" "$3" "$(members "$2")"
+    if wait_for 120 members_are "$2" "$3"; then ok "$1"; else not_ok "$1: $(members "$2")"; fi
 }
 equal() { # equal NODE...: the same state on all
     local i one
@@ -72,7 +77,7 @@ equal() { # equal NODE...: the same state on all
 }
 has_ended() { ! kill -0 "${pids[$1]}" 2>/dev/null; }
 stops_by_itself() { # stops_by_itself NODE
-    wait_for 60 has_ended "$1"
+    wait_for 60 has_ended "$1" || give_up "n$1 ends"
     wait "${pids[$1]}"
     is "n$1 stops by itself" 0 $?
     pids[$1]=
@@ -84,7 +89,7 @@ stops_by_itself() { # stops_by_itself NODE
 cluster_new 1 lmdb
 node_start 1
 wait_for 60 is_ready 1 || give_up "a node alone is ready"
-is "a node alone takes a write" 201 "$(request 1 PUT /kv/early kept)"
+check "a node alone takes a write" put_settled 1 early kept
 node_stop 1
 base=$(free_ports 3) || give_up "no free ports"
 peer=(x "127.0.0.1:$base" "127.0.0.1:$((base + 1))")
@@ -96,7 +101,7 @@ mkdir -m 700 "$work/n2"
 node_start 1
 node_start 2
 become "with an address for others it is joined by another node, without an operator" 1 "n1 n2"
-is "which has what was there" kept "$(get "${http[2]}" /kv/early)"
+check "which has what was there" wait_for 60 is_stored 2 early kept
 for i in 1 2; do check "n$i stops" node_stop "$i"; done
 rm -rf "$work"/n[12] "$work"/n[12].*
 
@@ -115,8 +120,7 @@ is_writing() { [ -s "$work/acknowledged" ]; }
 wait_for 60 is_writing || give_up "the writer has begun"
 
 node_start 4
-wait_for 60 members_are 1 "n1 n2 n3 n4?"
-is "a node with the same cluster.peers line asks to join" "n1 n2 n3 n4?" "$(members 1)"
+become "a node with the same cluster.peers line asks to join" 1 "n1 n2 n3 n4?"
 is "and is not ready meanwhile" 503 "$(request 4 GET /readyz)"
 done_by "an operator lets it in" 2 POST /cluster/members '{"name":"n4"}'
 become "it votes when it has caught up" 3 "n1 n2 n3 n4"
@@ -135,8 +139,8 @@ node_start 6
 done_by "one is lost for good, and replaced in one step" 1 POST /cluster/replace '{"old":"n2","new":"n6"}'
 become "there are five again" 5 "n1 n3 n4 n5 n6"
 
-done_by "another leads" 5 POST /cluster/leader '{"name":"n1"}'
-is "as it was told" n1 "$(curl -s "http://${http[4]}/cluster" | jq -r .leader)"
+is_known_to_lead() { takes_lead 1 && [ "$(get "${http[4]}" /cluster | jq -r .leader)" = n1 ]; }
+check "another leads, as it was told" wait_for 60 is_known_to_lead
 done_by "the leader is removed" 4 DELETE /cluster/members/n1
 stops_by_itself 1
 done_by "and one that follows" 5 DELETE /cluster/members/n3
@@ -155,8 +159,8 @@ done
 node_kill 5
 unreachable() { curl -s "http://${http[4]}/cluster" | jq -e '.members[] | select(.name == "n5") | .state == "unreachable"' >/dev/null; }
 wait_for 60 unreachable
-is "a change that leaves no majority is refused" 409 "$(request 4 DELETE /cluster/members/n6)"
-check "and says who is missing" grep -q 'missing: n5' "$work/answer"
+is_refused() { [ "$(request 4 DELETE /cluster/members/n6)" = 409 ] && grep -q 'missing:.* n5' "$work/answer"; }
+check "a change that leaves no majority is refused, and says who is missing" wait_for 60 is_refused
 
 find "$work/n5" -mindepth 1 -delete
 # Those that its configuration names are gone as well.

@@ -10,6 +10,7 @@ CLIENTS=500
 
 # Ten times the default, for machines that are busy with other things.
 cluster_new 3 memory '[raft]' 'election_timeout = 5s'
+export DKV_RAFT_DISK_STALL_TIMEOUT=1m DKV_HTTP_REQUEST_TIMEOUT=1m
 certs=$work/certs
 "$lib_srcdir/scripts/make-certs" "$certs" n1 n2 n3 >"$work/made" 2>&1 || give_up "the certificates are made"
 servers=()

@@ -30,7 +30,8 @@ check() {
 }
 
 fails() {
-    ! "$@"
+    said=$("$@" 2>&1) && return 1
+    printf '%s\n' "$said" | grep '^FAILED: '
 }
 
 # Every event, but not how long it took.
