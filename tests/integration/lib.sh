@@ -33,7 +33,8 @@ lib_find_plugins
 lib_tests=0
 lib_failed=0
 lib_tests_pids=()
-work=
+# Never empty, because tests remove files below it, also before it is made.
+work=/nonexistent/dkv-test
 nodes=0
 pids=()
 
@@ -88,7 +89,7 @@ lib_cleanup() {
         [ -z "$pid" ] || kill -9 "$pid" 2>/dev/null
     done
     wait 2>/dev/null
-    if [ -n "$work" ] && [ "${KEEP_WORK:-0}" != 1 ]; then
+    if [ -d "$work" ] && [ "${KEEP_WORK:-0}" != 1 ]; then
         rm -rf "$work"
     fi
 }
@@ -172,7 +173,7 @@ cluster_new() {
     local i base peers='' storage=$2
     nodes=$1
     shift 2
-    [ -n "$work" ] || make_work
+    [ -d "$work" ] || make_work
     base=$(free_ports $((nodes * 2))) || give_up "no free ports"
     for ((i = 1; i <= nodes; i++)); do
         http[i]=127.0.0.1:$((base + i - 1))
