@@ -327,6 +327,8 @@ static int replace(struct replica *r, struct request_members *q)
         return q->has_begun || heir != NULL ? DKV_OK : unknown(q, q->old);
     if (heir == old && replica__runs(r, old) && !q->is_forced)
         return refuse(q, DKV_EINVAL, "node %s runs, with the data that it has as a member", q->old);
+    if (heir == old) /* it comes back as what it was */
+        q->stays_learner = old->member.stays_learner;
     if (heir == NULL || heir == old)
         return let_in(r, q, old->member.id);
     if (heir->member.replaces == old->member.id)
@@ -352,18 +354,23 @@ static int lead(struct replica *r, struct request_members *q)
         return unknown(q, q->name);
     if (peer != NULL && peer->member.id == r->config.self)
         return DKV_OK;
-    if (q->has_begun && r->transfer_failed == 0)
+    if (q->transfer_term == r->term && r->transfer_failed == 0)
         return DKV_PENDING;
-    if (q->has_begun)
+    if (q->transfer_term == r->term)
         return refuse(q, DKV_EUNAVAIL, "it did not take over: %s",
                       raft_why_text(r->transfer_failed));
     r->transfer_failed = 0;
     event.transfer.target = peer == NULL ? 0 : peer->member.id;
     status = replica__step(r, &event);
-    q->has_begun = status == DKV_OK;
+    if (status == DKV_OK) {
+        q->has_begun = true;
+        q->transfer_term = r->term;
+    }
+    if (status == DKV_EINVAL && peer == NULL)
+        return refuse(q, status, "no other node can lead: none votes and can be reached");
     if (status == DKV_EINVAL)
-        return refuse(q, status, "%s%s cannot lead: it does not vote, or cannot be reached",
-                      peer == NULL ? "no other node" : "node ", q->name);
+        return refuse(q, status, "node %s cannot lead: it does not vote, or cannot be reached",
+                      q->name);
     return DKV_PENDING;
 }
 

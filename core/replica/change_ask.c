@@ -35,7 +35,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
     if (q->head.deadline_us == 0)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
     q->ticket = r->next_query++;
-    q->asked = 0;
+    q->asked = q->transfer_term = 0;
     q->has_begun = false;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';

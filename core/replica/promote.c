@@ -28,12 +28,14 @@ static bool has_caught_up(struct replica *r, struct replica_peer *peer,
     return progress->match >= status->last;
 }
 
+/* One that stays a learner only takes the place of what it was. */
 static void promote(struct replica *r, struct replica_peer *peer)
 {
     const struct replica_peer *old = replica__peer(r, peer->member.replaces);
     struct replica_member m = peer->member;
     struct buf info = {0};
-    struct raft_change changes[2] = {{.id = m.id, .to = RAFT_CHANGE_VOTER}};
+    struct raft_change changes[2] = {
+        {.id = m.id, .to = m.stays_learner ? RAFT_CHANGE_LEARNER : RAFT_CHANGE_VOTER}};
     uint32_t count = 1;
     char why[400];
 
@@ -45,7 +47,7 @@ static void promote(struct replica *r, struct replica_peer *peer)
     if (old != NULL && !MUTANT(94))
         changes[count++] = (struct raft_change){.id = old->member.id, .to = RAFT_CHANGE_GONE};
     if (replica__check_quorum(r, changes, count, why, sizeof(why)) == DKV_OK &&
-        replica__propose_change(r, changes, count) == DKV_OK)
+        replica__propose_change(r, changes, count) == DKV_OK && !m.stays_learner)
         log_info("raft", "members.promoted", "a learner has caught up, and votes now",
                  LOG_STR("node", m.name), LOG_STR("replaces", old == NULL ? "" : old->member.name),
                  LOG_END);
@@ -64,7 +66,8 @@ void replica__promote(struct replica *r)
     for (uint32_t i = 0; i < status.peers_count; i++) {
         struct replica_peer *peer = replica__peer(r, status.peers[i].id);
 
-        if (peer != NULL && peer->member.is_learner && !peer->member.stays_learner &&
+        if (peer != NULL && peer->member.is_learner &&
+            (!peer->member.stays_learner || peer->member.replaces != 0) &&
             (has_caught_up(r, peer, &status, &status.peers[i]) || MUTANT(93))) {
             promote(r, peer);
             return; /* one change at a time */

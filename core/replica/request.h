@@ -194,9 +194,10 @@ struct request_members {
     char why[400]; /* out, with an error: a sentence for people, or "" */
     /* The replica's own. */
     uint64_t ticket;
-    uint64_t asked; /* the node that was asked to do it; 0: none */
-    bool has_begun; /* something of it may have happened */
-    int if_late;    /* how it ends when its time is over; DKV_PENDING: has_begun says it */
+    uint64_t asked;         /* the node that was asked to do it; 0: none */
+    uint64_t transfer_term; /* LEAD: in which this node has begun to hand over; 0: it has not */
+    bool has_begun;         /* something of it may have happened */
+    int if_late;            /* how it ends when its time is over; DKV_PENDING: has_begun says it */
 };
 
 #endif

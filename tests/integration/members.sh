@@ -170,4 +170,12 @@ become "a member that lost its data is not taken for what it was" 4 "n4 n5 n5? n
 done_by "it replaces itself" 6 POST /cluster/replace '{"old":"n5"}'
 become "and votes when it has everything again" 4 "n4 n5 n6"
 check "as the others have" wait_for 60 equal 4 5 6
+
+done_by "it becomes a learner" 4 POST /cluster/members/n5/demote
+node_kill 5
+find "$work/n5" -mindepth 1 -delete
+node_start 5
+become "a learner that lost its data asks to join" 4 "n4 n5+ n5? n6"
+done_by "it replaces itself too" 6 POST /cluster/replace '{"old":"n5"}'
+become "and is a learner again" 4 "n4 n5+ n6"
 finish

@@ -378,6 +378,35 @@ static void test_a_replacement_that_loses_its_data_too_is_replaced(void **state)
     assert_true(named(all, leader, name)->replaces == REPLICA_ID(lost));
 }
 
+static void test_a_hand_over_outlives_the_leader_it_was_sent_to(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), asker = (leader + 1) % 3, third = (leader + 2) % 3;
+    struct asking lost = {0}, first = {0};
+
+    all->drops[FRAME_MEMBERS] = true;
+    ask(all, asker, &lost, MEMBER_LEAD, all->members[asker].name);
+    replicas_settle(all);
+    all->drops[FRAME_MEMBERS] = false;
+    assert_int_equal(answer(all, leader, &first, MEMBER_LEAD, all->members[third].name), DKV_OK);
+    assert_int_equal(lost.request.head.status, DKV_OK);
+    assert_int_equal(replicas_leader(all), asker);
+}
+
+static void test_a_learner_that_was_emptied_stays_a_learner(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), n = (leader + 1) % 3;
+    struct asking a = {0};
+
+    assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, all->members[n].name), DKV_OK);
+    replicas_kill(all, n);
+    want_to_join(all, leader, all->members[n].name);
+    memcpy(a.request.old, all->members[n].name, sizeof(a.request.old));
+    assert_int_equal(answer(all, leader, &a, MEMBER_REPLACE, all->members[n].name), DKV_OK);
+    assert_true(replica_member(all->nodes[leader].replica, NEW_ID)->stays_learner);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,6 +415,8 @@ int main(void)
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", set_up_in_memory),
         REPLICAS_TEST(test_what_leaves_no_majority_is_refused, "", set_up),
         REPLICAS_TEST(test_a_voter_becomes_a_learner_and_votes_again, "", set_up),
+        REPLICAS_TEST(test_a_hand_over_outlives_the_leader_it_was_sent_to, "", set_up),
+        REPLICAS_TEST(test_a_learner_that_was_emptied_stays_a_learner, "", set_up),
         REPLICAS_TEST(test_leadership_goes_where_it_is_told_to, "", set_up),
         REPLICAS_TEST(test_who_asks_to_join_is_let_in_where_that_is_allowed, "", set_up),
         REPLICAS_TEST(test_a_member_without_its_data_replaces_what_it_was, "", set_up),
