@@ -3,7 +3,9 @@
 #   curl http://127.0.0.1:8502/kv/hello
 # Four voters need three for a quorum, so one of them may be lost, as with three.
 #
-# More nodes, which join by themselves, and have no ports of their own:
+# A fifth node, on port 8505, which joins by itself:
+#   docker compose --profile n5 up -d
+# Any number of nodes, without TLS and without ports of their own:
 #   docker compose --profile more up -d --scale more=2
 # One that is taken away for good is removed from the cluster: docs/operations.md, "Members".
 #
@@ -93,6 +95,22 @@ services:
       peers:
         aliases: [n4-peer]
 
+  # It is not among the first members, so it says where the others reach it.
+  n5:
+    <<: *dkv
+    profiles: [n5]
+    hostname: n5
+    environment:
+      <<: *environment
+      DKV_NODE_NAME: n5
+      DKV_PEER_ADVERTISE: "n5-peer:8300"
+    ports: ["127.0.0.1:8505:8500"]
+    volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv:ro"]
+    networks:
+      clients:
+      peers:
+        aliases: [n5-peer]
+
   # Any number of them. Each has the name of its container, which its volume remembers, and by which the others
   # find it. It must mean the inner network, so they are on no other.
   more:
@@ -122,7 +140,8 @@ services:
     stop_signal: SIGKILL
     environment:
       DKV_TRANSPORT_PLUGIN:
-    volumes: ["ca:/ca", "n1-tls:/nodes/n1", "n2-tls:/nodes/n2", "n3-tls:/nodes/n3", "n4-tls:/nodes/n4"]
+    volumes: ["ca:/ca", "n1-tls:/nodes/n1", "n2-tls:/nodes/n2", "n3-tls:/nodes/n3", "n4-tls:/nodes/n4",
+              "n5-tls:/nodes/n5"]
     tmpfs: [/var/lib/dkv] # or it gets a volume without a name
     entrypoint: ["sh", "-ec"]
     command:
@@ -131,8 +150,8 @@ services:
           echo "The nodes have started without TLS. For TLS: export DKV_TRANSPORT_PLUGIN=tls"
           exit 1
         fi
-        while make-certs --if-needed /ca n1 n2 n3 n4; do
-          for n in n1 n2 n3 n4; do
+        while make-certs --if-needed /ca n1 n2 n3 n4 n5; do
+          for n in n1 n2 n3 n4 n5; do
             install -C -m 640 /ca/$$n.key /ca/$$n.pem /ca/ca.pem /nodes/$$n
             printf '%s\n' '[transport]' 'plugin = tls' '[transport "tls"]' 'ca = /etc/dkv/ca.pem' \
               "cert = /etc/dkv/$$n.pem" "key = /etc/dkv/$$n.key" >/nodes/$$n/dkv.conf
@@ -145,10 +164,12 @@ volumes:
   n2: {}
   n3: {}
   n4: {}
+  n5: {}
   n1-tls: {}
   n2-tls: {}
   n3-tls: {}
   n4-tls: {}
+  n5-tls: {}
   ca: {}
 
 networks:

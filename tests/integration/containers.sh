@@ -38,7 +38,7 @@ run_compose() {
 remove_all() {
     local id
     [ "$BASHPID" = "$lib_shell" ] || return 0
-    run_compose --profile redis --profile tls --profile more down -v --remove-orphans --timeout 5
+    run_compose --profile redis --profile tls --profile more --profile n5 down -v --remove-orphans --timeout 5
     docker rmi -f "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
     # What the build stage left behind, by its label: other images are other people's.
     for id in $(docker images -q "${of_build[@]}"); do
@@ -169,12 +169,12 @@ check "digests are equal" states_equal
 
 voters() { curl -s -m 10 "http://${http[1]}/cluster/members" | jq '[.members[]? | select(.role != "learner" and .role != "joining" and .state == "ok")] | length'; }
 votes() { [ "$(voters)" = "$1" ]; }
-run_compose --profile more up -d --scale more=2 || give_up "two more containers start"
-if ! wait_for 60 votes 6; then
+run_compose --profile n5 --profile more up -d --scale more=2 || give_up "three more containers start"
+if ! wait_for 60 votes 7; then
     curl -s -m 10 "http://${http[1]}/cluster/members" | jq -c '.members[]'
     docker logs "$(docker ps -q --filter "label=com.docker.compose.service=more" | head -n 1)" 2>&1 | tail -n 20
 fi
-is "two more nodes join by themselves" 6 "$(voters)"
+check "a fifth service and two copies of another one join by themselves" wait_for 60 votes 7
 id=$(docker ps -q --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=more" | head -n 1)
 http[5]=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$id"):8500
@@ -187,7 +187,7 @@ check "four are left" wait_for 60 votes 4
 
 # --- the profile with Redis ---
 
-run_compose down -v --timeout 20 || give_up "everything is removed"
+run_compose --profile n5 --profile more down -v --timeout 20 || give_up "everything is removed"
 if ! docker image inspect redis:7 >/dev/null 2>&1; then
     note "making redis:7"
     made_redis=1
