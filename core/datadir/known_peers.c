@@ -58,6 +58,16 @@ void known_peers_put(struct known_peers *known, const struct datadir_peer *peer)
     known->is_dirty = known->env->fs != NULL;
 }
 
+void known_peers_forget(struct known_peers *known, uint64_t id)
+{
+    const struct datadir_peer *old = known_peers_find(known, id);
+
+    if (old == NULL)
+        return;
+    known->items[old - known->items] = known->items[--known->count];
+    known->is_dirty = known->env->fs != NULL;
+}
+
 void known_peers_tick(struct known_peers *known)
 {
     struct known_peers *k = known;

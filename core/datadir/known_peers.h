@@ -30,6 +30,7 @@ int known_peers_open(struct known_peers *known, struct env *env, struct dkv_erro
 const struct datadir_peer *known_peers_find(const struct known_peers *known, uint64_t id);
 /* Adds a member, or replaces what is known of it; there must be room. */
 void known_peers_put(struct known_peers *known, const struct datadir_peer *peer);
+void known_peers_forget(struct known_peers *known, uint64_t id);
 /* Every turn of the loop. */
 void known_peers_tick(struct known_peers *known);
 

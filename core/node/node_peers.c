@@ -390,6 +390,15 @@ static void review_strangers(struct node *n)
     }
 }
 
+/* Its limits do not bind the cluster any more, and its place in the file PEERS is needed for others. */
+static void forget(struct node *n, uint64_t id)
+{
+    links_remove(n->links, id);
+    known_peers_forget(&n->known, id);
+    tell_known(n);
+    node__find_size_limits(n);
+}
+
 void node__follow_members(struct node *n)
 {
     const struct replica_member *m;
@@ -417,7 +426,7 @@ void node__follow_members(struct node *n)
             n->has_guests = true;
             i++;
         } else {
-            links_remove(n->links, id); /* another one is at its place now */
+            forget(n, id); /* another one is at its place now */
         }
     }
     review_strangers(n);

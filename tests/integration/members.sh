@@ -146,6 +146,8 @@ stops_by_itself 1
 done_by "and one that follows" 5 DELETE /cluster/members/n3
 stops_by_itself 3
 become "three other nodes are left than at the beginning" 6 "n4 n5 n6"
+knows_two_at_most() { [ "$(wc -l <"$work/n4/PEERS")" -le 2 ]; }
+check "those that left are forgotten, with their limits" wait_for 60 knows_two_at_most
 
 wait "$writer" || give_up "the writer ended with $?: $(cat "$work/write.json" "$work/write.log")"
 note "writer: $(cat "$work/write.json")"
