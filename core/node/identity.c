@@ -5,6 +5,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "api/text.h"
+#include "base/address.h"
 #include "base/buf.h"
 #include "base/codec.h"
 #include "base/error.h"
@@ -81,6 +83,14 @@ static const struct replica_member *find_name(const struct replica_member *membe
             return &members[i];
     }
     return NULL;
+}
+
+bool identity_is_valid(const char *name, const char *address)
+{
+    struct address parsed;
+
+    return text_is_name((struct dkv_slice){name, strlen(name)}, MEMBER_NAME_MAX - 1) &&
+           (address[0] == '\0' || address_parse(address, &parsed) == NULL);
 }
 
 int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],

@@ -22,6 +22,9 @@ raft_id identity_node_id(const char *name);
 int identity_init(struct identity *identity, const struct settings *settings, uint64_t random,
                   struct dkv_error *err);
 
+/* Of a node that asks to join: a configuration could have this name and this address. */
+bool identity_is_valid(const char *name, const char *address);
+
 /* Their text for the data directory; DKV_ETOOBIG if it does not fit. */
 int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
                            const struct replica_member *members, size_t count);

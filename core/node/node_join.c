@@ -142,6 +142,10 @@ void node__greet_joiner(struct node *n, const struct net_hello *hello,
         snprintf(answer_out->why, sizeof(answer_out->why),
                  "node %s is of cluster %s, and node %s asks to join cluster %s (cluster.name)",
                  n->identity.dir.node_name, s->name, hello->name, hello->cluster);
+    } else if (!identity_is_valid(hello->name, hello->peer)) {
+        answer_out->verdict = NET_UNKNOWN_NODE;
+        snprintf(answer_out->why, sizeof(answer_out->why),
+                 "a node asks to join with a name or an address that no node can have");
     } else if (hello->key_max < n->key_max || hello->value_max < n->value_max) {
         answer_out->verdict = NET_OTHER_LIMITS;
         snprintf(answer_out->why, sizeof(answer_out->why),

@@ -126,12 +126,24 @@ static void test_a_node_can_join_while_another_replaces_what_it_was(void **state
     assert_true(identity.self == 3);
 }
 
+/* Each of these would make the file NODE of the next node that joins unreadable. */
+static void test_a_joiner_has_a_proper_name_and_address(void **state)
+{
+    (void)state;
+    assert_true(identity_is_valid("n-4.a", "[::1]:8300") &&
+                identity_is_valid("n4", "n4-peer:8300"));
+    assert_false(identity_is_valid("n4,n5", "a:1") || identity_is_valid("", "a:1"));
+    assert_false(identity_is_valid("n4", "a,b:1") || identity_is_valid("n4", "a\nb:1"));
+    assert_false(identity_is_valid("n4", "a#1:1") || identity_is_valid("n4", "[a,b]:1"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_stay_whatever_the_configuration_names),
         cmocka_unit_test(test_who_joined_has_another_id_for_each_data_directory),
         cmocka_unit_test(test_ids_that_are_not_made_from_names_are_kept),
+        cmocka_unit_test(test_a_joiner_has_a_proper_name_and_address),
         cmocka_unit_test(test_other_addresses_are_taken_over),
         cmocka_unit_test(test_a_list_that_has_a_name_twice_is_damaged),
         cmocka_unit_test(test_a_node_can_join_while_another_replaces_what_it_was),
