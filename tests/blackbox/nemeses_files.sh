@@ -90,11 +90,10 @@ remove_segment() {
     rm "$file"
 }
 
-# A log without its newest segment looks like an older copy, and only a follower is told so for certain.
-nemesis_lost_blocks() { # a page of a log is zeros; a segment is cut short; a follower's segment is gone
+nemesis_lost_blocks() { # a page of a log is zeros; a segment is cut short; the leader's segment is gone
     damage "$(any_node)" "$log_damage" zero_page &&
         damage "$(any_node)" "$log_damage" shorten_segment &&
-        damage "$(follower)" "\($log_damage\|raft.recovering\)" remove_segment
+        damage "$(leader)" "$log_damage" remove_segment
 }
 
 copy_segment() { # copy_segment NODE: its newest, to $work/segment
