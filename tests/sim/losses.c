@@ -81,7 +81,7 @@ static void put_back(struct node *n)
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
     host_put_back(&n->host, &n->copy);
     n->seen.kept.had = n->seen.kept.acked;
-    n->seen.kept.acked = n->seen.kept.vote_term = 0;
+    n->seen.kept.acked = n->seen.kept.vote_term = n->seen.kept.vote = 0;
     n->world->loser = n;
 }
 
@@ -203,7 +203,7 @@ static void lose_file(struct node *n)
 
     if (which == 0) {
         (void)snprintf(path, sizeof(path), WAL__VOTE_PATH);
-        n->seen.kept.vote_term = 0;
+        n->seen.kept.vote_term = n->seen.kept.vote = 0;
     } else if (which == 1 && wal->segments_count > 0 && list_is_empty(&wal->jobs)) {
         wal__segment_path(path, &wal->segments[world_chance(n->world, wal->segments_count)].super);
     }
