@@ -68,6 +68,8 @@ const char *members_set_peer(char to[MEMBER_ADDRESS_MAX], struct dkv_slice addre
         return "is not an address; write HOST:PORT";
     memcpy(to, address.data, address.len);
     to[address.len] = '\0';
+    if (strstr(to, "://") != NULL)
+        return "is a URL; write HOST:PORT, with the port for nodes";
     wrong = address_parse(to, &parts);
     if (wrong == NULL && address_is_any(parts.host))
         wrong = "is no address that other nodes can connect to; write HOST:PORT";
@@ -188,7 +190,8 @@ static void refuse_change(struct call *call, const struct request_members *reque
     case DKV_EPERM:
         reply_problem(call, &problem_majority, "%s; start the nodes that are down first%s",
                       reason(request, "too few voters that can be reached would be left"),
-                      can_be_forced ? ", or repeat this with ?force=yes if they are lost for good"
+                      can_be_forced ? ", or remove them first if they are lost for good. With "
+                                      "?force=yes the cluster stops until they are back"
                                     : "");
         break;
     case DKV_ENOTSUP:

@@ -202,7 +202,8 @@ void reply_no_content(struct call *call, const struct node_view *view)
             ? "this node's storage was damaged or lost, and its content is fetched from "
               "another node; ask another one until then"
             : "this node was started, and does not know yet how much of its log is valid: a "
-              "majority of the nodes must run and reach each other");
+              "majority of the nodes must run and reach each other, and a new node must have "
+              "joined them");
 }
 
 /* A read that found no leader in time, or this node without content. */

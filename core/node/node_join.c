@@ -126,7 +126,8 @@ static void ask_for(struct node *n, const struct net_hello *hello, struct net_he
     answer->verdict = NET_ASKED;
     snprintf(answer->why, sizeof(answer->why),
              "node %s has heard that node %s asks to join: an operator lets it in (POST "
-             "/cluster/members on any member), or cluster.auto_join",
+             "/cluster/members on any member; /cluster/replace if it was a member before), or "
+             "cluster.auto_join",
              n->identity.dir.node_name, hello->name);
 }
 

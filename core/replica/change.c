@@ -220,14 +220,14 @@ static int add(struct replica *r, struct request_members *q)
     if (joiner != NULL && joiner->member.id != peer->member.id)
         return refuse(q, DKV_EINVAL,
                       "a member is called %s already, and the node that asks to join has other "
-                      "data: it can replace the member",
+                      "data: it can replace the member (POST /cluster/replace)",
                       q->name);
     if (q->stays_learner && !peer->member.is_learner)
         return refuse(q, DKV_EINVAL, "node %s votes; demote it to make it a learner", q->name);
     m = as_logged(peer);
     if (q->peer[0] != '\0')
         memcpy(m.address, q->peer, sizeof(m.address));
-    m.stays_learner = q->stays_learner;
+    m.stays_learner = m.stays_learner || q->stays_learner; /* a new address is no promotion */
     if (strcmp(m.address, peer->told_address) == 0 && m.stays_learner == peer->member.stays_learner)
         return DKV_OK;
     return put(r, q, &m, RAFT_CHANGE_INFO);
@@ -333,6 +333,11 @@ static int replace(struct replica *r, struct request_members *q)
         return let_in(r, q, old->member.id);
     if (heir->member.replaces == old->member.id)
         return check_heir(r, q, heir);
+    if (!heir->member.is_learner && replica__runs(r, old))
+        return refuse(q, DKV_EINVAL,
+                      "node %s votes already, and node %s runs: there would be one voter less; if "
+                      "you want that, remove node %s",
+                      q->name, q->old, q->old);
     if (!heir->member.is_learner) {
         struct raft_change change = {.id = old->member.id, .to = RAFT_CHANGE_GONE};
 
@@ -359,6 +364,11 @@ static int lead(struct replica *r, struct request_members *q)
     if (q->transfer_term == r->term)
         return refuse(q, DKV_EUNAVAIL, "it did not take over: %s",
                       raft_why_text(r->transfer_failed));
+    if (peer != NULL && peer->member.is_learner)
+        return refuse(q, DKV_EINVAL, "node %s cannot lead: it is a learner; promote it first",
+                      q->name);
+    if (peer != NULL && !replica__runs(r, peer)) /* writes would wait for it in vain */
+        return refuse(q, DKV_EINVAL, "node %s cannot lead: it cannot be reached", q->name);
     r->transfer_failed = 0;
     event.transfer.target = peer == NULL ? 0 : peer->member.id;
     status = replica__step(r, &event);
@@ -369,8 +379,7 @@ static int lead(struct replica *r, struct request_members *q)
     if (status == DKV_EINVAL && peer == NULL)
         return refuse(q, status, "no other node can lead: none votes and can be reached");
     if (status == DKV_EINVAL)
-        return refuse(q, status, "node %s cannot lead: it does not vote, or cannot be reached",
-                      q->name);
+        return refuse(q, status, "node %s cannot lead before it has recovered", q->name);
     return DKV_PENDING;
 }
 

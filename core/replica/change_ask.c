@@ -166,6 +166,12 @@ static int answer_late(const struct request_members *q)
     return q->has_begun ? DKV_EUNCERTAIN : DKV_EUNAVAIL;
 }
 
+static int refuse_as_joiner(struct request_members *q)
+{
+    snprintf(q->why, sizeof(q->why), "this node is no member yet: send the request to a member");
+    return DKV_EINVAL;
+}
+
 void replica__answer_changes(struct replica *r)
 {
     struct list *at = r->changes.next;
@@ -175,7 +181,9 @@ void replica__answer_changes(struct replica *r)
         int status = DKV_PENDING;
 
         at = at->next;
-        if (has_moved(r, q))
+        if (r->config.is_joining)
+            status = refuse_as_joiner(q);
+        else if (has_moved(r, q))
             status = DKV_OK;
         else if (r->role == RAFT_LEADER)
             status = replica__change(r, q);

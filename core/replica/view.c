@@ -58,6 +58,15 @@ bool replica_is_new(const struct replica *replica)
     return status.last == 0 && (status.hard.cut_index == 0 || MUTANT(252));
 }
 
+/* Its empty storage does not mean that the cluster has no keys. */
+static bool is_new_to_cluster(const struct replica *r)
+{
+    const struct replica_member *self =
+        r->state.index == 0 ? replica_member(r, r->config.self) : NULL;
+
+    return r->config.is_joining || (self != NULL && self->is_learner);
+}
+
 void replica_node_view(const struct replica *replica, struct node_view *view_out)
 {
     const struct replica *r = replica;
@@ -81,9 +90,9 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
-    view_out->content = r->lacks_content || r->is_damaged ? VIEW_CONTENT_LOST
-                        : replica__is_behind_itself(r)    ? VIEW_CONTENT_BEHIND
-                                                          : VIEW_CONTENT_THERE;
+    view_out->content = r->lacks_content || r->is_damaged                      ? VIEW_CONTENT_LOST
+                        : replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
+                                                                               : VIEW_CONTENT_THERE;
     view_out->is_stopping = r->is_stopping;
     view_out->is_restoring = r->is_restoring;
     view_out->is_disk_full = replica__is_full(r);

@@ -122,6 +122,8 @@ wait_for 60 is_writing || give_up "the writer has begun"
 node_start 4
 become "a node with the same cluster.peers line asks to join" 1 "n1 n2 n3 n4?"
 is "and is not ready meanwhile" 503 "$(request 4 GET /readyz)"
+is "nor does it say that there are no keys" 503 "$(request 4 GET '/kv/?consistency=stale')"
+is "it cannot let itself in" 409 "$(request 4 POST /cluster/members '{"name":"n4"}')"
 done_by "an operator lets it in" 2 POST /cluster/members '{"name":"n4"}'
 become "it votes when it has caught up" 3 "n1 n2 n3 n4"
 node_kill 3

@@ -290,7 +290,7 @@ static const struct {
      DKV_EPERM,
      "n3 is away",
      409,
-     {"\"majority_at_risk\"", "n3 is away; start", "repeat this with ?force=yes"}},
+     {"\"majority_at_risk\"", "n3 is away; start", "With ?force=yes the cluster stops"}},
     {add, n5, DKV_EPERM, NULL, 409, {"too few voters", "start the nodes that are down first\""}},
     {add, n5, DKV_ENOTSUP, NULL, 501, {"\"upgrade_first\"", "a member runs an older dkvd"}},
     {add, n5, DKV_EUNAVAIL, NULL, 503, {"\"no_leader\"", "Retry-After: 1\r\n"}},

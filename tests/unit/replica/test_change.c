@@ -407,6 +407,25 @@ static void test_a_learner_that_was_emptied_stays_a_learner(void **state)
     assert_true(replica_member(all->nodes[leader].replica, NEW_ID)->stays_learner);
 }
 
+static void test_a_request_does_no_more_than_it_says(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), n = (leader + 1) % 3;
+    const char *name = all->members[n].name;
+    struct asking a = {0};
+
+    memcpy(a.request.old, name, sizeof(a.request.old));
+    assert_int_equal(answer(all, leader, &a, MEMBER_REPLACE, all->members[leader].name),
+                     DKV_EINVAL);
+    replicas_kill(all, n);
+    assert_int_equal(answer(all, leader, &a, MEMBER_LEAD, name), DKV_EINVAL);
+    replicas_start(all, n);
+    assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, name), DKV_OK);
+    snprintf(a.request.peer, sizeof(a.request.peer), "moved:1");
+    assert_int_equal(answer(all, leader, &a, MEMBER_ADD, name), DKV_OK);
+    assert_true(named(all, leader, name)->is_learner);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -417,6 +436,7 @@ int main(void)
         REPLICAS_TEST(test_a_voter_becomes_a_learner_and_votes_again, "", set_up),
         REPLICAS_TEST(test_a_hand_over_outlives_the_leader_it_was_sent_to, "", set_up),
         REPLICAS_TEST(test_a_learner_that_was_emptied_stays_a_learner, "", set_up),
+        REPLICAS_TEST(test_a_request_does_no_more_than_it_says, "", set_up),
         REPLICAS_TEST(test_leadership_goes_where_it_is_told_to, "", set_up),
         REPLICAS_TEST(test_who_asks_to_join_is_let_in_where_that_is_allowed, "", set_up),
         REPLICAS_TEST(test_a_member_without_its_data_replaces_what_it_was, "", set_up),
