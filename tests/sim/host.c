@@ -280,7 +280,7 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
     return DKV_OK;
 }
 
-static void end(struct host *h)
+static void end(struct host *h, host_work_fn *work)
 {
     struct list *link;
 
@@ -288,7 +288,7 @@ static void end(struct host *h)
     while ((link = list_pop(&h->applies)) != NULL) {
         struct apply_job *job = container_of(link, struct apply_job, link);
 
-        host_work(h, job);
+        work(h, job);
         job->done(job);
     }
     env_test_run(&h->e);
@@ -298,7 +298,12 @@ static void end(struct host *h)
 
 void host_stop(struct host *h)
 {
-    end(h);
+    host_stop_with(h, host_work);
+}
+
+void host_stop_with(struct host *h, host_work_fn *work)
+{
+    end(h, work);
     if (h->is_in_memory)
         host_replace_storage(h, fake_store_new());
 }
@@ -307,7 +312,7 @@ void host_stop(struct host *h)
 static void end_on(struct host *h, struct fs *disk, struct fake_store *left)
 {
     fs_mem_power_off_at(h->fs, 1);
-    end(h);
+    end(h, host_work);
     host_replace_disk(h, disk);
     store_becomes(h, left);
 }

@@ -78,6 +78,9 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
                struct dkv_error *err);
 /* In order: all that waits is done, and answered, before the process ends. */
 void host_stop(struct host *h);
+/* The same, for who has to see the last jobs of the storage: `work` calls host_work. */
+typedef void host_work_fn(struct host *h, struct apply_job *job);
+void host_stop_with(struct host *h, host_work_fn *work);
 /* In the middle of what it does; disk and storage lose what was not synced, as the mode says. */
 void host_power_cut(struct host *h, enum fs_mem_crash_mode mode, uint64_t seed);
 /* As kill -9: what was written stays, synced or not; what waits is never done. */

@@ -134,9 +134,9 @@ static void turn(struct node *n)
     plan_lanes(n);
 }
 
-static void apply(struct node *n)
+static void work(struct host *h, struct apply_job *job)
 {
-    struct apply_job *job = container_of(list_pop(&n->host.applies), struct apply_job, link);
+    struct node *n = container_of(h, struct node, host);
     raft_index had = n->host.store->index;
 
     host_work(&n->host, job);
@@ -144,6 +144,13 @@ static void apply(struct node *n)
         ledger_apply(n->world, n, &job->batch);
     if (!host_has_diverged(&n->host))
         ledger_state(n->world, n, &job->state);
+}
+
+static void apply(struct node *n)
+{
+    struct apply_job *job = container_of(list_pop(&n->host.applies), struct apply_job, link);
+
+    work(&n->host, job);
     list_push(&n->applied, &job->link);
     if (world_chance(n->world, 200) == 0)
         host_sync_storage(&n->host);
@@ -266,7 +273,7 @@ void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, ui
         job->done(job);
     }
     if (how == END_STOP)
-        host_stop(&n->host);
+        host_stop_with(&n->host, work);
     else if (how == END_KILL)
         host_kill(&n->host);
     else
