@@ -134,7 +134,7 @@ void replica__on_entry(struct replica *r, raft_id from, struct blob *payload)
     entry.index = decoder_u64(&d);
     entry.term = decoder_u64(&d);
     answer = decoder_u8(&d);
-    if (d.failed || answer < REPAIR_COPY || answer > REPAIR_TORN ||
+    if (d.failed || answer < REPAIR_COPY || answer > REPAIR_DAMAGED ||
         (answer == REPAIR_COPY && !take_copy(r, &d, &entry, payload))) {
         r->frames_refused++;
         return;

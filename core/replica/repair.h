@@ -16,10 +16,8 @@ enum repair_answer {
     REPAIR_NO_ANSWER = 0,
     REPAIR_COPY = 1,
     REPAIR_COMPACTED = 2, /* the sender's log begins later: it has a snapshot, or can make one */
-    REPAIR_ABSENT = 3,    /* its log is whole, and does not have this entry */
-    REPAIR_DAMAGED =
-        4,          /* it had the entry, or has lost durable entries among which it may have been */
-    REPAIR_TORN = 5 /* it does not have the entry, and has cut off a write that never ended */
+    REPAIR_ABSENT = 3,    /* it does not have this entry, and has not lost it either */
+    REPAIR_DAMAGED = 4    /* it had the entry, or has lost some among which it may have been */
 };
 
 struct repair {

@@ -27,6 +27,13 @@ static void answer(struct replica *r, raft_id to, const struct raft_entry *entry
     (void)replica__send(r, to, FRAME_ENTRY, &r->frame);
 }
 
+/* A torn end counts too: it may have been acknowledged, and have rotted. */
+static bool may_have_lost(const struct raft_hard_state *hard, const struct raft_entry *entry)
+{
+    return entry->term < hard->lost_term ||
+           (entry->term == hard->lost_term && entry->index <= hard->lost_index);
+}
+
 /* REPAIR_COPY: as far as is known without reading it. */
 static enum repair_answer judge(const struct replica *r, const struct raft_entry *wanted)
 {
@@ -40,10 +47,7 @@ static enum repair_answer judge(const struct replica *r, const struct raft_entry
             return REPAIR_COPY;
         return MUTANT(161) ? REPAIR_ABSENT : REPAIR_DAMAGED;
     }
-    if (!status.is_recovering || MUTANT(162))
-        return REPAIR_ABSENT;
-    return status.hard.cut_index != 0 || status.hard.lost_term == RAFT_LOST_VOTES ? REPAIR_DAMAGED
-                                                                                  : REPAIR_TORN;
+    return may_have_lost(&status.hard, wanted) && !MUTANT(162) ? REPAIR_DAMAGED : REPAIR_ABSENT;
 }
 
 static void look_up(struct replica *r, struct replica_peer *peer);

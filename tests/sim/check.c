@@ -328,7 +328,8 @@ void check_entry_answer(struct node *n, const struct buf *payload)
     const struct raft *r = core_of(n);
 
     if (payload->data[16] == REPAIR_ABSENT &&
-        (raft__tail_term(&r->tail, index) == term || r->hard.lost_term != 0))
+        (raft__tail_term(&r->tail, index) == term ||
+         (term <= r->hard.lost_term && index <= r->hard.lost_index)))
         world_fail(n->world, n->number,
                    "D3-18: says that it lacks entry %llu, which it has or may have had", U(index));
 }

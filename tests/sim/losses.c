@@ -361,6 +361,26 @@ void losses_carry_out(struct node *n, enum plan_verb verb)
         world_note(n->world, n->number, "may not lose anything now", (uint64_t)verb, 0);
 }
 
+/* The only copy of an entry has rotted, and later a power cut has torn the logs of so many others that a majority
+ * may have had it.  No node can know that it was never committed. */
+bool losses_need_operator(const struct world *w)
+{
+    uint32_t voters = past_members_now(w).voters, holders = 0, unsure = 0;
+
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct replica *r = w->nodes[i]->host.replica;
+
+        if (r == NULL || (voters >> i & 1) == 0)
+            continue;
+        if (wal_hole_from(r->wal, ledger_committed(w) + 1) != 0)
+            holders++;
+        else if (r->raft->hard.lost_term != 0)
+            unsure++;
+    }
+    return holders > 0 && unsure > 0 &&
+           2 * (holders + unsure) > (uint32_t)__builtin_popcount(voters);
+}
+
 void losses_free(struct node *n)
 {
     drop_copy(n);

@@ -194,6 +194,8 @@ static void settle(struct world *w)
     run_until(w, healed_us + SETTLE_US / 2, NULL);
     clients_stop(w);
     run_until(w, healed_us + SETTLE_US, is_settled);
+    if (losses_need_operator(w))
+        return;
     expect(w, is_settled(w), "the cluster has not settled in 30 seconds");
     expect(w, w->totals.writes + w->totals.reads > answers || w->plan->settings.clients == 0,
            "no client was served");

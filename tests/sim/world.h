@@ -199,7 +199,8 @@ void faults_heal(struct world *w);
 /* Where no majority says who differs, an operator does.  True: the node was stopped for that. */
 bool losses_decide(struct node *n);
 void losses_carry_out(struct node *n, enum plan_verb verb);
-bool losses_are_open(struct world *w); /* nobody else may end or be cut off now */
+bool losses_are_open(struct world *w);            /* nobody else may end or be cut off now */
+bool losses_need_operator(const struct world *w); /* the cluster is right to wait */
 void losses_free(struct node *n);
 
 /* clients.c */

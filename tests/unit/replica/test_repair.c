@@ -186,6 +186,27 @@ static void test_a_log_that_was_cut_does_not_say_absent(void **state)
     assert_nobody_leads(all);
 }
 
+/* Rot in the newest batch looks like a write that never ended. */
+static void test_a_torn_end_does_not_say_absent(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = harm_begin(all);
+    struct client_write w;
+
+    replicas_kill(all, t.b);
+    harm_ask(all, t.leader, &w, 1);
+    replicas_settle(all);
+    assert_answer(&w, DKV_OK);
+    replicas_kill(all, t.a); /* before its mark */
+    replicas_run(all, T_US / 4);
+    replicas_kill(all, t.leader);
+    harm_payload(all, t.a, 1);
+    harm_payload(all, t.leader, 1);
+    harm_start_all(all);
+    assert_true(damaged(all, t.a) == 0 && damaged(all, t.leader) == 1);
+    assert_nobody_leads(all);
+}
+
 static void test_a_storage_that_has_the_entry_is_a_copy(void **state)
 {
     struct replicas *all = *state;
@@ -361,6 +382,7 @@ int main(void)
         IN_MEMORY(test_nothing_is_given_up_while_a_voter_is_silent),
         IN_MEMORY(test_r_d3_without_any_copy_only_an_operator_goes_on),
         IN_MEMORY(test_a_log_that_was_cut_does_not_say_absent),
+        IN_MEMORY(test_a_torn_end_does_not_say_absent),
         DURABLE(test_a_storage_that_has_the_entry_is_a_copy),
         BOTH(test_an_entry_that_no_log_has_any_more_comes_with_a_snapshot),
         BOTH(test_a_leader_replaces_a_damaged_entry_that_was_never_committed),
