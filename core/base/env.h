@@ -30,8 +30,11 @@ enum env_queue {
 struct env_job {
     void (*work)(struct env_job *job); /* on the queue's thread; may block, may use env->fs */
     void (*done)(struct env_job *job); /* on the submitter's thread, never before submit returns */
-    struct list link;                  /* the queue's */
-    void *owner;                       /* the queue's */
+    /* Instead of done(), if the node stops first; work() may have run.  For a job that nobody else would free.  It
+     * submits nothing.  May be NULL. */
+    void (*drop)(struct env_job *job);
+    struct list link; /* the queue's */
+    void *owner;      /* the queue's */
 };
 
 struct env_ops {

@@ -37,6 +37,12 @@ static void job_done(struct env_job *job)
     finish(container_of(job, struct resolve, job));
 }
 
+static void job_dropped(struct env_job *job)
+{
+    resolve_disown(container_of(job, struct resolve, job));
+    job_done(job);
+}
+
 struct resolve *resolve_start(struct env *env, const char *host_port, resolve_fn *done, void *ctx)
 {
     struct resolve *r = xcalloc(1, sizeof(*r));
@@ -50,7 +56,7 @@ struct resolve *resolve_start(struct env *env, const char *host_port, resolve_fn
         finish(r);
         return NULL;
     }
-    r->job = (struct env_job){.work = work, .done = job_done};
+    r->job = (struct env_job){.work = work, .done = job_done, .drop = job_dropped};
     env->ops->submit(env, ENV_QUEUE_NAMES, &r->job);
     return r;
 }

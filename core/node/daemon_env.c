@@ -18,6 +18,7 @@
 struct queue {
     struct thread thread;
     struct mailbox jobs;
+    struct list taken;     /* from the mailbox, and not begun yet */
     struct list stop_mail; /* only wakes the thread, which looks at the flag before the mail */
     struct daemon_env *env;
 };
@@ -75,16 +76,14 @@ static void wait_for_jobs(struct queue *q)
 static void run_queue(void *ctx)
 {
     struct queue *q = ctx;
-    struct list jobs;
     struct list *node;
 
-    list_init(&jobs);
     while (!thread_should_stop(&q->thread)) {
-        if (!mailbox_drain(&q->jobs, &jobs) && mailbox_sleep(&q->jobs)) {
+        if (!mailbox_drain(&q->jobs, &q->taken) && mailbox_sleep(&q->jobs)) {
             wait_for_jobs(q);
             continue;
         }
-        while (!thread_should_stop(&q->thread) && (node = list_pop(&jobs)) != NULL) {
+        while (!thread_should_stop(&q->thread) && (node = list_pop(&q->taken)) != NULL) {
             struct env_job *job = container_of(node, struct env_job, link);
 
             job->work(job);
@@ -93,12 +92,20 @@ static void run_queue(void *ctx)
     }
 }
 
+/* What was not begun joins what is finished, to be dropped with it. */
 static void stop_queue(struct queue *q)
 {
+    struct list *node;
+
     list_init(&q->stop_mail);
     thread_request_stop(&q->thread);
     mailbox_post(&q->jobs, &q->stop_mail);
     thread_join(&q->thread);
+    (void)mailbox_drain(&q->jobs, &q->taken);
+    while ((node = list_pop(&q->taken)) != NULL) {
+        if (node != &q->stop_mail)
+            mailbox_post(&q->env->finished, node);
+    }
     mailbox_close(&q->jobs);
 }
 
@@ -110,6 +117,7 @@ static int start_queue(struct daemon_env *env, int i, struct dkv_error *err)
     if (status != DKV_OK)
         return status;
     q->env = env;
+    list_init(&q->taken);
     status = thread_start(&q->thread, queue_names[i], NULL, run_queue, q, err);
     if (status != DKV_OK)
         mailbox_close(&q->jobs);
@@ -148,6 +156,21 @@ fail_env:
     return status;
 }
 
+static void drop_jobs(struct daemon_env *env)
+{
+    struct list jobs;
+    struct list *node;
+
+    list_init(&jobs);
+    (void)mailbox_drain(&env->finished, &jobs);
+    while ((node = list_pop(&jobs)) != NULL) {
+        struct env_job *job = container_of(node, struct env_job, link);
+
+        if (job->drop != NULL)
+            job->drop(job);
+    }
+}
+
 void daemon_env_close(struct daemon_env **env)
 {
     struct daemon_env *e = *env;
@@ -157,6 +180,7 @@ void daemon_env_close(struct daemon_env **env)
     *env = NULL;
     for (int i = 0; i < ENV_QUEUE_COUNT; i++)
         stop_queue(&e->queues[i]);
+    drop_jobs(e);
     mailbox_close(&e->finished);
     free(e);
 }

@@ -12,7 +12,7 @@ struct daemon_env;
 
 /* Borrows fs (may be NULL with --dev) and starts the threads. */
 int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error *err);
-/* Lets the jobs under way finish, drops those that wait, joins the threads. */
+/* Lets the jobs under way finish, joins the threads, and drops all that are not done. */
 void daemon_env_close(struct daemon_env **env);
 
 struct env *daemon_env_base(struct daemon_env *env);

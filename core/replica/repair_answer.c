@@ -57,7 +57,7 @@ static void on_read(struct wal_read *read)
 {
     struct lookup *l = container_of(read, struct lookup, read);
     struct replica *r = l->replica;
-    struct replica_peer *peer = replica__peer(r, l->peer);
+    struct replica_peer *peer = read->status == DKV_ECANCELED ? NULL : replica__peer(r, l->peer);
 
     replica__note_read(r, read);
     if (read->status == DKV_OK && read->entries[0].term == l->term)

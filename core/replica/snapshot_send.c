@@ -89,6 +89,11 @@ static bool send_chunk(struct snapshot_sender *s)
     return true;
 }
 
+static void read_dropped(struct env_job *job)
+{
+    sender_free(container_of(job, struct snapshot_sender, job));
+}
+
 static void read_done(struct env_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
@@ -120,7 +125,7 @@ static void read_next(struct snapshot_sender *s)
         !replica__may_share(s->replica, s->what.index, s->started_us))
         return;
     s->is_busy = true;
-    s->job = (struct env_job){.work = read_work, .done = read_done};
+    s->job = (struct env_job){.work = read_work, .done = read_done, .drop = read_dropped};
     s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_BACKGROUND, &s->job);
 }
 

@@ -200,7 +200,7 @@ void wal__remove_before(struct wal *w, uint64_t seq)
         r->gone[i] = w->segments[i].super;
     forget_first(w, r->count);
     r->fs = w->config.env->fs;
-    r->job = (struct env_job){.work = removal_work, .done = removal_done};
+    r->job = (struct env_job){.work = removal_work, .done = removal_done, .drop = removal_done};
     w->config.env->ops->submit(w->config.env, ENV_QUEUE_BACKGROUND, &r->job);
 }
 

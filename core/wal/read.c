@@ -217,6 +217,15 @@ static void done(struct env_job *job)
     read->done(read);
 }
 
+static void drop(struct env_job *job)
+{
+    struct wal_read *read = container_of(job, struct wal_read, job);
+
+    read->status = DKV_ECANCELED;
+    end(read);
+    read->done(read);
+}
+
 static void begin(struct wal *wal, struct wal_read *read)
 {
     dkv_assert(read->first > 0 && read->last >= read->first);
@@ -239,6 +248,6 @@ int wal__read_now(struct wal *w, struct wal_read *read)
 void wal_read(struct wal *wal, struct wal_read *read)
 {
     begin(wal, read);
-    read->job = (struct env_job){.work = work, .done = done};
+    read->job = (struct env_job){.work = work, .done = done, .drop = drop};
     wal->config.env->ops->submit(wal->config.env, ENV_QUEUE_BACKGROUND, &read->job);
 }

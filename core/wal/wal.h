@@ -115,7 +115,7 @@ struct wal_read {
     bool is_direct;     /* past the page cache */
     void (*done)(struct wal_read *read);
     /* Out.  DKV_OK: the entries end before one that is damaged.  DKV_ECORRUPT, DKV_EIO: `first` is damaged.
-     * DKV_ENOENT: it is not in the log any more.  Others may pass. */
+     * DKV_ENOENT: it is not in the log any more.  DKV_ECANCELED: the node stops.  Others may pass. */
     int status;
     struct raft_entry *entries;
     uint32_t count;

@@ -1,3 +1,7 @@
 check_PROGRAMS += tests/unit/node/test_identity
 tests_unit_node_test_identity_SOURCES = tests/unit/node/test_identity.c
 tests_unit_node_test_identity_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/node/test_daemon_env
+tests_unit_node_test_daemon_env_SOURCES = tests/unit/node/test_daemon_env.c
+tests_unit_node_test_daemon_env_LDADD = $(UNIT_LIBS)
