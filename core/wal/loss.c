@@ -44,14 +44,12 @@ int wal__write_loss(struct wal *w, const struct wal_recovery *recovery)
     struct fs *fs = w->config.env->fs;
     int status;
 
-    if (MUTANT(156) && recovery->cut[0] != '\0')
-        (void)set_aside(fs, w->next_seq);
     w->vote.newest_seq = w->next_seq - 1;
     status = recovery->has_lost_vote
                  ? wal__vote_create(fs, &w->config.identity, &w->vote)
                  : wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
     w->keeps_cut_files = w->vote.hard.cut_index != 0;
-    if (status == DKV_OK && recovery->cut[0] != '\0')
+    if (status == DKV_OK && recovery->cut[0] != '\0' && !MUTANT(156))
         status = set_aside(fs, w->next_seq);
     if (status == DKV_OK && w->base_is_lost)
         status = wal__base_create(fs, &w->config.identity);
