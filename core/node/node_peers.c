@@ -230,10 +230,8 @@ static bool is_for_the_one_before(const struct node *n, const struct net_hello *
 {
     const struct replica_member *m = replica_member(n->replica, hello->to);
 
-    if (hello->to == n->identity.self)
-        return false;
-    return hello->to == identity_node_id(n->identity.dir.node_name) ||
-           (m != NULL && strcmp(m->name, n->identity.dir.node_name) == 0);
+    return m != NULL && m->id != n->identity.self &&
+           strcmp(m->name, n->identity.dir.node_name) == 0;
 }
 
 static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out)
