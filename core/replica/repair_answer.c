@@ -93,6 +93,16 @@ static void look_up(struct replica *r, struct replica_peer *peer)
     wal_read(r->wal, &l->read);
 }
 
+/* A node that is far behind does not know the newer members, and they need its answer to give an entry up.
+ * The log is not read for them, because such reads would have no limit. */
+static void answer_stranger(struct replica *r, raft_id to, const struct raft_entry *wanted)
+{
+    enum repair_answer what = judge(r, wanted);
+
+    if (what != REPAIR_COPY && !r->is_stopping)
+        answer(r, to, wanted, what);
+}
+
 void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct replica_peer *peer = replica__peer(r, from);
@@ -103,8 +113,12 @@ void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob
     decoder_init(&d, payload->bytes, payload->len);
     index = decoder_u64(&d);
     term = decoder_u64(&d);
-    if (peer == NULL || d.failed || index == 0 || term == 0) {
+    if (d.failed || index == 0 || term == 0) {
         r->frames_refused++;
+        return;
+    }
+    if (peer == NULL) {
+        answer_stranger(r, from, &(struct raft_entry){.index = index, .term = term});
         return;
     }
     peer->wanted_index = index;
