@@ -11,7 +11,7 @@
 
 const struct raft *core_of(const struct node *n)
 {
-    return n->host.replica->raft;
+    return n->host->replica->raft;
 }
 
 /* --- leaders --- */
@@ -72,12 +72,12 @@ static int is_snapshot_from(void *ctx, const char *name)
 
 static void check_cut(struct node *n, const struct raft *r)
 {
-    struct fs *fs = n->host.fs;
+    struct fs *fs = n->host->fs;
 
     if (r->tail.base == n->seen.base)
         return;
     n->seen.base = r->tail.base;
-    if (n->host.synced->index < r->tail.base &&
+    if (n->host->synced->index < r->tail.base &&
         fs->ops->list(fs, "snap", is_snapshot_from, &n->seen.base) == 0)
         world_fail(
             n->world, n->number,
@@ -164,7 +164,7 @@ static void check_order(struct node *n, const struct raft *r)
         world_fail(w, n->number, "I-15: the log has two changes of members that are not committed");
     if (r->reads_count > r->config.reads_max ||
         r->uncommitted_bytes > r->config.uncommitted_bytes_max + (1 << 20) ||
-        n->host.replica->writes_count > n->host.replica->config.requests_pending_max)
+        n->host->replica->writes_count > n->host->replica->config.requests_pending_max)
         world_fail(w, n->number, "I-16: more waits than may");
 }
 
@@ -173,16 +173,16 @@ static void check_view(struct node *n, const struct raft *r)
 {
     struct node_view view;
 
-    replica_node_view(n->host.replica, &view);
+    replica_node_view(n->host->replica, &view);
     if (view.term > r->hard.term || view.commit_index > r->commit ||
-        view.applied_index > n->host.store->index)
+        view.applied_index > n->host->store->index)
         world_fail(n->world, n->number, "I-12: the view is ahead of the node");
 }
 
 /* A leak has no limit, so a generous one finds it. */
 static void check_files(struct node *n)
 {
-    unsigned open = fs_mem_open_files(n->host.fs);
+    unsigned open = fs_mem_open_files(n->host->fs);
 
     if (open > 8 + core_of(n)->peers_count)
         world_fail(n->world, n->number, "D3-20: %u files are open", open);
@@ -203,7 +203,7 @@ static void check_disk(struct node *n, const struct raft *r)
     struct wal_identity identity = {
         .cluster_id = {9}, .node_id = n->number + 1, .incarnation = 100 + n->number};
     struct fs *left = fs_mem_crash(
-        n->host.fs, (enum fs_mem_crash_mode)world_chance(w, FS_MEM_CRASH_MODES), rng_next(&w->rng));
+        n->host->fs, (enum fs_mem_crash_mode)world_chance(w, FS_MEM_CRASH_MODES), rng_next(&w->rng));
     struct wal_recovery found = {0};
     struct buf report = {0};
 
@@ -236,7 +236,7 @@ void check_turn(struct node *n)
         check_view(n, r);
         check_files(n);
     }
-    if (!list_is_empty(&n->host.e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
+    if (!list_is_empty(&n->host->e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
         !n->has_rot && n->world->plan->settings.bug == 0)
         check_disk(n, r);
 }
@@ -248,7 +248,7 @@ static void check_append_reply(struct node *n, const struct raft *r, raft_index 
     if (index > r->durable)
         world_fail(n->world, n->number, "I-13: confirms entry %llu, and %llu is on the disk",
                    U(index), U(r->durable));
-    if (wal_hole_until(n->host.replica->wal, index) > ledger_committed(n->world))
+    if (wal_hole_until(n->host->replica->wal, index) > ledger_committed(n->world))
         world_fail(n->world, n->number, "R-D5: confirms entry %llu, and one up to there is damaged",
                    U(index));
     n->seen.kept.acked = index;
@@ -282,7 +282,7 @@ static void check_append(struct node *n, uint32_t to, const struct buf *payload)
 {
     enum { EMPTY_BYTES = 46 };
     struct world *w = n->world;
-    const struct replica_config *c = &n->host.replica->config;
+    const struct replica_config *c = &n->host->replica->config;
     struct link *link = &w->links[n->number][to];
 
     link->appends += payload->len > EMPTY_BYTES;
@@ -345,7 +345,7 @@ void check_start(struct node *n)
         (r->hard.term == seen->kept.vote_term && r->hard.vote != seen->kept.vote))
         world_fail(n->world, n->number, "I-11: a start forgets the vote of term %llu",
                    U(seen->kept.vote_term));
-    if (!n->has_rot && (r->hard.cut_index != 0 || wal_holes_count(n->host.replica->wal) > 0))
+    if (!n->has_rot && (r->hard.cut_index != 0 || wal_holes_count(n->host->replica->wal) > 0))
         world_fail(n->world, n->number, "D3-22: a start takes a crash for damage");
     if (r->tail.last < acked && r->hard.lost_term == 0)
         world_fail(n->world, n->number,
@@ -372,8 +372,8 @@ bool check_is_settled(struct world *w)
 
         if (!n->is_there)
             continue;
-        if (!node_is_up(n) || n->host.store->index != ledger_committed(w) ||
-            core_of(n)->hard.lost_term != 0 || wal_holes_count(n->host.replica->wal) > 0 ||
+        if (!node_is_up(n) || n->host->store->index != ledger_committed(w) ||
+            core_of(n)->hard.lost_term != 0 || wal_holes_count(n->host->replica->wal) > 0 ||
             (term != 0 && core_of(n)->hard.term != term))
             return false;
         term = core_of(n)->hard.term;
@@ -399,7 +399,7 @@ void check_tell(struct world *w)
 
             printf(", %s in term %llu, log %llu to %llu, durable %llu, applied %llu, members",
                    raft_role_text(r->role), U(r->hard.term), U(r->tail.base), U(r->tail.last),
-                   U(r->durable), U(n->host.store->index));
+                   U(r->durable), U(n->host->store->index));
             for (uint32_t k = 0; k < raft__members(r)->count; k++)
                 printf(" n%llu%s", U(raft__members(r)->member[k].id),
                        (raft__members(r)->member[k].flags & RAFT_MEMBER_VOTER) != 0 ? "" : "+");

@@ -137,7 +137,7 @@ static void check_write(struct operation *o)
 static uint64_t check_key(struct node *n, uint32_t key, const char *rule)
 {
     struct world *w = n->world;
-    const struct fake_store *store = n->host.store;
+    const struct fake_store *store = n->host->store;
     char name[KEY_BYTES + 8];
     const struct fake_pair *pair;
     struct kv_record record = {.revision = 0};
@@ -168,7 +168,7 @@ void clients_check_content(struct node *n)
 static void check_read(struct operation *o)
 {
     struct world *w = o->world;
-    const struct fake_store *store = w->nodes[o->node]->host.store;
+    const struct fake_store *store = w->nodes[o->node]->host->store;
 
     if (store->index < o->since)
         world_fail(w, o->node,
@@ -306,7 +306,7 @@ static void ask(struct world *w, uint32_t number, struct node *n)
         act_in(w, number, world_chance(w, PATIENCE_US));
     w->clients->open++;
     node_touch(n);
-    replica_ask(n->host.replica, &o->head);
+    replica_ask(n->host->replica, &o->head);
     node_touched(n);
 }
 

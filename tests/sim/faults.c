@@ -18,9 +18,9 @@ static void look_at_end(struct world *w, const struct node *n, uint64_t for_us)
 
 static void fill_disk(const struct world *w, struct node *n, const struct plan_item *item)
 {
-    n->host.may_stop = true; /* where there is no room to start */
+    n->host->may_stop = true; /* where there is no room to start */
     until(w, &n->full_until_us, item->for_us);
-    fs_mem_set_capacity(n->host.fs, fs_mem_used(n->host.fs) + item->amount);
+    fs_mem_set_capacity(n->host->fs, fs_mem_used(n->host->fs) + item->amount);
 }
 
 static void to_disk(struct world *w, struct node *n, const struct plan_item *item)
@@ -41,7 +41,7 @@ static void to_disk(struct world *w, struct node *n, const struct plan_item *ite
         break;
     case PLAN_IO_ERROR:
         n->has_io_error = true;
-        fs_mem_fail_at(n->host.fs, item->amount + 1, DKV_EIO);
+        fs_mem_fail_at(n->host->fs, item->amount + 1, DKV_EIO);
         break;
     case PLAN_STALL_STORE:
         until(w, &n->store_until_us, item->for_us);
@@ -71,7 +71,7 @@ static void to_process(struct node *n, const struct plan_item *item)
     case PLAN_POWER_AT:
         n->loses_power = true;
         n->mode = (enum fs_mem_crash_mode)item->mode;
-        fs_mem_power_off_at(n->host.fs, item->amount + 1);
+        fs_mem_power_off_at(n->host->fs, item->amount + 1);
         break;
     case PLAN_KILL:
         node_end(n, END_KILL, FS_MEM_KEEP_ALL, item->for_us);
@@ -90,7 +90,7 @@ static void to_process(struct node *n, const struct plan_item *item)
         break;
     case PLAN_DAMAGE:
         node_touch(n);
-        replica_storage_damaged(n->host.replica, "as planned");
+        replica_storage_damaged(n->host->replica, "as planned");
         node_touched(n);
         break;
     default:

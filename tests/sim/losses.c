@@ -17,12 +17,12 @@ enum { START_US = 50000, PATH_BYTES = 80 };
 static bool is_well(const struct world *w, uint32_t n)
 {
     const struct node *node = w->nodes[n];
-    const struct replica *r = node->host.replica;
+    const struct replica *r = node->host->replica;
 
     if (r == NULL || w->now_us < node->paused_until_us || r->lacks_content || r->is_damaged ||
         r->is_restoring || r->raft->hard.lost_term != 0 || wal_holes_count(r->wal) > 0)
         return false;
-    if (node->host.will_diverge || host_has_diverged(&node->host))
+    if (node->host->will_diverge || host_has_diverged(node->host))
         return false;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i != n && w->nodes[i]->is_there &&
@@ -41,7 +41,7 @@ static bool are_all_well(const struct world *w, bool needs_leader)
             continue;
         if (!is_well(w, i))
             return false;
-        leaders += w->nodes[i]->host.replica->role == RAFT_LEADER;
+        leaders += w->nodes[i]->host->replica->role == RAFT_LEADER;
     }
     return leaders == 1 || !needs_leader;
 }
@@ -50,7 +50,7 @@ static bool are_all_well(const struct world *w, bool needs_leader)
 bool losses_are_open(struct world *w)
 {
     if (w->loser != NULL && node_is_up(w->loser) &&
-        (is_well(w, w->loser->number) || w->loser->host.replica->differs))
+        (is_well(w, w->loser->number) || w->loser->host->replica->differs))
         w->loser = NULL;
     return w->loser != NULL;
 }
@@ -68,10 +68,10 @@ static void drop_copy(struct node *n)
 
 static void save(struct node *n)
 {
-    if (host_has_diverged(&n->host))
+    if (host_has_diverged(n->host))
         return;
     drop_copy(n);
-    n->copy = host_save(&n->host);
+    n->copy = host_save(n->host);
 }
 
 static void put_back(struct node *n)
@@ -79,7 +79,7 @@ static void put_back(struct node *n)
     if (n->copy.fs == NULL || core_of(n)->role == RAFT_LEADER)
         return;
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
-    host_put_back(&n->host, &n->copy);
+    host_put_back(n->host, &n->copy);
     n->seen.kept.had = n->seen.kept.acked;
     n->seen.kept.acked = n->seen.kept.vote_term = n->seen.kept.vote = 0;
     n->world->loser = n;
@@ -92,7 +92,7 @@ static bool can_all_compare(const struct world *w)
 {
     for (uint32_t i = 0; i < w->count; i++) {
         const struct node *n = w->nodes[i];
-        const struct replica *r = n->host.replica;
+        const struct replica *r = n->host->replica;
 
         if (n->is_there && (r->voters_count < 3 || r->state.index != ledger_committed(w) ||
                             w->now_us < n->store_until_us || w->now_us < n->full_store_until_us ||
@@ -107,7 +107,7 @@ static void diverge(struct node *n)
 {
     if (!can_all_compare(n->world))
         return;
-    n->host.will_diverge = n->may_differ = true;
+    n->host->will_diverge = n->may_differ = true;
     n->world->loser = n;
 }
 
@@ -116,13 +116,13 @@ static void diverge(struct node *n)
 static void lose_storage(struct node *n)
 {
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
-    host_lose_content(&n->host);
+    host_lose_content(n->host);
     n->world->loser = n;
 }
 
 bool losses_decide(struct node *n)
 {
-    if (!n->may_differ || !n->host.replica->compare.is_undecided || !host_has_diverged(&n->host))
+    if (!n->may_differ || !n->host->replica->compare.is_undecided || !host_has_diverged(n->host))
         return false;
     lose_storage(n);
     return true;
@@ -146,7 +146,7 @@ static int note_file(void *ctx, const char *name)
 
 static void flip(struct node *n, const char *path, size_t at)
 {
-    struct fs *fs = n->host.fs;
+    struct fs *fs = n->host->fs;
     uint8_t bit = (uint8_t)(1u << world_chance(n->world, 8));
 
     fs_mem_rot(fs, path, at, bit);
@@ -160,12 +160,12 @@ static const uint8_t *choose_file(struct node *n, const char *folder, char path[
 {
     struct files files = {.count = 0};
 
-    (void)n->host.fs->ops->list(n->host.fs, folder, note_file, &files);
+    (void)n->host->fs->ops->list(n->host->fs, folder, note_file, &files);
     if (files.count == 0)
         return NULL;
     (void)snprintf(path, PATH_BYTES, "%s/%s", folder,
                    files.name[world_chance(n->world, files.count)]);
-    return fs_mem_bytes(n->host.fs, path, len_out);
+    return fs_mem_bytes(n->host->fs, path, len_out);
 }
 
 static void may_have_lost_entries(struct node *n)
@@ -197,7 +197,7 @@ static void rot(struct node *n)
 /* The node sees this loss by itself, so other faults need not wait. */
 static void lose_file(struct node *n)
 {
-    const struct wal *wal = n->host.replica->wal;
+    const struct wal *wal = n->host->replica->wal;
     uint64_t which = world_chance(n->world, 3);
     char path[PATH_BYTES] = WAL__BASE_PATH;
 
@@ -208,7 +208,7 @@ static void lose_file(struct node *n)
         wal__segment_path(path, &wal->segments[world_chance(n->world, wal->segments_count)].super);
     }
     node_end(n, END_KILL, FS_MEM_KEEP_ALL, START_US);
-    (void)n->host.fs->ops->remove(n->host.fs, path);
+    (void)n->host->fs->ops->remove(n->host->fs, path);
     n->has_rot = true;
     may_have_lost_entries(n);
 }
@@ -223,13 +223,13 @@ static bool has_other_copy(const struct world *w, raft_index index)
 /* Where the log would end after a power cut, if this byte had rotted. */
 static raft_index end_with_rot(const struct node *n, const char *path, size_t at)
 {
-    struct fs *left = fs_mem_crash(n->host.fs, FS_MEM_LOSE_ALL, 1);
+    struct fs *left = fs_mem_crash(n->host->fs, FS_MEM_LOSE_ALL, 1);
     struct wal_recovery found = {0};
     struct buf report = {0};
     raft_index last;
 
     fs_mem_rot(left, path, at, 1);
-    (void)wal_check(left, &n->host.replica->wal->config.identity, false, &report, &found);
+    (void)wal_check(left, &n->host->replica->wal->config.identity, false, &report, &found);
     last = found.last_index;
     wal_recovery_fini(&found);
     buf_fini(&report);
@@ -254,7 +254,7 @@ static bool note_torn_off(struct node *n, const char *path, size_t at)
 
 static bool rot_payload(struct node *n, raft_index index)
 {
-    const struct wal *wal = n->host.replica->wal;
+    const struct wal *wal = n->host->replica->wal;
 
     for (uint32_t i = 0; i < wal->segments_count; i++) {
         const struct wal__segment *s = &wal->segments[i];
@@ -267,7 +267,7 @@ static bool rot_payload(struct node *n, raft_index index)
             continue;
         wal__segment_path(path, &s->super);
         at = (size_t)s->offsets[index - s->first] * 8;
-        bytes = fs_mem_bytes(n->host.fs, path, &len);
+        bytes = fs_mem_bytes(n->host->fs, path, &len);
         if (bytes == NULL || !wal__record_decode(bytes + at, s->super.salt, at, &record) ||
             record.type != RAFT_ENTRY_DATA)
             return false;
@@ -368,7 +368,7 @@ bool losses_need_operator(const struct world *w)
     uint32_t voters = past_members_now(w).voters, holders = 0, unsure = 0;
 
     for (uint32_t i = 0; i < w->count; i++) {
-        const struct replica *r = w->nodes[i]->host.replica;
+        const struct replica *r = w->nodes[i]->host->replica;
 
         if (r == NULL || (voters >> i & 1) == 0)
             continue;

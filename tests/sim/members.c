@@ -74,7 +74,7 @@ static void ask(struct world *w, struct change *c)
     c->tries++;
     c->request.head = (struct request){.kind = REQUEST_MEMBERS, .done = on_done};
     node_touch(w->nodes[n]);
-    replica_ask(w->nodes[n]->host.replica, &c->request.head);
+    replica_ask(w->nodes[n]->host->replica, &c->request.head);
     node_touched(w->nodes[n]);
 }
 
@@ -88,7 +88,7 @@ static void want_to_join(struct world *w, uint32_t node)
         if (i == node || !reach(w, node, i))
             continue;
         node_touch(w->nodes[i]);
-        replica_wants_to_join(w->nodes[i]->host.replica, &who);
+        replica_wants_to_join(w->nodes[i]->host->replica, &who);
         node_touched(w->nodes[i]);
     }
 }
@@ -100,7 +100,7 @@ static void begin(struct world *w, uint32_t node)
 
     for (uint32_t i = 0; i < w->count; i++) {
         const struct replica_member *m;
-        const struct replica *r = w->nodes[i]->host.replica;
+        const struct replica *r = w->nodes[i]->host->replica;
         raft_index index;
 
         if (i == node || !reach(w, node, i) || !replica_members_are_settled(r, &index) ||
@@ -130,7 +130,7 @@ void members_leave(struct node *n)
     n->has_left = true;
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
     losses_free(n);
-    host_replace_disk(&n->host, fs_mem_new()); /* others can use the memory */
+    host_replace_disk(n->host, fs_mem_new()); /* others can use the memory */
 }
 
 /* It was removed, and so were all that it knows.  Nobody can tell it, so the operator stops it. */
@@ -139,7 +139,7 @@ static bool is_forgotten(const struct world *w, uint32_t node)
     if (!node_is_up(w->nodes[node]) || is_member(w, node))
         return false;
     for (uint32_t i = 0; i < w->count; i++) {
-        if (is_member(w, i) && replica_member(w->nodes[node]->host.replica, i + 1) != NULL)
+        if (is_member(w, i) && replica_member(w->nodes[node]->host->replica, i + 1) != NULL)
             return false;
     }
     return true;

@@ -15,11 +15,6 @@ enum {
     GIVE_UP_US = 2000000 /* a connection whose frames do not arrive breaks after that */
 };
 
-static struct node *node_of(void *ctx)
-{
-    return container_of(ctx, struct node, host);
-}
-
 static bool is_cut(const struct world *w, uint32_t from, uint32_t to)
 {
     return w->now_us < w->links[from][to].cut_until_us;
@@ -111,7 +106,7 @@ static void storage_damaged(void *ctx)
     struct node *n = node_of(ctx);
 
     world_note(n->world, n->number, "has damage", 0, 0);
-    if (node_is_up(n) && n->host.replica->differs && !n->may_differ)
+    if (node_is_up(n) && n->host->replica->differs && !n->may_differ)
         world_fail(n->world, n->number, "I-21: correct content is taken for wrong");
 }
 
@@ -119,7 +114,7 @@ static void begin_anew(void *ctx)
 {
     struct node *n = node_of(ctx);
 
-    n->host.is_damaged = true;
+    n->host->is_damaged = true;
     world_push(n->world, (struct event){.at_us = n->world->now_us + 1000,
                                         .kind = EVENT_NODE,
                                         .from = (uint16_t)n->number});
@@ -148,7 +143,7 @@ void net_deliver(struct world *w, struct event *frame)
         w->links[frame->to][frame->from].appends = 0;
         w->links[frame->to][frame->from].heard_us = w->now_us;
         w->trace = w->trace * 31 + w->now_us + frame->payload->len;
-        replica_frame(to->host.replica, frame->from + 1u, frame->frame_type, frame->payload);
+        replica_frame(to->host->replica, frame->from + 1u, frame->frame_type, frame->payload);
         node_touched(to);
     }
     w->links[frame->from][frame->to].frames--;
@@ -166,15 +161,15 @@ static void greet(struct world *w, uint32_t from, uint32_t to)
     link->appends = 0;
     link->last_us[0] = link->last_us[1] = 0;
     node_touch(b);
-    if (a->host.remembers[to].term != 0)
-        replica_remembered(b->host.replica, &a->host.remembers[to]);
-    replica_peer_http(b->host.replica, from + 1, "127.0.0.1:1", "fake");
-    replica_peer_reads(b->host.replica, from + 1, KV_COMMAND_VERSION);
+    if (a->host->remembers[to].term != 0)
+        replica_remembered(b->host->replica, &a->host->remembers[to]);
+    replica_peer_http(b->host->replica, from + 1, "127.0.0.1:1", "fake");
+    replica_peer_reads(b->host->replica, from + 1, KV_COMMAND_VERSION);
     node_touched(b);
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_ready(a->host.replica, to + 1);
+    replica_peer_ready(a->host->replica, to + 1);
     node_touched(a);
 }
 
@@ -187,7 +182,7 @@ static void lose(struct world *w, uint32_t from, uint32_t to)
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_lost(a->host.replica, to + 1);
+    replica_peer_lost(a->host->replica, to + 1);
     node_touched(a);
 }
 
@@ -204,7 +199,7 @@ static void call(struct world *w, uint32_t from, uint32_t to)
 {
     struct node *a = w->nodes[from], *b = w->nodes[to];
     struct link *link = &w->links[from][to], *back = &w->links[to][from];
-    const struct replica *r = b->host.replica;
+    const struct replica *r = b->host->replica;
 
     if (replica_member(r, from + 1) != NULL) {
         greet(w, from, to);
@@ -237,9 +232,9 @@ static void follow_member(struct node *n, uint32_t other)
 {
     struct world *w = n->world;
     struct link *link = &w->links[n->number][other];
-    bool is_member = replica_member(n->host.replica, other + 1) != NULL;
+    bool is_member = replica_member(n->host->replica, other + 1) != NULL;
 
-    if (link->is_wanted && !is_member && replica_keeps_guest(n->host.replica, other + 1)) {
+    if (link->is_wanted && !is_member && replica_keeps_guest(n->host->replica, other + 1)) {
         n->has_guests = true;
         return;
     }
@@ -255,7 +250,7 @@ static void follow_member(struct node *n, uint32_t other)
 
 void net_follow_members(struct node *n)
 {
-    const struct replica *r = n->host.replica;
+    const struct replica *r = n->host->replica;
     raft_index index;
 
     if (replica_members_are_settled(r, &index) && index > n->members_index &&

@@ -17,7 +17,7 @@ enum {
 
 bool node_is_up(const struct node *n)
 {
-    return n->host.replica != NULL;
+    return n->host->replica != NULL;
 }
 
 /* --- its clock --- */
@@ -70,7 +70,7 @@ static void plan_lanes(struct node *n)
     uint64_t next = n->turn_us;
 
     for (int i = 0; i < LANES; i++) {
-        const struct list *jobs = i == LANE_STORE ? &n->host.applies : &n->host.e.waiting[i];
+        const struct list *jobs = i == LANE_STORE ? &n->host->applies : &n->host->e.waiting[i];
 
         if (n->lane_us[i] == NEVER && !list_is_empty(jobs))
             n->lane_us[i] = job_us(n, i);
@@ -82,7 +82,7 @@ static void plan_lanes(struct node *n)
 
 void node_touch(struct node *n)
 {
-    n->host.e.now_us = local_now(n);
+    n->host->e.now_us = local_now(n);
 }
 
 static bool has_ended(struct node *n)
@@ -90,11 +90,11 @@ static bool has_ended(struct node *n)
     struct world *w = n->world;
     bool has_power = !n->loses_power;
 
-    if (n->host.e.exit_code == 0 && !fs_mem_is_off(n->host.fs))
+    if (n->host->e.exit_code == 0 && !fs_mem_is_off(n->host->fs))
         return false;
-    if (!n->host.may_stop && !n->has_io_error && has_power)
+    if (!n->host->may_stop && !n->has_io_error && has_power)
         world_fail(w, n->number, "the process ended by itself with code %d: %s",
-                   n->host.e.exit_code, n->host.e.why);
+                   n->host->e.exit_code, n->host->e.why);
     node_end(n, has_power ? END_KILL : END_POWER, n->mode, START_AGAIN_US);
     return true;
 }
@@ -118,53 +118,53 @@ static void turn(struct node *n)
     uint64_t deadline;
 
     node_touch(n);
-    (void)env_test_finish(&n->host.e);
+    (void)env_test_finish(&n->host->e);
     while ((link = list_pop(&n->applied)) != NULL) {
         struct apply_job *job = container_of(link, struct apply_job, link);
 
         job->done(job);
     }
-    replica_turn(n->host.replica);
+    replica_turn(n->host->replica);
     if (has_ended(n))
         return;
     check_turn(n);
     net_follow_members(n);
-    deadline = replica_deadline_us(n->host.replica);
+    deadline = replica_deadline_us(n->host->replica);
     n->turn_us = deadline == 0 ? n->world->now_us + LOOP_US : when(n, deadline);
     plan_lanes(n);
 }
 
 static void work(struct host *h, struct apply_job *job)
 {
-    struct node *n = container_of(h, struct node, host);
-    raft_index had = n->host.store->index;
+    struct node *n = node_of(h);
+    raft_index had = n->host->store->index;
 
-    host_work(&n->host, job);
+    host_work(n->host, job);
     if (job->kind == APPLY_ENTRIES && job->status == DKV_OK && job->batch.entries[0].index > had)
         ledger_apply(n->world, n, &job->batch);
-    if (!host_has_diverged(&n->host))
+    if (!host_has_diverged(n->host))
         ledger_state(n->world, n, &job->state);
 }
 
 static void apply(struct node *n)
 {
-    struct apply_job *job = container_of(list_pop(&n->host.applies), struct apply_job, link);
+    struct apply_job *job = container_of(list_pop(&n->host->applies), struct apply_job, link);
 
-    work(&n->host, job);
+    work(n->host, job);
     list_push(&n->applied, &job->link);
     if (world_chance(n->world, 200) == 0)
-        host_sync_storage(&n->host);
+        host_sync_storage(n->host);
 }
 
 static void write_log(struct node *n)
 {
-    uint64_t ops = fs_mem_ops(n->host.fs);
-    bool had_failed = fs_mem_has_failed(n->host.fs);
+    uint64_t ops = fs_mem_ops(n->host->fs);
+    bool had_failed = fs_mem_has_failed(n->host->fs);
 
-    (void)env_test_work(&n->host.e, ENV_QUEUE_LOG);
-    if (n->log_has_failed && fs_mem_ops(n->host.fs) != ops)
+    (void)env_test_work(&n->host->e, ENV_QUEUE_LOG);
+    if (n->log_has_failed && fs_mem_ops(n->host->fs) != ops)
         world_fail(n->world, n->number, "D3-21: the log is written after an error of its disk");
-    if (!had_failed && fs_mem_has_failed(n->host.fs))
+    if (!had_failed && fs_mem_has_failed(n->host->fs))
         n->log_has_failed = true;
 }
 
@@ -187,7 +187,7 @@ void node_step(struct node *n)
         else if (i == ENV_QUEUE_LOG)
             write_log(n);
         else
-            (void)env_test_work(&n->host.e, (enum env_queue)i);
+            (void)env_test_work(&n->host->e, (enum env_queue)i);
         break;
     }
     node_touched(n);
@@ -227,17 +227,17 @@ void node_start(struct node *n)
     n->clock_at_us = w->now_us;
     n->drift_ppm = world_chance(w, w->plan->settings.drift_ppm + 1);
     n->loses_power = n->has_io_error = n->log_has_failed = false;
-    fs_mem_fail_at(n->host.fs, 0, DKV_OK);
-    n->host.may_stop = w->now_us < n->full_until_us;
+    fs_mem_fail_at(n->host->fs, 0, DKV_OK);
+    n->host->may_stop = w->now_us < n->full_until_us;
     n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
     configure(n, &config);
-    status = host_start(&n->host, &config, n->clock_us, rng_next(&w->rng) >> 24, &err);
-    world_note(w, n->number, "starts", (uint64_t)-status, n->host.store->index);
+    status = host_start(n->host, &config, n->clock_us, rng_next(&w->rng) >> 24, &err);
+    world_note(w, n->number, "starts", (uint64_t)-status, n->host->store->index);
     if (status != DKV_OK) {
-        if (!n->host.may_stop)
+        if (!n->host->may_stop)
             world_fail(w, n->number, "the node does not start: %s", err.text);
         if (w->is_verbose || w->is_healed)
             printf("n%u does not start: %s\n", n->number + 1, err.text);
@@ -273,11 +273,11 @@ void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, ui
         job->done(job);
     }
     if (how == END_STOP)
-        host_stop_with(&n->host, work);
+        host_stop_with(n->host, work);
     else if (how == END_KILL)
-        host_kill(&n->host);
+        host_kill(n->host);
     else
-        host_power_cut(&n->host, mode, rng_next(&w->rng));
+        host_power_cut(n->host, mode, rng_next(&w->rng));
     n->is_dying = false;
     n->next_us = n->turn_us = NEVER;
     n->starts_us = w->now_us + for_us;
@@ -288,13 +288,13 @@ void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, ui
 static void begin_anew(struct node *n)
 {
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
-    host_replace_storage(&n->host, fake_store_new());
+    host_replace_storage(n->host, fake_store_new());
 }
 
 static void set_capacity(struct node *n)
 {
     if (n->world->now_us >= n->full_until_us)
-        fs_mem_set_capacity(n->host.fs, 1u << 30);
+        fs_mem_set_capacity(n->host->fs, 1u << 30);
 }
 
 void node_look(struct node *n)
@@ -302,10 +302,10 @@ void node_look(struct node *n)
     uint64_t now = n->world->now_us;
 
     set_capacity(n);
-    n->host.is_storage_full = n->host.has_no_room = now < n->full_store_until_us;
-    n->host.is_storage_away = now < n->away_until_us;
-    n->host.is_sync_failing = now < n->no_sync_until_us;
-    if (node_is_up(n) && n->host.is_damaged)
+    n->host->is_storage_full = n->host->has_no_room = now < n->full_store_until_us;
+    n->host->is_storage_away = now < n->away_until_us;
+    n->host->is_sync_failing = now < n->no_sync_until_us;
+    if (node_is_up(n) && n->host->is_damaged)
         begin_anew(n);
     if (!node_is_up(n) && n->is_there && n->starts_us <= now)
         node_start(n);
@@ -320,9 +320,11 @@ struct node *node_new(struct world *w, uint32_t number)
     n->is_there = true;
     n->turn_us = n->next_us = NEVER;
     list_init(&n->applied);
-    host_init(&n->host, w->plan->settings.in_memory != 0);
-    n->host.entry_version = KV_COMMAND_VERSION;
-    host_plant_bug(&n->host, (enum host_sabotage)w->plan->settings.bug);
+    n->host = &w->hosts[number];
+    host_init(n->host, w->plan->settings.in_memory != 0);
+    n->host->owner = n;
+    n->host->entry_version = KV_COMMAND_VERSION;
+    host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;
 }
 
@@ -333,6 +335,6 @@ void node_free(struct node *n)
         node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
     }
     losses_free(n);
-    host_fini(&n->host);
+    host_fini(n->host);
     free(n);
 }

@@ -51,7 +51,7 @@ struct seen {
 };
 
 struct node {
-    struct host host;
+    struct host *host; /* one of the world's hosts */
     struct world *world;
     uint32_t number;
     bool is_there;                            /* places are taken and left when members change */
@@ -119,6 +119,7 @@ struct world {
     struct rng rng;
     uint64_t now_us, trace, events, turns;
     bool is_verbose;
+    struct host hosts[NODES_MAX];
     struct node *nodes[NODES_MAX];
     uint32_t count;                           /* places in use; some may be empty */
     struct replica_member members[NODES_MAX]; /* of the first start */
@@ -166,6 +167,10 @@ static inline uint64_t world_chance(struct world *w, uint64_t bound)
 }
 
 /* node.c */
+static inline struct node *node_of(const struct host *h)
+{
+    return h->owner;
+}
 struct node *node_new(struct world *w, uint32_t number);
 void node_free(struct node *n);
 void node_start(struct node *n);
