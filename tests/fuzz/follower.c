@@ -12,6 +12,7 @@ static struct replicas *new_replicas(void)
         replicas_kill(all, i);
     all->segment_size = 64 << 10; /* most of a start is to fill them */
     all->nodes[0].may_stop = all->nodes[0].may_be_damaged = true;
+    replicas_skip_checks(all, CHECK_HISTORY); /* The target makes up all frames. */
     watch_log();
     return all;
 }
@@ -26,7 +27,7 @@ struct replicas *follower_start(void)
     else if (all->nodes[0].replica != NULL)
         replicas_kill(all, 0);
     replicas_put_back(all, 0, &nothing);
-    all->now_us = 1000 * 1000;
+    replicas_set_clock(all, 1000 * 1000);
     all->nodes[0].starts = 0;
     all->nodes[0].has_log = false;
     memset(all->nodes[0].remembers, 0, sizeof(all->nodes[0].remembers));

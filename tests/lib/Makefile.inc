@@ -1,10 +1,13 @@
 # What several tests share, compiled once. A program takes from it what it uses.
 check_LIBRARIES += libdkvtest.a
-libdkvtest_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib
+libdkvtest_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -I$(top_srcdir)/tests/lib $(XXHASH_CFLAGS)
 libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/lib/fs_mem.c tests/lib/fs_mem.h tests/lib/fs_mem_private.h tests/lib/fs_mem_faults.c \
     tests/lib/fs_mem_image.c tests/lib/fs_mem_states.c tests/lib/fs_mem_states.h \
     tests/lib/fake_store.c tests/lib/fake_store.h tests/sim/host.c tests/sim/host.h \
+    tests/sim/world.c tests/sim/world.h tests/sim/node.c tests/sim/net.c tests/sim/check.c \
+    tests/sim/past.c tests/sim/ledger.c tests/sim/plan.c tests/sim/plan.h tests/sim/clients.c \
+    tests/sim/faults.c tests/sim/partitions.c tests/sim/losses.c tests/sim/members.c \
     tests/unit/raft/cores/world.h tests/unit/raft/cores/world.c tests/unit/raft/cores/life.c \
     tests/unit/raft/cores/net.c tests/unit/raft/cores/disk.c tests/unit/raft/cores/check.c \
     tests/unit/raft/cores/loss.c

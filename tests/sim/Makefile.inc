@@ -3,10 +3,8 @@ EXTRA_PROGRAMS += tests/sim/dkv-sim
 check_DATA += tests/sim/dkv-sim$(EXEEXT)
 CLEANFILES += tests/sim/dkv-sim$(EXEEXT)
 tests_sim_dkv_sim_SOURCES = tests/sim/main.c tests/sim/run.c tests/sim/run.h tests/sim/shrink.c \
-    tests/sim/plan.c tests/sim/plan.h tests/sim/make_plan.c tests/sim/faults.c tests/sim/losses.c \
-    tests/sim/members.c tests/sim/world.c tests/sim/world.h tests/sim/node.c tests/sim/net.c tests/sim/clients.c \
-    tests/sim/ledger.c tests/sim/past.c tests/sim/check.c tests/sim/partitions.c
-tests_sim_dkv_sim_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib $(XXHASH_CFLAGS)
+    tests/sim/make_plan.c
+tests_sim_dkv_sim_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_sim_dkv_sim_LDADD = libdkvtest.a $(CORE_LIBS)
 dist_check_SCRIPTS += tests/sim/simulate.sh
 EXTRA_DIST += tests/sim/regress tests/sim/full.sh

@@ -6,6 +6,7 @@
 
 #include "raft/core.h"
 #include "replica/internal.h"
+#include "wal/internal.h"
 
 #define U(x) ((unsigned long long)(x))
 
@@ -74,7 +75,7 @@ static void check_cut(struct node *n, const struct raft *r)
 {
     struct fs *fs = n->host->fs;
 
-    if (r->tail.base == n->seen.base)
+    if (r->tail.base == n->seen.base || !world_checks(n->world, CHECK_DISKS))
         return;
     n->seen.base = r->tail.base;
     if (n->host->synced->index < r->tail.base &&
@@ -106,7 +107,8 @@ static bool is_on_quorum(struct world *w, const struct raft_members *members, ra
         if ((members->member[i].flags & half) == 0)
             continue;
         all++;
-        have += is_durable_at(w->nodes[members->member[i].id - 1], index, term);
+        have += members->member[i].id <= w->count &&
+                is_durable_at(w->nodes[members->member[i].id - 1], index, term);
     }
     return all == 0 || have * 2 > all;
 }
@@ -200,15 +202,15 @@ static raft_index must_have(const struct node *n)
 static void check_disk(struct node *n, const struct raft *r)
 {
     struct world *w = n->world;
-    struct wal_identity identity = {
-        .cluster_id = {9}, .node_id = n->number + 1, .incarnation = 100 + n->number};
-    struct fs *left = fs_mem_crash(
-        n->host->fs, (enum fs_mem_crash_mode)world_chance(w, FS_MEM_CRASH_MODES), rng_next(&w->rng));
+    struct fs *left =
+        fs_mem_crash(n->host->fs, (enum fs_mem_crash_mode)world_chance(w, FS_MEM_CRASH_MODES),
+                     rng_next(&w->rng));
     struct wal_recovery found = {0};
     struct buf report = {0};
 
-    if (wal_check(left, &identity, false, &report, &found) != DKV_OK || found.holes_count > 0 ||
-        found.cut[0] != '\0' || found.has_lost_vote)
+    if (wal_check(left, &n->host->replica->wal->config.identity, false, &report, &found) !=
+            DKV_OK ||
+        found.holes_count > 0 || found.cut[0] != '\0' || found.has_lost_vote)
         world_fail(w, n->number, "D3-22: a start after a power cut would find damage: %.*s",
                    (int)report.len, (const char *)report.data);
     if (r->hard.lost_term == 0 &&
@@ -227,6 +229,8 @@ void check_turn(struct node *n)
 {
     const struct raft *r = core_of(n);
 
+    if (!world_checks(n->world, CHECK_HISTORY))
+        return;
     check_entries(n, r);
     check_cut(n, r);
     check_role(n, r);
@@ -237,7 +241,7 @@ void check_turn(struct node *n)
         check_files(n);
     }
     if (!list_is_empty(&n->host->e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
-        !n->has_rot && n->world->plan->settings.bug == 0)
+        !n->has_rot && world_checks(n->world, CHECK_DISKS) && n->world->plan->settings.bug == 0)
         check_disk(n, r);
 }
 
@@ -291,7 +295,7 @@ static void check_append(struct node *n, uint32_t to, const struct buf *payload)
                    U(link->appends), to + 1);
 }
 
-void check_frame(struct node *n, uint32_t to, const struct buf *payload)
+static void check_message(struct node *n, uint32_t to, const struct buf *payload)
 {
     const struct raft *r = core_of(n);
     uint8_t type = payload->data[0], flags = payload->data[1];
@@ -321,7 +325,7 @@ void check_frame(struct node *n, uint32_t to, const struct buf *payload)
     }
 }
 
-void check_entry_answer(struct node *n, const struct buf *payload)
+static void check_entry_answer(struct node *n, const struct buf *payload)
 {
     raft_index index = get_u64(payload->data);
     raft_term term = get_u64(payload->data + 8);
@@ -334,11 +338,27 @@ void check_entry_answer(struct node *n, const struct buf *payload)
                    "D3-18: says that it lacks entry %llu, which it has or may have had", U(index));
 }
 
-/* What it said before the crash is still so. */
-void check_start(struct node *n)
+void check_frame(struct node *n, uint32_t to, enum frame_type type, const struct buf *payload)
 {
-    const struct raft *r = core_of(n);
-    struct seen *seen = &n->seen;
+    if (type == FRAME_RAFT && world_checks(n->world, CHECK_HISTORY))
+        check_message(n, to, payload);
+    if (type == FRAME_ENTRY)
+        check_entry_answer(n, payload);
+}
+
+void check_read(struct node *n, raft_index since)
+{
+    if (n->host->store->index < since && world_checks(n->world, CHECK_HISTORY))
+        world_fail(n->world, n->number,
+                   "I-19: a read sees what was so at entry %llu, and %llu was applied before "
+                   "it was asked",
+                   U(n->host->store->index), U(since));
+}
+
+/* What it said before the crash is still so. */
+static void check_promises(struct node *n, const struct raft *r)
+{
+    const struct seen *seen = &n->seen;
     raft_index acked = must_have(n);
 
     if (r->hard.term < seen->kept.vote_term ||
@@ -351,6 +371,15 @@ void check_start(struct node *n)
         world_fail(n->world, n->number,
                    "I-13: after a start the log ends at %llu, and %llu was confirmed",
                    U(r->tail.last), U(acked));
+}
+
+void check_start(struct node *n)
+{
+    const struct raft *r = core_of(n);
+    struct seen *seen = &n->seen;
+
+    if (world_checks(n->world, CHECK_DISKS))
+        check_promises(n, r);
     seen->term = r->hard.term;
     seen->role = r->role;
     seen->last = r->tail.last;
@@ -385,8 +414,8 @@ bool check_is_settled(struct world *w)
 void check_tell(struct world *w)
 {
     printf("clients are %s, changes of members %s, %llu is committed\n",
-           clients_are_quiet(w) ? "quiet" : "waiting", members_are_calm(w) ? "over" : "open",
-           U(ledger_committed(w)));
+           w->clients == NULL || clients_are_quiet(w) ? "quiet" : "waiting",
+           members_are_calm(w) ? "over" : "open", U(ledger_committed(w)));
     for (uint32_t i = 0; i < w->count; i++) {
         const struct node *n = w->nodes[i];
 

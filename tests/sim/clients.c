@@ -165,16 +165,11 @@ void clients_check_content(struct node *n)
 }
 
 /* A worker reads the storage as soon as it hears that it may. */
-static void check_read(struct operation *o)
+static void read_key(struct operation *o)
 {
     struct world *w = o->world;
-    const struct fake_store *store = w->nodes[o->node]->host->store;
 
-    if (store->index < o->since)
-        world_fail(w, o->node,
-                   "I-19: a read sees what was so at entry %llu, and %llu was applied before "
-                   "it was asked",
-                   (unsigned long long)store->index, (unsigned long long)o->since);
+    check_read(w->nodes[o->node], o->since);
     w->clients->client[o->client].known_key = o->key;
     w->clients->client[o->client].known_revision = check_key(w->nodes[o->node], o->key, "I-19");
 }
@@ -196,7 +191,7 @@ static void check_answer(struct operation *o)
         w->totals.unknown++;
     } else if (o->command.op == 0) {
         w->totals.reads++;
-        check_read(o);
+        read_key(o);
     } else {
         w->totals.writes++;
         check_write(o);

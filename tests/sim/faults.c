@@ -9,13 +9,6 @@ static void until(const struct world *w, uint64_t *end_us, uint64_t for_us)
         *end_us = w->now_us + for_us;
 }
 
-static void look_at_end(struct world *w, const struct node *n, uint64_t for_us)
-{
-    world_push(w, (struct event){.at_us = w->now_us + for_us,
-                                 .kind = EVENT_NODE,
-                                 .from = (uint16_t)n->number});
-}
-
 static void fill_disk(const struct world *w, struct node *n, const struct plan_item *item)
 {
     n->host->may_stop = true; /* where there is no room to start */
@@ -59,7 +52,7 @@ static void to_disk(struct world *w, struct node *n, const struct plan_item *ite
         return;
     }
     node_look(n);
-    look_at_end(w, n, item->for_us);
+    node_look_later(n, item->for_us);
 }
 
 static void to_process(struct node *n, const struct plan_item *item)

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "kv/command.h"
 #include "kv/machine_private.h"
 #include "kv/snapshot.h"
 
@@ -16,7 +17,7 @@ static void store_becomes(struct host *h, struct fake_store *store)
 void host_init(struct host *h, bool is_in_memory)
 {
     *h = (struct host){.is_in_memory = is_in_memory,
-                       .entry_version = 1,
+                       .entry_version = KV_COMMAND_VERSION,
                        .fs = fs_mem_new(),
                        .store = fake_store_new(),
                        .synced = fake_store_new()};
@@ -296,12 +297,7 @@ static void end(struct host *h, host_work_fn *work)
     kv_machine_close(&h->machine);
 }
 
-void host_stop(struct host *h)
-{
-    host_stop_with(h, host_work);
-}
-
-void host_stop_with(struct host *h, host_work_fn *work)
+void host_stop(struct host *h, host_work_fn *work)
 {
     end(h, work);
     if (h->is_in_memory)

@@ -19,6 +19,13 @@ enum host_sabotage {
     SABOTAGE_COUNT
 };
 
+/* Groups of invariants.  A test that breaks what one of them relies on switches it off. */
+enum check_group {
+    CHECK_DISKS = 1,   /* Files keep what was synced, and only their node changes them. */
+    CHECK_CONTENT = 2, /* Only the log changes a storage. */
+    CHECK_HISTORY = 4  /* All frames and files come from the one past of this cluster. */
+};
+
 enum { HOSTS_MAX = 16 };                      /* in one world; ids from 1 on */
 #define T_US          ((uint64_t)400 * 1000)  /* election timeout */
 #define CHUNK         ((uint32_t)4 << 10)     /* of snapshots */
@@ -26,7 +33,7 @@ enum { HOSTS_MAX = 16 };                      /* in one world; ids from 1 on */
 #define REPLICA_ID(n) ((raft_id)(n) + 1)
 
 struct host {
-    void *owner; /* the world, as it likes */
+    struct node *owner; /* what the world knows about it */
     struct env_test e;
     struct fs *fs;
     struct fake_store *store;
@@ -76,11 +83,9 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes);
  * answers a status, and err says why. */
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,
                struct dkv_error *err);
-/* In order: all that waits is done, and answered, before the process ends. */
-void host_stop(struct host *h);
-/* The same, for who has to see the last jobs of the storage: `work` calls host_work. */
+/* In order: all that waits is done, and answered, before the process ends.  `work` calls host_work. */
 typedef void host_work_fn(struct host *h, struct apply_job *job);
-void host_stop_with(struct host *h, host_work_fn *work);
+void host_stop(struct host *h, host_work_fn *work);
 /* In the middle of what it does; disk and storage lose what was not synced, as the mode says. */
 void host_power_cut(struct host *h, enum fs_mem_crash_mode mode, uint64_t seed);
 /* As kill -9: what was written stays, synced or not; what waits is never done. */

@@ -74,14 +74,19 @@ static void save(struct node *n)
     n->copy = host_save(n->host);
 }
 
+void losses_put_back(struct node *n, struct host_copy *copy)
+{
+    host_put_back(n->host, copy);
+    n->seen.kept.had = n->seen.kept.acked;
+    n->seen.kept.acked = n->seen.kept.vote_term = n->seen.kept.vote = 0;
+}
+
 static void put_back(struct node *n)
 {
     if (n->copy.fs == NULL || core_of(n)->role == RAFT_LEADER)
         return;
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
-    host_put_back(n->host, &n->copy);
-    n->seen.kept.had = n->seen.kept.acked;
-    n->seen.kept.acked = n->seen.kept.vote_term = n->seen.kept.vote = 0;
+    losses_put_back(n, &n->copy);
     n->world->loser = n;
 }
 
@@ -107,7 +112,7 @@ static void diverge(struct node *n)
 {
     if (!can_all_compare(n->world))
         return;
-    n->host->will_diverge = n->may_differ = true;
+    n->host->will_diverge = true;
     n->world->loser = n;
 }
 

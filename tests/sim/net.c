@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "kv/command.h"
 #include "raft/message.h"
 #include "replica/wire.h"
 
@@ -60,44 +59,43 @@ static uint64_t arrival(struct world *w, struct link *link, bool is_urgent)
     return link->last_us[is_urgent] = at_us;
 }
 
-static void send_one(struct world *w, uint32_t from, uint32_t to, enum frame_type type,
-                     const struct buf *payload)
+struct blob *net_post(struct node *from, uint32_t to, enum frame_type type,
+                      const struct buf *payload, uint64_t at_us)
 {
-    struct link *link = &w->links[from][to];
-    bool is_urgent = type == FRAME_RAFT && wire_is_urgent(payload);
-    struct event event = {.kind = EVENT_FRAME,
+    struct link *link = &from->world->links[from->number][to];
+    struct event event = {.at_us = at_us,
+                          .kind = EVENT_FRAME,
                           .frame_type = (uint8_t)type,
-                          .from = (uint16_t)from,
+                          .from = (uint16_t)from->number,
                           .to = (uint16_t)to,
-                          .epoch = link->epoch};
+                          .epoch = link->epoch,
+                          .payload = blob_try((uint32_t)payload->len)};
 
     link->frames++;
-    event.at_us = arrival(w, link, is_urgent);
-    event.payload = blob_try((uint32_t)payload->len);
     memcpy(event.payload->bytes, payload->data, payload->len);
-    world_push(w, event);
+    world_push(from->world, event);
+    return event.payload;
 }
 
-static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct buf *payload)
+static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const struct buf *payload)
 {
     struct node *n = node_of(ctx);
     struct world *w = n->world;
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
     uint64_t twice = type == FRAME_FORWARD ? 0 : w->plan->settings.duplicate_ppm;
+    bool is_urgent = type == FRAME_RAFT && wire_is_urgent(payload);
+    uint32_t to = (uint32_t)peer - 1;
+    struct link *links = w->links[n->number];
 
-    if (!is_reachable(ctx, to) || n->is_dying || is_full(w, &w->links[n->number][to - 1]))
+    if (!is_reachable(ctx, peer) || n->is_dying || is_full(w, &links[to]))
         return false;
-    w->totals.frames++;
     w->totals.snapshots += type == FRAME_SNAPSHOT_CHUNK;
-    if (type == FRAME_RAFT)
-        check_frame(n, (uint32_t)to - 1, payload);
-    if (type == FRAME_ENTRY)
-        check_entry_answer(n, payload);
-    if (is_lost(w, &w->links[n->number][to - 1]))
+    check_frame(n, to, type, payload);
+    if (is_lost(w, &links[to]))
         return true;
-    send_one(w, n->number, (uint32_t)to - 1, type, payload);
+    (void)net_post(n, to, type, payload, arrival(w, &links[to], is_urgent));
     if (twice != 0 && !w->is_healed && world_chance(w, 1000000) < twice)
-        send_one(w, n->number, (uint32_t)to - 1, type, payload);
+        (void)net_post(n, to, type, payload, arrival(w, &links[to], is_urgent));
     return true;
 }
 
@@ -106,7 +104,11 @@ static void storage_damaged(void *ctx)
     struct node *n = node_of(ctx);
 
     world_note(n->world, n->number, "has damage", 0, 0);
-    if (node_is_up(n) && n->host->replica->differs && !n->may_differ)
+    if (!n->host->may_be_damaged)
+        world_fail(n->world, n->number,
+                   "its storage is damaged, and the test does not expect that");
+    if (node_is_up(n) && n->host->replica->differs && !n->may_differ &&
+        world_checks(n->world, CHECK_CONTENT))
         world_fail(n->world, n->number, "I-21: correct content is taken for wrong");
 }
 
@@ -115,9 +117,8 @@ static void begin_anew(void *ctx)
     struct node *n = node_of(ctx);
 
     n->host->is_damaged = true;
-    world_push(n->world, (struct event){.at_us = n->world->now_us + 1000,
-                                        .kind = EVENT_NODE,
-                                        .from = (uint16_t)n->number});
+    if (n->world->hand == NULL)
+        node_look_later(n, 1000);
 }
 
 const struct replica_ops net_ops = {.send = send_frame,
@@ -152,7 +153,7 @@ void net_deliver(struct world *w, struct event *frame)
 
 /* --- connections --- */
 
-static void greet(struct world *w, uint32_t from, uint32_t to)
+void net_connect(struct world *w, uint32_t from, uint32_t to)
 {
     struct node *a = w->nodes[from], *b = w->nodes[to];
     struct link *link = &w->links[from][to];
@@ -164,7 +165,7 @@ static void greet(struct world *w, uint32_t from, uint32_t to)
     if (a->host->remembers[to].term != 0)
         replica_remembered(b->host->replica, &a->host->remembers[to]);
     replica_peer_http(b->host->replica, from + 1, "127.0.0.1:1", "fake");
-    replica_peer_reads(b->host->replica, from + 1, KV_COMMAND_VERSION);
+    replica_peer_reads(b->host->replica, from + 1, a->host->entry_version);
     node_touched(b);
     if (!node_is_up(a))
         return;
@@ -173,7 +174,7 @@ static void greet(struct world *w, uint32_t from, uint32_t to)
     node_touched(a);
 }
 
-static void lose(struct world *w, uint32_t from, uint32_t to)
+void net_disconnect(struct world *w, uint32_t from, uint32_t to)
 {
     struct node *a = w->nodes[from];
 
@@ -202,14 +203,14 @@ static void call(struct world *w, uint32_t from, uint32_t to)
     const struct replica *r = b->host->replica;
 
     if (replica_member(r, from + 1) != NULL) {
-        greet(w, from, to);
+        net_connect(w, from, to);
     } else if (replica_was_removed(r, from + 1, a->members_index)) {
         members_leave(a);
     } else if (replica_admits_stranger(r, from + 1, a->members_index)) {
         back->is_stranger = back->is_stranger || !back->is_wanted;
         back->is_wanted = b->has_guests = true;
         net_look_later(w, to, from, world_chance(w, CONNECT_US));
-        greet(w, from, to);
+        net_connect(w, from, to);
     } else if (link->again_us <= w->now_us) {
         link->again_us = w->now_us + AGAIN_US - world_chance(w, AGAIN_US / 2);
         net_look_later(w, from, to, link->again_us - w->now_us);
@@ -223,7 +224,7 @@ void net_look(struct world *w, uint32_t from, uint32_t to)
     bool can = are_up && !is_cut(w, from, to) && !is_cut(w, to, from);
 
     if (link->is_up && !can)
-        lose(w, from, to);
+        net_disconnect(w, from, to);
     else if (!link->is_up && can && link->is_wanted)
         call(w, from, to);
 }
@@ -302,6 +303,6 @@ void net_reset(struct world *w, uint32_t from, uint32_t to)
 {
     if (!w->links[from][to].is_up)
         return;
-    lose(w, from, to);
+    net_disconnect(w, from, to);
     net_look_later(w, from, to, world_chance(w, CONNECT_US));
 }

@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
-#include "kv/command.h"
 
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
@@ -85,12 +84,17 @@ void node_touch(struct node *n)
     n->host->e.now_us = local_now(n);
 }
 
+static bool has_stopped(const struct node *n)
+{
+    return n->host->e.exit_code != 0 || fs_mem_is_off(n->host->fs);
+}
+
 static bool has_ended(struct node *n)
 {
     struct world *w = n->world;
     bool has_power = !n->loses_power;
 
-    if (n->host->e.exit_code == 0 && !fs_mem_is_off(n->host->fs))
+    if (!has_stopped(n))
         return false;
     if (!n->host->may_stop && !n->has_io_error && has_power)
         world_fail(w, n->number, "the process ended by itself with code %d: %s",
@@ -103,7 +107,7 @@ void node_touched(struct node *n)
 {
     uint64_t soon = n->world->now_us + LOOP_US;
 
-    if (has_ended(n))
+    if (n->world->hand != NULL || has_ended(n))
         return;
     if (soon < n->turn_us)
         n->turn_us = soon;
@@ -112,22 +116,34 @@ void node_touched(struct node *n)
 
 /* --- what it does --- */
 
-static void turn(struct node *n)
+static void finish_applied(struct node *n)
 {
     struct list *link;
-    uint64_t deadline;
 
-    node_touch(n);
-    (void)env_test_finish(&n->host->e);
     while ((link = list_pop(&n->applied)) != NULL) {
         struct apply_job *job = container_of(link, struct apply_job, link);
 
         job->done(job);
     }
+}
+
+void node_turn(struct node *n)
+{
     replica_turn(n->host->replica);
+    if (!has_stopped(n))
+        check_turn(n);
+}
+
+static void turn(struct node *n)
+{
+    uint64_t deadline;
+
+    node_touch(n);
+    (void)env_test_finish(&n->host->e);
+    finish_applied(n);
+    node_turn(n);
     if (has_ended(n))
         return;
-    check_turn(n);
     net_follow_members(n);
     deadline = replica_deadline_us(n->host->replica);
     n->turn_us = deadline == 0 ? n->world->now_us + LOOP_US : when(n, deadline);
@@ -139,33 +155,44 @@ static void work(struct host *h, struct apply_job *job)
     struct node *n = node_of(h);
     raft_index had = n->host->store->index;
 
-    host_work(n->host, job);
+    n->may_differ = n->may_differ || h->will_diverge;
+    host_work(h, job);
+    if (!world_checks(n->world, CHECK_HISTORY))
+        return;
     if (job->kind == APPLY_ENTRIES && job->status == DKV_OK && job->batch.entries[0].index > had)
         ledger_apply(n->world, n, &job->batch);
-    if (!host_has_diverged(n->host))
+    if (world_checks(n->world, CHECK_CONTENT) && !host_has_diverged(h))
         ledger_state(n->world, n, &job->state);
 }
 
-static void apply(struct node *n)
+struct apply_job *node_apply(struct node *n)
 {
     struct apply_job *job = container_of(list_pop(&n->host->applies), struct apply_job, link);
 
     work(n->host, job);
-    list_push(&n->applied, &job->link);
+    return job;
+}
+
+static void apply(struct node *n)
+{
+    list_push(&n->applied, &node_apply(n)->link);
     if (world_chance(n->world, 200) == 0)
         host_sync_storage(n->host);
 }
 
-static void write_log(struct node *n)
+bool node_work(struct node *n, enum env_queue queue)
 {
     uint64_t ops = fs_mem_ops(n->host->fs);
     bool had_failed = fs_mem_has_failed(n->host->fs);
+    bool any = env_test_work(&n->host->e, queue);
 
-    (void)env_test_work(&n->host->e, ENV_QUEUE_LOG);
+    if (queue != ENV_QUEUE_LOG)
+        return any;
     if (n->log_has_failed && fs_mem_ops(n->host->fs) != ops)
         world_fail(n->world, n->number, "D3-21: the log is written after an error of its disk");
     if (!had_failed && fs_mem_has_failed(n->host->fs))
         n->log_has_failed = true;
+    return any;
 }
 
 void node_step(struct node *n)
@@ -184,10 +211,8 @@ void node_step(struct node *n)
         n->lane_us[i] = NEVER;
         if (i == LANE_STORE)
             apply(n);
-        else if (i == ENV_QUEUE_LOG)
-            write_log(n);
         else
-            (void)env_test_work(&n->host->e, (enum env_queue)i);
+            (void)node_work(n, (enum env_queue)i);
         break;
     }
     node_touched(n);
@@ -195,93 +220,100 @@ void node_step(struct node *n)
 
 /* --- from start to end --- */
 
-static void look_in(struct node *n, uint64_t in_us)
+void node_look_later(struct node *n, uint64_t in_us)
 {
     world_push(n->world, (struct event){.at_us = n->world->now_us + in_us,
                                         .kind = EVENT_NODE,
                                         .from = (uint16_t)n->number});
 }
 
-static void configure(const struct node *n, struct replica_config *c)
+struct replica_config node_config(const struct node *n, uint64_t log_bytes)
 {
     const struct world *w = n->world;
     const struct plan_settings *s = &w->plan->settings;
+    struct replica_config c = host_config(n->number, log_bytes);
 
-    *c = host_config(n->number, s->log_bytes);
-    c->ops = &net_ops;
-    c->members = n->members_count > 0 ? n->members : w->members;
-    c->members_count = n->members_count > 0 ? n->members_count : s->nodes;
-    c->lease_reads = (s->leases >> n->number & 1) != 0;
-    c->check_interval_us = 1000 * s->check_ms;
+    c.ops = &net_ops;
+    c.members = n->members_count > 0 ? n->members : w->members;
+    c.members_count = n->members_count > 0 ? n->members_count : s->nodes;
+    c.lease_reads = (s->leases >> n->number & 1) != 0;
+    c.check_interval_us = 1000 * s->check_ms;
+    return c;
+}
+
+int node_boot(struct node *n, const struct replica_config *config, uint64_t seed,
+              struct dkv_error *err)
+{
+    int status = host_start(n->host, config, local_now(n), seed, err);
+
+    n->log_has_failed = false;
+    world_note(n->world, n->number, "starts", (uint64_t)-status, n->host->store->index);
+    if (status == DKV_OK)
+        check_start(n);
+    return status;
 }
 
 void node_start(struct node *n)
 {
     struct world *w = n->world;
-    struct replica_config config;
+    struct replica_config config = node_config(n, w->plan->settings.log_bytes);
     struct dkv_error err = {0};
-    int status;
 
     dkv_assert(!node_is_up(n));
     n->clock_us = 1000000 + world_chance(w, 1000000000); /* another boot */
     n->clock_at_us = w->now_us;
     n->drift_ppm = world_chance(w, w->plan->settings.drift_ppm + 1);
-    n->loses_power = n->has_io_error = n->log_has_failed = false;
+    n->loses_power = n->has_io_error = false;
     fs_mem_fail_at(n->host->fs, 0, DKV_OK);
     n->host->may_stop = w->now_us < n->full_until_us;
+    n->host->may_be_damaged = true;
     n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
-    configure(n, &config);
-    status = host_start(n->host, &config, n->clock_us, rng_next(&w->rng) >> 24, &err);
-    world_note(w, n->number, "starts", (uint64_t)-status, n->host->store->index);
-    if (status != DKV_OK) {
+    if (node_boot(n, &config, rng_next(&w->rng) >> 24, &err) != DKV_OK) {
         if (!n->host->may_stop)
             world_fail(w, n->number, "the node does not start: %s", err.text);
         if (w->is_verbose || w->is_healed)
             printf("n%u does not start: %s\n", n->number + 1, err.text);
         n->starts_us = w->now_us + START_AGAIN_US;
-        look_in(n, START_AGAIN_US);
+        node_look_later(n, START_AGAIN_US);
         return;
     }
     w->totals.starts++;
-    check_start(n);
     n->turn_us = w->now_us;
     plan_lanes(n);
     net_node_changed(w, n->number);
 }
 
+void node_halt(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, uint64_t seed)
+{
+    static const char *const words[] = {"stops", "is killed", "loses power"};
+
+    world_note(n->world, n->number, words[how], mode, 0);
+    n->is_dying = how != END_STOP;
+    finish_applied(n);
+    if (how == END_STOP)
+        host_stop(n->host, work);
+    else if (how == END_KILL)
+        host_kill(n->host);
+    else
+        host_power_cut(n->host, mode, seed);
+    n->is_dying = false;
+}
+
 void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, uint64_t for_us)
 {
     struct world *w = n->world;
-    struct list *link;
 
     if (n->loses_power && how != END_POWER) {
         how = END_POWER; /* now at the latest */
         mode = n->mode;
     }
-    world_note(w, n->number,
-               how == END_STOP   ? "stops"
-               : how == END_KILL ? "is killed"
-                                 : "loses power",
-               mode, for_us);
-    n->is_dying = how != END_STOP;
-    while ((link = list_pop(&n->applied)) != NULL) {
-        struct apply_job *job = container_of(link, struct apply_job, link);
-
-        job->done(job);
-    }
-    if (how == END_STOP)
-        host_stop_with(n->host, work);
-    else if (how == END_KILL)
-        host_kill(n->host);
-    else
-        host_power_cut(n->host, mode, rng_next(&w->rng));
-    n->is_dying = false;
+    node_halt(n, how, mode, how == END_POWER ? rng_next(&w->rng) : 0);
     n->next_us = n->turn_us = NEVER;
     n->starts_us = w->now_us + for_us;
-    look_in(n, for_us);
+    node_look_later(n, for_us);
     net_node_changed(w, n->number);
 }
 
@@ -323,17 +355,14 @@ struct node *node_new(struct world *w, uint32_t number)
     n->host = &w->hosts[number];
     host_init(n->host, w->plan->settings.in_memory != 0);
     n->host->owner = n;
-    n->host->entry_version = KV_COMMAND_VERSION;
     host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;
 }
 
 void node_free(struct node *n)
 {
-    if (node_is_up(n)) {
-        n->is_dying = true;
-        node_end(n, END_STOP, FS_MEM_KEEP_ALL, 0);
-    }
+    if (node_is_up(n))
+        node_halt(n, END_STOP, FS_MEM_KEEP_ALL, 0);
     losses_free(n);
     host_fini(n->host);
     free(n);

@@ -3,156 +3,78 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <cmocka.h>
 
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
-#include "kv/snapshot.h"
-
-static struct host *node_of(void *ctx)
-{
-    return ctx;
-}
+#include "world.h"
 
 static struct replicas *all_of(const struct host *n)
 {
-    return n->owner;
+    return node_of(n)->world->hand;
 }
 
-static uint32_t number_of(const struct host *n)
+/* The switches of the test decide what becomes of a frame, where under a plan chance does. */
+static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const struct buf *payload)
 {
-    return (uint32_t)(n - all_of(n)->nodes);
-}
-
-/* --- what the node would do for its replica --- */
-
-static struct replicas_frame *frame_at(struct replicas *all, uint32_t i)
-{
-    return &all->frames[(all->first + i) % FRAMES_MAX];
-}
-
-static void push_frame(struct replicas *all, uint32_t from, uint32_t to, enum frame_type type,
-                       const struct buf *payload)
-{
-    struct replicas_frame *frame = frame_at(all, all->used++), *before;
-
-    assert_true(all->used < FRAMES_MAX);
-    *frame = (struct replicas_frame){.from = from, .to = to, .type = (uint8_t)type};
-    frame->payload = blob_try((uint32_t)payload->len);
-    memcpy(frame->payload->bytes, payload->data, payload->len);
-    if (all->damages[type])
-        frame->payload->bytes[payload->len - 1] ^= 1;
-    for (uint32_t i = all->used - 1; all->swaps[type] && i > 0; i--) {
-        before = frame_at(all, i - 1);
-        if (before->payload != NULL && before->from == from && before->to == to &&
-            before->type == type) {
-            struct blob *payload_before = before->payload;
-
-            before->payload = frame->payload;
-            frame->payload = payload_before;
-            return;
-        }
-    }
-}
-
-/* What a test makes up may name members that are not there. */
-static bool is_reachable(void *ctx, raft_id peer)
-{
-    const struct replicas *all = all_of(ctx);
-
-    return peer >= 1 && peer <= all->count && all->nodes[peer - 1].replica != NULL;
-}
-
-static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct buf *payload)
-{
-    struct host *n = node_of(ctx);
-    struct replicas *all = all_of(n);
+    struct node *n = node_of(ctx);
+    struct replicas *all = all_of(ctx);
+    uint32_t to = (uint32_t)peer - 1;
 
     assert_true((int)type < (int)FRAME_TYPES);
-    if (!is_reachable(ctx, to) || all->refuses[type])
+    if (!net_ops.is_reachable(ctx, peer) || n->is_dying || all->refuses[type])
         return false;
+    check_frame(n, to, type, payload);
     all->sent[type]++;
     if (payload->len > all->longest[type])
         all->longest[type] = payload->len;
-    if (all->cut[number_of(n)][to - 1] || all->drops[type])
+    if (all->cut[n->number][to] || all->drops[type])
         return true;
-    for (int i = 0; i <= (int)all->doubles[type]; i++)
-        push_frame(all, number_of(n), (uint32_t)to - 1, type, payload);
-    return true;
-}
+    for (int i = 0; i <= (int)all->doubles[type]; i++) {
+        bool is_late = all->swaps[type] && all->sent[type] % 8 == 0;
+        struct blob *posted = net_post(n, to, type, payload, all->now_us + is_late);
 
-static void storage_damaged(void *ctx)
-{
-    struct host *n = node_of(ctx);
-
-    if (!n->may_be_damaged)
-        fail_msg("the storage of node %u is damaged", number_of(n));
-}
-
-static void begin_anew(void *ctx)
-{
-    node_of(ctx)->is_damaged = true;
-}
-
-static const struct replica_ops ops = {.send = send_frame,
-                                       .is_reachable = is_reachable,
-                                       .apply = host_apply,
-                                       .remember = host_remember,
-                                       .storage_damaged = storage_damaged,
-                                       .begin_anew = begin_anew};
-
-/* Connections begin with greetings. */
-static void greet(struct replicas *all, uint32_t number)
-{
-    for (uint32_t i = 0; i < all->count; i++) {
-        struct host *a = &all->nodes[number], *b = &all->nodes[i];
-
-        if (i == number || b->replica == NULL)
-            continue;
-        replica_remembered(a->replica, &b->remembers[number]);
-        replica_remembered(b->replica, &a->remembers[i]);
+        if (all->damages[type])
+            posted->bytes[payload->len - 1] ^= 1;
     }
-}
-
-static void run_apply(struct host *n, struct apply_job *job)
-{
-    host_work(n, job);
-    job->done(job);
-}
-
-static void configure(const struct replicas *all, uint32_t number, struct replica_config *c)
-{
-    *c = host_config(number, all->log_size);
-    c->ops = &ops;
-    c->members = all->members;
-    c->members_count = all->count;
-    c->segment_bytes = all->segment_size;
-    c->log_catch_up_bytes = all->catch_up_size;
-    c->snapshot_interval_us = all->snapshot_interval_us;
-    c->check_interval_us = all->check_interval_us;
-    c->check_bytes = all->check_bytes;
+    return true;
 }
 
 /* --- starts and ends --- */
 
+/* Connections with all nodes that run are made or lost at once. */
+static void change_links(struct replicas *all, uint32_t number,
+                         void (*change)(struct world *w, uint32_t from, uint32_t to))
+{
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (i != number && all->nodes[i].replica != NULL) {
+            change(all->world, i, number);
+            change(all->world, number, i);
+        }
+    }
+}
+
 int replicas_try_start(struct replicas *all, uint32_t number, struct dkv_error *err)
 {
-    struct replica_config config;
+    struct node *n = all->world->nodes[number];
+    struct replica_config config = node_config(n, all->log_size);
     int status;
 
-    configure(all, number, &config);
+    config.ops = &all->ops;
+    config.segment_bytes = all->segment_size;
+    config.log_catch_up_bytes = all->catch_up_size;
+    config.snapshot_interval_us = all->snapshot_interval_us;
+    config.check_interval_us = all->check_interval_us;
+    config.check_bytes = all->check_bytes;
     if (all->adapt != NULL)
         all->adapt(all, number, &config);
-    status =
-        host_start(&all->nodes[number], &config, all->now_us, all->now_us * 31 + number + 1, err);
+    status = node_boot(n, &config, all->now_us * 31 + number + 1, err);
     if (status != DKV_OK)
         return exit_code_of(status);
-    greet(all, number);
+    change_links(all, number, net_connect);
     return 0;
 }
 
@@ -164,18 +86,6 @@ void replicas_start(struct replicas *all, uint32_t number)
         fail_msg("%s", err.text);
 }
 
-static void drop_frames(struct replicas *all, uint32_t number)
-{
-    for (uint32_t i = 0; i < all->used; i++) {
-        struct replicas_frame *frame = &all->frames[(all->first + i) % FRAMES_MAX];
-
-        if (frame->payload != NULL && (frame->to == number || frame->from == number)) {
-            blob_unref(frame->payload);
-            frame->payload = NULL;
-        }
-    }
-}
-
 static void end_lasting(struct host *n)
 {
     if (n->lasting != NULL)
@@ -183,48 +93,26 @@ static void end_lasting(struct host *n)
     n->lasting = NULL;
 }
 
-static void end(struct replicas *all, uint32_t number, void (*how)(struct host *n, const void *ctx),
-                const void *ctx)
+static void end(struct replicas *all, uint32_t number, enum node_end how,
+                enum fs_mem_crash_mode mode, uint64_t seed)
 {
     struct host *n = &all->nodes[number];
 
     end_lasting(n);
-    how(n, ctx);
+    node_halt(node_of(n), how, mode, seed);
     n->is_disk_slow = n->is_storage_slow = n->is_storage_away = n->is_snapshot_slow = false;
-    drop_frames(all, number);
-    for (uint32_t i = 0; i < all->count; i++) {
-        if (all->nodes[i].replica != NULL)
-            replica_peer_lost(all->nodes[i].replica, REPLICA_ID(number));
-    }
-}
-
-static void stop(struct host *n, const void *ctx)
-{
-    (void)ctx;
-    host_stop(n);
+    change_links(all, number, net_disconnect);
 }
 
 void replicas_kill(struct replicas *all, uint32_t number)
 {
-    end(all, number, stop, NULL);
-}
-
-struct power_cut {
-    enum fs_mem_crash_mode mode;
-    uint64_t seed;
-};
-
-static void lose_power(struct host *n, const void *ctx)
-{
-    const struct power_cut *cut = ctx;
-
-    host_power_cut(n, cut->mode, cut->seed);
+    end(all, number, END_STOP, FS_MEM_KEEP_ALL, 0);
 }
 
 void replicas_power_cut(struct replicas *all, uint32_t number, enum fs_mem_crash_mode mode,
                         uint64_t seed)
 {
-    end(all, number, lose_power, &(struct power_cut){mode, seed});
+    end(all, number, END_POWER, mode, seed);
 }
 
 void replicas_begin_anew(struct replicas *all, uint32_t number)
@@ -249,7 +137,7 @@ void replicas_save(struct replicas *all, uint32_t number, struct host_copy *copy
 
 void replicas_put_back(struct replicas *all, uint32_t number, struct host_copy *copy)
 {
-    host_put_back(&all->nodes[number], copy);
+    losses_put_back(all->world->nodes[number], copy);
 }
 
 static struct replicas *new_replicas(uint32_t count, bool is_in_memory)
@@ -262,12 +150,15 @@ static struct replicas *new_replicas(uint32_t count, bool is_in_memory)
     all->check_bytes = 4 << 20;
     all->catch_up_size = 2 * LOG_SIZE;
     all->count = count;
-    all->now_us = 1000 * 1000;
-    for (uint32_t i = 0; i < count; i++) {
-        all->members[i] = host_member(i);
-        host_init(&all->nodes[i], is_in_memory);
-        all->nodes[i].owner = all;
-    }
+    all->ops = net_ops;
+    all->ops.send = send_frame;
+    all->plan = (struct plan){.profile = "by hand",
+                              .settings = {.nodes = count, .in_memory = is_in_memory}};
+    all->world = world_open(&all->plan, false);
+    all->world->hand = all;
+    all->nodes = all->world->hosts;
+    all->members = all->world->members;
+    replicas_set_clock(all, 1000 * 1000);
     for (uint32_t i = 0; i < count; i++)
         replicas_start(all, i);
     return all;
@@ -288,9 +179,14 @@ void replicas_free(struct replicas *all)
     for (uint32_t i = 0; i < all->count; i++) {
         if (all->nodes[i].replica != NULL)
             replicas_kill(all, i);
-        host_fini(&all->nodes[i]);
     }
+    world_close(all->world);
     free(all);
+}
+
+void replicas_skip_checks(struct replicas *all, unsigned groups)
+{
+    all->world->skipped |= groups;
 }
 
 void replicas_cut(struct replicas *all, uint32_t n, bool is_cut)
@@ -315,7 +211,7 @@ static bool stands_still(const struct host *n, int queue)
 static bool work(struct host *n, int queue)
 {
     unsigned closed = n->store->snapshots_closed;
-    bool any = env_test_work(&n->e, (enum env_queue)queue);
+    bool any = node_work(node_of(n), (enum env_queue)queue);
 
     if (n->is_snapshot_slow && n->lasting == NULL && n->store->snapshots_closed != closed) {
         n->lasting = n->e.finished.prev;
@@ -325,6 +221,15 @@ static bool work(struct host *n, int queue)
     return any;
 }
 
+static void run_all_jobs(struct host *n)
+{
+    for (int rounds = 0; rounds == 0 || env_test_finish(&n->e); rounds++) {
+        assert_true(rounds < 100000);
+        for (int queue = 0; queue < ENV_QUEUE_COUNT; queue++)
+            (void)work(n, queue);
+    }
+}
+
 static void run_jobs(struct host *n)
 {
     if (n->is_disk_slow)
@@ -332,7 +237,7 @@ static void run_jobs(struct host *n)
     if (!n->is_snapshot_slow)
         end_lasting(n);
     if (!all_of(n)->is_jittery && !n->is_background_slow && !n->is_snapshot_slow) {
-        env_test_run(&n->e);
+        run_all_jobs(n);
         return;
     }
     for (int queue = 0; queue < ENV_QUEUE_COUNT; queue++) {
@@ -351,7 +256,6 @@ static bool is_down(const struct host *n)
 static bool turn(struct host *n)
 {
     bool any = false;
-    struct list *link;
 
     if (is_down(n))
         return false;
@@ -359,31 +263,28 @@ static bool turn(struct host *n)
     if (is_down(n))
         return true;
     assert_int_equal(n->e.exit_code, 0);
-    while (!n->is_storage_slow && !chance(all_of(n), 3) && (link = list_pop(&n->applies)) != NULL) {
-        run_apply(n, container_of(link, struct apply_job, link));
+    while (!n->is_storage_slow && !chance(all_of(n), 3) && !list_is_empty(&n->applies)) {
+        struct apply_job *job = node_apply(node_of(n));
+
+        job->done(job);
         any = true;
         if (chance(all_of(n), 10))
             host_sync_storage(n); /* as a group commit would */
     }
-    replica_turn(n->replica);
+    all_of(n)->world->events++;
+    node_turn(node_of(n));
     return any || replica_deadline_us(n->replica) == 0;
 }
 
 static bool deliver(struct replicas *all)
 {
-    uint32_t count = all->used;
+    uint32_t count = all->world->heap_count;
 
     for (uint32_t i = 0; i < count; i++) {
-        struct replicas_frame frame = all->frames[all->first];
+        struct event frame = world_pop(all->world);
 
-        all->first = (all->first + 1) % FRAMES_MAX;
-        all->used--;
-        if (frame.payload == NULL)
-            continue;
-        if (all->nodes[frame.to].replica != NULL)
-            replica_frame(all->nodes[frame.to].replica, REPLICA_ID(frame.from), frame.type,
-                          frame.payload);
-        blob_unref(frame.payload);
+        all->world->events++;
+        net_deliver(all->world, &frame);
     }
     return count > 0;
 }
@@ -419,15 +320,20 @@ void replicas_settle(struct replicas *all)
         assert_true(rounds < 10000);
 }
 
+void replicas_set_clock(struct replicas *all, uint64_t now_us)
+{
+    all->now_us = all->world->now_us = now_us;
+    for (uint32_t i = 0; i < all->count; i++)
+        node_touch(all->world->nodes[i]);
+}
+
 void replicas_run(struct replicas *all, uint64_t us)
 {
     uint64_t end = all->now_us + us;
 
     replicas_settle(all);
     while (all->now_us < end) {
-        all->now_us += T_US / 40;
-        for (uint32_t i = 0; i < all->count; i++)
-            all->nodes[i].e.now_us = all->now_us;
+        replicas_set_clock(all, all->now_us + T_US / 40);
         replicas_settle(all);
     }
 }

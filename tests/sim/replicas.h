@@ -1,22 +1,20 @@
-/* Up to three real replicas in one process: a virtual clock, disks in memory, storage that applies
- * at once, and frames that travel when the test says so.  The node's own code runs, all of it that
- * is pure; only the loop, the sockets and the plugins are not there. */
+/* The world of the simulator (world.h) with up to three nodes, driven by hand: time passes, jobs run and
+ * frames arrive when the test says so.  The invariants are checked after every event, and the first one
+ * that does not hold ends the program. */
 #ifndef TESTS_REPLICAS_H
 #define TESTS_REPLICAS_H
 
 #include "base/buf.h"
 #include "host.h"
+#include "plan.h"
 
-enum { REPLICAS_MAX = 3, FRAMES_MAX = 4096, FRAME_TYPES = 32 };
+enum { REPLICAS_MAX = 3, FRAME_TYPES = 32 };
 #define LOG_SIZE ((uint64_t)16 << 10) /* a longer log is cut */
 
-struct replicas_frame {
-    uint32_t from, to;
-    uint8_t type;
-    struct blob *payload;
-};
-
 struct replicas {
+    struct world *world;
+    struct plan plan; /* has settings only */
+    struct replica_ops ops;
     bool is_in_memory;          /* storage forgets when its node is killed */
     bool is_jittery;            /* a turn does some of what it could do, by chance */
     struct rng rng;             /* of the jitter */
@@ -26,20 +24,18 @@ struct replicas {
     uint64_t segment_size;      /* likewise; 256 KiB at first */
     uint64_t snapshot_interval_us;
     uint64_t catch_up_size; /* log kept for who is behind, likewise; 2 * LOG_SIZE at first */
-    uint64_t now_us;
+    uint64_t now_us;        /* shows the clock of the world, which replicas_set_clock moves */
     uint32_t count;
-    struct host nodes[REPLICAS_MAX];
-    struct replica_member members[REPLICAS_MAX];
-    struct replicas_frame frames[FRAMES_MAX]; /* under way, a ring */
-    uint32_t first, used;
+    struct host *nodes;             /* those of the world */
+    struct replica_member *members; /* likewise */
     /* Changes what a start is given; NULL: nothing. */
     void (*adapt)(struct replicas *all, uint32_t n, struct replica_config *config);
-    bool cut[REPLICAS_MAX][REPLICAS_MAX]; /* from, to: frames vanish, nobody is told */
+    bool cut[REPLICAS_MAX][REPLICAS_MAX]; /* from, to: frames vanish, and no node notices */
     bool drops[FRAME_TYPES];              /* frames of this type vanish */
     bool refuses[FRAME_TYPES];            /* cannot be sent: the connection is made anew */
     bool doubles[FRAME_TYPES];            /* arrive twice */
     bool damages[FRAME_TYPES];            /* their last byte changes on the way */
-    bool swaps[FRAME_TYPES];              /* overtake the one before, of the same two nodes */
+    bool swaps[FRAME_TYPES];              /* every eighth is overtaken by those behind it */
     unsigned sent[FRAME_TYPES];
     size_t longest[FRAME_TYPES]; /* payload */
 };
@@ -48,6 +44,8 @@ struct replicas {
 struct replicas *replicas_new(uint32_t count);
 struct replicas *replicas_new_in_memory(uint32_t count);
 void replicas_free(struct replicas *all);
+/* From now on these groups of invariants (enum check_group) are not checked. */
+void replicas_skip_checks(struct replicas *all, unsigned groups);
 void replicas_start(struct replicas *all, uint32_t n);
 /* A start that may be refused: then it answers the exit code, err says why, and the node does not run;
  * 0: it runs. */
@@ -71,6 +69,7 @@ void replicas_cut(struct replicas *all, uint32_t n, bool is_cut); /* from all ot
 bool replicas_step(struct replicas *all);
 /* All that can happen now; time stands still. */
 void replicas_settle(struct replicas *all);
+void replicas_set_clock(struct replicas *all, uint64_t now_us); /* and nothing else happens */
 void replicas_run(struct replicas *all, uint64_t us);
 uint32_t replicas_leader(struct replicas *all); /* waits for one */
 struct node_view replicas_view(const struct replicas *all, uint32_t n);
@@ -94,6 +93,8 @@ void replicas_delete(struct replicas *all, uint32_t n, struct client_write *w, c
 struct client_read {
     struct request_barrier barrier;
     unsigned done;
+    struct node *node;
+    raft_index since; /* it must see all entries up to here */
 };
 /* It may wait for that long; 0 for as long as any request. */
 void replicas_read_within(struct replicas *all, uint32_t n, struct client_read *r,

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "kv/command.h"
+#include "world.h"
 
 struct node_view replicas_view(const struct replicas *all, uint32_t n)
 {
@@ -111,14 +112,20 @@ void replicas_delete(struct replicas *all, uint32_t n, struct client_write *w, c
 
 static void read_done(struct request *request)
 {
-    container_of(request, struct client_read, barrier.head)->done++;
+    struct client_read *r = container_of(request, struct client_read, barrier.head);
+
+    r->done++;
+    if (request->status == DKV_OK)
+        check_read(r->node, r->since);
 }
 
 void replicas_read_within(struct replicas *all, uint32_t n, struct client_read *r,
                           uint64_t wait_max_us)
 {
     *r = (struct client_read){.barrier = {.head = {.kind = REQUEST_BARRIER, .done = read_done},
-                                          .wait_max_us = wait_max_us}};
+                                          .wait_max_us = wait_max_us},
+                              .node = all->world->nodes[n],
+                              .since = ledger_applied(all->world)};
     list_init(&r->barrier.head.link);
     replica_ask(all->nodes[n].replica, &r->barrier.head);
 }

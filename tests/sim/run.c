@@ -34,17 +34,17 @@ static void log_line(void *ctx, enum log_level level, const char *line)
 void run_here(const struct plan *plan, bool is_verbose)
 {
     double began = cpu_s();
-    struct world *w = world_new(plan, is_verbose);
+    struct world *w = world_open(plan, is_verbose);
 
     log_capture(log_line, w);
-    world_run(w);
+    world_follow_plan(w);
     printf("settled: trace %016" PRIx64 " events %" PRIu64 " writes %" PRIu64 " reads %" PRIu64
            " elections %" PRIu64 " changes %" PRIu64 " faults %" PRIu64 " cpu %.6f unknown %" PRIu64
            " refused %" PRIu64 " starts %" PRIu64 " snapshots %" PRIu64 "\n",
            w->trace, w->events, w->totals.writes, w->totals.reads, w->totals.elections,
            w->totals.changes, w->totals.faults, cpu_s() - began, w->totals.unknown,
            w->totals.refused, w->totals.starts, w->totals.snapshots);
-    world_free(w);
+    world_close(w);
     log_capture(NULL, NULL);
 }
 

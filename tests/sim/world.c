@@ -46,6 +46,8 @@ void world_fail(struct world *w, uint32_t node, const char *fmt, ...)
     va_end(ap);
     printf(" [n%u at %" PRIu64 ".%06" PRIu64 " s, %s seed %" PRIu64 "]\n", node + 1,
            w->now_us / 1000000, w->now_us % 1000000, w->plan->profile, w->plan->settings.seed);
+    if (w->hand != NULL)
+        printf("If the test forges frames, files or content, see replicas_skip_checks.\n");
     (void)fflush(stdout);
     _Exit(1);
 }
@@ -71,7 +73,7 @@ void world_push(struct world *w, struct event event)
     w->heap[i] = event;
 }
 
-static struct event pop(struct world *w)
+struct event world_pop(struct world *w)
 {
     struct event top = w->heap[0], last = w->heap[--w->heap_count];
     uint32_t i = 0;
@@ -158,7 +160,7 @@ static void run_until(struct world *w, uint64_t end_us, bool (*is_over)(struct w
             w->now_us = at_us;
         w->events++;
         if (event_us <= n->next_us) {
-            struct event event = pop(w);
+            struct event event = world_pop(w);
 
             carry_out(w, &event);
         } else {
@@ -208,15 +210,19 @@ static void settle(struct world *w)
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
 }
 
-void world_run(struct world *w)
+void world_follow_plan(struct world *w)
 {
+    for (uint32_t i = 0; i < w->count; i++)
+        node_start(w->nodes[i]);
+    clients_new(w);
+    push_item(w, 0);
     run_until(w, w->plan->settings.seconds * 1000000, NULL);
     settle(w);
 }
 
 /* --- birth and death --- */
 
-struct world *world_new(const struct plan *plan, bool is_verbose)
+struct world *world_open(const struct plan *plan, bool is_verbose)
 {
     struct world *w = xcalloc(1, sizeof(*w));
 
@@ -232,24 +238,21 @@ struct world *world_new(const struct plan *plan, bool is_verbose)
         w->members[i] = host_member(i);
         w->nodes[i] = node_new(w, i);
     }
-    for (uint32_t i = 0; i < w->count; i++)
-        node_start(w->nodes[i]);
-    clients_new(w);
-    push_item(w, 0);
     return w;
 }
 
-void world_free(struct world *w)
+void world_close(struct world *w)
 {
     for (uint32_t i = 0; i < w->count; i++)
         node_free(w->nodes[i]);
     while (w->heap_count > 0) {
-        struct event event = pop(w);
+        struct event event = world_pop(w);
 
         if (event.payload != NULL)
             blob_unref(event.payload);
     }
-    clients_free(w);
+    if (w->clients != NULL)
+        clients_free(w);
     members_free(w);
     ledger_free(w);
     past_free(w);

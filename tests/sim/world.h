@@ -1,6 +1,8 @@
-/* A deterministic world of whole replicas: time jumps from event to event, frames travel, disks work, clients
- * ask, and what a plan says goes wrong.  After every event the invariants are checked (check.c, ledger.c);
- * the first that does not hold ends the process with its name, the seed and what happened last.
+/* A deterministic world of whole replicas: one clock, one network, the nodes, and the invariants, which are
+ * checked after every event (check.c, past.c, ledger.c).  The first one that does not hold ends the run.
+ *
+ * There are two ways to drive it.  With world_follow_plan a plan says what goes wrong, and chance decides how long
+ * frames and jobs take.  With replicas.h a unit test decides all that by hand.
  *
  * Single-threaded.  One plan makes one run, byte for byte; `trace` is its fingerprint. */
 #ifndef SIM_WORLD_H
@@ -116,6 +118,8 @@ struct clients;
 
 struct world {
     const struct plan *plan;
+    struct replicas *hand; /* the unit test that drives it; NULL: the plan does */
+    unsigned skipped;      /* enum check_group */
     struct rng rng;
     uint64_t now_us, trace, events, turns;
     bool is_verbose;
@@ -145,15 +149,15 @@ struct world {
     uint32_t changes_count;
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
-        uint64_t faults, changes, elections, starts, frames, snapshots, writes, reads, unknown,
-            refused;
+        uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
     } totals;
 };
 
-struct world *world_new(const struct plan *plan, bool is_verbose);
+/* Borrows the plan.  No node runs yet. */
+struct world *world_open(const struct plan *plan, bool is_verbose);
 /* Faults as planned, then everything heals and has to settle.  Returns only if all was right. */
-void world_run(struct world *w);
-void world_free(struct world *w);
+void world_follow_plan(struct world *w);
+void world_close(struct world *w);
 
 /* --- for the parts of the world --- */
 
@@ -161,6 +165,12 @@ void world_free(struct world *w);
 _Noreturn void world_fail(struct world *w, uint32_t node, const char *fmt, ...) DKV_PRINTF(3, 4);
 void world_note(struct world *w, uint32_t node, const char *what, uint64_t a, uint64_t b);
 void world_push(struct world *w, struct event event);
+struct event world_pop(struct world *w); /* the earliest; there is one */
+/* Without one history, disks and content have nothing to be compared with. */
+static inline bool world_checks(const struct world *w, enum check_group group)
+{
+    return (w->skipped & (group | CHECK_HISTORY)) == 0;
+}
 static inline uint64_t world_chance(struct world *w, uint64_t bound)
 {
     return bound == 0 ? 0 : rng_below(&w->rng, bound);
@@ -173,18 +183,33 @@ static inline struct node *node_of(const struct host *h)
 }
 struct node *node_new(struct world *w, uint32_t number);
 void node_free(struct node *n);
-void node_start(struct node *n);
-void node_touch(struct node *n);   /* before it is asked anything: its clock */
-void node_touched(struct node *n); /* after: it turns soon */
-void node_step(struct node *n);    /* what is due */
-enum node_end { END_STOP, END_KILL, END_POWER };
-void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, uint64_t for_us);
 bool node_is_up(const struct node *n);
+void node_touch(struct node *n); /* before it is asked anything: its clock */
+struct replica_config node_config(const struct node *n, uint64_t log_bytes);
+/* The events of a node, each with its checks.  node_boot answers as host_start does. */
+int node_boot(struct node *n, const struct replica_config *config, uint64_t seed,
+              struct dkv_error *err);
+bool node_work(struct node *n, enum env_queue queue); /* false: no job waits there */
+struct apply_job *node_apply(struct node *n); /* the first job of the storage, but not its done() */
+void node_turn(struct node *n);
+enum node_end { END_STOP, END_KILL, END_POWER };
+void node_halt(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, uint64_t seed);
+/* Under a plan these choose the time of those events. */
+void node_start(struct node *n);
+void node_touched(struct node *n); /* after it was asked something: it turns soon */
+void node_step(struct node *n);    /* what is due */
+void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, uint64_t for_us);
+void node_look_later(struct node *n, uint64_t in_us);
 void node_look(struct node *n); /* faults that end, starts that are due */
 
 /* net.c */
 extern const struct replica_ops net_ops;
+/* Answers the copy of the payload that will arrive, which the caller borrows. */
+struct blob *net_post(struct node *from, uint32_t to, enum frame_type type,
+                      const struct buf *payload, uint64_t at_us);
 void net_deliver(struct world *w, struct event *frame);
+void net_connect(struct world *w, uint32_t from, uint32_t to);
+void net_disconnect(struct world *w, uint32_t from, uint32_t to);
 void net_look(struct world *w, uint32_t from, uint32_t to);
 void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us);
 void net_node_changed(struct world *w, uint32_t n); /* it came or went */
@@ -206,6 +231,7 @@ bool losses_decide(struct node *n);
 void losses_carry_out(struct node *n, enum plan_verb verb);
 bool losses_are_open(struct world *w);            /* nobody else may end or be cut off now */
 bool losses_need_operator(const struct world *w); /* the cluster is right to wait */
+void losses_put_back(struct node *n, struct host_copy *copy); /* takes it */
 void losses_free(struct node *n);
 
 /* clients.c */
@@ -263,8 +289,8 @@ const struct raft *core_of(const struct node *n);
 void check_turn(struct node *n);
 void check_commit(struct node *n); /* a part of it: the ledger hears what is committed */
 void check_start(struct node *n);
-void check_frame(struct node *n, uint32_t to, const struct buf *payload);
-void check_entry_answer(struct node *n, const struct buf *payload);
+void check_frame(struct node *n, uint32_t to, enum frame_type type, const struct buf *payload);
+void check_read(struct node *n, raft_index since); /* since: ledger_applied when it was asked */
 bool check_is_settled(struct world *w);
 void check_tell(struct world *w); /* for people: how the nodes are */
 

@@ -25,6 +25,7 @@ struct trio harm_begin(struct replicas *all)
 {
     uint32_t leader;
 
+    replicas_skip_checks(all, CHECK_DISKS);
     all->log_size = 4 << 20;
     all->segment_size = 128 << 10;
     harm_kill_all(all);

@@ -19,7 +19,8 @@ static struct {
 
 static void adapt(struct replicas *all, uint32_t n, struct replica_config *config)
 {
-    all->nodes[n].entry_version = 2; /* members can change */
+    if (dirs.alone_term[n] != 0) /* The operator gives up what a majority has promised. */
+        replicas_skip_checks(all, CHECK_HISTORY);
     config->alone_term = dirs.alone_term[n];
     if (n == 0 || n != dirs.joiner)
         return;

@@ -215,6 +215,7 @@ static void begin(struct flips *f, struct replicas *all)
     replicas_kill(all, 0);
     f->disk = all->nodes[0].fs;
     f->lab = replicas_new_in_memory(all->count);
+    replicas_skip_checks(f->lab, CHECK_HISTORY); /* Its disks come from another world. */
     f->lab->segment_size = SEGMENT;
     for (uint32_t i = 0; i < all->count; i++)
         replicas_kill(f->lab, i);
@@ -289,6 +290,7 @@ static void test_one_of_three_is_repaired_without_a_hand(void **state)
     assert_answer(&w, DKV_OK);
     begin(&f, all);
     harm_kill_all(all);
+    replicas_skip_checks(all, CHECK_HISTORY); /* All disks go back in time for each bit. */
     f.cluster = all;
     flip_all(&f, sums);
     assert_true(sums[RECOVERS] > 10);

@@ -254,6 +254,7 @@ static void test_of_two_nodes_the_one_that_lost_a_key_finds_out(void **state)
     write_many(all, leader, 1);
     run(all, SECOND_US);
     all->nodes[leader].may_be_damaged = true;
+    replicas_skip_checks(all, CHECK_CONTENT);
     fake_store_forget_one(all->nodes[leader].store);
     write_many(all, leader, 1);
     assert_repaired(all, leader, 1);

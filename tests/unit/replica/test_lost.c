@@ -197,6 +197,7 @@ static void test_who_alone_has_a_committed_entry_ends_and_keeps_it(void **state)
     }
     put(all, leader, "lost", "v");
     replicas_run(all, T_US);
+    replicas_skip_checks(all, CHECK_HISTORY); /* A majority will forget a committed entry. */
     for (uint32_t n = 0; n < 3; n++)
         replicas_kill(all, n);
     for (uint32_t n = 0; n < 3; n++) {
@@ -250,6 +251,7 @@ static void test_a_cluster_with_torn_ends_starts_by_itself(void **state)
     replicas_run(all, T_US);
     replicas_write(all, leader, &w, "b", "the-torn-value");
     replicas_settle(all);
+    replicas_skip_checks(all, CHECK_HISTORY); /* The tear is forged after the entry is committed. */
     for (uint32_t n = 0; n < 3; n++) {
         replicas_power_cut(all, n, FS_MEM_KEEP_ALL, 1);
         rot(all->nodes[n].fs, "the-torn-value");

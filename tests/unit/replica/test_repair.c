@@ -169,6 +169,7 @@ static void test_r_d3_without_any_copy_only_an_operator_goes_on(void **state)
 
     alone_term = replicas_view(all, t.a).term + 1;
     all->adapt = go_on_alone;
+    replicas_skip_checks(all, CHECK_HISTORY); /* The operator gives up committed entries. */
     harm_kill_all(all);
     replicas_start(all, t.a);
     assert_int_equal(replicas_leader(all), t.a);

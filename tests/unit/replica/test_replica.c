@@ -79,9 +79,7 @@ static void step_until_elected(struct replicas *all, uint32_t n)
         if (replicas_step(all))
             continue;
         assert_true(all->now_us < 100 * T_US);
-        all->now_us += T_US / 40;
-        for (uint32_t i = 0; i < all->count; i++)
-            all->nodes[i].e.now_us = all->now_us;
+        replicas_set_clock(all, all->now_us + T_US / 40);
     }
 }
 

@@ -410,6 +410,7 @@ struct witness *witness_new(struct replicas *all, uint32_t n, unsigned most)
 
     *w = (struct witness){.all = all, .node = n, .most = most, .marks_changed = true};
     w->lab = all->is_in_memory ? replicas_new_in_memory(all->count) : replicas_new(all->count);
+    replicas_skip_checks(w->lab, CHECK_HISTORY); /* Its disks come from another world. */
     w->lab->segment_size = all->segment_size;
     for (uint32_t i = 0; i < all->count; i++)
         replicas_kill(w->lab, i);
