@@ -28,5 +28,5 @@ tests_blackbox_switch_SOURCES = tests/blackbox/switch.c
 tests_blackbox_switch_LDADD = $(CORE_LIBS)
 tests_blackbox_fault_SOURCES = tests/blackbox/fault.c
 dist_check_SCRIPTS += tests/blackbox/quick.sh
-EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/nemeses.sh \
+EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.sh tests/blackbox/nemeses.sh \
     tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/bad_memory.c

@@ -2,11 +2,9 @@
 # A cluster whose nodes have a network namespace each, behind a switch that can do harm. Sourced by run.
 #
 # Node N has the address 198.18.0.N; the clients, and this shell, have 198.18.0.100. Where the machine allows it,
-# each node has a file system of its own, whose power can be cut.
+# each node has a file system of its own, whose power can be cut: see disks.sh.
 
 faults=$work/faults # what the disk of node N does: $faults/N, see tests/integration/bad_disk.c
-disk_size=256M
-has_disks=0    # so many nodes have one
 has_bad_disk=0 # 1: the disks can be spoilt
 
 # run_in NODE COMMAND...: in its network, in place of this shell or behind &.
@@ -84,23 +82,6 @@ cut_off() {
 others() { # others NODE...
     local i
     for ((i = 1; i <= nodes; i++)); do [[ " $* " == *" $i "* ]] || echo "$i"; done | tr '\n' ' '
-}
-
-# Each node's folder on a file system of its own, if that is possible.
-disks_up() {
-    local i
-    for ((i = 1; i <= nodes; i++)); do
-        mkdir "$work/disk$i"
-        truncate -s "$disk_size" "$work/disk$i.img"
-        {
-            mkfs.ext4 -q -F -m 0 "$work/disk$i.img" && mount_disk "$i" && has_disks=$i
-        } >>"$work/disks.log" 2>&1
-        mkdir -m 700 "$work/disk$i/data" && ln -s "disk$i/data" "$work/n$i"
-    done
-}
-
-mount_disk() {
-    mount -o loop "$work/disk$1.img" "$work/disk$1"
 }
 
 # cluster_up NODES STORAGE...: node N has the Nth of these storages.

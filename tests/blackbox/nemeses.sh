@@ -75,32 +75,50 @@ nemesis_kill_all() { # all nodes are killed at once
     bitten="$nodes nodes"
 }
 
+has_applied() { # has_applied NODE INDEX
+    look "$1" /node && find_in_look applied_index && [ "$found" -ge "$2" ]
+}
+
+# wait_for_writes NODE: until it has applied more writes than all clients can have under way.
+wait_for_writes() {
+    local index
+    index=$(field applied_index "$1") && wait_for 60 has_applied "$1" $((index + 2 * option[clients]))
+}
+
+# A crash may tear the end of a log, and nothing else. Clients would not notice more, because it is repaired.
+count_damage() {
+    cat "$work"/n?.log | grep -acE 'event=(wal\.(damaged|cut|vote_lost)|(snapshot|storage)\.damaged|storage\.lacks_content|digest\.differs)'
+}
+
+has_no_new_damage() { # has_no_new_damage COUNT
+    [ "$(count_damage)" != "$1" ] || return 0
+    add_bite "a node has found damage"
+    return 1
+}
+
 # cut_power NODE...: what they had not synced is lost.
 cut_power() {
     local i
-    for i in "$@"; do "$programs/fault" power-cut "$work/disk$i" || return 1; done
-    for i in "$@"; do ! touch "$work/disk$i/alive" 2>/dev/null || return 1; done
+    for i in "$@"; do disk_off "$i" || return 1; done
     kill_at_once "$@"
     rm -f "$faults"/?
-    for i in "$@"; do
-        umount "$work/disk$i" && mount_disk "$i" || return 1
-    done
+    for i in "$@"; do disk_on "$i" || return 1; done
     bitten="${bitten:+$bitten, then }${*/#/n}"
     restart "$@"
 }
 
 nemesis_power_cut() { # the leader's machine loses its power, then those of all nodes at once while they sync
-    local i
+    local i before
     needs_disks || return 2
-    bitten=
-    cut_power "$(leader)" || return 1
-    # What is acknowledged too early is lost for sure if syncs take long.
-    if needs_bad_disk; then
+    before=$(count_damage)
+    wait_for_writes "$(leader)" && cut_power "$(leader)" || return 1
+    # What is acknowledged too early is lost for sure if syncs take long. But then the cut hardly ever meets a
+    # real write, so every second round goes without.
+    if ((round % 2 == 1)) && needs_bad_disk; then
         for ((i = 1; i <= nodes; i++)); do spoil_disk "$i" slow 100; done
     fi
-    nap 1
     # shellcheck disable=SC2046
-    cut_power $(seq "$nodes")
+    wait_for_writes "$(leader)" && cut_power $(seq "$nodes") && has_no_new_damage "$before"
 }
 
 needs_bad_disk() {
@@ -109,7 +127,7 @@ needs_bad_disk() {
 }
 
 needs_disks() {
-    why="no loop devices with ext4 here"
+    why="no loop devices with $file_system here"
     [ "$has_disks" = "$nodes" ]
 }
 
