@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
 {
@@ -43,6 +44,7 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
     if (status != DKV_OK)
         return status;
     status = fs->ops->write(file, &iov, 1, 0);
+    site_pass("identity.written");
     if (status == DKV_OK && !MUTANT(131))
         status = fs->ops->sync(file);
     closed = fs->ops->close(file);
@@ -50,6 +52,7 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
         status = closed;
     if (status == DKV_OK)
         status = fs->ops->rename(fs, temporary, name);
+    site_pass("identity.renamed");
     return status == DKV_OK && !MUTANT(132) ? fs->ops->sync_dir(fs, ".") : status;
 }
 

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "kv/snapshot_format.h"
 #include "kv/state.h"
 
@@ -366,6 +367,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
         goto done_file;
     }
     status = load_all(file, &l, info, header_len, err);
+    site_pass("install.records_loaded");
     if (status == DKV_OK || MUTANT(71))
         status = commit_restore(l.restore, err);
     else

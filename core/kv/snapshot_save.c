@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "kv/snapshot_format.h"
 
 /* One sync of a large file would hold up those of the log, so it is synced as it grows. */
@@ -160,6 +161,7 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
     dkv_assert(s.sums != NULL);
     (void)XXH3_64bits_reset(s.sums);
     status = save_header(&s, info);
+    site_pass("snapshot.header_written");
     if (status == DKV_OK)
         status = save_records(&s, view, is_cancelled);
     if (status == DKV_OK && (s.keys != info->keys || s.digest.low != info->digest.low ||
@@ -167,6 +169,7 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
         status = DKV_ECORRUPT; /* nobody could use it */
     if (status == DKV_OK)
         status = save_end(&s);
+    site_pass("snapshot.written");
     if (status == DKV_OK && !MUTANT(149))
         status = fs->ops->sync(s.file);
     closed = fs->ops->close(s.file);

@@ -9,6 +9,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/site.h"
 
 enum { LOOK_US = 1000 * 1000 };
 
@@ -130,7 +131,9 @@ static void on_applied(struct apply_job *job)
     replica__note_marks(r, &job->batch);
     r->state = job->state;
     note_room(r, job);
+    site_pass("apply.stored");
     replica__answer_applied(r, &job->batch);
+    site_pass("apply.answered");
     drop_entries(r);
     event.index = r->state.index;
     (void)replica__step(r, &event);
@@ -169,6 +172,7 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
                                              .count = count,
                                              .results = r->entry_results,
                                              .marks = r->entry_marks};
+    site_pass("apply.committed");
     r->is_applying = true;
     r->applying_since_us = r->now_us;
     r->config.ops->apply(r->config.ctx, &r->entries_job);

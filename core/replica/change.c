@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
 
@@ -113,6 +114,7 @@ int replica__propose_change(struct replica *r, const struct raft_change *changes
 
     if (!replica__all_know_changes(r))
         return DKV_ENOTSUP;
+    site_pass("members.accepted");
     event.change.changes = changes;
     event.change.count = count;
     event.change.index_out = &index;

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/site.h"
 #include "replica/internal.h"
 
 static void on_durable(void *ctx, uint64_t ticket)
@@ -14,6 +15,7 @@ static void on_durable(void *ctx, uint64_t ticket)
     struct replica *r = ctx;
     struct raft_event event = {.type = RAFT_PERSISTED};
 
+    site_pass("log.durable");
     (void)replica__now(r);
     event.ticket = ticket;
     (void)replica__step(r, &event);

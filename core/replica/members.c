@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 /* --- what Raft keeps of a member: name, address; since 0.2 maybe u8 1 = stays a learner, u64 whom it replaces --- */
 
@@ -291,7 +292,11 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
     }
     memcpy(r->peers, next, members->count * sizeof(*next));
     r->peers_count = members->count;
+    if (r->members_are_joint)
+        site_pass("joint.ends");
     r->members_are_joint = raft_members_is_joint(members);
+    if (r->members_are_joint)
+        site_pass("joint.begins");
     r->voters_count = 0;
     for (size_t i = 0; i < r->peers_count; i++)
         r->voters_count += !r->peers[i].member.is_learner;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 static void complete(struct request_barrier *barrier, int status)
 {
@@ -91,6 +92,10 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
 
     if (batch == NULL)
         return;
+    if (r->role == RAFT_LEADER)
+        site_pass("leader.read_granted");
+    else
+        site_pass("follower.read_granted");
     while ((node = list_pop(&batch->barriers)) != NULL) {
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 

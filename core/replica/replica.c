@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -115,6 +116,8 @@ static void take_role(struct replica *r, const struct raft_output *out)
     r->role = out->role;
     r->term = out->term;
     r->leader = out->leader;
+    if (r->role == RAFT_LEADER)
+        site_pass("election.won");
     r->members_changed = true;
     if (r->leader != old_leader) {
         r->leader_since_us = r->now_us;
@@ -206,6 +209,8 @@ static void carry_out(struct replica *r, const struct raft_output *out)
         r->transfer_failed = out->transfer_failed;
     replica__log(r, out);
     send_messages(r, out);
+    if (out->members_changed && out->role == RAFT_LEADER)
+        site_pass("members.appended");
     for (uint32_t i = out->dropped_count; i > 0; i--) /* they rise, and the last go first */
         replica__drop_pending(r, out->dropped[i - 1].first, out->dropped[i - 1].term);
     if (out->apply_first != 0)

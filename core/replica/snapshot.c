@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 
@@ -481,6 +482,7 @@ static void restore_done(struct apply_job *job)
     }
     r->state = job->state;
     r->is_restoring = r->storage_is_full = r->lacks_content = false;
+    site_pass("install.restored");
     event.index = s->install.index;
     s->install.index = 0;
     log_info("snapshot", "snapshot.installed", "the leader's snapshot is in place",
@@ -509,6 +511,7 @@ void replica__log_was_reset(struct replica *r)
     /* The one before was at the start, for a storage that was ahead of the log. */
     if (file.index == 0 || wal_is_resetting(r->wal))
         return;
+    site_pass("install.log_reset");
     snapshot__note_startable(r, file.index);
     (void)replica__step(r, &event);
     if (r->is_damaged) { /* nothing is written into it: the next start restores the snapshot */

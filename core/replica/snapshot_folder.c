@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "kv/snapshot.h"
 
 void snapshot__path(char to[SNAPSHOT_PATH_MAX], const struct snapshot_file *file)
@@ -60,11 +61,14 @@ int snapshot__publish(struct fs *fs, const char *temporary, const struct snapsho
     int status;
 
     snapshot__path(path, file);
+    site_pass("snapshot.synced");
     status = fs->ops->rename(fs, temporary, path);
+    site_pass("snapshot.renamed");
     if (status == DKV_OK && !MUTANT(141))
         status = fs->ops->sync_dir(fs, SNAPSHOT_DIR);
     if (status != DKV_OK || read_folder(fs, &folder) != DKV_OK)
         return status;
+    site_pass("snapshot.name_synced");
     for (size_t i = SNAPSHOT_FILES_KEPT; i < folder.count; i++) {
         snapshot__path(path, &folder.files[i]);
         if (folder.files[i].index < keep_from || MUTANT(142))

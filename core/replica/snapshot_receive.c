@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 
@@ -86,6 +87,7 @@ static int finish_file(struct snapshot_receiver *in)
         return status;
     if (in->info->index != in->what.index || in->info->term != in->what.term)
         return dkv_error_set(&in->err, DKV_ECORRUPT, "it is not the one that was announced");
+    site_pass("receive.verified");
     status = snapshot__publish(fs, SNAPSHOT_RECV_TMP, &in->what, in->keep_from);
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "put it in place: %s", status_text(status));
@@ -131,6 +133,7 @@ static void tell_raft(struct replica *r)
     event.snapshot.snapshot_index = in->what.index;
     event.snapshot.snapshot_term = in->what.term;
     event.snapshot.members = members;
+    site_pass("receive.published");
     snapshot__note_newest(r, &in->what);
     answer = replica__step(r, &event);
     raft_status(r->raft, &status);
@@ -177,6 +180,7 @@ static void write_done(struct env_job *job)
         return;
     }
     in->written += len;
+    site_pass("receive.chunk_written");
     if (in->written < in->total)
         acknowledge(r, in->from, in->term, in->what.index, in->written, RELAY_NOT_REFUSED);
     write_next(r);

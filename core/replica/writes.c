@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "kv/command.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
@@ -128,6 +129,7 @@ static void propose_as_leader(struct replica *r)
         pending_push(&r->pending, first + i, term, write);
     }
     phases_note(&r->phases, PHASE_PROPOSED, first + event.propose.count - 1, r->now_us);
+    site_pass("leader.proposed");
     r->needs_turn = r->needs_turn || !list_is_empty(&r->writes_new);
 }
 

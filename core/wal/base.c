@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 #define BASE_TMP WAL__BASE_PATH ".tmp"
@@ -129,6 +130,7 @@ static int write_copy(struct fs_file *file, const struct wal_identity *identity,
     put_u64(at + BASE_FIXED + base->data_len,
             XXH3_64bits_withSeed(at, BASE_FIXED + base->data_len, number));
     status = wal__write(file, at, sizeof(at), number * sizeof(at));
+    site_pass("compact.copy_written");
     return status == DKV_OK && !MUTANT(114) ? file->fs->ops->sync(file) : status;
 }
 
@@ -168,6 +170,7 @@ int wal__base_create(struct fs *fs, const struct wal_identity *identity)
 
     (void)fs->ops->remove(fs, BASE_TMP);
     status = write_copies(fs, BASE_TMP, FS_CREATE, identity, &nothing);
+    site_pass("create.base_written");
     if (status == DKV_OK)
         status = fs->ops->rename(fs, BASE_TMP, WAL__BASE_PATH);
     return status == DKV_OK ? fs->ops->sync_dir(fs, WAL__DIR) : status;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 struct compaction {
@@ -47,6 +48,7 @@ static void remove_segments(struct fs *fs, const struct wal__super *gone, uint32
     for (uint32_t i = 0; i < count; i++) {
         wal__segment_path(path, &gone[i]);
         (void)fs->ops->remove(fs, path);
+        site_pass("compact.segment_removed");
     }
     if (count > 0)
         (void)fs->ops->sync_dir(fs, WAL__DIR);
@@ -62,8 +64,11 @@ static void compact_work(struct env_job *job)
     c->status = wal__base_write(fs, &c->wal->config.identity, &c->base);
     if (c->status != DKV_OK)
         return;
+    site_pass("compact.base_synced");
     if (!keep_first(fs, c))
         c->recycled_id = 0;
+    if (c->recycled_id != 0)
+        site_pass("compact.segment_recycled");
     wal__remove_remains(fs, c->base.index, c->removes_cut_files);
     remove_segments(fs, c->gone, c->gone_count);
 }

@@ -9,6 +9,7 @@
 #include "base/blob.h"
 #include "base/error.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 /* --- the list --- */
@@ -181,8 +182,10 @@ static int write_record(struct fs_file *file, const struct raft_entry *e, uint64
 
     wal__record_encode(header, &r, salt, 0);
     status = wal__write(file, header, sizeof(header), 0);
+    site_pass("repair.header_written");
     if (status == DKV_OK)
         status = wal__write(file, e->data, e->len, sizeof(header));
+    site_pass("repair.entry_written");
     return status == DKV_OK && !MUTANT(155) ? file->fs->ops->sync(file) : status;
 }
 
@@ -201,6 +204,7 @@ static void fill_work(struct env_job *job)
         return;
     f->status = write_record(file, &f->entry, salt_of(f->wal));
     closed = fs->ops->close(file);
+    site_pass("repair.entry_synced");
     if (f->status == DKV_OK)
         f->status = closed == DKV_OK ? fs->ops->sync_dir(fs, WAL__DIR) : closed;
 }

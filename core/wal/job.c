@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 /* Whole blocks are written, because the kernel reads the rest of one that it has forgotten.  What is
@@ -53,6 +54,7 @@ static int open_segment(struct wal__job *job)
     wal__super_encode(block, &job->super);
     for (int copy = 0; copy < 2 && status == DKV_OK; copy++)
         status = wal__write(job->file, block, sizeof(block), (uint64_t)copy * WAL__BLOCK);
+    site_pass("segment.header_written");
     return status;
 }
 
@@ -77,7 +79,9 @@ static int name_segment(struct wal__job *job)
 
     wal__spare_path(from, job->spare_id);
     wal__segment_path(to, &job->super);
+    site_pass("segment.written");
     status = fs->ops->rename(fs, from, to);
+    site_pass("segment.renamed");
     return status == DKV_OK && !MUTANT(103) ? fs->ops->sync_dir(fs, WAL__DIR) : status;
 }
 
@@ -87,6 +91,7 @@ static int note_newest(struct wal *w, uint64_t seq)
 {
     if (seq == w->vote.newest_seq || MUTANT(250))
         return DKV_OK;
+    site_pass("segment.name_synced");
     w->vote.newest_seq = seq;
     return wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
 }
@@ -103,8 +108,10 @@ static int write_records(struct wal__job *job)
     int status = syncs_batch ? ops->write_sync(job->file, &data, 1, job->data_offset)
                              : ops->write(job->file, &data, 1, job->data_offset);
 
+    site_pass("log.batch_written");
     if (status == DKV_OK)
         status = ops->write(job->file, &slots, 1, slots_at);
+    site_pass("log.headers_written");
     return status == DKV_OK && job->syncs_file ? ops->sync(job->file) : status;
 }
 
@@ -117,8 +124,10 @@ static int end_segment(struct wal__job *job)
     if (file == NULL)
         return DKV_OK;
     job->closes = NULL;
+    site_pass("segment.full");
     status = MUTANT(104) ? DKV_OK : file->fs->ops->sync(file);
     closed = file->fs->ops->close(file);
+    site_pass("segment.closed");
     return status == DKV_OK ? closed : status;
 }
 
@@ -142,6 +151,7 @@ int wal__run_job(struct wal__job *job)
         status = wal__vote_write(&job->wal->vote, &job->wal->config.identity, &job->hard);
     if (status != DKV_OK || (job->records_count == 0 && !job->opens_segment))
         return status;
+    site_pass("log.before_write");
     job->what = "close a segment";
     status = end_segment(job);
     if (status != DKV_OK)
@@ -157,6 +167,7 @@ int wal__run_job(struct wal__job *job)
     if (status == DKV_OK && job->is_reset) {
         job->what = "begin anew after a snapshot";
         status = write_base(job);
+        site_pass("install.base_written");
     }
     if (status == DKV_OK && job->opens_segment) {
         job->what = "open a segment";

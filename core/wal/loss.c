@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 void wal__note_loss(struct raft_hard_state *hard, raft_term term, raft_index index)
@@ -22,6 +23,7 @@ static int set_aside(struct fs *fs, uint64_t first_seq)
     struct wal__names names;
     int status = wal__list_segments(fs, first_seq, &names);
 
+    site_pass("loss.noted");
     for (size_t i = names.count; i > 0 && status == DKV_OK; i--) {
         struct wal__super super = {.seq = names.items[i - 1].seq,
                                    .first_index = names.items[i - 1].first_index};
@@ -31,6 +33,7 @@ static int set_aside(struct fs *fs, uint64_t first_seq)
         wal__segment_path(to, &super);
         memcpy(strrchr(to, '.'), ".cut", sizeof(".cut"));
         status = fs->ops->rename(fs, from, to);
+        site_pass("loss.segment_set_aside");
         if (status == DKV_OK)
             status = fs->ops->sync_dir(fs, WAL__DIR);
     }

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 enum { MARK_IDLE_US = 20 * 1000 };
@@ -92,10 +93,12 @@ static int open_folder(struct wal *w, struct wal_recovery *recovery, struct dkv_
         status = wal__recover(w, true, recovery, err);
     if (status != DKV_OK)
         return status;
+    site_pass("start.log_read");
     status = repair_copies(w, recovery);
     if (status != DKV_OK)
         return dkv_error_set(err, status, WAL__DIR ": write what the start has found: %s",
                              status_text(status));
+    site_pass("start.copies_repaired");
     return wal__find_spares(w);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/blob.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 /* Single writes have a block each, which they do not need in a copy. */
@@ -84,7 +85,9 @@ static int replace(struct wal *w, const struct wal_read *read)
         .data_end = wal__data_offset(w->config.segment_bytes),
     };
     recycled_id = keep_file(w, &old.super);
+    site_pass("start.segment_linked");
     status = write_copy(w, read);
+    site_pass("start.segment_replaced");
     w->recycled_id = recycled_id;
     w->has_segment = true;
     w->marked_index = w->durable_index;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/internal.h"
 
 enum { PART_BYTES = 1 << 20, STEP_PARTS = 4, RETRY_US = 1000 * 1000 };
@@ -48,6 +49,7 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
     wal__recycled_path(from, spare->id);
     making_path(to, spare->id);
     status = fs->ops->rename(fs, from, to);
+    site_pass("spare.reused");
     if (status == DKV_OK)
         status = fs->ops->open(fs, to, FS_READ | FS_WRITE, &spare->file);
     if (status == DKV_OK && read_super(spare->file, &super) == DKV_OK)
@@ -80,6 +82,7 @@ static int finish(struct fs *fs, struct wal__spare *spare)
 
     making_path(from, spare->id);
     wal__spare_path(to, spare->id);
+    site_pass("spare.synced");
     return status == DKV_OK ? fs->ops->rename(fs, from, to) : status;
 }
 
@@ -101,6 +104,7 @@ static int fill_part(struct wal__spare *spare, size_t len, uint64_t offset)
     const struct fs_ops *ops = spare->file->fs->ops;
     int status = ops->write_zeros(spare->file, len, offset);
 
+    site_pass("spare.zeros_written");
     return status == DKV_OK ? ops->sync(spare->file) : status;
 }
 

@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mutant.h"
+#include "base/site.h"
 #include "wal/format.h"
 
 #define VOTE_TMP WAL__VOTE_PATH ".tmp"
@@ -93,6 +94,7 @@ static int write_copy(struct wal__vote *vote, const uint8_t *block, int number)
     const struct fs_ops *ops = vote->file->fs->ops;
     int status = ops->write(vote->file, &iov, 1, (uint64_t)number * WAL__BLOCK);
 
+    site_pass("vote.copy_written");
     return status == DKV_OK && !MUTANT(101) ? ops->sync(vote->file) : status;
 }
 
@@ -107,6 +109,7 @@ int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
         encode(block, identity, vote->gen + 1, hard, number);
         encode_newest(block, vote->newest_seq, number);
         status = write_copy(vote, block, number);
+        site_pass("vote.copy_synced");
         if (status != DKV_OK)
             return status;
     }
@@ -125,6 +128,7 @@ int wal__vote_create(struct fs *fs, const struct wal_identity *identity, struct 
     if (status != DKV_OK)
         return status;
     status = fs->ops->allocate(vote->file, COPIES * WAL__BLOCK);
+    site_pass("create.vote_allocated");
     if (status == DKV_OK)
         status = wal__vote_write(vote, identity, &vote->hard);
     if (status == DKV_OK)
