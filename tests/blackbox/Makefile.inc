@@ -27,6 +27,15 @@ tests_blackbox_clients_LDADD = $(LOAD_LIBS)
 tests_blackbox_switch_SOURCES = tests/blackbox/switch.c
 tests_blackbox_switch_LDADD = $(CORE_LIBS)
 tests_blackbox_fault_SOURCES = tests/blackbox/fault.c
+
+# The daemon once more, from the same library, but with sites that end or pause it.
+noinst_PROGRAMS += tests/blackbox/dkvd-sites
+tests_blackbox_dkvd_sites_SOURCES = $(dkvd_SOURCES) tests/blackbox/sites.c
+tests_blackbox_dkvd_sites_CFLAGS = $(dkvd_CFLAGS)
+tests_blackbox_dkvd_sites_LDFLAGS = $(dkvd_LDFLAGS)
+tests_blackbox_dkvd_sites_LDADD = $(dkvd_LDADD)
+
 dist_check_SCRIPTS += tests/blackbox/quick.sh
 EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.sh tests/blackbox/nemeses.sh \
-    tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/bad_memory.c
+    tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/nemeses_sites.sh \
+    tests/blackbox/bad_memory.c

@@ -4,7 +4,7 @@
 # nemesis_NAME does one thing, and undoes it. It leaves in $bitten what shows that it had an effect, and returns
 # 0; 1 if it had none, which voids the run; 2 if it cannot be done on this machine, for the reason in $why.
 # `run --list` shows the text behind the #.
-# More of them are in nemeses_files.sh and nemeses_members.sh.
+# More of them are in the files nemeses_*.sh.
 
 # hold: how long a fault lasts, in seconds
 : "${hold:=3}"
@@ -261,12 +261,18 @@ fill_disk() {
     done
 }
 
+is_paused() {
+    local state=''
+    read -r _ _ state _ 2>/dev/null <"/proc/${pids[$1]}/stat"
+    [ "$state" = T ]
+}
+
 nemesis_pause() { # the leader, then all nodes, stand still for a while
     local node i
     node=$(leader)
     kill -STOP "${pids[$node]}"
     nap "$hold"
-    wait_for 60 grep -q '^State:.T' "/proc/${pids[$node]}/status"
+    wait_for 60 is_paused "$node"
     bitten="n$node $(awk '{ print $3 }' "/proc/${pids[$node]}/stat")"
     kill -CONT "${pids[$node]}"
     nap 1
@@ -392,7 +398,7 @@ nemesis_cut_clients() { # connections of clients end between request and answer;
 
 # each_filler METHOD [CURL-OPTION...]: keys that no client uses, so that a snapshot takes a while
 each_filler() {
-    curl -s -m 60 -o /dev/null -X "$1" "${@:2}" "http://${http[$(leader)]}/kv/filler[1-100]"
+    curl -s -m 60 -o /dev/null -X "$1" "${@:2}" "http://${http[$(leader)]}/kv/filler[1-${fillers:-100}]"
 }
 
 nemesis_slow_follower() { # a follower is away until the log is cut; its snapshot comes slowly, and is interrupted twice

@@ -51,10 +51,15 @@ ends_in_order() {
     wait_for 60 has_ended "$1" && wait "${pids[$1]}" && pids[$1]=
 }
 
-# start_empty NODE ROLES
-start_empty() {
+empty_disk() {
     [ -z "${pids[$1]}" ] || node_kill "$1"
     find "$work/disk$1/data" -mindepth 1 -delete
+    sync -f "$work/disk$1/data" # A power cut must not bring the files back.
+}
+
+# start_empty NODE ROLES
+start_empty() {
+    empty_disk "$1"
     node_start "$1"
     wait_for 60 has_roles "$@"
 }
