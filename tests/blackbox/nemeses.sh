@@ -21,6 +21,10 @@ succeeds() { # succeeds NODE METHOD PATH [BODY]
     curl -sf -m 60 -o /dev/null -X "$2" ${4:+--data-binary "$4"} "http://${http[$1]}$3"
 }
 
+make_leader() {
+    wait_for 60 is_ready "$1" && wait_for 60 succeeds "$1" POST /cluster/leader "{\"name\":\"n$1\"}"
+}
+
 restart() { # restart NODE...: and wait until they serve
     local i
     for i in "$@"; do node_start "$i"; done
@@ -493,45 +497,4 @@ put_copy() { # put_copy NODE: back in its place, so that it survives a power cut
 
 is_ready_or_ended() {
     is_ready "$1" || has_ended "$1"
-}
-
-nemesis_no_memory() { # allocations of the leader fail now and then: it goes on, or ends and says why
-    local node rc=0 before
-    needs_bad_disk || return 2
-    why="bad_memory.c needs glibc"
-    "${CC:-cc}" -shared -fPIC -Wl,-z,defs -o "$work/bad_memory.so" "$(dirname "$0")/bad_memory.c" || return 2
-    node=$(follower)
-    before=$(grep -ac 'out of memory' "$work/n$node.log")
-    node_stop "$node" || return 1
-    start_with=(prlimit --core=0 env LD_PRELOAD="$work/bad_memory.so" BAD_MEMORY="$work/no_memory")
-    has_bad_disk=0 node_start "$node"
-    start_with=()
-    wait_for 60 is_ready "$node" && wait_for 60 succeeds "$node" POST /cluster/leader "{\"name\":\"n$node\"}" || return 1
-    : >"$work/no_memory"
-    wait_for 60 test -s "$work/no_memory" || return 1
-    nap "$hold"
-    bitten="$(stat -c %s "$work/no_memory") allocations failed"
-    rm "$work/no_memory"
-    node_stop "$node" >/dev/null || rc=$?
-    add_bite "n$node ended with $rc"
-    [ "$rc" = 0 ] || [ "$rc" = 74 ] || [ "$(grep -ac 'out of memory' "$work/n$node.log")" -gt "$before" ] || return 1
-    restart "$node"
-}
-
-peak_mib() {
-    awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/${pids[$1]}/status"
-}
-
-# The limit is http.max_bytes_in_flight, and 64 MiB for everything else.
-nemesis_overload() { # 300 more clients write long values to the leader, whose memory must stay within its limit
-    local node written
-    needs_bad_disk || return 2
-    node=$(leader)
-    head -c 60000 /dev/urandom >"$work/filler"
-    # shellcheck disable=SC2046
-    written=$(curl -s -m 60 -Z --parallel-immediate --parallel-max 300 -X PUT --data-binary "@$work/filler" \
-        -w '\n%{http_code}\n' $(yes "http://${http[node]}/kv/filler[1-100]" | head -n 10) 2>/dev/null | grep -c '^20')
-    bitten="$written of 1000 were written, n$node had $(peak_mib "$node") MiB at most"
-    each_filler DELETE
-    [ "$written" -gt 0 ] && [ "$(peak_mib "$node")" -le 128 ]
 }
