@@ -286,6 +286,19 @@ nemesis_pause() { # the leader, then all nodes, stand still for a while
     [[ $bitten == *" T" ]]
 }
 
+nemesis_long_pause() { # a follower, then the leader, stands still ten times as long: longer than any request lives
+    local who node
+    for who in follower leader; do
+        node=$("$who")
+        kill -STOP "${pids[node]}"
+        wait_for 60 is_paused "$node" || return 1
+        for _ in {1..10}; do nap "$hold"; done
+        kill -CONT "${pids[node]}"
+        add_bite "n$node"
+        wait_for 60 all_ready || return 1
+    done
+}
+
 nemesis_stutter() { # the leader stands still again and again, until another has just taken over
     local i node
     for i in 1 2 3 4 5 6; do
@@ -402,7 +415,7 @@ nemesis_cut_clients() { # connections of clients end between request and answer;
 
 # each_filler METHOD [CURL-OPTION...]: keys that no client uses, so that a snapshot takes a while
 each_filler() {
-    curl -s -m 60 -o /dev/null -X "$1" "${@:2}" "http://${http[$(leader)]}/kv/filler[1-${fillers:-100}]"
+    curl -s -m 60 -o /dev/null -X "$1" "${@:2}" "http://${http[$(leader)]}/kv/filler[1-100]"
 }
 
 nemesis_slow_follower() { # a follower is away until the log is cut; its snapshot comes slowly, and is interrupted twice
@@ -466,33 +479,6 @@ nemesis_blocked_log() { # nobody reads what a node writes to standard error
 
 is_clogged() {
     ! yes '' | head -c 4096 | dd of="$work/stderr" bs=4096 oflag=nonblock status=none 2>/dev/null
-}
-
-nemesis_old_copy() { # a follower comes back with an older copy of its data directory
-    local node before
-    node=$(follower)
-    before=$(told "$node" raft.recovering)
-    node_kill "$node"
-    keep_copy "$node"
-    restart "$node" || return 1
-    nap "$hold"
-    node_kill "$node"
-    put_copy "$node"
-    restart "$node" && wait_for 60 told_more "$node" raft.recovering "$before"
-    bitten="n$node recovered $(($(told "$node" raft.recovering) - before)) times"
-    [[ $bitten != *" 0 times" ]]
-}
-
-keep_copy() { # keep_copy NODE: of its data directory
-    rm -rf "$work/copy$1"
-    cp -a "$work/disk$1/data" "$work/copy$1"
-}
-
-put_copy() { # put_copy NODE: back in its place, so that it survives a power cut soon after
-    find "$work/disk$1/data" -mindepth 1 -delete
-    cp -a "$work/copy$1/." "$work/disk$1/data/"
-    sync -f "$work/disk$1/data"
-    rm -rf "$work/copy$1"
 }
 
 is_ready_or_ended() {

@@ -119,12 +119,24 @@ nemesis_wrong_blocks() { # a segment has what an older one had; a page of anothe
         damage "$(any_node)" "$log_damage" put_foreign_page
 }
 
-# It has several copies of the vote.
-flip_votes() {
-    local place vote=$work/n$1/wal/vote
-    for ((place = 60; place < $(stat -c %s "$vote"); place += 4096)); do
-        "$programs/fault" flip "$vote" "$place" || return 1
+# flip_copies FILE: it has several copies of its content, and each begins with a page.
+flip_copies() {
+    local place
+    for ((place = 60; place < $(stat -c %s "$1"); place += 4096)); do
+        "$programs/fault" flip "$1" "$place" || return 1
     done
+}
+
+flip_votes() {
+    flip_copies "$work/n$1/wal/vote"
+}
+
+flip_base() {
+    flip_copies "$work/n$1/wal/base"
+}
+
+nemesis_lost_base() { # bits flip in the file that says where a log begins
+    damage "$(any_node)" wal.cut flip_base
 }
 
 remove_vote() {
@@ -154,11 +166,25 @@ has_snapshot() {
     [ "$(field snapshot_index "$1")" -gt 0 ]
 }
 
-nemesis_flipped_snapshot() { # a bit flips in each snapshot of a node that has its content in memory
+damage_snapshot() { # damage_snapshot COMMAND
     local node
     why="no node has its content in memory"
     node=$(node_with 'memory|trie') || return 2
-    wait_for 60 has_snapshot "$node" && damage "$node" snapshot.damaged flip_snapshots
+    wait_for 60 has_snapshot "$node" && damage "$node" snapshot.damaged "$1"
+}
+
+nemesis_flipped_snapshot() { # a bit flips in each snapshot of a node that has its content in memory
+    damage_snapshot flip_snapshots
+}
+
+spoil_snapshot() {
+    local all=("$work/n$1"/snap/*.snap)
+    spoil_disk "$1" "${all[-1]##*/}" $(($(stat -c %s "${all[-1]}") / 2))
+}
+
+nemesis_unreadable_snapshot() { # a sector of the newest snapshot of such a node cannot be read any more
+    needs_bad_disk || return 2
+    damage_snapshot spoil_snapshot
 }
 
 nemesis_flipped_storage() { # a bit flips in the file of lmdb
@@ -215,4 +241,72 @@ nemesis_flipped_and_behind() { # a bit flips on one node, while the one with all
     nap "$hold"
     node_start "$whole"
     has_repaired "$damaged" "$log_damage" "$before" && has_targets
+}
+
+nemesis_old_copy() { # a follower comes back with an older copy of its data directory
+    local node before
+    node=$(follower)
+    before=$(told "$node" raft.recovering)
+    node_kill "$node"
+    keep_copy "$node"
+    restart "$node" || return 1
+    nap "$hold"
+    node_kill "$node"
+    put_copy "$node"
+    restart "$node" && wait_for 60 told_more "$node" raft.recovering "$before"
+    bitten="n$node recovered $(($(told "$node" raft.recovering) - before)) times"
+    [[ $bitten != *" 0 times" ]]
+}
+
+keep_copy() { # keep_copy NODE: of its data directory
+    rm -rf "$work/copy$1"
+    cp -a "$work/disk$1/data" "$work/copy$1"
+}
+
+put_copy() { # put_copy NODE: back in its place, so that it survives a power cut soon after
+    find "$work/disk$1/data" -mindepth 1 -delete
+    cp -a "$work/copy$1/." "$work/disk$1/data/"
+    sync -f "$work/disk$1/data"
+    rm -rf "$work/copy$1"
+}
+
+# depose_with_copy NODE: it leads, is killed, and comes back with its copy. Another node leads by then, for with a
+# follower that is behind it could elect a leader that lacks writes (docs/guarantees.md).
+depose_with_copy() {
+    make_leader "$1" && nap "$hold" && wait_for_writes "$1" || return 1
+    node_kill "$1"
+    put_copy "$1"
+    wait_for_writes "$(leader)" && restart "$1"
+}
+
+# The others hear what a leader has when it begins to lead, and then every 30 seconds. So only the first of these
+# copies has to be noticed.
+nemesis_old_copy_of_leader() { # the leader comes back with a copy from before its term, then with one from within it
+    local node before
+    node=$(follower)
+    before=$(told "$node" raft.recovering)
+    node_kill "$node"
+    keep_copy "$node"
+    bitten="n$node does not notice the copy"
+    restart "$node" && wait_for_writes "$node" && depose_with_copy "$node" &&
+        wait_for 60 told_more "$node" raft.recovering "$before" && make_leader "$node" || return 1
+    kill -STOP "${pids[node]}"
+    wait_for 60 is_paused "$node" && keep_copy "$node"
+    kill -CONT "${pids[node]}"
+    depose_with_copy "$node" || return 1
+    bitten="n$node noticed $(($(told "$node" raft.recovering) - before)) of 2 copies"
+}
+
+# This is a mistake of an operator and no damage, so here the file is put back.
+nemesis_foreign_file() { # a node finds the vote file of another node in its folder: it must end with 65
+    local node vote rc=0
+    node=$(follower)
+    vote=$work/n$node/wal/vote
+    node_kill "$node"
+    cp "$vote" "$work/vote" && cp "$work/n$((node % nodes + 1))/wal/vote" "$vote" || return 1
+    node_start "$node"
+    wait_for 60 is_ready_or_ended "$node" && has_ended "$node" || return 1
+    wait "${pids[node]}" || rc=$?
+    bitten="n$node ended with $rc"
+    cp "$work/vote" "$vote" && restart "$node" && [ "$rc" = 65 ]
 }

@@ -51,26 +51,30 @@ move_lead() {
     give_lead "$(any_node)"
 }
 
-# Ten values are a third of a segment, and make a snapshot of two chunks.
+# lengthen_log NODE: through the next node. Ten values are a third of a segment, and make a snapshot of two chunks.
 lengthen_log() {
-    fillers=10 each_filler PUT --data-binary "@$work/filler"
+    [ -e "$work/long_value" ] || head -c 40000 /dev/urandom >"$work/long_value"
+    curl -s -m 60 -X PUT --data-binary "@$work/long_value" "http://${http[$1 % nodes + 1]}/kv/long[1-10]" >/dev/null
 }
 
 is_log_cut_or_write() { # is_log_cut_or_write NODE INDEX: on all other nodes
     local i
     for i in $(others "$1"); do
-        log_begins_after "$i" "$2" || { lengthen_log; return 1; }
+        ! log_begins_after "$i" "$2" || continue
+        lengthen_log "$1"
+        return 1
     done
 }
 
-leave_behind() { # leave_behind NODE: it is down, and needs a snapshot when it comes back.
+# outrun NODE: it is away, and the others go on until it needs a snapshot.
+outrun() {
     local index
-    node_kill "$1"
-    index=$(field applied_index "$(leader)") && wait_for 60 is_log_cut_or_write "$1" $((index + 2 * option[clients]))
+    index=$(field applied_index $(($1 % nodes + 1))) &&
+        wait_for 60 is_log_cut_or_write "$1" $((index + 2 * option[clients]))
 }
 
 start_again() {
-    is_ready "$1" && succeeds "$1" PUT /kv/filler1 x && start_trapped "$1" DKV_CRASH_AT 1
+    is_ready "$1" && succeeds "$1" PUT /kv/short x && start_trapped "$1" DKV_CRASH_AT 1
 }
 
 # A start copies the last segment only if little was written since the start before. So the clients wait.
@@ -114,7 +118,7 @@ reach_site() {
     election) crash "$1" 1 give_lead ;;
     vote) crash "$1" 8 move_lead ;;
     segment | spare | compact | snapshot) crash "$1" 2 lengthen_log ;;
-    receive | install) leave_behind "$1" && crash "$1" 1 ;;
+    receive | install) node_kill "$1" && outrun "$1" && crash "$1" 1 ;;
     start) crash_at_start "$1" ;;
     repair) kill_with_targets "$1" && flip_entry "$1" && crash "$1" 1 ;;
     loss) kill_with_targets "$1" && shorten_segment && crash "$1" 1 ;;
@@ -163,12 +167,10 @@ nemesis_crash_sites() { # a node ends at each named site of the code, one after 
     needs_jq || return 2
     why="no node has its content in memory"
     node_with 'memory|trie' >/dev/null || return 2
-    head -c 40000 /dev/urandom >"$work/filler"
     for site in $(list_sites); do
         crash_at_site || return 1
         count=$((count + 1))
     done
-    fillers=10 each_filler DELETE
     bitten="$count sites"
     [ "$count" -gt 0 ]
 }
@@ -187,6 +189,20 @@ pause_at() {
 
 nemesis_paused_read() { # the leader, then a follower, stands still between the grant of a read and its answer
     pause_at leader.read_granted read_as_leader && pause_at follower.read_granted read_as_follower
+}
+
+nemesis_two_snapshots() { # a follower stands still while it installs a snapshot, until it needs the next one
+    local site=install.log_reset node before
+    node=$(follower)
+    node_kill "$node" && outrun "$node" || return 1
+    before=$(told "$node" snapshot.installed)
+    start_trapped "$node" DKV_PAUSE_AT 1
+    wait_for 60 is_paused "$node" || return 1
+    # What the leader has sent meanwhile waits in the network, and may close the first gap.
+    outrun "$node" && outrun "$node"
+    kill -CONT "${pids[node]}"
+    wait_for 60 told_more "$node" snapshot.installed $((before + 1)) || return 1
+    bitten="n$node installed $(($(told "$node" snapshot.installed) - before)) snapshots"
 }
 
 note_sites() {
