@@ -102,6 +102,20 @@ crash_in_replacement() {
         wait_for 60 is_trapped_or "$1" replace_next
 }
 
+# The others may have cut the entry off their logs meanwhile. Then a snapshot repairs it, and it is tried again.
+damage_again() {
+    local file at
+    is_ready "$1" && kill_with_targets "$1" || return 1
+    if [[ $site = repair.* ]]; then flip_entry "$1"; else shorten_segment; fi
+    start_trapped "$1" DKV_CRASH_AT 1
+    wait_for 60 is_ready_or_ended "$1"
+}
+
+outrun_again() {
+    is_ready "$1" && node_kill "$1" && outrun "$1" && start_trapped "$1" DKV_CRASH_AT 1 &&
+        wait_for 60 is_ready_or_ended "$1"
+}
+
 demote_and_promote_next() {
     local other=$(($1 % nodes + 1))
     give_lead "$1"
@@ -110,7 +124,6 @@ demote_and_promote_next() {
 
 # reach_site NODE: it ends at $site.
 reach_site() {
-    local file at
     case ${site%.*} in
     log | apply) crash "$1" 40 "$(shuf -n 1 -e give_lead :)" ;;
     leader) crash "$1" 10 read_as_leader ;;
@@ -118,10 +131,9 @@ reach_site() {
     election) crash "$1" 1 give_lead ;;
     vote) crash "$1" 8 move_lead ;;
     segment | spare | compact | snapshot) crash "$1" 2 lengthen_log ;;
-    receive | install) node_kill "$1" && outrun "$1" && crash "$1" 1 ;;
+    receive | install) wait_for 60 is_trapped_or "$1" outrun_again ;;
     start) crash_at_start "$1" ;;
-    repair) kill_with_targets "$1" && flip_entry "$1" && crash "$1" 1 ;;
-    loss) kill_with_targets "$1" && shorten_segment && crash "$1" 1 ;;
+    repair | loss) wait_for 60 is_trapped_or "$1" damage_again ;;
     members) crash "$1" 2 demote_and_promote_next ;;
     create) empty_disk "$1" && crash "$1" 1 ask_to_replace ;;
     identity) empty_disk "$1" && crash "$1" 3 ask_to_replace ;;
