@@ -112,15 +112,13 @@ cut_power() {
 }
 
 nemesis_power_cut() { # the leader's machine loses its power, then those of all nodes at once while they sync
-    local i before
+    local before
     needs_disks || return 2
     before=$(count_damage)
     wait_for_writes "$(leader)" && cut_power "$(leader)" || return 1
     # What is acknowledged too early is lost for sure if syncs take long. But then the cut hardly ever meets a
     # real write, so every second round goes without.
-    if ((round % 2 == 1)) && needs_bad_disk; then
-        for ((i = 1; i <= nodes; i++)); do spoil_disk "$i" slow 100; done
-    fi
+    if ((round % 2 == 1)) && needs_bad_disk; then slow_all_disks; fi
     # shellcheck disable=SC2046
     wait_for_writes "$(leader)" && cut_power $(seq "$nodes") && has_no_new_damage "$before"
 }
@@ -140,6 +138,11 @@ spoil_disk() {
     rm -f "$faults/$1.hits"
     echo "${*:2}" >"$faults/$1.new"
     mv "$faults/$1.new" "$faults/$1"
+}
+
+slow_all_disks() {
+    local i
+    for ((i = 1; i <= nodes; i++)); do spoil_disk "$i" slow 100; done
 }
 
 was_hit() {

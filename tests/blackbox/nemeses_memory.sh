@@ -28,9 +28,10 @@ memory_mib() { # memory_mib NODE FIELD
     awk -v field="$2:" '$1 == field { print int($2 / 1024) }' "/proc/${pids[$1]}/status"
 }
 
-# flood NODE: 960 more clients write values of 64 KiB as fast as they can, which is 60 MiB at any time.
+# flood NODE: 960 more clients write values of 64 KiB as fast as they can, which is 60 MiB at any time. They are
+# on the machine of the node, because the switch would hold them back.
 flood() {
-    "$LOAD" -c 960 --value-size 65536 --keys 10 --warmup 0 -d "$hold" "${http[$1]}" >>"$work/flood.log" 2>&1
+    (run_in "$1" "$LOAD" -c 960 --value-size 65536 --keys 10 --warmup 0 -d "$hold" "${http[$1]}") >>"$work/flood.log" 2>&1
 }
 
 # lead_with NODE COMMAND...: it is started anew by this command, and leads.
@@ -39,8 +40,11 @@ lead_with() {
     node_stop "$1" && node_start "$1" && make_leader "$1"
 }
 
+# Requests pile up only if the disks are slower than the clients.
 sheds_flood() {
+    slow_all_disks
     flood "$1"
+    rm "$faults"/?
     grep -q '^error 429' "$work/flood.log"
 }
 
