@@ -191,7 +191,7 @@ nemesis_crash_sites() { # a node ends at each named site of the code, one after 
 pause_at() {
     local site=$1 node rc=0
     node=$(follower)
-    start_trapped "$node" DKV_PAUSE_AT 30
+    start_trapped "$node" DKV_PAUSE_AT 10
     wait_for 60 is_trapped_or "$node" "$2" && is_paused "$node" || return 1
     wait_for 60 other_leads "$node" && wait_for_writes $((node % nodes + 1)) || rc=1
     kill -CONT "${pids[node]}"
