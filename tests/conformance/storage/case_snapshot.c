@@ -244,7 +244,7 @@ static uint64_t apply_p999(struct db *db, uint64_t *index)
     enum { PUTS = 5000, PUTS_MIN = 50, ENOUGH_US = 1000000, FLOOR_US = 200 };
     uint64_t *took = xcalloc(PUTS, sizeof(*took)), begun = now_us(), p999;
     size_t count = 0;
-    char key[24];
+    char key[32];
 
     for (; count < PUTS_MIN || (count < PUTS && now_us() < begun + ENOUGH_US); count++) {
         uint64_t started;
