@@ -6,4 +6,5 @@ libdkvcore_a_SOURCES += \
     core/kv/reader.h core/kv/reader.c \
     core/kv/record.h core/kv/record.c \
     core/kv/state.h core/kv/state.c \
-    core/kv/snapshot.h core/kv/snapshot_format.h core/kv/snapshot_load.c core/kv/snapshot_save.c
+    core/kv/snapshot.h core/kv/snapshot_format.h core/kv/snapshot_load.c core/kv/snapshot_save.c \
+    core/kv/snapshot_patch.h core/kv/snapshot_patch.c core/kv/snapshot_salvage.c

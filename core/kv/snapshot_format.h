@@ -1,4 +1,4 @@
-/* Private to kv/snapshot_*.c: constants of the file, and the reader they share. */
+/* Private to kv/snapshot_*.c: constants of the file, and the reader and writer they share. */
 #ifndef KV_SNAPSHOT_FORMAT_H
 #define KV_SNAPSHOT_FORMAT_H
 
@@ -36,5 +36,23 @@ int snapshot__read_header(struct fs_file *file, struct kv_snapshot_info *info_ou
 /* Takes the next record off a payload.  False at the end; sets *bad_out when it does not fit. */
 bool snapshot__next_record(const uint8_t **at, const uint8_t *end, struct dkv_slice *key_out,
                            struct dkv_slice *value_out, bool *bad_out);
+
+/* Opens the file and reads its header. */
+int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
+                   struct kv_snapshot_info *info_out, uint64_t *header_len_out,
+                   struct dkv_error *err);
+
+/* As snapshot__walk, but for a damaged file: it leaves out what is not an intact chunk. */
+int snapshot__salvage(struct fs *fs, const char *path, snapshot__chunk_fn *each, void *ctx);
+
+/* Writes and syncs a new file with the records that fill() adds.  With is_whole they must be those of
+ * info's digest.  Errors as kv_snapshot_save. */
+struct snapshot__writer;
+typedef int snapshot__fill_fn(void *ctx, struct snapshot__writer *writer);
+int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
+                    bool is_whole, snapshot__fill_fn *fill, void *ctx, struct dkv_error *err);
+int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value);
+/* For fill() to call between chunks, when it holds nothing that others wait for. */
+int snapshot__sync_if_much(struct snapshot__writer *s);
 
 #endif

@@ -37,6 +37,7 @@ static void decode_header(const uint8_t *at, struct kv_snapshot_info *info_out)
     info_out->digest.low = get_u64(at + 48);
     info_out->digest.high = get_u64(at + 56);
     info_out->keys = get_u64(at + 64);
+    info_out->chunk_bytes = 0;
     info_out->members_len = get_u32(at + 76);
 }
 
@@ -180,9 +181,9 @@ int snapshot__walk(struct fs_file *file, const struct kv_snapshot_info *info, ui
     return status;
 }
 
-static int open_snapshot(struct fs *fs, const char *path, struct fs_file **file_out,
-                         struct kv_snapshot_info *info_out, uint64_t *header_len_out,
-                         struct dkv_error *err)
+int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
+                   struct kv_snapshot_info *info_out, uint64_t *header_len_out,
+                   struct dkv_error *err)
 {
     int status = fs->ops->open(fs, path, FS_READ | FS_BULK, file_out);
 
@@ -199,7 +200,7 @@ int kv_snapshot_read_info(struct fs *fs, const char *path, struct kv_snapshot_in
 {
     struct fs_file *file;
     uint64_t header_len;
-    int status = open_snapshot(fs, path, &file, info_out, &header_len, err);
+    int status = snapshot__open(fs, path, &file, info_out, &header_len, err);
 
     if (status == DKV_OK)
         (void)fs->ops->close(file);
@@ -325,7 +326,7 @@ int kv_snapshot_verify(struct fs *fs, const char *path, struct kv_snapshot_info 
     struct load l = {.is_cancelled = is_cancelled};
     struct fs_file *file;
     uint64_t header_len;
-    int status = open_snapshot(fs, path, &file, info_out, &header_len, err);
+    int status = snapshot__open(fs, path, &file, info_out, &header_len, err);
 
     if (status == DKV_OK) {
         status = load_all(file, &l, info_out, header_len, err);
@@ -356,7 +357,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
     struct load l = {.is_cancelled = is_cancelled, .directory = directory};
     struct fs_file *file = NULL;
     uint64_t header_len;
-    int status = open_snapshot(fs, path, &file, info, &header_len, err);
+    int status = snapshot__open(fs, path, &file, info, &header_len, err);
 
     if (status != DKV_OK)
         goto done;

@@ -13,18 +13,17 @@
 /* One sync of a large file would hold up those of the log, so it is synced as it grows. */
 enum { SYNC_BYTES = 512 << 10 };
 
-struct saver {
-    struct dkv_snapshot_read read;
+struct snapshot__writer {
     struct fs_file *file;
     uint64_t offset, synced;
     struct buf chunk; /* chunk header and payload */
     uint64_t chunks, records, keys;
     struct kv_digest digest;
     XXH3_state_t *sums;
-    int status;
+    size_t chunk_bytes;
 };
 
-static int write_all(struct saver *s, const void *data, size_t len)
+static int write_all(struct snapshot__writer *s, const void *data, size_t len)
 {
     /* iovec has no const; the bytes are only read. */
     struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = len};
@@ -34,14 +33,14 @@ static int write_all(struct saver *s, const void *data, size_t len)
     return status;
 }
 
-static void begin_chunk(struct saver *s)
+static void begin_chunk(struct snapshot__writer *s)
 {
     buf_reset(&s->chunk);
     (void)buf_reserve(&s->chunk, SNAPSHOT__CHUNK_HEADER);
     s->chunk.len = SNAPSHOT__CHUNK_HEADER;
 }
 
-static int end_chunk(struct saver *s)
+static int end_chunk(struct snapshot__writer *s)
 {
     size_t len = s->chunk.len - SNAPSHOT__CHUNK_HEADER;
     uint64_t sum;
@@ -57,10 +56,10 @@ static int end_chunk(struct saver *s)
     return write_all(s, s->chunk.data, s->chunk.len);
 }
 
-static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value)
 {
-    struct saver *s = container_of(read, struct saver, read.read);
     const uint8_t *name = key.data;
+    int status;
 
     if (kv_space_is_replicated(name[0]))
         kv_digest_add(&s->digest, kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
@@ -71,14 +70,14 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     buf_add(&s->chunk, key.data, key.len);
     buf_add(&s->chunk, value.data, value.len);
     s->records++;
-    if (s->chunk.len < SNAPSHOT__CHUNK_TARGET)
-        return 0;
-    s->status = end_chunk(s);
+    if (s->chunk.len < s->chunk_bytes)
+        return DKV_OK;
+    status = end_chunk(s);
     begin_chunk(s);
-    return s->status != DKV_OK;
+    return status;
 }
 
-static int save_header(struct saver *s, const struct kv_snapshot_info *info)
+static int save_header(struct snapshot__writer *s, const struct kv_snapshot_info *info)
 {
     struct buf h = {0};
     int status;
@@ -103,7 +102,7 @@ static int save_header(struct saver *s, const struct kv_snapshot_info *info)
     return status;
 }
 
-static int sync_if_much(struct saver *s)
+int snapshot__sync_if_much(struct snapshot__writer *s)
 {
     if (s->offset - s->synced < SYNC_BYTES)
         return DKV_OK;
@@ -111,30 +110,7 @@ static int sync_if_much(struct saver *s)
     return s->file->fs->ops->sync(s->file);
 }
 
-static int save_records(struct saver *s, struct dkv_snapshot *view, const atomic_bool *is_cancelled)
-{
-    begin_chunk(s);
-    s->read.read.emit = add_record;
-    s->read.bytes_max = SNAPSHOT__CHUNK_TARGET;
-    do {
-        int status = view->store->ops->snapshot_read(view, &s->read);
-
-        if (status == DKV_OK)
-            status = s->status;
-        /* Stores that answer later need an event loop on this thread; they have none yet. */
-        if (status == DKV_PENDING)
-            status = DKV_ENOTSUP;
-        if (status == DKV_OK && snapshot__is_cancelled(is_cancelled))
-            status = DKV_ECANCELED;
-        if (status == DKV_OK)
-            status = sync_if_much(s);
-        if (status != DKV_OK)
-            return status;
-    } while (!s->read.end);
-    return end_chunk(s);
-}
-
-static int save_end(struct saver *s)
+static int save_end(struct snapshot__writer *s)
 {
     uint8_t end[SNAPSHOT__END];
 
@@ -146,11 +122,11 @@ static int save_end(struct saver *s)
     return write_all(s, end, sizeof(end));
 }
 
-int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
-                     struct dkv_snapshot *view, const atomic_bool *is_cancelled,
-                     struct dkv_error *err)
+int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
+                    bool is_whole, snapshot__fill_fn *fill, void *ctx, struct dkv_error *err)
 {
-    struct saver s = {.status = DKV_OK};
+    struct snapshot__writer s = {.chunk_bytes = info->chunk_bytes != 0 ? info->chunk_bytes
+                                                                       : SNAPSHOT__CHUNK_TARGET};
     int status, closed;
 
     dkv_assert(info->members_len <= KV_SNAPSHOT_MEMBERS_MAX);
@@ -160,12 +136,16 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
     s.sums = XXH3_createState();
     dkv_assert(s.sums != NULL);
     (void)XXH3_64bits_reset(s.sums);
+    begin_chunk(&s);
     status = save_header(&s, info);
     site_pass("snapshot.header_written");
     if (status == DKV_OK)
-        status = save_records(&s, view, is_cancelled);
-    if (status == DKV_OK && (s.keys != info->keys || s.digest.low != info->digest.low ||
-                             s.digest.high != info->digest.high))
+        status = fill(ctx, &s);
+    if (status == DKV_OK)
+        status = end_chunk(&s);
+    if (status == DKV_OK && is_whole &&
+        (s.keys != info->keys || s.digest.low != info->digest.low ||
+         s.digest.high != info->digest.high))
         status = DKV_ECORRUPT; /* nobody could use it */
     if (status == DKV_OK)
         status = save_end(&s);
@@ -180,4 +160,54 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
     if (status != DKV_OK)
         return dkv_error_set(err, status, "write snapshot %s: %s", path, status_text(status));
     return DKV_OK;
+}
+
+/* --- the records of a storage --- */
+
+struct view_reader {
+    struct dkv_snapshot_read read;
+    struct dkv_snapshot *view;
+    const atomic_bool *is_cancelled;
+    struct snapshot__writer *writer;
+    int status;
+};
+
+static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct view_reader *v = container_of(read, struct view_reader, read.read);
+
+    v->status = snapshot__add(v->writer, key, value);
+    return v->status != DKV_OK;
+}
+
+static int add_view(void *ctx, struct snapshot__writer *writer)
+{
+    struct view_reader *v = ctx;
+    int status;
+
+    v->writer = writer;
+    v->read.read.emit = add_record;
+    v->read.bytes_max = SNAPSHOT__CHUNK_TARGET;
+    do {
+        status = v->view->store->ops->snapshot_read(v->view, &v->read);
+        if (status == DKV_OK)
+            status = v->status;
+        /* Stores that answer later need an event loop on this thread; they have none yet. */
+        if (status == DKV_PENDING)
+            status = DKV_ENOTSUP;
+        if (status == DKV_OK && snapshot__is_cancelled(v->is_cancelled))
+            status = DKV_ECANCELED;
+        if (status == DKV_OK)
+            status = snapshot__sync_if_much(writer);
+    } while (status == DKV_OK && !v->read.end);
+    return status;
+}
+
+int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
+                     struct dkv_snapshot *view, const atomic_bool *is_cancelled,
+                     struct dkv_error *err)
+{
+    struct view_reader v = {.view = view, .is_cancelled = is_cancelled};
+
+    return snapshot__write(fs, path, info, true, add_view, &v, err);
 }

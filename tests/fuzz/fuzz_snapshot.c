@@ -11,6 +11,7 @@
 #include "base/codec.h"
 #include "follower.h"
 #include "kv/snapshot_format.h"
+#include "kv/snapshot_patch.h"
 #include "replica/relay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -20,7 +21,8 @@ enum {
     IS_SEALED = 2,     /* then all sums fit */
     HAS_OWN_STATE = 2, /* else the machine's state is that of the records */
     IS_SENT = 4,
-    IS_JUMBLED = 8, /* some chunks get lost first, or come twice */
+    IS_JUMBLED = 8,  /* some chunks get lost first, or come twice */
+    IS_PATCHED = 16, /* it takes each part in a repair */
     INDEX = 20,
     TERM = 3,
     PIECE = 150
@@ -43,7 +45,7 @@ static void describe(const struct fake_store *store, struct kv_snapshot_info *in
     struct raft_members members = {0};
     struct buf text = {0};
 
-    *info = (struct kv_snapshot_info){.index = INDEX, .term = TERM};
+    *info = (struct kv_snapshot_info){.index = INDEX, .term = TERM, .chunk_bytes = 64};
     memcpy(info->cluster_id, cluster_id, sizeof(cluster_id));
     for (size_t i = 0; i < store->count; i++) {
         const struct fake_pair *p = &store->pairs[i];
@@ -136,14 +138,19 @@ static void seal(uint8_t *file, size_t len)
     (void)XXH3_freeState(sums);
 }
 
-static void save_changed(struct fs *fs, const uint8_t *data, size_t size, bool is_sealed)
+static void save_good(struct fs *fs)
 {
     static const uint8_t records[] = "\1\3ka123\2\2kbb45\7\1o\0access7";
-    size_t len;
-    uint8_t *file;
 
     save_records(fs, records, sizeof(records) - 1, false);
-    file = fs_mem_bytes(fs, "s", &len);
+}
+
+static void change(struct fs *fs, const char *path, const uint8_t *data, size_t size,
+                   bool is_sealed)
+{
+    size_t len;
+    uint8_t *file = fs_mem_bytes(fs, path, &len);
+
     for (size_t i = 0; i + 3 <= size; i += 3)
         file[get_u16(data + i) % len] ^= data[i + 2];
     if (is_sealed)
@@ -233,6 +240,53 @@ static void check_stream(struct fs *fs, const struct kv_snapshot_info *info, boo
     free(members);
 }
 
+/* --- it is repaired, or repairs another --- */
+
+static bool apply(struct fs *fs, const char *damaged, const char *patch)
+{
+    struct dkv_error err = {0};
+    int status;
+
+    (void)fs->ops->remove(fs, "repaired");
+    status = kv_snapshot_apply_patch(fs, damaged, patch, "repaired", NULL, &err);
+    dkv_assert(status == DKV_OK ? kv_snapshot_is_patch(fs, patch) : err.text[0] != '\0');
+    return status == DKV_OK;
+}
+
+/* Whatever the damaged file and the summary are, the patch of a good file gives a good file or an error. */
+static void repair(struct fs *fs, const char *damaged, const char *whole, struct dkv_slice summary,
+                   struct dkv_slice changes)
+{
+    static struct kv_snapshot_info info;
+    struct dkv_error err = {0};
+
+    (void)fs->ops->remove(fs, "patch");
+    if (kv_snapshot_make_patch(fs, whole, summary, "patch", NULL, &err) != DKV_OK)
+        return;
+    if (apply(fs, damaged, "patch") && kv_snapshot_verify(fs, whole, &info, NULL, &err) == DKV_OK)
+        dkv_assert(kv_snapshot_verify(fs, "repaired", &info, NULL, &err) == DKV_OK);
+    change(fs, "patch", changes.data, changes.len, true);
+    (void)apply(fs, damaged, "patch");
+}
+
+static void check_repairs(struct fs *fs, struct dkv_slice input)
+{
+    static const char *const files[] = {"fuzzed", "s"};
+
+    dkv_assert(fs->ops->rename(fs, "s", "fuzzed") == DKV_OK);
+    save_good(fs);
+    for (int i = 0; i < 2; i++) {
+        struct buf summary = {0};
+
+        (void)kv_snapshot_summarize(fs, files[i], input.len % (INDEX + 2), NULL, &summary);
+        repair(fs, files[i], files[1 - i], (struct dkv_slice){summary.data, summary.len}, input);
+        buf_fini(&summary);
+    }
+    repair(fs, "s", "s", input, input);
+    (void)apply(fs, "s", "fuzzed");
+    dkv_assert(fs_mem_open_files(fs) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct kv_snapshot_info info;
@@ -242,14 +296,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2)
         return 0;
     fs = fs_mem_new();
-    if ((data[0] & IS_CHANGED) != 0)
-        save_changed(fs, data + 1, size - 1, (data[0] & IS_SEALED) != 0);
-    else
+    if ((data[0] & IS_CHANGED) != 0) {
+        save_good(fs);
+        change(fs, "s", data + 1, size - 1, (data[0] & IS_SEALED) != 0);
+    } else {
         save_records(fs, data + 1, size - 1, (data[0] & HAS_OWN_STATE) != 0);
+    }
     info = (struct kv_snapshot_info){.index = INDEX, .term = TERM};
     is_good = check_file(fs, &info);
     if ((data[0] & IS_SENT) != 0)
         check_stream(fs, &info, is_good, (data[0] & IS_JUMBLED) != 0);
+    if ((data[0] & IS_PATCHED) != 0)
+        check_repairs(fs, (struct dkv_slice){data + 1, size - 1});
     fs->ops->free(fs);
     return 0;
 }

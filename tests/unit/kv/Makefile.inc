@@ -16,3 +16,8 @@ check_PROGRAMS += tests/unit/kv/test_own_key
 tests_unit_kv_test_own_key_SOURCES = tests/unit/kv/test_own_key.c tests/lib/fake_store.c tests/lib/fake_store.h
 tests_unit_kv_test_own_key_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_own_key_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/kv/test_snapshot_patch
+tests_unit_kv_test_snapshot_patch_SOURCES = tests/unit/kv/test_snapshot_patch.c
+tests_unit_kv_test_snapshot_patch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_snapshot_patch_LDADD = $(UNIT_LIBS)
