@@ -24,7 +24,8 @@ libdkvcore_a_SOURCES += \
     core/replica/slow.c \
     core/replica/snapshot.c core/replica/snapshots.h \
     core/replica/snapshot_folder.h core/replica/snapshot_folder.c \
-    core/replica/snapshot_receive.c core/replica/snapshot_send.c \
+    core/replica/snapshot_receive.c \
+    core/replica/snapshot_repair.c core/replica/snapshot_send.c \
     core/replica/start.c \
     core/replica/versions.c \
     core/replica/view.c \

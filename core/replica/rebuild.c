@@ -11,6 +11,7 @@
 
 enum {
     ASK_US = 2 * 1000 * 1000,
+    SUMMARY_BYTE_US = 8, /* so that repeated summaries take less than 1 Mbit/s */
     GIVE_WAY_US = 1000 * 1000,
     RETRY_US = 1000 * 1000,
     TELL_US = 60 * 1000 * 1000
@@ -100,14 +101,12 @@ void replica__ask_for_content(struct replica *r)
     struct snapshots *s = r->snapshots;
     struct raft_status status;
 
-    if (r->leader == 0 || r->now_us < s->wanted_us)
+    if (r->leader == 0 || r->now_us < s->wanted_us || s->receiver.is_busy)
         return;
-    s->wanted_us = r->now_us + ASK_US;
     raft_status(r->raft, &status);
-    buf_reset(&r->frame);
-    buf_add_u64(&r->frame, status.compacted > r->repair.content_least ? status.compacted
-                                                                      : r->repair.content_least);
-    (void)replica__send(r, r->leader, FRAME_SNAPSHOT_WANTED, &r->frame);
+    if (snapshot__ask(r, status.compacted > r->repair.content_least ? status.compacted
+                                                                    : r->repair.content_least))
+        s->wanted_us = r->now_us + ASK_US + s->repair.summary.len * SUMMARY_BYTE_US;
 }
 
 void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct blob *payload)
@@ -124,7 +123,7 @@ void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct b
     }
     if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
         peer->sender == NULL)
-        replica__send_snapshot(r, from, least);
+        snapshot__send(r, from, least, (struct dkv_slice){d.at, payload->len - sizeof(least)});
 }
 
 /* --- the way back --- */

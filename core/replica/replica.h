@@ -90,6 +90,8 @@ struct replica_config {
     uint64_t
         snapshot_interval_us; /* a file is made at least so often if there is anything new; 0: no */
     uint32_t spare_segments, chunk_bytes;
+    uint32_t
+        file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
     uint32_t key_max, value_max;
     uint64_t check_interval_us; /* how often the storage is looked through for damage; 0: never */
     size_t check_bytes;         /* that are read for it at once, each tenth of a second */

@@ -35,6 +35,7 @@ void snapshot__note_newest(struct replica *r, const struct snapshot_file *file)
 
     if (s->newest.index > file->index)
         return;
+    snapshot__note_damaged(r, NULL);
     s->newest = *file;
     s->newest_is_bad = false;
     s->noted_us = r->now_us;
@@ -47,6 +48,7 @@ void snapshot__distrust(struct replica *r, const struct snapshot_file *file)
 
     if (s->newest.index != file->index && s->startable != file->index)
         return;
+    snapshot__note_damaged(r, file);
     s->newest_is_bad = s->newest_is_bad || s->newest.index == file->index;
     s->file_wanted = true;
     if (s->startable != file->index)
@@ -71,6 +73,7 @@ void snapshot__abandon_file(struct replica *r)
 void replica__snapshots_stop(struct replica *r)
 {
     snapshot__abandon_file(r);
+    snapshot__abandon_patches(r);
     atomic_store(&r->snapshots->is_stopping, true);
 }
 
@@ -94,6 +97,7 @@ void replica__snapshots_fini(struct replica *r)
     snapshot__senders_fini(r);
     snapshot__receiver_fini(r);
     replica_leave_storage(r);
+    buf_fini(&r->snapshots->repair.summary);
     free(r->snapshots->info);
     free(r->snapshots->receiver.info);
     free(r->snapshots->install_members);
@@ -340,6 +344,7 @@ static void pin_done(struct apply_job *job)
     s->info->index = job->state.index;
     s->info->term = raft_term_at(r->raft, job->state.index);
     s->info->digest = job->state.digest;
+    s->info->chunk_bytes = r->config.file_chunk_bytes;
     s->info->keys = job->state.keys;
     s->info->members_len = encode_members(members, &encoded);
     memcpy(s->info->members, encoded, s->info->members_len);

@@ -104,6 +104,7 @@ void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log)
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
     (void)read_folder(fs, &folder);
     for (size_t i = 0; i < folder.count; i++) {
         char path[SNAPSHOT_PATH_MAX];
@@ -148,6 +149,7 @@ static int look_at(struct fs *fs, const struct snapshot_file *file, struct snaps
     }
     if (found->damaged[0] == '\0') {
         snprintf(found->damaged, sizeof(found->damaged), "%s", path);
+        found->damaged_file = *file;
         found->damage = why;
     }
     return DKV_OK;

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "kv/snapshot_patch.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 
@@ -72,6 +73,22 @@ static void write_work(struct env_job *job)
         discard(in);
 }
 
+/* The repaired file takes the place of the patch, and is then checked as if it had been received. */
+static int apply_patch(struct snapshot_receiver *in)
+{
+    struct fs *fs = in->fs;
+    char damaged[SNAPSHOT_PATH_MAX];
+    int status = fs->ops->rename(fs, SNAPSHOT_RECV_TMP, SNAPSHOT_PATCH_TMP);
+
+    if (status != DKV_OK)
+        return dkv_error_set(&in->err, status, "rename the patch: %s", status_text(status));
+    snapshot__path(damaged, &in->damaged);
+    status = kv_snapshot_apply_patch(fs, damaged, SNAPSHOT_PATCH_TMP, SNAPSHOT_RECV_TMP,
+                                     in->is_stopping, &in->err);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+    return status == DKV_OK ? DKV_OK : dkv_error_wrap(&in->err, "repair %s", damaged);
+}
+
 /* Everything is checked before anything is replaced. */
 static int finish_file(struct snapshot_receiver *in)
 {
@@ -82,7 +99,11 @@ static int finish_file(struct snapshot_receiver *in)
     in->file = NULL;
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "sync: %s", status_text(status));
-    status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info, in->is_stopping, &in->err);
+    in->is_patch = kv_snapshot_is_patch(fs, SNAPSHOT_RECV_TMP);
+    if (in->is_patch)
+        status = apply_patch(in);
+    if (status == DKV_OK)
+        status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info, in->is_stopping, &in->err);
     if (status != DKV_OK)
         return status;
     if (in->info->index != in->what.index || in->info->term != in->what.term)
@@ -147,6 +168,24 @@ static void tell_raft(struct replica *r)
     free(members);
 }
 
+/* A patch is tried once.  If it fails, that says nothing about the leader's file. */
+static void finish_patch(struct replica *r)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    if (!MUTANT(305))
+        snapshot__note_damaged(r, NULL);
+    if (in->status != DKV_OK) {
+        give_up(r, RELAY_REFUSED, in->err.text);
+        return;
+    }
+    log_info("snapshot", "snapshot.repaired",
+             "a damaged snapshot is repaired with records from the leader",
+             LOG_U64("index", in->what.index), LOG_U64("bytes", in->info->bytes),
+             LOG_U64("received_bytes", in->total), LOG_END);
+    tell_raft(r);
+}
+
 static void finish_done(struct env_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
@@ -155,7 +194,9 @@ static void finish_done(struct env_job *job)
     in->is_busy = in->is_finishing = false;
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
-    if (in->status != DKV_OK)
+    if (in->is_patch)
+        finish_patch(r);
+    else if (in->status != DKV_OK)
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
     else
         tell_raft(r);
@@ -198,6 +239,8 @@ static void write_next(struct replica *r)
         if (in->info == NULL)
             in->info = xmalloc(sizeof(*in->info));
         in->keep_from = r->snapshots->startable;
+        in->damaged = r->snapshots->repair.damaged;
+        in->is_patch = false;
         in->is_stopping = &r->snapshots->is_stopping;
         snapshot__abandon_file(r);
         in->job = (struct env_job){.work = finish_work, .done = finish_done};

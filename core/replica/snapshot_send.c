@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "kv/snapshot_patch.h"
 
 enum { RESEND_US = 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
 
@@ -29,6 +30,7 @@ static void sender_free(struct snapshot_sender *s)
         peer->sender = NULL;
     if (s->file != NULL)
         (void)s->file->fs->ops->close(s->file);
+    buf_fini(&s->summary);
     free(s->chunk);
     free(s);
 }
@@ -43,6 +45,7 @@ static void sender_end(struct snapshot_sender *s, bool ok, bool tell)
     if (peer != NULL && peer->sender == s)
         peer->sender = NULL;
     s->is_over = true;
+    atomic_store(&s->is_patch_unwanted, true);
     if (!s->is_busy)
         sender_free(s);
 }
@@ -57,9 +60,9 @@ static void read_work(struct env_job *job)
     if (s->file == NULL) {
         snapshot__path(path, &s->what);
         s->status = fs->ops->open(fs, path, FS_READ | FS_BULK, &s->file);
-        if (s->status == DKV_OK)
-            s->status = fs->ops->size(s->file, &s->file_bytes);
     }
+    if (s->status == DKV_OK && s->file_bytes == 0)
+        s->status = fs->ops->size(s->file, &s->file_bytes);
     s->chunk_len = 0;
     if (s->status == DKV_OK)
         s->status = fs->ops->read(s->file, s->chunk, s->replica->config.chunk_bytes, s->sent,
@@ -94,6 +97,15 @@ static void read_dropped(struct env_job *job)
     sender_free(container_of(job, struct snapshot_sender, job));
 }
 
+static void give_up_file(struct snapshot_sender *s)
+{
+    log_error("snapshot", "snapshot.read_failed", "a snapshot file cannot be read",
+              LOG_STR("err", status_text(s->status)), LOG_END);
+    if (s->status != DKV_EUNAVAIL) /* descriptors that are short pass */
+        snapshot__distrust(s->replica, &s->what);
+    sender_end(s, false, true);
+}
+
 static void read_done(struct env_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
@@ -104,11 +116,7 @@ static void read_done(struct env_job *job)
         return;
     }
     if (s->status != DKV_OK) {
-        log_error("snapshot", "snapshot.read_failed", "a snapshot file cannot be read",
-                  LOG_STR("err", status_text(s->status)), LOG_END);
-        if (s->status != DKV_EUNAVAIL) /* descriptors that are short pass */
-            snapshot__distrust(s->replica, &s->what);
-        sender_end(s, false, true);
+        give_up_file(s);
         return;
     }
     s->total = s->file_bytes;
@@ -129,6 +137,62 @@ static void read_next(struct snapshot_sender *s)
     s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_BACKGROUND, &s->job);
 }
 
+/* The patch loses its name as soon as it is open, so its space is free again however the transfer ends. */
+static void patch_work(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+    struct dkv_slice summary = {s->summary.data, s->summary.len};
+    struct fs *fs = s->replica->env->fs;
+    struct dkv_error err = {0};
+    char path[SNAPSHOT_PATH_MAX];
+
+    snapshot__path(path, &s->what);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+    s->status =
+        kv_snapshot_make_patch(fs, path, summary, SNAPSHOT_PATCH_TMP, &s->is_patch_unwanted, &err);
+    if (s->status == DKV_OK)
+        s->status = fs->ops->open(fs, SNAPSHOT_PATCH_TMP, FS_READ | FS_BULK, &s->file);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+}
+
+static void patch_done(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+
+    s->is_busy = false;
+    if (s->is_over) {
+        sender_free(s);
+        return;
+    }
+    if (s->status == DKV_ECORRUPT) {
+        give_up_file(s);
+        return;
+    }
+    if (s->status != DKV_OK)
+        log_info("snapshot", "snapshot.no_patch",
+                 "the follower's damaged snapshot is not repaired; it gets the whole file",
+                 LOG_STR("why", s->status == DKV_ETOOBIG ? "most of it is lost or has changed"
+                                                         : status_text(s->status)),
+                 LOG_END);
+    s->progress_us = replica__now(s->replica);
+    read_next(s);
+}
+
+static void make_patch(struct snapshot_sender *s)
+{
+    s->is_busy = true;
+    s->job = (struct env_job){.work = patch_work, .done = patch_done, .drop = read_dropped};
+    s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+}
+
+void snapshot__abandon_patches(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL)
+            atomic_store(&r->peers[i].sender->is_patch_unwanted, true);
+    }
+}
+
 static void start(struct snapshot_sender *s, const struct snapshot_file *file)
 {
     struct raft_event event = {.type = RAFT_SNAPSHOT_STARTED};
@@ -143,18 +207,25 @@ static void start(struct snapshot_sender *s, const struct snapshot_file *file)
              LOG_END);
     (void)replica__step(r, &event);
     replica__ask_witnesses(r);
-    read_next(s);
+    if (s->summary.len != 0)
+        make_patch(s);
+    else
+        read_next(s);
 }
 
+/* A patch needs a file that is not older than the damaged one. */
 static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
 {
     const struct snapshots *all = r->snapshots;
+    struct dkv_slice summary = {s->summary.data, s->summary.len};
 
+    if (all->newest.index < kv_snapshot_summary_index(summary) && !MUTANT(304))
+        return false;
     return all->newest.index > 0 && (all->newest.index >= s->least || MUTANT(202)) &&
            !all->newest_is_bad;
 }
 
-void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
+void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary)
 {
     struct replica_peer *peer = replica__peer(r, to);
     struct snapshot_sender *s;
@@ -168,7 +239,10 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
     s = xcalloc(1, sizeof(*s));
     s->replica = r;
     s->peer = to;
+    s->started_us = r->now_us;
     s->chunk = xmalloc(r->config.chunk_bytes);
+    if (kv_snapshot_summary_index(summary) <= r->state.index)
+        buf_add(&s->summary, summary.data, summary.len);
     peer->sender = s;
     raft_status(r->raft, &status);
     s->least = least > status.compacted ? least : status.compacted;
@@ -176,6 +250,11 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
         start(s, &r->snapshots->newest);
     else
         r->snapshots->file_wanted = true;
+}
+
+void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
+{
+    snapshot__send(r, to, least, (struct dkv_slice){NULL, 0});
 }
 
 void snapshot__start_waiting(struct replica *r)
@@ -237,12 +316,25 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     read_next(s);
 }
 
+/* If no newer file can be made, all of an older one is better than nothing. */
+static void stop_waiting_for_patch(struct replica *r, struct snapshot_sender *s)
+{
+    if (s->summary.len == 0 || r->now_us < s->started_us + 2 * RESEND_US ||
+        r->snapshots->making == MAKING_FILE || MUTANT(306))
+        return;
+    buf_fini(&s->summary);
+    if (is_of_use(r, s))
+        start(s, &r->snapshots->newest);
+}
+
 static void sender_tick(struct replica *r, struct snapshot_sender *s)
 {
     if (r->role != RAFT_LEADER) { /* Raft does not know of those that a peer has asked for */
         sender_end(s, false, false);
         return;
     }
+    if (s->what.index == 0)
+        stop_waiting_for_patch(r, s);
     if (s->what.index == 0 || s->is_busy)
         return;
     if (r->now_us > s->progress_us + GIVE_UP_US) {

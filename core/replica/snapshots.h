@@ -24,6 +24,8 @@ struct snapshot_sender {
     uint8_t *chunk;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
     size_t chunk_len;
+    struct buf summary; /* of the peer's damaged file: it gets a patch; empty: the whole file */
+    atomic_bool is_patch_unwanted;
     int status;
 };
 
@@ -45,7 +47,9 @@ struct snapshot_receiver {
     uint64_t total, queued, written;
     struct list chunks;
     struct env_job job;
-    raft_index keep_from; /* startable when the finishing job was submitted */
+    raft_index keep_from;         /* startable when the finishing job was submitted */
+    struct snapshot_file damaged; /* likewise: what a patch would be for */
+    bool is_patch;                /* as that job has found */
     const atomic_bool *is_stopping;
     bool is_busy, is_finishing;
     bool is_restarted; /* the write under way belongs to a transfer that is over */
@@ -55,6 +59,17 @@ struct snapshot_receiver {
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
+};
+
+/* A damaged file of this node, whose intact chunks need not be sent again. */
+struct snapshot_repair {
+    struct replica *replica;
+    struct snapshot_file damaged;    /* index 0: none */
+    struct snapshot_file summarized; /* this and the next two are the job's while it is busy */
+    struct buf summary;
+    int status;
+    struct env_job job;
+    bool is_busy;
 };
 
 struct snapshots {
@@ -84,6 +99,7 @@ struct snapshots {
     int status;
 
     struct snapshot_receiver receiver;
+    struct snapshot_repair repair;
 
     struct raft_install install; /* index 0: none under way */
     uint8_t *install_members;
@@ -119,7 +135,16 @@ void snapshot__abandon_file(struct replica *r);
 /* At a start: the content is restored from a file of this node while it takes part in all else. */
 void replica__rebuild_later(struct replica *r, const struct snapshot_file *file);
 
+/* snapshot_repair.c */
+void snapshot__note_damaged(struct replica *r,
+                            const struct snapshot_file *file); /* NULL: none is of use */
+/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not yet, because a damaged file is being read. */
+bool snapshot__ask(struct replica *r, raft_index least);
+
 /* snapshot_send.c */
+/* As replica__send_snapshot, but a patch if the summary, which is borrowed, allows one. */
+void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary);
+void snapshot__abandon_patches(struct replica *r);
 void snapshot__start_waiting(struct replica *r); /* a file is there for those that wait */
 void snapshot__senders_fini(struct replica *r);
 

@@ -46,6 +46,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
     if (found.damaged[0] != '\0')
         log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
                   LOG_STR("err", found.damage.text), LOG_END);
+    snapshot__note_damaged(r, &found.damaged_file);
     file = r->snapshots->newest = found.newest;
     snapshot__note_startable(r, found.older);
     snapshot__note_startable(r, file.index);

@@ -110,6 +110,14 @@ sed -i 's/^plugin = lmdb/plugin = memory/' "$work/n$n.conf"
 node_start "$n"
 check "so does one that was given another plugin" settled
 is "which it has now" memory "$(field storage "$n")"
+
+# --- one bit in each of its snapshots ---
+
+node_stop "$n" || give_up "it stops"
+for file in "$work/n$n"/snap/*.snap; do flip "$file" precious-key; done
+node_start "$n"
+check "a damaged chunk of a snapshot is repaired" wait_for 60 says "$n" snapshot.repaired
+check "and the node has the content of the others" settled
 for i in $(seq "$nodes"); do node_kill "$i"; done
 
 # --- a full map ---

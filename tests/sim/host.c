@@ -86,6 +86,30 @@ void host_lose_content(struct host *h)
         continue;
 }
 
+struct rot {
+    struct fs *fs;
+    unsigned permille;
+};
+
+static int rot_one(void *ctx, const char *name)
+{
+    const struct rot *rot = ctx;
+    char path[64];
+    size_t len = 0;
+
+    (void)snprintf(path, sizeof(path), "snap/%s", name);
+    if (fs_mem_bytes(rot->fs, path, &len) != NULL && len > 0)
+        fs_mem_rot(rot->fs, path, len * rot->permille / 1000, 1);
+    return 0;
+}
+
+void host_rot_snapshots(struct host *h, unsigned permille)
+{
+    dkv_assert(h->replica == NULL);
+    host_replace_storage(h, fake_store_new());
+    (void)h->fs->ops->list(h->fs, "snap", rot_one, &(struct rot){h->fs, permille});
+}
+
 /* --- its storage --- */
 
 static int restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err)

@@ -110,8 +110,10 @@ struct host_copy {
     struct fake_store *store;
 };
 struct host_copy host_save(const struct host *h);
-/* These two while it does not run. */
+/* These while it does not run. */
 void host_put_back(struct host *h, struct host_copy *copy); /* takes it */
 void host_lose_content(struct host *h); /* storage and snapshots; log and vote stay */
+/* The storage is gone, and a bit changes in each snapshot, after so many thousandths of it. */
+void host_rot_snapshots(struct host *h, unsigned permille);
 
 #endif
