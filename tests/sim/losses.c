@@ -125,6 +125,14 @@ static void lose_storage(struct node *n)
     n->world->loser = n;
 }
 
+static void rot_snapshots(struct node *n)
+{
+    node_end(n, END_STOP, FS_MEM_KEEP_ALL, START_US);
+    host_rot_snapshots(n->host, (unsigned)world_chance(n->world, 1000));
+    n->has_rot = true;
+    n->world->loser = n;
+}
+
 bool losses_decide(struct node *n)
 {
     if (!n->may_differ || !n->host->replica->compare.is_undecided || !host_has_diverged(n->host))
@@ -347,6 +355,8 @@ static void lose(struct node *n, enum plan_verb verb)
         diverge(n);
     else if (verb == PLAN_ROT)
         rot(n);
+    else if (verb == PLAN_ROT_SNAPSHOTS)
+        rot_snapshots(n);
     else if (verb == PLAN_LOSE_FILE)
         lose_file(n);
     else

@@ -47,6 +47,7 @@ static const struct fault faults[] = {
     {PLAN_PUT_BACK, 5, 0, 0},
     {PLAN_LOSE_FILE, 5, 0, 0},
     {PLAN_ROT_ENTRY, 8, 0, 0},
+    {PLAN_ROT_SNAPSHOTS, 5, 0, 0},
     {PLAN_ROT, 5, 0, 0},
     {PLAN_ADD, 8, 0, 0},
     {PLAN_REMOVE, 8, 0, 0},
@@ -106,6 +107,7 @@ static void draw(struct rng *rng, struct plan_settings *s)
     s->keys = between(rng, 1, 8);
     s->cold_keys = rng_below(rng, 2) * 30;
     s->value_max = rng_below(rng, 4) == 0 ? 3000 : 200;
+    s->file_chunk_bytes = 4 * s->value_max;
     s->conditions_percent = between(rng, 0, 50);
     s->delay_us = between(rng, 50, 5000);
     s->jitter_us = between(rng, 50, 10000);

@@ -238,6 +238,7 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
     c.members_count = n->members_count > 0 ? n->members_count : s->nodes;
     c.lease_reads = (s->leases >> n->number & 1) != 0;
     c.check_interval_us = 1000 * s->check_ms;
+    c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;
     return c;
 }
 

@@ -18,6 +18,7 @@ struct plan_settings {
     uint64_t seconds;   /* until everything heals */
     uint64_t in_memory; /* storage forgets everything when its node ends */
     uint64_t clients, think_us, keys, cold_keys, value_max;
+    uint64_t file_chunk_bytes; /* of snapshots; 0: as in the daemon, so that a file has one */
     uint64_t idle_us; /* in place of think_us while there is no burst; 0: clients are always busy */
     uint64_t reads_percent, deletes_percent, conditions_percent;
     uint64_t delay_us, jitter_us; /* of a frame */
@@ -52,29 +53,30 @@ enum plan_verb {
     PLAN_SLOW_LINK, /* node, to, amount, for: microseconds more */
     PLAN_LOSS,      /* amount, for: of a million frames, on all links */
     PLAN_SLOW_DISK, /* node, amount, for: microseconds more for each job */
-    PLAN_STALL_DISK,  /* node, for: no job ends */
-    PLAN_STALL_REST,  /* node, for: none but those of the log */
-    PLAN_FULL_DISK,   /* node, amount, for: so many bytes are left */
-    PLAN_IO_ERROR,    /* node, amount: after so many changes of its disk one fails */
-    PLAN_STALL_STORE, /* node, for: nothing is applied */
-    PLAN_FULL_STORE,  /* node, for */
-    PLAN_AWAY_STORE,  /* node, for: says that it cannot now */
-    PLAN_NO_SYNC,     /* node, for: the storage does not say what is durable */
-    PLAN_DAMAGE,      /* node: damage is found in its storage */
-    PLAN_SAVE,        /* node: its disk is copied */
-    PLAN_DIVERGE,     /* its next batch leaves other content than on the other nodes */
-    PLAN_PUT_BACK,    /* node: the copy takes the place of the disk */
-    PLAN_LOSE_FILE,   /* node: it is killed, and a file of its log is gone */
-    PLAN_ROT_ENTRY,   /* node: some of its entries rot, and it may be killed */
-    PLAN_ROT,         /* node: it is killed, and a bit of its disk changes */
-    PLAN_LOSE_STORE,  /* node: its storage and its snapshots are gone */
-    PLAN_ADD,         /* a new node joins */
-    PLAN_REMOVE,      /* node: leaves */
-    PLAN_REPLACE,     /* node: a new one takes its place */
-    PLAN_DEMOTE,      /* node: becomes a learner */
-    PLAN_PROMOTE,     /* all learners vote again */
-    PLAN_LEAD,        /* node: takes the lead */
-    PLAN_BURST,       /* for: clients are busy */
+    PLAN_STALL_DISK,    /* node, for: no job ends */
+    PLAN_STALL_REST,    /* node, for: none but those of the log */
+    PLAN_FULL_DISK,     /* node, amount, for: so many bytes are left */
+    PLAN_IO_ERROR,      /* node, amount: after so many changes of its disk one fails */
+    PLAN_STALL_STORE,   /* node, for: nothing is applied */
+    PLAN_FULL_STORE,    /* node, for */
+    PLAN_AWAY_STORE,    /* node, for: says that it cannot now */
+    PLAN_NO_SYNC,       /* node, for: the storage does not say what is durable */
+    PLAN_DAMAGE,        /* node: damage is found in its storage */
+    PLAN_SAVE,          /* node: its disk is copied */
+    PLAN_DIVERGE,       /* its next batch leaves other content than on the other nodes */
+    PLAN_PUT_BACK,      /* node: the copy takes the place of the disk */
+    PLAN_LOSE_FILE,     /* node: it is killed, and a file of its log is gone */
+    PLAN_ROT_ENTRY,     /* node: some of its entries rot, and it may be killed */
+    PLAN_ROT,           /* node: it is killed, and a bit of its disk changes */
+    PLAN_ROT_SNAPSHOTS, /* node: its storage is gone, and a bit of each snapshot changes */
+    PLAN_LOSE_STORE,    /* node: its storage and its snapshots are gone */
+    PLAN_ADD,           /* a new node joins */
+    PLAN_REMOVE,        /* node: leaves */
+    PLAN_REPLACE,       /* node: a new one takes its place */
+    PLAN_DEMOTE,        /* node: becomes a learner */
+    PLAN_PROMOTE,       /* all learners vote again */
+    PLAN_LEAD,          /* node: takes the lead */
+    PLAN_BURST,         /* for: clients are busy */
     PLAN_VERBS
 };
 
