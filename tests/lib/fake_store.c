@@ -74,6 +74,13 @@ static void insert_at(struct fake_store *store, size_t i, struct dkv_slice key,
     store->count++;
 }
 
+static void replace_value(struct fake_pair *pair, struct dkv_slice value)
+{
+    free(pair->value);
+    pair->value = copy(value);
+    pair->value_len = value.len;
+}
+
 static int wait_for_run(struct fake_store *store, struct dkv_op *op,
                         int (*run)(struct fake_store *store, struct dkv_op *op))
 {
@@ -172,10 +179,13 @@ static int run_apply(struct fake_store *store, struct dkv_op *op)
     for (size_t n = 0; n < apply->count; n++) {
         const struct dkv_mutation *m = &apply->mutations[n];
         size_t i = position(store, m->key);
+        bool is_there = is_at(store, i, m->key);
 
-        if (is_at(store, i, m->key))
+        if (is_there && m->kind == DKV_PUT)
+            replace_value(&store->pairs[i], m->value);
+        else if (is_there)
             remove_at(store, i);
-        if (m->kind == DKV_PUT)
+        else if (m->kind == DKV_PUT)
             insert_at(store, i, m->key, m->value);
     }
     store->index = apply->index;

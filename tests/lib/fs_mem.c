@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 /* --- names --- */
@@ -72,7 +73,9 @@ bool fs_mem__has_folder(const struct names *names, const char *path)
 
     if (folder_len(path) == 0)
         return true;
-    snprintf(folder, sizeof(folder), "%.*s", (int)folder_len(path), path);
+    dkv_assert(folder_len(path) < sizeof(folder));
+    memcpy(folder, path, folder_len(path));
+    folder[folder_len(path)] = '\0';
     name = fs_mem__find(names, folder);
     return name != NULL && name->inode->is_dir;
 }
@@ -88,7 +91,10 @@ struct op *fs_mem__add_op(struct fs_mem *m, enum op_kind kind, struct inode *ino
         m->ops = xreallocarray(m->ops, m->ops_cap, sizeof(m->ops[0]));
     }
     op = &m->ops[m->ops_count++];
-    *op = (struct op){.kind = kind, .inode = inode};
+    memset(op, 0, offsetof(struct op, path)); /* The paths are long, and most ops have none. */
+    op->path[0] = op->to[0] = '\0';
+    op->kind = kind;
+    op->inode = inode;
     return op;
 }
 
@@ -132,11 +138,12 @@ static void settle(struct fs_mem *m, bool (*is_meant)(const struct op *op, const
         struct op *op = &m->ops[i];
 
         if (!is_meant(op, what)) {
-            m->ops[kept++] = *op;
+            if (kept++ != i)
+                m->ops[kept - 1] = *op;
             continue;
         }
         if (op->kind == OP_WRITE)
-            fs_mem__put(&op->inode->disk, op->offset, op->bytes, op->len);
+            fs_mem__put_op(&op->inode->disk, op);
         else if (op->kind == OP_SIZE)
             fs_mem__resize(&op->inode->disk, op->len);
         else
@@ -198,7 +205,7 @@ static void drop_clean_pages(struct fs_mem *m, struct inode *inode)
         if (op->inode != inode || fs_mem__is_name_op(op))
             continue;
         if (op->kind == OP_WRITE)
-            fs_mem__put(&inode->now, op->offset, op->bytes, op->len);
+            fs_mem__put_op(&inode->now, op);
         else
             fs_mem__resize(&inode->now, op->len);
     }
@@ -282,12 +289,13 @@ static int mem_write(struct fs_file *file, const struct iovec *iov, int iov_coun
             return DKV_ENOSPC;
         if (iov[i].iov_len == 0)
             continue;
-        fs_mem__put(&inode->now, (size_t)offset, iov[i].iov_base, iov[i].iov_len);
         op = fs_mem__add_op(m, OP_WRITE, inode);
         op->offset = (size_t)offset;
         op->len = iov[i].iov_len;
-        if (iov[i].iov_base != NULL)
-            op->bytes = memcpy(xmalloc(op->len), iov[i].iov_base, op->len);
+        op->filled = fs_mem__filled(iov[i].iov_base, op->len);
+        if (op->filled > 0)
+            op->bytes = memcpy(xmalloc(op->filled), iov[i].iov_base, op->filled);
+        fs_mem__put_op(&inode->now, op);
         offset += iov[i].iov_len;
     }
     return status;

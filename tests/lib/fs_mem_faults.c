@@ -20,8 +20,7 @@ static void tear(struct image *disk, const struct op *op, enum fs_mem_crash_mode
         next = (at / SECTOR + 1) * SECTOR;
         next = next < end ? next : end;
         if (mode == FS_MEM_KEEP_PREFIX ? next <= keep_to : rng_below(rng, 2) == 0) {
-            fs_mem__put(disk, at, op->bytes == NULL ? NULL : op->bytes + (at - op->offset),
-                        next - at);
+            fs_mem__put_part(disk, op, at, next);
         } else if (mode == FS_MEM_TEAR && rng_below(rng, 2) == 0) {
             bool is_garbage = rng_below(rng, 2) == 0;
 
@@ -51,7 +50,7 @@ static void crash_op(struct fs_mem *to, const struct op *op, bool is_kept,
         if (is_kept)
             fs_mem__resize(&moved.inode->disk, op->len);
     } else if (is_kept) {
-        fs_mem__put(&moved.inode->disk, op->offset, op->bytes, op->len);
+        fs_mem__put_op(&moved.inode->disk, op);
     } else if (mode != FS_MEM_LOSE_ALL) {
         tear(&moved.inode->disk, op, mode, rng);
     }
@@ -92,10 +91,15 @@ static void drop_orphans(struct names *names)
     }
 }
 
+/* The copy has no names yet. */
 static void copy_names(const struct names *names, struct fs_mem *to, struct names *copy)
 {
-    for (size_t i = 0; i < names->count; i++)
-        fs_mem__set_name(copy, names->items[i].path, twin(to, names->items[i].inode));
+    copy->count = copy->cap = names->count;
+    copy->items = xcalloc(copy->cap, sizeof(copy->items[0]));
+    for (size_t i = 0; i < names->count; i++) {
+        copy->items[i] = names->items[i];
+        copy->items[i].inode = twin(to, names->items[i].inode);
+    }
 }
 
 /* The page cache goes on: what pends may still be lost. */
@@ -113,7 +117,7 @@ static void keep_cache(const struct fs_mem *m, struct fs_mem *to)
         *op = *from;
         op->inode = twin(to, from->inode);
         if (from->bytes != NULL)
-            op->bytes = memcpy(xmalloc(from->len), from->bytes, from->len);
+            op->bytes = memcpy(xmalloc(from->filled), from->bytes, from->filled);
     }
 }
 
@@ -137,8 +141,7 @@ struct fs_mem *fs_mem__copy_disk(const struct fs_mem *m)
         struct inode *inode = fs_mem__new_inode(to, m->inodes[i]->is_dir);
 
         m->inodes[i]->number = i;
-        if (fs_mem__is_known(m, m->inodes[i])) /* what was removed is not worth a copy */
-            fs_mem__copy_image(&inode->disk, &m->inodes[i]->disk);
+        fs_mem__copy_image(&inode->disk, &m->inodes[i]->disk);
     }
     copy_names(&m->disk, to, &to->disk);
     return to;
@@ -241,12 +244,21 @@ uint8_t *fs_mem_bytes(struct fs *fs, const char *path, size_t *len_out)
     return fs_mem__all(&name->inode->now);
 }
 
+static void flip(struct image *image, size_t offset, uint8_t bits)
+{
+    uint8_t byte;
+
+    fs_mem__get(image, offset, &byte, 1);
+    byte ^= bits;
+    fs_mem__put(image, offset, &byte, 1);
+}
+
 void fs_mem_rot(struct fs *fs, const char *path, size_t offset, uint8_t bits)
 {
     const struct name *name = fs_mem__find(&mem_of(fs)->now, path);
 
     dkv_assert(name != NULL && offset < name->inode->now.len);
-    fs_mem__all(&name->inode->now)[offset] ^= bits;
+    flip(&name->inode->now, offset, bits);
     if (offset < name->inode->disk.len)
-        fs_mem__all(&name->inode->disk)[offset] ^= bits;
+        flip(&name->inode->disk, offset, bits);
 }

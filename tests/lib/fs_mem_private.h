@@ -8,10 +8,11 @@
 
 enum { SECTOR = 512, PATH_BYTES = 128 };
 
-/* From `filled` on it is all zeros, which take no memory: most of a log that is prepared is never used. */
+/* The bytes of a file.  A copy costs next to nothing, and zeros take no memory. */
 struct image {
-    uint8_t *data;
-    size_t len, filled, room;
+    size_t len;
+    struct pages *pages; /* NULL: all zeros */
+    uint8_t *flat;       /* takes the place of the pages once a test has asked for all bytes */
 };
 
 struct inode {
@@ -39,7 +40,8 @@ struct op {
     enum op_kind kind;
     struct inode *inode; /* OP_WRITE, OP_SIZE, OP_ADD */
     size_t offset, len;  /* OP_SIZE: len is the new size */
-    uint8_t *bytes;      /* NULL: zeros */
+    uint8_t *bytes;      /* the first `filled` ones; zeros follow */
+    size_t filled;
     char path[PATH_BYTES], to[PATH_BYTES];
 };
 
@@ -76,10 +78,14 @@ void fs_mem__copy_image(struct image *to, const struct image *from);
 void fs_mem__free_image(struct image *image);
 void fs_mem__resize(struct image *image, size_t len);
 void fs_mem__put(struct image *image, size_t offset, const uint8_t *bytes, size_t len);
+/* The part of a write that lies between these two offsets of the file. */
+void fs_mem__put_part(struct image *image, const struct op *op, size_t from, size_t to);
+void fs_mem__put_op(struct image *image, const struct op *op);
 void fs_mem__get(const struct image *image, size_t offset, uint8_t *to, size_t len);
 uint8_t *fs_mem__all(struct image *image); /* zeros as well */
-/* A name or a pending op can still lead to it. */
-bool fs_mem__is_known(const struct fs_mem *m, const struct inode *inode);
+uint64_t fs_mem__digest(const struct image *image);
+/* Answers a length behind which all these bytes are zeros; not always the shortest. */
+size_t fs_mem__filled(const uint8_t *bytes, size_t len);
 void fs_mem__free_forgotten(struct fs_mem *m);
 struct inode *fs_mem__new_inode(struct fs_mem *m, bool is_dir);
 struct name *fs_mem__find(const struct names *names, const char *path);

@@ -77,7 +77,7 @@ static void put_part(struct image *disk, const struct op *op, const struct fate 
         to = fate->at;
     if (fate->kind == FATE_BEHIND)
         from = fate->at;
-    fs_mem__put(disk, from, op->bytes == NULL ? NULL : op->bytes + (from - op->offset), to - from);
+    fs_mem__put_part(disk, op, from, to);
     if (fate->kind == FATE_GARBAGE) {
         to = end - fate->at < SECTOR ? end : fate->at + SECTOR;
         memset(garbage, 0x5a, sizeof(garbage));
@@ -243,16 +243,6 @@ void fs_mem_each_state(const struct fs *fs, bool is_news, unsigned most, fs_mem_
     free(w.fates);
 }
 
-/* Whether zeros at the end were written makes no difference. */
-static uint64_t digest_of(const struct image *image)
-{
-    size_t len = image->filled;
-
-    while (len > 0 && image->data[len - 1] == 0)
-        len--;
-    return XXH3_64bits_withSeed(image->data, len, image->len);
-}
-
 uint64_t fs_mem_digest(const struct fs *fs)
 {
     const struct fs_mem *m = mem_of(fs);
@@ -260,7 +250,7 @@ uint64_t fs_mem_digest(const struct fs *fs)
 
     for (size_t i = 0; i < m->now.count; i++) {
         const struct name *name = &m->now.items[i];
-        uint64_t bytes = digest_of(&name->inode->now);
+        uint64_t bytes = fs_mem__digest(&name->inode->now);
 
         sum += XXH3_64bits_withSeed(name->path, strlen(name->path), bytes);
     }

@@ -136,13 +136,16 @@ static void carry_out(struct world *w, struct event *event)
 
 static struct node *next_node(const struct world *w)
 {
-    struct node *first = w->nodes[0];
+    uint64_t first_us = NEVER;
+    uint32_t first = 0;
 
-    for (uint32_t i = 1; i < w->count; i++) {
-        if (w->nodes[i]->next_us < first->next_us)
-            first = w->nodes[i];
+    for (uint32_t i = 0; i < w->count; i++) {
+        uint64_t at_us = w->nodes[i]->next_us;
+
+        first = at_us < first_us ? i : first;
+        first_us = at_us < first_us ? at_us : first_us;
     }
-    return first;
+    return w->nodes[first];
 }
 
 static void run_until(struct world *w, uint64_t end_us, bool (*is_over)(struct world *w))
