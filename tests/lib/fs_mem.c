@@ -244,6 +244,7 @@ static int mem_open(struct fs *fs, const char *path, unsigned flags, struct fs_f
     file->base.fs = fs;
     file->inode = inode;
     inode->opens++;
+    m->opens++;
     *file_out = &file->base;
     return DKV_OK;
 }
@@ -251,6 +252,7 @@ static int mem_open(struct fs *fs, const char *path, unsigned flags, struct fs_f
 static int mem_close(struct fs_file *file)
 {
     inode_of(file)->opens--;
+    mem_of(file->fs)->opens--;
     free(container_of(file, struct mem_file, base));
     return DKV_OK;
 }

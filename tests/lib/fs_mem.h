@@ -63,6 +63,8 @@ void fs_mem_rot(struct fs *fs, const char *path, size_t offset, uint8_t bits);
 /* Growing files beyond this many bytes in all gives DKV_ENOSPC. */
 void fs_mem_set_capacity(struct fs *fs, uint64_t bytes);
 uint64_t fs_mem_used(const struct fs *fs); /* by all files */
+/* Reads what a power cut would leave at least.  False: the name or the length is not synced. */
+bool fs_mem_read_synced(const struct fs *fs, const char *path, size_t offset, void *to, size_t len);
 /* The bytes of a file, borrowed until it grows or fs is freed; NULL if there is no such file.
  * What a test changes there is read at once, and taken back by fs_mem_crash. */
 uint8_t *fs_mem_bytes(struct fs *fs, const char *path, size_t *len_out);

@@ -183,11 +183,7 @@ uint64_t fs_mem_ops(const struct fs *fs)
 
 unsigned fs_mem_open_files(const struct fs *fs)
 {
-    unsigned count = 0;
-
-    for (size_t i = 0; i < mem_of(fs)->inodes_count; i++)
-        count += mem_of(fs)->inodes[i]->opens;
-    return count;
+    return mem_of(fs)->opens;
 }
 
 uint64_t fs_mem_bytes_read(const struct fs *fs)
@@ -232,6 +228,16 @@ void fs_mem_make_unreadable(struct fs *fs, const char *path, uint64_t offset, ui
     dkv_assert(name != NULL);
     name->inode->hole_at = offset;
     name->inode->hole_len = len;
+}
+
+bool fs_mem_read_synced(const struct fs *fs, const char *path, size_t offset, void *to, size_t len)
+{
+    const struct name *name = fs_mem__find(&mem_of(fs)->disk, path);
+
+    if (name == NULL || offset + len > name->inode->disk.len)
+        return false;
+    fs_mem__get(&name->inode->disk, offset, to, len);
+    return true;
 }
 
 uint8_t *fs_mem_bytes(struct fs *fs, const char *path, size_t *len_out)

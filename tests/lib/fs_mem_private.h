@@ -53,6 +53,7 @@ struct fs_mem {
     struct op *ops; /* pending, in order */
     size_t ops_count, ops_cap;
     uint64_t done, fail_at, off_at, capacity, bytes_read;
+    unsigned opens;
     int fail_status;
     fs_mem_watch_fn *watch;
     void *watch_ctx;

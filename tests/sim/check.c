@@ -4,15 +4,31 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "raft/core.h"
 #include "replica/internal.h"
 #include "wal/internal.h"
 
 #define U(x) ((unsigned long long)(x))
 
+enum { RECOVERY_EVENTS = 500 };
+
 const struct raft *core_of(const struct node *n)
 {
     return n->host->replica->raft;
+}
+
+const struct wal__segment *segment_of(const struct node *n, raft_index index)
+{
+    const struct wal *wal = n->host->replica->wal;
+
+    for (uint32_t i = wal->segments_count; i > 0; i--) {
+        const struct wal__segment *s = &wal->segments[i - 1];
+
+        if (index >= s->first && index < s->first + s->count)
+            return s;
+    }
+    return NULL;
 }
 
 /* --- leaders --- */
@@ -75,7 +91,7 @@ static void check_cut(struct node *n, const struct raft *r)
 {
     struct fs *fs = n->host->fs;
 
-    if (r->tail.base == n->seen.base || !world_checks(n->world, CHECK_DISKS))
+    if (r->tail.base == n->seen.base)
         return;
     n->seen.base = r->tail.base;
     if (n->host->synced->index < r->tail.base &&
@@ -181,6 +197,8 @@ static void check_view(struct node *n, const struct raft *r)
         world_fail(n->world, n->number, "I-12: the view is ahead of the node");
 }
 
+/* --- the disk --- */
+
 /* A leak has no limit, so a generous one finds it. */
 static void check_files(struct node *n)
 {
@@ -198,13 +216,67 @@ static raft_index must_have(const struct node *n)
     return n->seen.kept.acked < committed ? n->seen.kept.acked : committed;
 }
 
+static bool is_synced_in(struct node *n, const struct wal__segment *s, raft_index index)
+{
+    size_t at = (size_t)s->offsets[index - s->first] * 8;
+    uint8_t header[WAL__RECORD_HEADER], *payload;
+    char *path = n->seen.segment_path;
+    struct wal__record record;
+    bool is_whole;
+
+    if (n->seen.segment_seq != s->super.seq)
+        wal__segment_path(path, &s->super);
+    n->seen.segment_seq = s->super.seq;
+    if (!fs_mem_read_synced(n->host->fs, path, at, header, sizeof(header)) ||
+        !wal__record_decode(header, s->super.salt, at, &record))
+        return false;
+    payload = xmalloc(record.data_len);
+    is_whole =
+        fs_mem_read_synced(n->host->fs, path, at + sizeof(header), payload, record.data_len) &&
+        record.data_sum == wal__payload_sum(payload, record.data_len, index,
+                                            raft__tail_term(&core_of(n)->tail, index),
+                                            s->super.salt);
+    free(payload);
+    return is_whole;
+}
+
+/* I-6 and I-13 take the word of the core for what is durable.  Here that word is held against the disk. */
+static void check_synced_entries(struct node *n, const struct raft *r)
+{
+    for (raft_index i = r->durable; i > n->seen.durable && i > r->tail.base; i--) {
+        const struct wal__segment *s = segment_of(n, i);
+
+        if (s == NULL || !is_synced_in(n, s, i))
+            world_fail(n->world, n->number,
+                       "I-20: entry %llu counts as durable, and a power cut would lose it", U(i));
+    }
+    n->seen.durable = r->durable;
+}
+
+static void check_synced_vote(struct node *n, const struct raft_hard_state *hard)
+{
+    struct fs *left = fs_mem_crash(n->host->fs, FS_MEM_LOSE_ALL, 1);
+    struct wal__vote found = {0};
+    struct dkv_error err;
+
+    if (wal__vote_open(left, &n->host->replica->wal->config.identity, false, false, &found, &err) !=
+            DKV_OK ||
+        found.hard.term < hard->term ||
+        (found.hard.term == hard->term && hard->vote != 0 && found.hard.vote != hard->vote))
+        world_fail(n->world, n->number,
+                   "I-20: term %llu and its vote count as durable, and a power cut would lose them",
+                   U(hard->term));
+    wal__vote_close(&found);
+    left->ops->free(left);
+    n->seen.hard_durable = *hard;
+}
+
 /* If the power failed now: a start would find all that was said to be on the disk. */
-static void check_disk(struct node *n, const struct raft *r)
+static void check_recovery(struct node *n, const struct raft *r)
 {
     struct world *w = n->world;
-    struct fs *left =
-        fs_mem_crash(n->host->fs, (enum fs_mem_crash_mode)world_chance(w, FS_MEM_CRASH_MODES),
-                     rng_next(&w->rng));
+    struct fs *left = fs_mem_crash(
+        n->host->fs, (enum fs_mem_crash_mode)(w->turns % FS_MEM_CRASH_MODES), w->events);
     struct wal_recovery found = {0};
     struct buf report = {0};
 
@@ -225,6 +297,26 @@ static void check_disk(struct node *n, const struct raft *r)
     left->ops->free(left);
 }
 
+/* A sample that is due waits for a disk that has changed.  It draws no random number of the world, so checks
+ * do not change the course of a plan. */
+static void check_disk(struct node *n, const struct raft *r)
+{
+    struct world *w = n->world;
+    struct seen *seen = &n->seen;
+
+    check_cut(n, r);
+    check_synced_entries(n, r);
+    if (r->hard_durable.term != seen->hard_durable.term ||
+        r->hard_durable.vote != seen->hard_durable.vote)
+        check_synced_vote(n, &r->hard_durable);
+    if (w->events < w->recovery_event || n->has_rot || w->plan->settings.bug != 0 ||
+        fs_mem_ops(n->host->fs) == seen->disk_ops)
+        return;
+    w->recovery_event = w->events + RECOVERY_EVENTS;
+    seen->disk_ops = fs_mem_ops(n->host->fs);
+    check_recovery(n, r);
+}
+
 void check_turn(struct node *n)
 {
     const struct raft *r = core_of(n);
@@ -232,16 +324,13 @@ void check_turn(struct node *n)
     if (!world_checks(n->world, CHECK_HISTORY))
         return;
     check_entries(n, r);
-    check_cut(n, r);
     check_role(n, r);
     check_commit(n);
     check_order(n, r);
-    if (++n->world->turns % 1021 == 0) {
+    check_files(n);
+    if (++n->world->turns % 1021 == 0)
         check_view(n, r);
-        check_files(n);
-    }
-    if (!list_is_empty(&n->host->e.waiting[ENV_QUEUE_LOG]) && n->world->turns % 2039 == 0 &&
-        !n->has_rot && world_checks(n->world, CHECK_DISKS) && n->world->plan->settings.bug == 0)
+    if (world_checks(n->world, CHECK_DISKS))
         check_disk(n, r);
 }
 
@@ -387,6 +476,11 @@ void check_start(struct node *n)
     seen->commit = r->commit;
     seen->applied = r->applied;
     seen->base = r->tail.base;
+    seen->durable = n->has_rot ? r->durable : 0; /* A start must sync what it has found. */
+    seen->hard_durable = (struct raft_hard_state){0};
+    seen->segment_seq = 0;
+    if (world_checks(n->world, CHECK_DISKS))
+        check_synced_entries(n, r);
 }
 
 /* --- the end --- */

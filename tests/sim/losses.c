@@ -267,30 +267,24 @@ static bool note_torn_off(struct node *n, const char *path, size_t at)
 
 static bool rot_payload(struct node *n, raft_index index)
 {
-    const struct wal *wal = n->host->replica->wal;
+    const struct wal__segment *s = segment_of(n, index);
+    uint8_t header[WAL__RECORD_HEADER];
+    char path[WAL__PATH_MAX];
+    struct wal__record record;
+    size_t at;
 
-    for (uint32_t i = 0; i < wal->segments_count; i++) {
-        const struct wal__segment *s = &wal->segments[i];
-        char path[WAL__PATH_MAX];
-        struct wal__record record;
-        const uint8_t *bytes;
-        size_t len, at;
-
-        if (index < s->first || index >= s->first + s->count)
-            continue;
-        wal__segment_path(path, &s->super);
-        at = (size_t)s->offsets[index - s->first] * 8;
-        bytes = fs_mem_bytes(n->host->fs, path, &len);
-        if (bytes == NULL || !wal__record_decode(bytes + at, s->super.salt, at, &record) ||
-            record.type != RAFT_ENTRY_DATA)
-            return false;
-        at += WAL__RECORD_HEADER + world_chance(n->world, record.data_len);
-        if (!note_torn_off(n, path, at))
-            return false;
-        flip(n, path, at);
-        return true;
-    }
-    return false;
+    if (s == NULL)
+        return false;
+    wal__segment_path(path, &s->super);
+    at = (size_t)s->offsets[index - s->first] * 8;
+    if (!fs_mem_read_synced(n->host->fs, path, at, header, sizeof(header)) ||
+        !wal__record_decode(header, s->super.salt, at, &record) || record.type != RAFT_ENTRY_DATA)
+        return false;
+    at += WAL__RECORD_HEADER + world_chance(n->world, record.data_len);
+    if (!note_torn_off(n, path, at))
+        return false;
+    flip(n, path, at);
+    return true;
 }
 
 /* A node that does not know what it has lost cannot say that it never had an entry.  If the only copy rots then,

@@ -42,7 +42,11 @@ struct link {
 struct seen {
     raft_term term;
     uint32_t role;
-    raft_index base, last, commit, applied;
+    raft_index base, last, commit, applied, durable;
+    struct raft_hard_state hard_durable;
+    uint64_t disk_ops; /* changes of its disk, when a start was last tried on a copy */
+    uint64_t segment_seq;
+    char segment_path[64]; /* kept because it is slow to make */
     raft_term last_term;
     struct {
         raft_term term, vote_term, acked_term;
@@ -122,6 +126,7 @@ struct world {
     unsigned skipped;      /* enum check_group */
     struct rng rng;
     uint64_t now_us, trace, events, turns;
+    uint64_t recovery_event; /* from this event on, the next start on a copy of a disk is due */
     bool is_verbose;
     struct host hosts[NODES_MAX];
     struct node *nodes[NODES_MAX];
@@ -286,6 +291,7 @@ struct member_sets past_members_now(const struct world *w);
 
 /* check.c */
 const struct raft *core_of(const struct node *n);
+const struct wal__segment *segment_of(const struct node *n, raft_index index); /* or NULL */
 void check_turn(struct node *n);
 void check_commit(struct node *n); /* a part of it: the ledger hears what is committed */
 void check_start(struct node *n);

@@ -118,6 +118,7 @@ static void test_a_sync_that_is_forgotten_is_seen(void **state)
         struct replicas *all = replicas_new_in_memory(1);
         struct witness *w = watch(all, 0, 4);
 
+        replicas_skip_checks(all, CHECK_DISKS);
         fs_mem_forget(all->nodes[0].fs, syncs[i]);
         write_and_restart(all, w);
         print_message("# %u bad: %s\n", witness_counts(w)->bad, witness_first_bad(w));
