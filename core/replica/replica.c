@@ -49,7 +49,9 @@ int replica__step(struct replica *r, struct raft_event *event)
         return RAFT_EFATAL;
     event->now_us = r->now_us;
     status = raft_step(r->raft, event);
-    r->needs_poll = true;
+    /* What Raft is too busy for changes nothing and is tried in every turn, so it must not cause a turn. */
+    if (status != RAFT_EBUSY)
+        r->needs_poll = true;
     return status;
 }
 

@@ -11,7 +11,8 @@
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
     START_AGAIN_US = 500000, /* after a process ended by itself, as a service manager does it */
-    STORE_US = 30
+    STORE_US = 30,
+    RESTLESS_TURNS_MAX = 1000
 };
 
 bool node_is_up(const struct node *n)
@@ -146,6 +147,9 @@ static void turn(struct node *n)
         return;
     net_follow_members(n);
     deadline = replica_deadline_us(n->host->replica);
+    n->restless_turns = deadline <= n->host->e.now_us ? n->restless_turns + 1 : 0;
+    if (n->restless_turns > RESTLESS_TURNS_MAX)
+        world_fail(n->world, n->number, "D3-20: its loop turns without a rest");
     n->turn_us = deadline == 0 ? n->world->now_us + LOOP_US : when(n, deadline);
     plan_lanes(n);
 }

@@ -73,6 +73,7 @@ struct node {
     bool log_has_failed;              /* and it was a job of the log */
     uint64_t lane_us[LANES], turn_us; /* when the first job of each ends, and the loop turns */
     uint64_t next_us;                 /* the first of these */
+    uint32_t restless_turns;          /* in a row, each of which asked for the next at once */
     struct list applied;              /* worked, not done */
     uint64_t clock_us, clock_at_us;   /* its clock showed that, then */
     uint64_t drift_ppm;               /* how much faster it goes */

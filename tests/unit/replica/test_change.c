@@ -124,6 +124,24 @@ static void test_a_node_is_let_in_and_removed(void **state)
         assert_null(named(all, n, "n4"));
 }
 
+static void test_the_leader_rests_while_a_change_waits_for_another(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct asking first = {0}, second = {0};
+
+    want_to_join(all, leader, "n4");
+    all->drops[FRAME_RAFT] = true;
+    ask(all, leader, &first, MEMBER_DEMOTE, all->members[(leader + 1) % 3].name);
+    ask(all, leader, &second, MEMBER_ADD, "n4");
+    replicas_settle(all);
+    assert_true(replica_deadline_us(all->nodes[leader].replica) > all->now_us);
+    all->drops[FRAME_RAFT] = false;
+    replicas_run(all, 2 * T_US);
+    assert_true(first.done == 1 && first.request.head.status == DKV_OK);
+    assert_true(second.done == 1 && second.request.head.status == DKV_OK);
+}
+
 static void test_what_leaves_no_majority_is_refused(void **state)
 {
     struct replicas *all = *state;
@@ -432,6 +450,7 @@ int main(void)
         REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", set_up),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_durable", set_up),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", set_up_in_memory),
+        REPLICAS_TEST(test_the_leader_rests_while_a_change_waits_for_another, "", set_up),
         REPLICAS_TEST(test_what_leaves_no_majority_is_refused, "", set_up),
         REPLICAS_TEST(test_a_voter_becomes_a_learner_and_votes_again, "", set_up),
         REPLICAS_TEST(test_a_hand_over_outlives_the_leader_it_was_sent_to, "", set_up),
