@@ -98,17 +98,18 @@ static bool get_plan(struct plan *plan, const struct options *o, uint64_t seed, 
     return false;
 }
 
-/* One after the other begins as soon as there is room, and they are told in their order. */
+/* Some runs take ten times as long as others, so the next one begins when any has ended. */
 static bool run_all(const struct options *o, char **paths, uint64_t count)
 {
     static struct run runs[JOBS_MAX];
     static struct plan plans[JOBS_MAX];
-    uint64_t begun = 0, ended = 0;
+    uint64_t begun = 0;
+    size_t running = 0, ended;
 
-    while (ended < count) {
-        struct plan *plan = &plans[begun % o->jobs];
+    while (begun < count || running > 0) {
+        struct plan *plan = &plans[running];
 
-        if (begun < count && begun - ended < o->jobs) {
+        if (begun < count && running < o->jobs) {
             if (!get_plan(plan, o, o->first + begun, o->is_plan ? paths[begun] : NULL))
                 return false;
             if (o->prints)
@@ -116,13 +117,14 @@ static bool run_all(const struct options *o, char **paths, uint64_t count)
             else if (o->traces)
                 run_here(plan, true);
             else
-                run_begin(&runs[begun % o->jobs], plan);
+                run_begin(&runs[running++], plan);
             begun++;
-            ended += o->prints || o->traces;
             continue;
         }
-        report(&runs[ended % o->jobs], &plans[ended % o->jobs], o);
-        ended++;
+        ended = run_wait(runs, running);
+        report(&runs[ended], &plans[ended], o);
+        runs[ended] = runs[--running];
+        plans[ended] = plans[running];
         if (o->stops && totals.failed > 0)
             count = begun;
     }

@@ -65,6 +65,18 @@ void run_begin(struct run *run, const struct plan *plan)
     exit(0);
 }
 
+size_t run_wait(const struct run *runs, size_t count)
+{
+    siginfo_t ended = {0};
+
+    (void)waitid(P_ALL, 0, &ended, WEXITED | WNOWAIT);
+    for (size_t i = 0; i < count; i++) {
+        if (runs[i].pid == ended.si_pid)
+            return i;
+    }
+    return 0;
+}
+
 static void read_line(struct run *run, const char *line)
 {
     if (strncmp(line, "violation: ", 11) == 0)

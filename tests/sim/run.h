@@ -20,6 +20,8 @@ struct run {
 
 /* The plan is needed until run_end. */
 void run_begin(struct run *run, const struct plan *plan);
+/* Waits until one of these has ended, and answers which.  There are no other runs. */
+size_t run_wait(const struct run *runs, size_t count);
 void run_end(struct run *run);
 /* All that the process wrote. */
 void run_print(const struct run *run);
