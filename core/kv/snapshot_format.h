@@ -43,7 +43,8 @@ int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
                    struct dkv_error *err);
 
 /* As snapshot__walk, but for a damaged file: it leaves out what is not an intact chunk. */
-int snapshot__salvage(struct fs *fs, const char *path, snapshot__chunk_fn *each, void *ctx);
+int snapshot__salvage(struct fs *fs, const char *path, const atomic_bool *is_cancelled,
+                      snapshot__chunk_fn *each, void *ctx);
 
 /* Writes and syncs a new file with the records that fill() adds.  With is_whole they must be those of
  * info's digest.  Errors as kv_snapshot_save. */

@@ -18,7 +18,7 @@ enum {
     SUM_BYTES = 4,
     BUCKETS_MIN = 8,
     BUCKETS_MAX = 1 << 18,
-    OVERWRITTEN_MAX = 4 << 20 /* who applies a patch keeps 8 bytes for each of these keys */
+    OVERWRITTEN_MAX = 4 << 20 /* the node that applies a patch keeps 8 bytes for each */
 };
 static const struct dkv_slice head_key = {"mpatch", 6};
 
@@ -123,7 +123,7 @@ static uint32_t summand_of(const struct item *item)
     return (uint32_t)(item->hash >> 32);
 }
 
-/* Reads an index and the number of buckets from what has so many bits for each bucket. */
+/* `from` is a u64 index, and then `bits` bits for each bucket. */
 static bool read_shape(struct patching *p, struct dkv_slice from, size_t bits)
 {
     if (from.len < INDEX_BYTES)
@@ -180,7 +180,7 @@ int kv_snapshot_summarize(struct fs *fs, const char *damaged, raft_index index,
     p->buckets = BUCKETS_MAX;
     p->sums = xcalloc(p->buckets, sizeof(*p->sums));
     p->each = add_key;
-    status = snapshot__salvage(fs, damaged, read_items, p);
+    status = snapshot__salvage(fs, damaged, is_cancelled, read_items, p);
     if (status == DKV_OK && p->keys == 0)
         status = DKV_ENOENT;
     if (status == DKV_OK) {
@@ -343,7 +343,7 @@ static int fill_repaired(void *ctx, struct snapshot__writer *writer)
         return DKV_ECORRUPT;
     qsort(p->overwritten, p->overwritten_count, sizeof(*p->overwritten), compare_hashes);
     p->each = add_if_unchanged;
-    return snapshot__salvage(p->fs, p->damaged, read_items, p);
+    return snapshot__salvage(p->fs, p->damaged, p->is_cancelled, read_items, p);
 }
 
 int kv_snapshot_apply_patch(struct fs *fs, const char *damaged, const char *patch,

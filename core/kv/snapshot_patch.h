@@ -34,6 +34,7 @@ int kv_snapshot_make_patch(struct fs *fs, const char *whole, struct dkv_slice su
                            const char *patch, const atomic_bool *is_cancelled,
                            struct dkv_error *err);
 
+/* False also if the header or the first chunk cannot be read. */
 bool kv_snapshot_is_patch(struct fs *fs, const char *path);
 
 /* Writes and syncs the file `repaired`; the other two stay as they are.  DKV_ECORRUPT: the patch is

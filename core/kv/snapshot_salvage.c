@@ -1,5 +1,5 @@
 /* Finds the intact chunks of a damaged snapshot file.  No length in the file is believed before its checksum
- * fits, so the next chunk behind damage is searched for by its magic number. */
+ * fits, so the next chunk after damage is searched for by its magic number. */
 #include <xxhash.h>
 
 #include <stdlib.h>
@@ -9,12 +9,13 @@
 #include "base/mutant.h"
 #include "kv/snapshot_format.h"
 
-enum { BLOCK = 4096, MAGIC_BYTES = 4, UNREADABLE_MAX = 256 };
+enum { BLOCK = 4096, MAGIC_BYTES = 4, UNREADABLE_MAX = 16 };
 
 struct salvage {
     struct fs_file *file;
+    const atomic_bool *is_cancelled;
     uint64_t size;
-    uint64_t ordinal, good_end; /* both behind the last intact chunk */
+    uint64_t ordinal, good_end; /* both after the last intact chunk */
     /* Values may look like the beginning of a chunk, and a bad sector may take seconds.  These two limit
      * the time that is spent on them: the rest of the file counts as damaged. */
     int64_t bytes_to_waste;
@@ -36,7 +37,7 @@ static bool find_magic(struct salvage *s, uint64_t *offset)
     uint8_t block[BLOCK];
 
     while (*offset + SNAPSHOT__CHUNK_HEADER < s->size && s->unreadable < UNREADABLE_MAX &&
-           s->bytes_to_waste > 0) {
+           s->bytes_to_waste > 0 && !snapshot__is_cancelled(s->is_cancelled)) {
         size_t len = s->size - *offset < BLOCK ? (size_t)(s->size - *offset) : BLOCK;
         bool is_read = read_at(s, block, len, *offset);
 
@@ -85,9 +86,10 @@ static uint8_t *read_chunk(struct salvage *s, uint64_t offset, uint32_t *len_out
     return NULL;
 }
 
-int snapshot__salvage(struct fs *fs, const char *path, snapshot__chunk_fn *each, void *ctx)
+int snapshot__salvage(struct fs *fs, const char *path, const atomic_bool *is_cancelled,
+                      snapshot__chunk_fn *each, void *ctx)
 {
-    struct salvage s = {0};
+    struct salvage s = {.is_cancelled = is_cancelled};
     uint64_t offset = 0;
     int status = fs->ops->open(fs, path, FS_READ | FS_BULK, &s.file);
 
@@ -109,5 +111,5 @@ int snapshot__salvage(struct fs *fs, const char *path, snapshot__chunk_fn *each,
         free(payload);
     }
     (void)fs->ops->close(s.file);
-    return status;
+    return snapshot__is_cancelled(is_cancelled) ? DKV_ECANCELED : status;
 }

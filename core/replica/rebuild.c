@@ -11,7 +11,6 @@
 
 enum {
     ASK_US = 2 * 1000 * 1000,
-    SUMMARY_BYTE_US = 8, /* so that repeated summaries take less than 1 Mbit/s */
     GIVE_WAY_US = 1000 * 1000,
     RETRY_US = 1000 * 1000,
     TELL_US = 60 * 1000 * 1000
@@ -106,7 +105,7 @@ void replica__ask_for_content(struct replica *r)
     raft_status(r->raft, &status);
     if (snapshot__ask(r, status.compacted > r->repair.content_least ? status.compacted
                                                                     : r->repair.content_least))
-        s->wanted_us = r->now_us + ASK_US + s->repair.summary.len * SUMMARY_BYTE_US;
+        s->wanted_us = r->now_us + ASK_US;
 }
 
 void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct blob *payload)

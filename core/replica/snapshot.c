@@ -48,7 +48,8 @@ void snapshot__distrust(struct replica *r, const struct snapshot_file *file)
 
     if (s->newest.index != file->index && s->startable != file->index)
         return;
-    snapshot__note_damaged(r, file);
+    if (file->index >= s->repair.damaged.index)
+        snapshot__note_damaged(r, file);
     s->newest_is_bad = s->newest_is_bad || s->newest.index == file->index;
     s->file_wanted = true;
     if (s->startable != file->index)
@@ -255,6 +256,8 @@ static void note_space(struct replica *r, int status)
 {
     struct snapshots *s = r->snapshots;
 
+    if (s->is_optional && status != DKV_OK)
+        return;
     s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
     if (status == DKV_ENOSPC)
         s->noted_us = r->now_us;
@@ -304,6 +307,7 @@ static void save_done(struct env_job *job)
     s->making = MAKING_NOTHING;
     snapshot__note_newest(r, &file); /* unless the leader's came in the meantime */
     s->file_wanted = s->newest_is_bad;
+    s->file_would_help = false;
     log_info("snapshot", "snapshot.made", "a snapshot is complete",
              LOG_U64("index", s->info->index), LOG_U64("keys", s->info->keys), LOG_END);
     snapshot__note_startable(r, s->info->index);
@@ -443,7 +447,7 @@ static bool is_due(struct replica *r)
 void replica__maybe_compact(struct replica *r)
 {
     struct snapshots *s = r->snapshots;
-    bool is_long;
+    bool is_long, is_needed;
 
     if (r->config.is_volatile || r->is_stopping || s->install.index != 0 || r->state.index == 0)
         return;
@@ -454,8 +458,11 @@ void replica__maybe_compact(struct replica *r)
         return;
     is_long = log_is_long(r);
     s->pinned = r->state.index;
+    is_needed = s->file_wanted || (is_long && !r->config.storage_is_durable);
+    s->is_optional = s->file_would_help && !is_needed;
+    s->file_would_help = false;
     /* The schedule comes last: the log is cut also where its snapshots fail. */
-    if (s->file_wanted || (is_long && !r->config.storage_is_durable))
+    if (is_needed || s->is_optional)
         post(r, APPLY_PIN, MAKING_PIN, pin_done);
     else if (is_long)
         post(r, APPLY_SYNC, MAKING_SYNC, sync_done);

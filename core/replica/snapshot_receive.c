@@ -78,8 +78,11 @@ static int apply_patch(struct snapshot_receiver *in)
 {
     struct fs *fs = in->fs;
     char damaged[SNAPSHOT_PATH_MAX];
-    int status = fs->ops->rename(fs, SNAPSHOT_RECV_TMP, SNAPSHOT_PATCH_TMP);
+    int status;
 
+    if (in->damaged.index == 0)
+        return dkv_error_set(&in->err, DKV_EINVAL, "it is a patch that is no longer needed");
+    status = fs->ops->rename(fs, SNAPSHOT_RECV_TMP, SNAPSHOT_PATCH_TMP);
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "rename the patch: %s", status_text(status));
     snapshot__path(damaged, &in->damaged);
@@ -168,24 +171,6 @@ static void tell_raft(struct replica *r)
     free(members);
 }
 
-/* A patch is tried once.  If it fails, that says nothing about the leader's file. */
-static void finish_patch(struct replica *r)
-{
-    struct snapshot_receiver *in = &r->snapshots->receiver;
-
-    if (!MUTANT(305))
-        snapshot__note_damaged(r, NULL);
-    if (in->status != DKV_OK) {
-        give_up(r, RELAY_REFUSED, in->err.text);
-        return;
-    }
-    log_info("snapshot", "snapshot.repaired",
-             "a damaged snapshot is repaired with records from the leader",
-             LOG_U64("index", in->what.index), LOG_U64("bytes", in->info->bytes),
-             LOG_U64("received_bytes", in->total), LOG_END);
-    tell_raft(r);
-}
-
 static void finish_done(struct env_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
@@ -194,12 +179,19 @@ static void finish_done(struct env_job *job)
     in->is_busy = in->is_finishing = false;
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
-    if (in->is_patch)
-        finish_patch(r);
-    else if (in->status != DKV_OK)
+    /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
+    if (!MUTANT(305))
+        snapshot__note_damaged(r, NULL);
+    if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
-    else
-        tell_raft(r);
+        return;
+    }
+    if (in->is_patch)
+        log_info("snapshot", "snapshot.repaired",
+                 "a damaged snapshot is repaired with records from the leader",
+                 LOG_U64("index", in->what.index), LOG_U64("bytes", in->info->bytes),
+                 LOG_U64("received_bytes", in->total), LOG_END);
+    tell_raft(r);
 }
 
 static void write_done(struct env_job *job)
@@ -240,7 +232,6 @@ static void write_next(struct replica *r)
             in->info = xmalloc(sizeof(*in->info));
         in->keep_from = r->snapshots->startable;
         in->damaged = r->snapshots->repair.damaged;
-        in->is_patch = false;
         in->is_stopping = &r->snapshots->is_stopping;
         snapshot__abandon_file(r);
         in->job = (struct env_job){.work = finish_work, .done = finish_done};

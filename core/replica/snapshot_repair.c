@@ -5,11 +5,14 @@
 
 #include "kv/snapshot_patch.h"
 
+enum { SUMMARY_BYTE_US = 32 }; /* 250 kbit/s */
+
 void snapshot__note_damaged(struct replica *r, const struct snapshot_file *file)
 {
     struct snapshot_repair *repair = &r->snapshots->repair;
 
     repair->damaged = file != NULL ? *file : (struct snapshot_file){0};
+    repair->asked_term = 0;
     if (repair->is_busy)
         return;
     buf_fini(&repair->summary);
@@ -45,17 +48,31 @@ static void summarize(struct replica *r, struct snapshot_repair *repair)
     r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &repair->job);
 }
 
+/* Repeated summaries must not fill a slow line.  So the wait doubles, up to a limit that grows with their
+ * size.  A new leader is asked at once. */
+static void note_asked(const struct replica *r, struct snapshot_repair *repair)
+{
+    uint64_t wait_max_us = repair->summary.len * SUMMARY_BYTE_US, wait_us;
+
+    if (repair->asked_term != r->term)
+        repair->first_asked_us = r->now_us;
+    repair->asked_term = r->term;
+    wait_us = r->now_us - repair->first_asked_us;
+    repair->again_us = r->now_us + (wait_us < wait_max_us ? wait_us : wait_max_us);
+}
+
 bool snapshot__ask(struct replica *r, raft_index least)
 {
     struct snapshot_repair *repair = &r->snapshots->repair;
 
     if (!repair->is_busy && repair->summarized.index != repair->damaged.index)
         summarize(r, repair);
-    if (repair->is_busy)
+    if (repair->is_busy || (repair->asked_term == r->term && r->now_us < repair->again_us))
         return false;
     buf_reset(&r->frame);
     buf_add_u64(&r->frame, least);
     buf_add(&r->frame, repair->summary.data, repair->summary.len);
-    (void)replica__send(r, r->leader, FRAME_SNAPSHOT_WANTED, &r->frame);
+    if (replica__send(r, r->leader, FRAME_SNAPSHOT_WANTED, &r->frame))
+        note_asked(r, repair);
     return true;
 }

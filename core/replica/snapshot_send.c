@@ -10,7 +10,7 @@
 #include "base/mutant.h"
 #include "kv/snapshot_patch.h"
 
-enum { RESEND_US = 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
+enum { RESEND_US = 1000 * 1000, PATCH_WAIT_US = 6 * 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
 
 static void report(struct replica *r, raft_id peer, raft_index index, bool ok)
 {
@@ -137,7 +137,7 @@ static void read_next(struct snapshot_sender *s)
     s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_BACKGROUND, &s->job);
 }
 
-/* The patch loses its name as soon as it is open, so its space is free again however the transfer ends. */
+/* The patch is unlinked as soon as it is open, so its space is free again however the transfer ends. */
 static void patch_work(struct env_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
@@ -155,6 +155,14 @@ static void patch_work(struct env_job *job)
     (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
 }
 
+static void do_without_patch(struct snapshot_sender *s, const char *why)
+{
+    log_info("snapshot", "snapshot.no_patch",
+             "the follower's damaged snapshot is not repaired; it gets the whole file",
+             LOG_STR("why", why), LOG_END);
+    buf_fini(&s->summary);
+}
+
 static void patch_done(struct env_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
@@ -169,11 +177,8 @@ static void patch_done(struct env_job *job)
         return;
     }
     if (s->status != DKV_OK)
-        log_info("snapshot", "snapshot.no_patch",
-                 "the follower's damaged snapshot is not repaired; it gets the whole file",
-                 LOG_STR("why", s->status == DKV_ETOOBIG ? "most of it is lost or has changed"
-                                                         : status_text(s->status)),
-                 LOG_END);
+        do_without_patch(s, s->status == DKV_ETOOBIG ? "most of it is lost or has changed"
+                                                     : status_text(s->status));
     s->progress_us = replica__now(s->replica);
     read_next(s);
 }
@@ -213,16 +218,27 @@ static void start(struct snapshot_sender *s, const struct snapshot_file *file)
         read_next(s);
 }
 
-/* A patch needs a file that is not older than the damaged one. */
 static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
 {
     const struct snapshots *all = r->snapshots;
-    struct dkv_slice summary = {s->summary.data, s->summary.len};
 
-    if (all->newest.index < kv_snapshot_summary_index(summary) && !MUTANT(304))
-        return false;
     return all->newest.index > 0 && (all->newest.index >= s->least || MUTANT(202)) &&
            !all->newest_is_bad;
+}
+
+/* A patch needs a file that is not older than the damaged one. */
+static void start_or_wait(struct replica *r, struct snapshot_sender *s)
+{
+    struct snapshots *all = r->snapshots;
+    raft_index damaged =
+        kv_snapshot_summary_index((struct dkv_slice){s->summary.data, s->summary.len});
+
+    if (!is_of_use(r, s))
+        all->file_wanted = true;
+    else if (all->newest.index < damaged && damaged <= r->state.index && !MUTANT(304))
+        all->file_would_help = true;
+    else
+        start(s, &all->newest);
 }
 
 void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary)
@@ -241,15 +257,11 @@ void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_
     s->peer = to;
     s->started_us = r->now_us;
     s->chunk = xmalloc(r->config.chunk_bytes);
-    if (kv_snapshot_summary_index(summary) <= r->state.index)
-        buf_add(&s->summary, summary.data, summary.len);
+    buf_add(&s->summary, summary.data, summary.len);
     peer->sender = s;
     raft_status(r->raft, &status);
     s->least = least > status.compacted ? least : status.compacted;
-    if (is_of_use(r, s))
-        start(s, &r->snapshots->newest);
-    else
-        r->snapshots->file_wanted = true;
+    start_or_wait(r, s);
 }
 
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
@@ -262,12 +274,8 @@ void snapshot__start_waiting(struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++) {
         struct snapshot_sender *s = r->peers[i].sender;
 
-        if (s == NULL || s->what.index != 0)
-            continue;
-        if (is_of_use(r, s))
-            start(s, &r->snapshots->newest);
-        else
-            r->snapshots->file_wanted = true;
+        if (s != NULL && s->what.index == 0)
+            start_or_wait(r, s);
     }
 }
 
@@ -295,7 +303,7 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     if (s->total == 0)
         return; /* of an earlier transfer: nothing was sent yet */
     s->progress_us = r->now_us;
-    if (ack.refused == RELAY_DAMAGED && !MUTANT(203)) {
+    if (ack.refused == RELAY_DAMAGED && s->summary.len == 0 && !MUTANT(203)) {
         log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);
@@ -316,15 +324,22 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     read_next(s);
 }
 
-/* If no newer file can be made, all of an older one is better than nothing. */
+/* If no newer file can be made, a whole older file is better than nothing. */
 static void stop_waiting_for_patch(struct replica *r, struct snapshot_sender *s)
 {
-    if (s->summary.len == 0 || r->now_us < s->started_us + 2 * RESEND_US ||
+    if (s->summary.len == 0 || r->now_us < s->started_us + PATCH_WAIT_US ||
         r->snapshots->making == MAKING_FILE || MUTANT(306))
         return;
-    buf_fini(&s->summary);
-    if (is_of_use(r, s))
-        start(s, &r->snapshots->newest);
+    do_without_patch(s, "this node cannot make a new snapshot now");
+    start_or_wait(r, s);
+}
+
+/* When all was sent, the follower may need a while to check the file, or to apply the patch. */
+static bool is_time_to_resend(const struct replica *r, const struct snapshot_sender *s)
+{
+    if (s->sent != s->total)
+        return r->now_us > s->progress_us + RESEND_US;
+    return r->now_us > s->progress_us + 5 * RESEND_US && r->now_us > s->resent_us + 2 * RESEND_US;
 }
 
 static void sender_tick(struct replica *r, struct snapshot_sender *s)
@@ -341,10 +356,10 @@ static void sender_tick(struct replica *r, struct snapshot_sender *s)
         sender_end(s, false, true);
         return;
     }
-    if (r->now_us > s->progress_us + RESEND_US && s->sent != s->total)
+    if (is_time_to_resend(r, s)) {
         s->sent = s->acked;
-    else if (r->now_us > s->progress_us + 5 * RESEND_US)
-        s->sent = s->acked; /* all was sent, and verifying may take a while */
+        s->resent_us = r->now_us;
+    }
     read_next(s);
 }
 

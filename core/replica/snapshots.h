@@ -20,7 +20,7 @@ struct snapshot_sender {
     bool is_busy, is_over; /* over: freed when the job comes back */
     struct fs_file *file;
     uint64_t total, acked, sent; /* total 0: not known yet */
-    uint64_t started_us, progress_us;
+    uint64_t started_us, progress_us, resent_us;
     uint8_t *chunk;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
     size_t chunk_len;
@@ -70,6 +70,8 @@ struct snapshot_repair {
     int status;
     struct env_job job;
     bool is_busy;
+    raft_term asked_term; /* the summary was sent to its leader; 0: not yet */
+    uint64_t first_asked_us, again_us;
 };
 
 struct snapshots {
@@ -81,8 +83,10 @@ struct snapshots {
     raft_index synced;    /* a storage that is durable has everything up to here for certain */
 
     enum snapshot_making making;
-    bool file_wanted;   /* a peer needs one */
-    bool lacks_space;   /* the last one could not be made for lack of it */
+    bool file_wanted;     /* a peer needs one */
+    bool file_would_help; /* to make a patch: it is tried once */
+    bool is_optional;     /* the one that is being made is only for that */
+    bool lacks_space;     /* the last one could not be made for lack of it */
     uint64_t noted_us;  /* when the newest came, or the node began: the schedule counts from then */
     bool is_impossible; /* the storage plugin has no snapshots */
     raft_index pinned;  /* what the file that is made has, at least */
@@ -138,7 +142,7 @@ void replica__rebuild_later(struct replica *r, const struct snapshot_file *file)
 /* snapshot_repair.c */
 void snapshot__note_damaged(struct replica *r,
                             const struct snapshot_file *file); /* NULL: none is of use */
-/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not yet, because a damaged file is being read. */
+/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not now; the caller tries again. */
 bool snapshot__ask(struct replica *r, raft_index least);
 
 /* snapshot_send.c */

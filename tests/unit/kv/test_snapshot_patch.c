@@ -255,6 +255,16 @@ static void test_values_that_look_like_chunks_waste_little(void **state)
     assert_in_range(fs_mem_bytes_read(f->fs) - before, 1, 12 * size_of(f, "own"));
 }
 
+static void test_the_search_in_damage_can_be_cancelled(void **state)
+{
+    struct fixture *f = *state;
+    atomic_bool is_cancelled = true;
+
+    fs_mem_make_unreadable(f->fs, "own", 0, size_of(f, "own"));
+    assert_int_equal(kv_snapshot_summarize(f->fs, "own", 1, &is_cancelled, &f->summary),
+                     DKV_ECANCELED);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -266,6 +276,7 @@ int main(void)
         TEST(test_a_patch_is_no_snapshot_and_a_snapshot_no_patch),
         TEST(test_no_patch_is_made_where_it_does_not_help),
         TEST(test_values_that_look_like_chunks_waste_little),
+        TEST(test_the_search_in_damage_can_be_cancelled),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

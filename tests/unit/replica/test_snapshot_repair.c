@@ -114,12 +114,41 @@ static void test_an_older_file_is_sent_if_no_newer_can_be_made(void **state)
 {
     struct replicas *all = *state;
     struct pair p = damage(all);
+    struct fs *fs = all->nodes[p.leader].fs;
 
-    replicas_kill(all, 3 - p.leader - p.n); /* the leader cannot hand over */
-    all->nodes[p.leader].has_no_snapshots = true;
+    fs_mem_set_capacity(fs, fs_mem_used(fs) + CONTENT / 2);
+    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
+    assert_int_equal(replicas_leader(all), p.leader);
+    assert_false(replicas_view(all, p.leader).lacks_snapshot_space);
+}
+
+static void test_the_whole_file_follows_a_patch_that_is_not_recognized(void **state)
+{
+    struct replicas *all = *state;
+    struct pair p = damage(all);
+    struct fs *fs;
+    unsigned made;
+
+    make_snapshot(all, p.leader);
+    made = all->nodes[p.leader].store->snapshots;
+    all->nodes[p.leader].replica->config.chunk_bytes = CHUNK / 8;
+    all->drops[FRAME_SNAPSHOT_ACK] = true; /* the transfer stops after its first frames */
     replicas_start(all, p.n);
-    replicas_run(all, 30 * T_US);
-    assert_int_equal(replicas_view(all, p.n).content, VIEW_CONTENT_THERE);
+    replicas_run(all, 3 * T_US);
+    fs = all->nodes[p.n].fs;
+    fs_mem_rot(fs, SNAPSHOT_RECV_TMP, 20, 1);
+    all->drops[FRAME_SNAPSHOT_ACK] = false;
+    assert_in_range(come_back(all, p.n), 8 * WHOLE_FRAMES, 16 * WHOLE_FRAMES);
+    assert_int_equal(all->nodes[p.leader].store->snapshots, made);
+}
+
+static void test_a_patch_is_not_repeated_often_while_its_answer_is_missing(void **state)
+{
+    struct replicas *all = *state;
+    struct pair p = damage(all);
+
+    all->drops[FRAME_SNAPSHOT_ACK] = true;
+    assert_in_range(come_back(all, p.n), 1, WHOLE_FRAMES / 4);
 }
 
 static void test_the_leaders_file_may_be_damaged_too(void **state)
@@ -163,6 +192,8 @@ int main(void)
         BOTH(test_the_whole_file_follows_a_patch_that_fails),
         BOTH(test_a_leader_without_room_for_a_patch_sends_the_whole_file),
         BOTH(test_an_older_file_is_sent_if_no_newer_can_be_made),
+        BOTH(test_the_whole_file_follows_a_patch_that_is_not_recognized),
+        BOTH(test_a_patch_is_not_repeated_often_while_its_answer_is_missing),
         BOTH(test_the_leaders_file_may_be_damaged_too),
         IN_MEMORY(test_the_power_may_fail_at_each_step),
     };
