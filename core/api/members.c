@@ -141,13 +141,27 @@ static void list_peers(const struct call *call, char *to, size_t size)
     free(known);
 }
 
+static bool is_member(const struct call *call, const char *name)
+{
+    struct cluster_view *known = xcalloc(1, sizeof(*known));
+    bool is_found = false;
+
+    call->api->backend->ops->members(call->api->backend, known);
+    for (uint32_t i = 0; i < known->members_count && !is_found; i++)
+        is_found = strcmp(known->members[i].name, name) == 0;
+    free(known);
+    return is_found;
+}
+
 /* A new node has to ask first: the next step is on that machine. */
 static void refuse_absent(struct call *call, const struct request_members *request)
 {
+    bool lacks_new_node = request->action == MEMBER_ADD ||
+                          (request->action == MEMBER_REPLACE && is_member(call, request->old));
     char why[100], peers[160];
 
     snprintf(why, sizeof(why), "there is no node %s", request->name);
-    if (request->action != MEMBER_ADD && request->action != MEMBER_REPLACE) {
+    if (!lacks_new_node) {
         reply_problem(call, &problem_not_found, "%s; GET /cluster/members shows who is there",
                       reason(request, why));
         return;

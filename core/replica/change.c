@@ -269,6 +269,16 @@ static int demote(struct replica *r, struct request_members *q)
     return put(r, q, &m, RAFT_CHANGE_LEARNER);
 }
 
+/* The cluster keeps no names of former members, so only the request can know that it was one.  If it does not
+ * know, and an earlier leader had it, the name may be wrong, or that leader may have done it. */
+static int has_left(struct request_members *q, const char *name)
+{
+    if (q->has_begun)
+        return q->was_member ? DKV_OK : DKV_EUNCERTAIN;
+    return refuse(q, DKV_ENOENT,
+                  "no member is called %s: the name is wrong, or it has left already", name);
+}
+
 /* All of that name: also the one that replaces another. */
 static int remove_all(struct replica *r, struct request_members *q)
 {
@@ -281,7 +291,7 @@ static int remove_all(struct replica *r, struct request_members *q)
                 (struct raft_change){.id = r->peers[i].member.id, .to = RAFT_CHANGE_GONE};
     }
     if (count == 0)
-        return q->has_begun ? DKV_OK : unknown(q, q->name);
+        return has_left(q, q->name);
     return propose(r, q, changes, count);
 }
 
@@ -320,13 +330,23 @@ static int check_heir(struct replica *r, struct request_members *q, const struct
     return joiner->seen_us < contact_us + HEIR_START_US ? DKV_PENDING : propose(r, q, &change, 1);
 }
 
+static int replace_nobody(const struct replica *r, struct request_members *q)
+{
+    if (replica__named(r, q->old) != NULL)
+        return refuse(q, DKV_EINVAL,
+                      "node %s is still taking the place of another member: wait for that, or "
+                      "remove it",
+                      q->old);
+    return replica__named(r, q->name) == NULL ? unknown(q, q->old) : has_left(q, q->old);
+}
+
 static int replace(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *old = find_old(r, q->old), *heir = replica__named(r, q->name);
     struct replica_member m;
 
     if (old == NULL)
-        return q->has_begun || heir != NULL ? DKV_OK : unknown(q, q->old);
+        return replace_nobody(r, q);
     if (heir == old && replica__runs(r, old) && !q->is_forced)
         return refuse(q, DKV_EINVAL, "node %s runs, with the data that it has as a member", q->old);
     if (heir == old) /* it comes back as what it was */

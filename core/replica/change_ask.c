@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 
-enum { CHANGES_MAX = 64, FORCED = 1, STAYS_LEARNER = 2, HAS_BEGUN = 4 };
+enum { CHANGES_MAX = 64, FORCED = 1, STAYS_LEARNER = 2, HAS_BEGUN = 4, WAS_MEMBER = 8 };
 
 /* Asked by another node. */
 struct foreign_change {
@@ -36,7 +36,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
     q->ticket = r->next_query++;
     q->asked = q->transfer_term = 0;
-    q->has_begun = false;
+    q->has_begun = q->was_member = false;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';
     list_push(&r->changes, &q->head.link);
@@ -55,7 +55,7 @@ static void ask(struct replica *r, struct request_members *q)
     buf_add_u8(&r->frame, (uint8_t)q->action);
     buf_add_u8(&r->frame,
                (uint8_t)((q->is_forced ? FORCED : 0) | (q->stays_learner ? STAYS_LEARNER : 0) |
-                         (q->has_begun ? HAS_BEGUN : 0)));
+                         (q->has_begun ? HAS_BEGUN : 0) | (q->was_member ? WAS_MEMBER : 0)));
     buf_add_string(&r->frame, q->name);
     buf_add_string(&r->frame, q->peer);
     buf_add_string(&r->frame, q->old);
@@ -109,6 +109,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     q->head.deadline_us = r->now_us + time_us;
     replica__ask_members(r, q);
     q->has_begun = (flags & HAS_BEGUN) != 0; /* an earlier leader may have done it */
+    q->was_member = (flags & WAS_MEMBER) != 0;
 }
 
 void replica__on_change_answer(struct replica *r, const struct blob *payload)
@@ -181,6 +182,8 @@ void replica__answer_changes(struct replica *r)
         int status = DKV_PENDING;
 
         at = at->next;
+        if (replica__named(r, q->action == MEMBER_REPLACE ? q->old : q->name) != NULL)
+            q->was_member = true;
         if (r->config.is_joining)
             status = refuse_as_joiner(q);
         else if (has_moved(r, q))

@@ -52,7 +52,7 @@ is_done() { # is_done NODE METHOD PATH [BODY]
     [ "$status" != 200 ] || return 0
     note "$status $(cat "$work/answer")"
     [[ $status != 504 && $status != 000 ]] || unsure=1
-    [ -n "$unsure" ] && { [ "$2 $status" = "DELETE 404" ] || grep -q 'runs, with the data' "$work/answer"; }
+    [ -n "$unsure" ] && grep -qE 'has left already|runs, with the data' "$work/answer"
 }
 done_by() { # done_by NAME NODE METHOD PATH [BODY]
     local unsure=

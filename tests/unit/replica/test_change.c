@@ -444,6 +444,44 @@ static void test_a_request_does_no_more_than_it_says(void **state)
     assert_true(named(all, leader, name)->is_learner);
 }
 
+static void test_who_is_no_member_is_not_replaced(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), dead = (leader + 1) % 3, other = (leader + 2) % 3;
+    struct asking typo = {.request.old = "n9"}, heir = {.request.old = "n4"}, a = {0};
+    const char *member = all->members[other].name;
+
+    assert_int_equal(answer(all, other, &typo, MEMBER_REPLACE, member), DKV_ENOENT);
+    assert_non_null(strstr(typo.request.why, "no member is called n9"));
+    replicas_kill(all, dead);
+    want_to_join(all, leader, "n4");
+    memcpy(a.request.old, all->members[dead].name, sizeof(a.request.old));
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(answer(all, other, &a, MEMBER_REPLACE, "n4"), DKV_OK);
+    assert_int_equal(answer(all, leader, &typo, MEMBER_REPLACE, "n4"), DKV_ENOENT);
+    assert_int_equal(answer(all, leader, &heir, MEMBER_REPLACE, member), DKV_EINVAL);
+    assert_int_equal(answer(all, other, &a, MEMBER_REPLACE, member), DKV_OK);
+    assert_int_equal(answer(all, other, &a, MEMBER_REPLACE, member), DKV_ENOENT);
+    assert_int_equal(all->nodes[leader].replica->peers_count, 3);
+}
+
+static void test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), other = (leader + 1) % 3;
+    struct asking replacing = {.request.old = "n9"}, removing = {0};
+
+    all->drops[FRAME_MEMBERS] = true;
+    ask(all, other, &replacing, MEMBER_REPLACE, all->members[other].name);
+    ask(all, other, &removing, MEMBER_REMOVE, "n9");
+    replicas_settle(all);
+    all->drops[FRAME_MEMBERS] = false;
+    replicas_kill(all, leader);
+    replicas_run(all, TIMEOUT_US + T_US);
+    assert_int_equal(replacing.request.head.status, DKV_EUNCERTAIN);
+    assert_int_equal(removing.request.head.status, DKV_EUNCERTAIN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +506,9 @@ int main(void)
         REPLICAS_TEST(test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in, "",
                       set_up),
         REPLICAS_TEST(test_a_replacement_that_loses_its_data_too_is_replaced, "", set_up),
+        REPLICAS_TEST(test_who_is_no_member_is_not_replaced, "", set_up),
+        REPLICAS_TEST(test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left, "",
+                      set_up),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
