@@ -234,6 +234,26 @@ static bool is_for_the_one_before(const struct node *n, const struct net_hello *
            strcmp(m->name, n->identity.dir.node_name) == 0;
 }
 
+/* The caller's address is surely wrong only if the member that it wants is known to be somewhere else.  A node
+ * that replaces another one, or itself, gets the calls for that one, whose id it may never have heard. */
+static void refuse_wrong_node(const struct node *n, const struct net_hello *hello,
+                              struct net_hello_answer *answer)
+{
+    const struct replica_member *wanted = replica_member(n->replica, hello->to);
+    const struct replica_member *self = replica_member(n->replica, n->identity.self);
+    const char *name = n->identity.dir.node_name;
+
+    if (wanted != NULL && self != NULL && strcmp(wanted->address, self->address) != 0)
+        refuse_hello(answer, NET_WRONG_NODE,
+                     "this address is node %s; correct cluster.peers of node %s", name,
+                     hello->name);
+    else
+        refuse_hello(answer, NET_WRONG_NODE,
+                     "node %s at this address is not the member that node %s calls. That is normal "
+                     "while a node is replaced; otherwise check the addresses in GET /cluster",
+                     name, hello->name);
+}
+
 static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out)
 {
     struct node *n = ctx;
@@ -254,9 +274,7 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
     else if (is_for_the_one_before(n, hello))
         answer_out->verdict = NET_LATER;
     else if (hello->to != n->identity.self)
-        refuse_hello(answer_out, NET_WRONG_NODE,
-                     "this address is node %s; correct cluster.peers of node %s", us->node_name,
-                     hello->name);
+        refuse_wrong_node(n, hello, answer_out);
     else if (replica_was_removed(n->replica, hello->from, hello->members_index))
         refuse_hello(answer_out, NET_REMOVED, "node %s was removed from the cluster", hello->name);
     else if (replica_member(n->replica, hello->from) == NULL && !admits_stranger(n, hello))

@@ -67,6 +67,7 @@ ask 1 POST /cluster/replace -d '{"old":"n3"}'
 check "it replaces itself" answers 200
 check "and votes" wait_for 30 voters n1 n2 n3
 check "with all keys" wait_for 30 has_key 3
+is "no log says that the configuration is wrong" "" "$(grep -h 'correct cluster.peers' "$work"/n?.log)"
 
 # --- one leaves ---
 
