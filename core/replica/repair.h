@@ -30,6 +30,7 @@ struct repair {
     raft_index open_first, open_last; /* the holes behind that, as Raft was told */
     raft_index forget;                /* the log is to be cut up to here */
     raft_index content_least; /* an older snapshot does not bring the content past the holes */
+    uint32_t stranger_reads;  /* of the log, under way for nodes that are no members here */
 };
 
 /* repair.c */

@@ -4,6 +4,8 @@
 
 #include "base/mutant.h"
 
+enum { STRANGER_READS_MAX = 4 };
+
 /* One read of the log for each peer at a time.  A question that comes meanwhile waits for it, and a later one
  * takes its place. */
 struct lookup {
@@ -11,6 +13,7 @@ struct lookup {
     struct replica *replica;
     raft_id peer;
     raft_term term;
+    bool is_for_stranger;
 };
 
 static void answer(struct replica *r, raft_id to, const struct raft_entry *entry,
@@ -57,8 +60,12 @@ static void on_read(struct wal_read *read)
 {
     struct lookup *l = container_of(read, struct lookup, read);
     struct replica *r = l->replica;
-    struct replica_peer *peer = read->status == DKV_ECANCELED ? NULL : replica__peer(r, l->peer);
+    struct replica_peer *peer = NULL;
 
+    if (l->is_for_stranger)
+        r->repair.stranger_reads--;
+    else if (read->status != DKV_ECANCELED)
+        peer = replica__peer(r, l->peer);
     replica__note_read(r, read);
     if (read->status == DKV_OK && read->entries[0].term == l->term)
         answer(r, l->peer, &read->entries[0], REPAIR_COPY);
@@ -72,35 +79,52 @@ static void on_read(struct wal_read *read)
         look_up(r, peer);
 }
 
-static void look_up(struct replica *r, struct replica_peer *peer)
+/* False if the log has to be read for the answer. */
+static bool answer_at_once(struct replica *r, raft_id to, const struct raft_entry *wanted)
 {
-    struct raft_entry wanted = {.index = peer->wanted_index, .term = peer->wanted_term};
-    const struct raft_entry *in_memory = raft_entry_at(r->raft, wanted.index);
-    enum repair_answer what = judge(r, &wanted);
-    struct lookup *l;
+    const struct raft_entry *in_memory = raft_entry_at(r->raft, wanted->index);
+    enum repair_answer what = judge(r, wanted);
 
-    peer->wanted_index = 0;
-    if (what != REPAIR_COPY || in_memory != NULL) {
-        answer(r, peer->member.id, what == REPAIR_COPY ? in_memory : &wanted, what);
-        return;
-    }
-    l = xmalloc(sizeof(*l));
-    *l = (struct lookup){.read = {.first = wanted.index, .last = wanted.index, .done = on_read},
+    if (what == REPAIR_COPY && in_memory == NULL)
+        return false;
+    answer(r, to, what == REPAIR_COPY ? in_memory : wanted, what);
+    return true;
+}
+
+static void read_for(struct replica *r, raft_id to, const struct raft_entry *wanted,
+                     bool is_stranger)
+{
+    struct lookup *l = xmalloc(sizeof(*l));
+
+    *l = (struct lookup){.read = {.first = wanted->index, .last = wanted->index, .done = on_read},
                          .replica = r,
-                         .peer = peer->member.id,
-                         .term = wanted.term};
-    peer->is_looked_up_for = true;
+                         .peer = to,
+                         .term = wanted->term,
+                         .is_for_stranger = is_stranger};
     wal_read(r->wal, &l->read);
 }
 
-/* A node that is far behind does not know the newer members, and they need its answer to give an entry up.
- * The log is not read for them, because such reads would have no limit. */
+static void look_up(struct replica *r, struct replica_peer *peer)
+{
+    struct raft_entry wanted = {.index = peer->wanted_index, .term = peer->wanted_term};
+
+    peer->wanted_index = 0;
+    if (answer_at_once(r, peer->member.id, &wanted))
+        return;
+    peer->is_looked_up_for = true;
+    read_for(r, peer->member.id, &wanted, false);
+}
+
+/* A node that is far behind does not know the newer members, and may have the only copy of what they need.
+ * Frames come only from callers that were let in (docs/decisions/0035-strangers.md).  One that gets no answer
+ * because of the limit asks again. */
 static void answer_stranger(struct replica *r, raft_id to, const struct raft_entry *wanted)
 {
-    enum repair_answer what = judge(r, wanted);
-
-    if (what != REPAIR_COPY && !r->is_stopping)
-        answer(r, to, wanted, what);
+    if (r->is_stopping || answer_at_once(r, to, wanted) ||
+        r->repair.stranger_reads == STRANGER_READS_MAX)
+        return;
+    r->repair.stranger_reads++;
+    read_for(r, to, wanted, true);
 }
 
 void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob *payload)

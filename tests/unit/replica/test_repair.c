@@ -372,6 +372,37 @@ static void test_damaged_chunks_of_all_snapshots_are_replaced_from_a_peer(void *
     assert_true(all->sent[FRAME_SNAPSHOT_CHUNK] > 0);
 }
 
+static void know_only_self_and_next(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    static struct replica_member known[2];
+
+    known[0] = all->members[n];
+    known[1] = all->members[(n + 1) % 3];
+    config->members = known;
+    config->members_count = 2;
+}
+
+/* Neither can lead without the copy: one has a hole, and the other one is behind. */
+static void test_the_only_copy_is_on_a_node_that_does_not_know_who_asks(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = harm_begin(all);
+
+    harm_write(all, t.leader, 1, 10);
+    replicas_kill(all, t.b);
+    harm_write(all, t.leader, 11, 20);
+    harm_kill_all(all);
+    for (unsigned number = 1; number <= 10; number++)
+        harm_payload(all, t.a, number);
+    replicas_start(all, t.a);
+    all->adapt = know_only_self_and_next;
+    replicas_start(all, t.b);
+    assert_null(replica_member(all->nodes[t.b].replica, REPLICA_ID(t.a)));
+    assert_int_equal(replicas_leader(all), t.a);
+    harm_write(all, t.a, 21, 21);
+    assert_int_equal(replicas_view(all, t.a).keys, 21);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -393,6 +424,7 @@ int main(void)
         BOTH(test_the_scrub_finds_what_nobody_reads),
         ONE_IN_MEMORY(test_the_scrub_saves_a_node_that_is_alone),
         IN_MEMORY(test_damaged_chunks_of_all_snapshots_are_replaced_from_a_peer),
+        IN_MEMORY(test_the_only_copy_is_on_a_node_that_does_not_know_who_asks),
     };
 
     (void)log_set_level(NULL, LOG_FATAL);
