@@ -48,8 +48,8 @@ struct raft_hard_state {
      * recovery.c).  0, 0 = nothing is missing. */
     raft_term lost_term;
     raft_index lost_index;
-    /* The loss is certain: the log was cut at this entry because of damage.  0: it may have been a write that
-     * never ended, or nothing is missing. */
+    /* The log was cut at this entry because of damage, or the file that knew its end is lost.  0: it may have
+     * been a write that never ended, or nothing is missing. */
     raft_index cut_index;
 };
 

@@ -253,8 +253,12 @@ static int judge_vote(struct scan *s, struct dkv_error *err)
     term = s->w->config.storage_term > term ? s->w->config.storage_term : term;
     vote->hard.term = term > vote->hard.term ? term : vote->hard.term;
     vote->gen = s->vote_gen > vote->gen ? s->vote_gen : vote->gen;
-    if (!MUTANT(158))
-        wal__note_loss(&vote->hard, RAFT_LOST_VOTES, s->out->last_index);
+    if (MUTANT(158))
+        return DKV_OK;
+    wal__note_loss(&vote->hard, RAFT_LOST_VOTES, s->out->last_index);
+    /* Only the vote file says which segment is the newest, so durable entries may be missing too. */
+    if (vote->hard.cut_index == 0 && !MUTANT(249))
+        vote->hard.cut_index = s->out->last_index + 1;
     return DKV_OK;
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/exit_codes.h"
 #include "base/log.h"
 #include "kv/command.h"
 #include "replica/internal.h"
@@ -153,22 +154,36 @@ static void test_what_was_cut_off_goes_when_the_node_is_whole(void **state)
 
 static void answered(struct request *request)
 {
-    assert_int_equal(request->status, DKV_OK);
+    (void)request;
+}
+
+static struct trio begin_with_changes(struct replicas *all)
+{
+    for (uint32_t n = 0; n < 3; n++)
+        all->nodes[n].entry_version = KV_COMMAND_VERSION;
+    return harm_begin(all);
+}
+
+static int demote(struct replicas *all, uint32_t leader, uint32_t n)
+{
+    struct request_members request = {
+        .head = {.kind = REQUEST_MEMBERS, .status = DKV_PENDING, .done = answered},
+        .action = MEMBER_DEMOTE};
+
+    (void)snprintf(request.name, sizeof(request.name), "n%u", n + 1);
+    replica_ask(all->nodes[leader].replica, &request.head);
+    while (request.head.status == DKV_PENDING)
+        replicas_run(all, T_US / 10);
+    return request.head.status;
 }
 
 static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
 {
-    struct request_members demote = {.head = {.kind = REQUEST_MEMBERS, .done = answered},
-                                     .action = MEMBER_DEMOTE};
     struct replicas *all = *state;
-    struct trio t;
+    struct trio t = begin_with_changes(all);
 
-    for (uint32_t n = 0; n < 3; n++)
-        all->nodes[n].entry_version = KV_COMMAND_VERSION;
-    t = harm_begin(all);
     harm_write(all, t.leader, 1, 5);
-    (void)snprintf(demote.name, sizeof(demote.name), "n%u", t.b + 1);
-    replica_ask(all->nodes[t.leader].replica, &demote.head);
+    assert_int_equal(demote(all, t.leader, t.b), DKV_OK);
     harm_write(all, t.leader, 6, 20);
     replicas_kill(all, t.a);
     harm_identity(all, t.a, 3);
@@ -217,6 +232,83 @@ static void test_a_log_that_has_lost_all_entries_is_not_new(void **state)
     assert_false(replica_is_new(all->nodes[t.a].replica));
 }
 
+/* --- the vote file, which names the newest segment, is lost together with that segment --- */
+
+static void lose_end_and_vote(struct replicas *all, uint32_t n)
+{
+    do_harm(all, n, LAST_GONE);
+    do_harm(all, n, VOTE_GONE);
+}
+
+static void test_without_end_and_vote_a_node_alone_does_not_start(void **state)
+{
+    struct replicas *all = *state;
+    struct dkv_error err;
+
+    harm_write(all, harm_begin(all).leader, 1, 40);
+    harm_kill_all(all);
+    lose_end_and_vote(all, 0);
+    for (int starts = 0; starts < 2; starts++)
+        assert_int_equal(replicas_try_start(all, 0, &err), EXIT_CODE_DAMAGE);
+}
+
+static void test_without_end_and_vote_it_waits_for_the_other_copy(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = write_without_b(all);
+
+    lose_end_and_vote(all, t.a);
+    replicas_start(all, t.a);
+    replicas_start(all, t.b);
+    assert_nobody_leads(all);
+    replicas_start(all, t.leader);
+    assert_repaired(all, 40);
+}
+
+static void go_on_alone(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)n;
+    replicas_skip_checks(all, CHECK_HISTORY); /* The operator gives up what was promised. */
+    config->alone_term = 100;
+}
+
+static void test_without_end_and_vote_a_majority_waits_for_an_operator(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = write_without_b(all);
+
+    lose_end_and_vote(all, t.a);
+    lose_end_and_vote(all, t.leader);
+    for (int starts = 0; starts < 2; starts++) {
+        harm_start_all(all);
+        assert_nobody_leads(all);
+        harm_kill_all(all);
+    }
+    all->adapt = go_on_alone;
+    replicas_start(all, t.a);
+    harm_write(all, replicas_leader(all), 41, 41);
+    assert_true(all->is_in_memory || replicas_view(all, t.a).keys == 41);
+}
+
+static void test_without_end_and_vote_it_misses_no_change_of_members(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = begin_with_changes(all);
+
+    harm_write(all, t.leader, 1, 39);
+    replicas_kill(all, t.a);
+    replicas_start(all, t.a); /* it begins a new segment */
+    replicas_run(all, T_US);
+    assert_int_equal(demote(all, t.leader, t.b), DKV_OK);
+    harm_write(all, t.leader, 40, 40);
+    replicas_run(all, T_US);
+    replicas_kill(all, t.a);
+    lose_end_and_vote(all, t.a);
+    replicas_start(all, t.a);
+    assert_repaired(all, 40);
+    assert_true(replica_member(all->nodes[t.a].replica, REPLICA_ID(t.b))->is_learner);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +320,10 @@ int main(void)
         DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
         cmocka_unit_test(test_without_its_newest_segment_it_does_not_know_where_its_log_ended),
         DURABLE(test_a_log_that_has_lost_all_entries_is_not_new),
+        ONE_BOTH(test_without_end_and_vote_a_node_alone_does_not_start),
+        BOTH(test_without_end_and_vote_it_waits_for_the_other_copy),
+        BOTH(test_without_end_and_vote_a_majority_waits_for_an_operator),
+        BOTH(test_without_end_and_vote_it_misses_no_change_of_members),
     };
 
     (void)log_set_level(NULL, LOG_FATAL);
