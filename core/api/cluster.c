@@ -149,6 +149,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "agreed_index", number(view.agreed_index));
     json_object_set_new(body, "content", json_string(content_names[view.content]));
     json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
+    json_object_set_new(body, "only_learns", json_boolean(view.only_learns));
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
@@ -190,6 +191,7 @@ static json_t *member(const struct member_view *m)
     if (!m->is_joining && !m->is_voter && !m->is_leader)
         json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));
     json_object_set_new(object, "state", json_string(member_state(m)));
+    json_object_set_new(object, "only_learns", json_boolean(!m->is_voter || m->has_lost_votes));
     json_object_set_new(object, "match_index", number(m->match_index));
     json_object_set_new(object, "applied_index", number(m->applied_index));
     json_object_set_new(object, "lag", number(m->lag));

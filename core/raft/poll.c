@@ -160,6 +160,7 @@ static void status_of_peers(const struct raft *r, struct raft_status *s)
             .next = p->next,
             .inflight = p->inflight_count,
             .is_recovering = p->recovery != 0,
+            .has_lost_votes = p->is_partial,
             .contact_us = p->contact_us,
         };
     }

@@ -332,6 +332,7 @@ struct raft_peer_status {
     raft_index match, next;
     uint32_t inflight;
     bool is_recovering;  /* it has lost something that it had acknowledged */
+    bool has_lost_votes; /* so nothing that it says counts towards a majority */
     uint64_t contact_us; /* when it last answered */
 };
 

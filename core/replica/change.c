@@ -63,12 +63,22 @@ static bool is_there(const struct replica *r, const struct raft_status *status, 
     return false;
 }
 
-static void add_name(char *names, size_t size, const char *name)
+/* The leader itself has recovered before Raft takes a change from it. */
+static bool has_lost_votes(const struct raft_status *status, raft_id id)
+{
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].id == id)
+            return status->peers[i].has_lost_votes && !MUTANT(248);
+    }
+    return false;
+}
+
+static void add_name(char *names, size_t size, const char *name, const char *remark)
 {
     size_t used = strlen(names);
 
-    if (used + strlen(name) + 3 < size)
-        snprintf(names + used, size - used, "%s%s", used > 0 ? ", " : "", name);
+    if (used + strlen(name) + strlen(remark) + 3 < size)
+        snprintf(names + used, size - used, "%s%s%s", used > 0 ? ", " : "", name, remark);
 }
 
 int replica__check_quorum(struct replica *r, const struct raft_change *changes, uint32_t count,
@@ -87,14 +97,17 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
     rc = raft_members_change(raft_members_at(r->raft, status.last), changes, count, next);
     for (uint32_t i = 0; i < next->count && rc == DKV_OK; i++) {
         const struct replica_peer *peer = replica__peer(r, next->member[i].id);
+        const char *name = peer == NULL ? "" : peer->member.name;
 
         if ((next->member[i].flags & RAFT_MEMBER_VOTER) == 0)
             continue;
         voters++;
-        if (is_there(r, &status, next->member[i].id))
-            there++;
+        if (!is_there(r, &status, next->member[i].id))
+            add_name(missing, sizeof(missing), name, "");
+        else if (has_lost_votes(&status, next->member[i].id))
+            add_name(missing, sizeof(missing), name, " (it runs: wait until it has recovered)");
         else
-            add_name(missing, sizeof(missing), peer == NULL ? "" : peer->member.name);
+            there++;
     }
     free(next);
     if (rc != DKV_OK || 2 * there + MUTANT(90) > voters)

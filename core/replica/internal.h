@@ -188,7 +188,8 @@ struct replica {
     bool told_others_full;    /* in the log, while it is so */
     bool told_stuck;          /* the same */
     bool is_restoring;
-    bool is_recovering; /* it lacks something that it had acknowledged (core/raft/recovery.c) */
+    bool is_recovering;  /* it lacks something that it had acknowledged (core/raft/recovery.c) */
+    bool has_lost_votes; /* and may have forgotten how it voted */
     raft_id told_needs_upgrade;   /* in the log, of this leader */
     uint64_t remember_us;         /* when the others are told next what they have acknowledged */
     uint64_t expiry_us;           /* when deadlines are looked at next */

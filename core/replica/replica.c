@@ -177,6 +177,7 @@ static void tell_recovery(struct replica *r, const struct raft_output *out)
         r->shown_term = out->term;
     }
     r->was_cut = r->was_cut && out->hard.cut_index != 0;
+    r->has_lost_votes = out->hard.lost_term == RAFT_LOST_VOTES;
     if (is_recovering == r->is_recovering)
         return;
     r->is_recovering = is_recovering;

@@ -110,9 +110,10 @@ struct member_view {
     char http[MEMBER_ADDRESS_MAX];    /* "" until the member has told */
     char storage[MEMBER_STORAGE_MAX]; /* "" until the member has told */
     bool is_voter, is_leader, is_reachable, is_sending_snapshot;
-    bool is_recovering; /* it lacks something that it had acknowledged */
-    bool is_joining;    /* no member yet: it asks to be one */
-    bool stays_learner; /* it is not promoted when it has caught up */
+    bool is_recovering;  /* it lacks something that it had acknowledged */
+    bool has_lost_votes; /* it only learns until it has recovered, even if it is a voter */
+    bool is_joining;     /* no member yet: it asks to be one */
+    bool stays_learner;  /* it is not promoted when it has caught up */
     uint64_t match_index, applied_index, lag;
 };
 
@@ -134,6 +135,7 @@ struct node_view {
     bool is_stopping, is_restoring, is_disk_full;
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */
+    bool only_learns;          /* it is no voter, or one that has lost its votes */
     char full[200];            /* why the storage takes no new values; "": it does */
     char storage_trouble[240]; /* why the storage does not answer; "": it does */
     char lost_peers[400]; /* "n1: why; n3: why": to whom it has no connection; core/node says it */

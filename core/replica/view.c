@@ -67,6 +67,13 @@ static bool is_new_to_cluster(const struct replica *r)
     return r->config.is_joining || (self != NULL && self->is_learner);
 }
 
+static bool only_learns(const struct replica *r)
+{
+    const struct replica_member *self = replica_member(r, r->config.self);
+
+    return r->config.is_joining || self == NULL || self->is_learner || r->has_lost_votes;
+}
+
 void replica_node_view(const struct replica *replica, struct node_view *view_out)
 {
     const struct replica *r = replica;
@@ -100,6 +107,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->lacks_snapshot_space = r->snapshots->lacks_space;
     view_out->damaged_entries = wal_holes_count(r->wal);
     view_out->is_recovering = r->is_recovering || view_out->damaged_entries > 0;
+    view_out->only_learns = only_learns(r);
     copy_text(view_out->full, sizeof(view_out->full),
               r->refuses_values == NULL ? "" : r->refuses_values);
     name_trouble(r, view_out->storage_trouble, sizeof(view_out->storage_trouble));
@@ -141,6 +149,7 @@ static void add_progress(const struct replica *r, struct cluster_view *view,
             m->applied_index = r->state.index;
             m->is_reachable = true;
             m->is_recovering = r->is_recovering;
+            m->has_lost_votes = r->has_lost_votes;
         }
         for (uint32_t n = 0; n < status->peers_count; n++) {
             const struct raft_peer_status *p = &status->peers[n];
@@ -150,6 +159,7 @@ static void add_progress(const struct replica *r, struct cluster_view *view,
             m->match_index = p->match;
             m->is_sending_snapshot = p->state == RAFT_PEER_SNAPSHOT;
             m->is_recovering = p->is_recovering;
+            m->has_lost_votes = p->has_lost_votes;
             m->is_reachable = r->config.ops->is_reachable(r->config.ctx, p->id) &&
                               r->now_us < p->contact_us + 2 * r->config.election_us;
         }
@@ -198,9 +208,10 @@ static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_vi
         buf_add_string(to, m->peer);
         buf_add_string(to, m->http);
         buf_add_string(to, m->storage);
-        buf_add_u8(to, (uint8_t)(m->is_voter | m->is_leader << 1 | m->is_reachable << 2 |
-                                 m->is_sending_snapshot << 3 | m->is_recovering << 4 |
-                                 m->is_joining << 5 | m->stays_learner << 6));
+        buf_add_u8(to,
+                   (uint8_t)(m->is_voter | m->is_leader << 1 | m->is_reachable << 2 |
+                             m->is_sending_snapshot << 3 | m->is_recovering << 4 |
+                             m->is_joining << 5 | m->stays_learner << 6 | m->has_lost_votes << 7));
         buf_add_u64(to, m->match_index);
         buf_add_u64(to, m->applied_index);
         buf_add_u64(to, m->lag);
@@ -223,6 +234,7 @@ static void decode_member(struct decoder *d, struct member_view *m)
     m->is_recovering = flags & 16;
     m->is_joining = flags & 32;
     m->stays_learner = flags & 64;
+    m->has_lost_votes = flags & 128;
     m->match_index = decoder_u64(d);
     m->applied_index = decoder_u64(d);
     m->lag = decoder_u64(d);

@@ -275,7 +275,8 @@ is "and says where to go on" "big/$(jq '.items | length' "$work/body")" "$(jq -r
 
 ask 1 GET /node
 is "/node has the fields that are promised" true "$(jq 'contains({name: "n1", role: "leader",
-    leader: "n1"}) and ([.cluster_id, .version, .digest, .storage] | all(type == "string")) and
+    leader: "n1", only_learns: false}) and
+    ([.cluster_id, .version, .digest, .storage] | all(type == "string")) and
     ([.term, .commit_index, .applied_index, .keys] | all(type == "number"))' "$work/body")"
 is "the storage's name" "$storage" "$(jq -r .storage "$work/body")"
 is "ids in hexadecimal" 'true true' "$(jq -r '"\(.cluster_id | test("^[0-9a-f]{32}$")) " +
@@ -293,7 +294,7 @@ ask 1 GET /cluster
 is "/cluster has the fields that are promised" \
     '["cluster_id","commit_index","leader","members","term"]' "$(jq -c keys "$work/body")"
 is "and so have its members" \
-    '["applied_index","http","lag","match_index","name","peer","role","state","storage"]' \
+    '["applied_index","http","lag","match_index","name","only_learns","peer","role","state","storage"]' \
     "$(jq -c '.members[0] | keys' "$work/body")"
 is "the member is this node" "n1 leader ok $storage" \
     "$(jq -r '.members[0] | "\(.name) \(.role) \(.state) \(.storage)"' "$work/body")"

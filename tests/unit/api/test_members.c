@@ -123,6 +123,10 @@ static void test_the_members_are_shown_with_those_who_ask_to_join(void **state)
     assert_int_equal(ask(w, "GET /cluster", NULL), 200);
     assert_says(w, "\"role\":\"learner\",\"becomes_voter\":true,");
     assert_null(strstr(w->answer, "n4"));
+    assert_says(w, "\"role\":\"voter\",\"state\":\"ok\",\"only_learns\":false,");
+    w->view.members[1].is_recovering = w->view.members[1].has_lost_votes = true;
+    assert_int_equal(ask(w, "GET /cluster/members", NULL), 200);
+    assert_says(w, "\"role\":\"voter\",\"state\":\"recovering\",\"only_learns\":true,");
     w->view_status = DKV_EUNAVAIL;
     assert_int_equal(ask(w, "GET /cluster/members", NULL), 503);
     assert_says(w, "\"no_leader\"");

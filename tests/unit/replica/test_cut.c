@@ -232,6 +232,41 @@ static void test_a_log_that_has_lost_all_entries_is_not_new(void **state)
     assert_false(replica_is_new(all->nodes[t.a].replica));
 }
 
+static bool is_shown_without_votes(struct replicas *all, uint32_t asked, uint32_t n)
+{
+    struct request_cluster query = {.head = {.kind = REQUEST_CLUSTER, .done = answered}};
+
+    replica_ask(all->nodes[asked].replica, &query.head);
+    replicas_settle(all);
+    assert_string_equal(query.view.members[n].name, all->members[n].name);
+    assert_true(query.view.members[n].is_reachable);
+    return query.view.members[n].has_lost_votes;
+}
+
+static void test_without_its_vote_file_it_is_shown_and_counted_as_a_learner(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = begin_with_changes(all);
+
+    harm_write(all, t.leader, 1, 20);
+    replicas_kill(all, t.a);
+    do_harm(all, t.a, VOTE_GONE);
+    replicas_start(all, t.a);
+    all->nodes[t.a].is_disk_slow = true; /* it answers, and does not catch up */
+    replicas_run(all, T_US);
+    assert_true(replicas_view(all, t.a).only_learns);
+    assert_true(is_shown_without_votes(all, t.leader, t.a));
+    assert_true(is_shown_without_votes(all, t.b, t.a));
+    assert_int_equal(demote(all, t.leader, t.b), DKV_EPERM);
+
+    all->nodes[t.a].is_disk_slow = false;
+    assert_repaired(all, 20);
+    assert_false(replicas_view(all, t.a).only_learns);
+    assert_false(is_shown_without_votes(all, t.leader, t.a));
+    assert_int_equal(demote(all, t.leader, t.b), DKV_OK);
+    assert_true(replicas_view(all, t.b).only_learns);
+}
+
 /* --- the vote file, which names the newest segment, is lost together with that segment --- */
 
 static void lose_end_and_vote(struct replicas *all, uint32_t n)
@@ -320,6 +355,7 @@ int main(void)
         DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
         cmocka_unit_test(test_without_its_newest_segment_it_does_not_know_where_its_log_ended),
         DURABLE(test_a_log_that_has_lost_all_entries_is_not_new),
+        DURABLE(test_without_its_vote_file_it_is_shown_and_counted_as_a_learner),
         ONE_BOTH(test_without_end_and_vote_a_node_alone_does_not_start),
         BOTH(test_without_end_and_vote_it_waits_for_the_other_copy),
         BOTH(test_without_end_and_vote_a_majority_waits_for_an_operator),
