@@ -76,29 +76,41 @@ int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_in
     return d.failed ? DKV_EINVAL : DKV_OK;
 }
 
-void relay_mark_encode(struct buf *to, const struct relay_mark *mark)
+/* Marks, chunks and their acknowledgements all begin with three numbers. */
+static void encode_head(struct buf *to, uint64_t first, uint64_t second, uint64_t third)
 {
-    buf_add_u64(to, mark->index);
-    buf_add_u64(to, mark->term);
-    buf_add_u64(to, mark->mark);
+    buf_add_u64(to, first);
+    buf_add_u64(to, second);
+    buf_add_u64(to, third);
 }
 
-int relay_mark_decode(const uint8_t *data, size_t len, struct relay_mark *mark_out)
+static struct decoder decode_head(const uint8_t *data, size_t len, uint64_t *first_out,
+                                  uint64_t *second_out, uint64_t *third_out)
 {
     struct decoder d;
 
     decoder_init(&d, data, len);
-    mark_out->index = decoder_u64(&d);
-    mark_out->term = decoder_u64(&d);
-    mark_out->mark = decoder_u64(&d);
+    *first_out = decoder_u64(&d);
+    *second_out = decoder_u64(&d);
+    *third_out = decoder_u64(&d);
+    return d;
+}
+
+void relay_mark_encode(struct buf *to, const struct relay_mark *mark)
+{
+    encode_head(to, mark->index, mark->term, mark->mark);
+}
+
+int relay_mark_decode(const uint8_t *data, size_t len, struct relay_mark *mark_out)
+{
+    struct decoder d = decode_head(data, len, &mark_out->index, &mark_out->term, &mark_out->mark);
+
     return d.failed || mark_out->index == 0 || mark_out->mark == 0 ? DKV_EINVAL : DKV_OK;
 }
 
 void relay_chunk_encode(struct buf *to, const struct relay_chunk *chunk)
 {
-    buf_add_u64(to, chunk->term);
-    buf_add_u64(to, chunk->index);
-    buf_add_u64(to, chunk->snapshot_term);
+    encode_head(to, chunk->term, chunk->index, chunk->snapshot_term);
     buf_add_u64(to, chunk->offset);
     buf_add_u64(to, chunk->total);
     buf_add_u32(to, chunk->len);
@@ -107,12 +119,9 @@ void relay_chunk_encode(struct buf *to, const struct relay_chunk *chunk)
 
 int relay_chunk_decode(const uint8_t *data, size_t len, struct relay_chunk *chunk_out)
 {
-    struct decoder d;
+    struct decoder d =
+        decode_head(data, len, &chunk_out->term, &chunk_out->index, &chunk_out->snapshot_term);
 
-    decoder_init(&d, data, len);
-    chunk_out->term = decoder_u64(&d);
-    chunk_out->index = decoder_u64(&d);
-    chunk_out->snapshot_term = decoder_u64(&d);
     chunk_out->offset = decoder_u64(&d);
     chunk_out->total = decoder_u64(&d);
     chunk_out->len = decoder_u32(&d);
@@ -125,20 +134,14 @@ int relay_chunk_decode(const uint8_t *data, size_t len, struct relay_chunk *chun
 
 void relay_chunk_ack_encode(struct buf *to, const struct relay_chunk_ack *ack)
 {
-    buf_add_u64(to, ack->term);
-    buf_add_u64(to, ack->index);
-    buf_add_u64(to, ack->offset);
+    encode_head(to, ack->term, ack->index, ack->offset);
     buf_add_u32(to, ack->refused);
 }
 
 int relay_chunk_ack_decode(const uint8_t *data, size_t len, struct relay_chunk_ack *ack_out)
 {
-    struct decoder d;
+    struct decoder d = decode_head(data, len, &ack_out->term, &ack_out->index, &ack_out->offset);
 
-    decoder_init(&d, data, len);
-    ack_out->term = decoder_u64(&d);
-    ack_out->index = decoder_u64(&d);
-    ack_out->offset = decoder_u64(&d);
     ack_out->refused = decoder_u32(&d);
     return d.failed ? DKV_EINVAL : DKV_OK;
 }
