@@ -86,7 +86,7 @@ bool call_ask_write(struct call *call, void (*done)(struct request *request),
  * DKV_ENOENT or why it cannot be read.  Neither runs, and the call is freed, if its client has left. */
 void call_read_key(struct call *call, call_found_fn *found, call_not_found_fn *not_found);
 
-/* The answer shows a change that this entry made: the storage may be ahead of what was told of it when
+/* The answer shows a change that this entry made: the storage may be ahead of what was known of it when
  * the read began. */
 void call_shows(struct call *call, uint64_t revision);
 

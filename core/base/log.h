@@ -6,7 +6,7 @@
  * Component, event id (stable, for alerts) and message are constant strings; what varies goes into
  * fields, and the text of an error into the field `err`.  Any thread may log, except in a signal
  * handler.  A call never blocks: it formats into a bounded ring that a writer thread empties.  When
- * the ring is full the line is dropped, counted, and the count is told in a later line.  Warnings and
+ * the ring is full the line is dropped, counted, and the count appears in a later line.  Warnings and
  * errors are limited per call; the next line of that call says how many were suppressed.  A line is at
  * most 1 KiB; bytes that are not printable ASCII, and the backslash, are written \xNN.
  *

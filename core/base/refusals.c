@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-enum { TOLD_MAX = 32, TEXT_SIZE = 400 };
+enum { REPORTED_MAX = 32, TEXT_SIZE = 400 };
 #define TELL_AGAIN_US UINT64_C(60000000)
 
 const char *const refusal_names[REFUSALS] = {
@@ -30,15 +30,15 @@ static struct log_site
 
 static _Atomic uint64_t sums[REFUSALS];
 
-/* What was told last; a new one takes the place of the oldest. */
+/* What was logged last; a new one takes the place of the oldest. */
 static struct {
     pthread_mutex_t lock;
     unsigned next;
     struct {
         char text[TEXT_SIZE];
         uint64_t at_us;
-    } items[TOLD_MAX];
-} told = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    } items[REPORTED_MAX];
+} reported = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 void refusals_add(enum refusal what)
 {
@@ -56,17 +56,17 @@ static bool is_news(const char *text)
     unsigned i = 0;
     bool is_old;
 
-    pthread_mutex_lock(&told.lock);
-    while (i < TOLD_MAX && strcmp(told.items[i].text, text) != 0)
+    pthread_mutex_lock(&reported.lock);
+    while (i < REPORTED_MAX && strcmp(reported.items[i].text, text) != 0)
         i++;
-    is_old = i < TOLD_MAX && now_us - told.items[i].at_us < TELL_AGAIN_US;
-    if (i == TOLD_MAX) {
-        i = told.next++ % TOLD_MAX;
-        memcpy(told.items[i].text, text, strlen(text) + 1);
+    is_old = i < REPORTED_MAX && now_us - reported.items[i].at_us < TELL_AGAIN_US;
+    if (i == REPORTED_MAX) {
+        i = reported.next++ % REPORTED_MAX;
+        memcpy(reported.items[i].text, text, strlen(text) + 1);
     }
     if (!is_old)
-        told.items[i].at_us = now_us;
-    pthread_mutex_unlock(&told.lock);
+        reported.items[i].at_us = now_us;
+    pthread_mutex_unlock(&reported.lock);
     return !is_old;
 }
 

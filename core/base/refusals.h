@@ -1,7 +1,7 @@
-/* Who and what this process refuses: counted for GET /node, and told in the log with who it was and why.  Any
+/* Who and what this process refuses: counted for GET /node, and logged with who it was and why.  Any
  * thread.
  *
- * Who is refused often tries again, each second for example, so the same is told once a minute. */
+ * Who is refused often tries again, each second for example, so the same is logged once a minute. */
 #ifndef BASE_REFUSALS_H
 #define BASE_REFUSALS_H
 

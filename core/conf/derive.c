@@ -73,7 +73,7 @@ static const struct conf_peer *find_self(const struct conf *conf)
     return NULL;
 }
 
-/* Who joins is told by its host name, which other machines often know, and containers always do. */
+/* A node that joins advertises its host name, which other machines often know, and containers always do. */
 static void derive_peer_advertise(struct conf *conf)
 {
     const struct conf_peer *self = find_self(conf);
@@ -130,7 +130,7 @@ static void derive_peers(struct conf *conf)
     }
 }
 
-/* Nobody can connect to 0.0.0.0, so the host that other nodes use is told instead. */
+/* Nobody can connect to 0.0.0.0, so the host that other nodes use is advertised instead. */
 static void derive_advertise(struct conf *conf)
 {
     const struct conf_address_list *listen = &conf->settings.http.listen;

@@ -78,7 +78,8 @@ const struct conf_key conf_schema[] = {
      FIELD(http.listen),
      .help = "Addresses to serve clients on; a port alone: all of this machine."},
     {KEY("http", "advertise", ADDRESS), .sample = "10.0.0.1:8500", FIELD(http.advertise),
-     .help = "What others are told. Default: http.listen, with the host of cluster.peers for all."},
+     .help = "The address that others get. Default: http.listen, with the host of cluster.peers "
+             "for all."},
     {KEY("http", "allowed_hosts", TEXT_LIST), .sample = "kv.example.org, kv1.example.org",
      FIELD(http.allowed_hosts),
      .help = "Host names besides IP addresses and this node's; * for any. Default: any, but in "

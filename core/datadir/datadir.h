@@ -38,7 +38,7 @@ struct datadir_identity {
 
 struct datadir_peer {
     uint64_t id, incarnation;
-    uint32_t key_max, value_max; /* 0: it has not told yet */
+    uint32_t key_max, value_max; /* 0: it has not sent them yet */
     /* It had acknowledged, in this term, its log up to this entry; 0: not known. */
     uint64_t acked_term, acked_log_term, acked_index;
 };

@@ -1,5 +1,5 @@
 /* The other members: their data directories as first met, for one that comes back with another has
- * lost its disk, and may not vote as if it had not; and the limits that they have told last.
+ * lost its disk, and may not vote as if it had not; and the limits that they have sent last.
  *
  * Raft thread.  The list is kept in the file PEERS, written in the background; while that fails, the
  * list holds all the same, and the file is tried again. */

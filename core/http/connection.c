@@ -96,7 +96,7 @@ static void refuse_body(struct http_conn *conn, uint64_t limit)
     http__conn_refuse(conn, 413, "value_too_long", detail);
 }
 
-/* A client that left before its request was handed over is told of at once. */
+/* A client that left before its request was handed over is reported at once. */
 static void tell_if_left(struct http_conn *conn, uint64_t id)
 {
     struct exchange *last;
@@ -396,7 +396,7 @@ static void tell_half_closed(struct http_conn *conn)
 
         node = node->next;
         if (ex->in_handler && !ex->knows_end && ex->request.on_abort != NULL) {
-            /* Told once; the answer given from there may set the rest of the line in motion. */
+            /* This is reported once; the answer given from there may set the rest of the line in motion. */
             ex->knows_end = true;
             ex->request.on_abort(&ex->request, HTTP_ABORT_HALF_CLOSED);
             node = conn->pipeline.next;

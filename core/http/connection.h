@@ -41,7 +41,7 @@ struct exchange {
     struct list link;
     uint8_t state;
     bool in_handler;   /* handed over: counts as in flight */
-    bool knows_end;    /* told that its client sends no more */
+    bool knows_end;    /* the handler knows that its client sends no more */
     bool is_last;      /* the connection closes after it */
     bool out_chunked;  /* the answer goes out in chunks */
     bool out_bodiless; /* HEAD, 204, 304 */

@@ -52,7 +52,7 @@ static int take_reserve(void)
 }
 
 /* A listening socket stays readable while nobody can be accepted, so it must not be watched until
- * a while later.  The descriptor held in reserve lets one client be told. */
+ * a while later.  The descriptor held in reserve lets one client get an answer. */
 static void on_accept_error(struct evconnlistener *events, void *arg)
 {
     struct http_server *server = arg;

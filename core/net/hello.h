@@ -2,7 +2,7 @@
  *
  * A node is known by a 64-bit id, which the first nodes make from their names, so that the same cluster.peers
  * line gives the same ids everywhere.  A node that no cluster has yet calls nobody in particular (to = 0), and
- * is told how it becomes a member, or that it is one.  Strings are cut at their limits when they are sent and refused when they
+ * learns how it becomes a member, or that it is one.  Strings are cut at their limits when they are sent and refused when they
  * are longer on arrival. */
 #ifndef NET_HELLO_H
 #define NET_HELLO_H

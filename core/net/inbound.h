@@ -1,7 +1,7 @@
 /* Connections that other nodes have made to us: hello first, then frames, one blob each.
  *
  * Raft thread.  A connection that sends anything out of order, too long or damaged is closed, with
- * one note; the peer connects again and Raft repeats what was lost.  Who is not let in is told of as
+ * one note; the peer connects again and Raft repeats what was lost.  Who is not let in is logged as
  * base/refusals.h says. */
 #ifndef NET_INBOUND_H
 #define NET_INBOUND_H

@@ -133,7 +133,7 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     dir->is_joining =
         settings->cluster.join.count > 0 || settings->cluster.self == settings->cluster.peers.count;
     if (dir->is_joining)
-        return DKV_OK; /* which cluster it is will be told */
+        return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);
     /* The data directory keeps this text, and a list that was cut would be another cluster's. */
     if (identity_write_members(dir->members, identity->members, identity->members_count) != DKV_OK)
@@ -230,7 +230,7 @@ int identity_adopt_members(struct identity *identity, const char *path, struct d
         else if (identity->stranger[0] == '\0')
             memcpy(identity->stranger, now->name, sizeof(now->name));
     }
-    /* Who joined begins with what it was told then, and has no vote until the log says so. */
+    /* Who joined begins with the members that it got then, and has no vote until the log says so. */
     for (size_t i = 0; i < count; i++)
         kept[i].is_learner = kept[i].id == identity->self && identity->dir.joined_index != 0;
     memcpy(identity->members, kept, count * sizeof(*kept));

@@ -83,9 +83,9 @@ void node__tell_role(struct node *n)
     struct node_view view;
     unsigned long long term;
 
-    if (n->told_roles == replica_roles(n->replica))
+    if (n->reported_roles == replica_roles(n->replica))
         return;
-    n->told_roles = replica_roles(n->replica);
+    n->reported_roles = replica_roles(n->replica);
     replica_node_view(n->replica, &view);
     term = view.term;
     if (view.role == VIEW_ROLE_LEADER)

@@ -64,7 +64,7 @@ static void join_instead(struct node *n, const struct net_hello_answer *answer)
     node__begin_again(n);
 }
 
-/* It has no data of any cluster, and was not told of one either. */
+/* It has no data of any cluster, and has not heard of one either. */
 static bool has_only_begun(const struct node *n)
 {
     return n->datadir != NULL && n->identity.dir.joined_index == 0 && replica_is_new(n->replica);
@@ -181,7 +181,7 @@ static void identity_written(struct env_job *job)
 }
 
 /* A node that is alone has nobody to ask for what is damaged, and treats the end of its log accordingly.  And one
- * that was told to go on alone does that once: with others beside it, it would be a second cluster. */
+ * that was asked to go on alone does that once: with others beside it, it would be a second cluster. */
 void node__note_members(struct node *n)
 {
     struct datadir_identity *dir = &n->identity.dir;

@@ -17,16 +17,16 @@ static void tell(struct node_keys *keys, size_t i, const struct dkv_error *err, 
 {
     bool is_old = strcmp(keys->trouble[i], err->text) == 0;
 
-    if ((is_asked || (is_old && !keys->is_told[i])) && err->text[0] != '\0') {
+    if ((is_asked || (is_old && !keys->is_reported[i])) && err->text[0] != '\0') {
         refusals_add(REFUSED_FILE);
         log_error("net", "net.reload_failed",
                   "what a transport was to take over is wrong; the old certificate and options "
                   "stay in use",
                   LOG_STR("err", err->text), LOG_END);
-        keys->is_told[i] = true;
+        keys->is_reported[i] = true;
     }
     if (!is_old)
-        keys->is_told[i] = is_asked;
+        keys->is_reported[i] = is_asked;
     snprintf(keys->trouble[i], sizeof(keys->trouble[i]), "%s", err->text);
 }
 

@@ -46,7 +46,7 @@ static void begin_anew(void *ctx)
 
 /* --- incarnations: a member that lost its disk may not vote as if it had not --- */
 
-static struct net_known known_as_told(const struct datadir_peer *p)
+static struct net_known known_for_hello(const struct datadir_peer *p)
 {
     return (struct net_known){.id = p->id,
                               .incarnation = p->incarnation,
@@ -62,7 +62,7 @@ static void tell_known(struct node *n)
     struct net_known known[MEMBERS_MAX];
 
     for (uint32_t i = 0; i < n->known.count; i++)
-        known[i] = known_as_told(&n->known.items[i]);
+        known[i] = known_for_hello(&n->known.items[i]);
     links_set_known(n->links, known, n->known.count);
 }
 

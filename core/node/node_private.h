@@ -69,7 +69,7 @@ struct node {
     uint32_t key_max, value_max; /* of writes; every member that was met holds them */
     uint64_t members_version;    /* of the list that the connections follow */
 
-    uint64_t told_roles;
+    uint64_t reported_roles;
     char role_text[192]; /* for the service manager and for a failed assertion */
 
     /* A look at the addresses of the configuration, beside the loop. */
@@ -89,7 +89,7 @@ struct node {
         struct env_job job;
         struct event *timer;
         bool is_busy;
-        bool is_told[2];
+        bool is_reported[2];
         char trouble[2][512]; /* of the transport for clients, and of the one for peers */
     } keys;
 

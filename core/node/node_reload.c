@@ -108,7 +108,7 @@ void node__set_log_levels(const struct conf_log_levels *levels)
     }
 }
 
-/* What needs a restart is told until there was one. */
+/* What needs a restart is logged at each reload until the node restarts. */
 static void adopt(struct node *n, struct conf *conf)
 {
     struct conf *old = n->latest, *before = old != NULL ? old : n->conf;

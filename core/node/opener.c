@@ -26,7 +26,7 @@ struct opener {
     struct storage_config config; /* the thread's while that runs */
     struct thread thread;
     int fd;
-    uint64_t told_us;
+    uint64_t reported_us;
 
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t changed;
@@ -41,9 +41,9 @@ static void tell(struct opener *o, const struct dkv_error *err)
 {
     uint64_t now_us = clock_now_us();
 
-    if (o->told_us != 0 && now_us < o->told_us + TELL_US)
+    if (o->reported_us != 0 && now_us < o->reported_us + TELL_US)
         return;
-    o->told_us = now_us;
+    o->reported_us = now_us;
     log_warn("storage", "storage.waiting",
              "the storage cannot be opened yet; it is tried again, and the node takes part in the "
              "cluster without it",

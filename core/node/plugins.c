@@ -55,7 +55,7 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
     int status = DKV_OK;
     uint32_t caps = 0; /* of the transport between nodes, which is looked at last */
 
-    /* A name that is none has been told of, and is NULL. */
+    /* An invalid name has been reported, and is NULL. */
     if (s->storage.plugin != NULL)
         keep_first(check_storage(conf, s->storage.plugin, &found), &found, err);
     if (http != NULL)

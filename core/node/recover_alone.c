@@ -142,7 +142,7 @@ static void explain(const struct survivor *s, FILE *to)
     fflush(to);
 }
 
-static bool is_told_yes(FILE *in)
+static bool reads_yes(FILE *in)
 {
     char line[16];
 
@@ -189,7 +189,7 @@ static int decide(struct survivor *s, FILE *in, FILE *to)
     if (code != EXIT_CODE_OK || needs_nobody(s))
         return code;
     explain(s, to);
-    if (!is_told_yes(in))
+    if (!reads_yes(in))
         return refuse(to, EXIT_CODE_PERMISSION, "\nThe answer was not yes.");
     return write_down(s, to);
 }

@@ -139,7 +139,7 @@ static int load_link(struct conf *conf, const char *name, const struct conf_orig
         descriptor = s->plugin->descriptor;
         s->options = xcalloc(1, descriptor->options_size + 1);
         status = load_inner(conf, section, depth, s, err);
-        /* Whatever came of that: all mistakes are told at once. */
+        /* Whatever came of that: all mistakes are reported at once. */
         filled = options_fill(conf, section, descriptor->options, s->options,
                               descriptor->options_size, err);
         status = filled == DKV_OK ? status : filled;

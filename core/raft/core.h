@@ -48,7 +48,7 @@ struct raft_peer {
     uint64_t progress_us; /* of the last reply that freed something, or of the first in flight */
 
     raft_index commit_sent;
-    uint64_t contact_us, heartbeat_seq; /* heartbeat_seq: read_seq it was last told */
+    uint64_t contact_us, heartbeat_seq; /* heartbeat_seq: read_seq last sent to it */
     uint64_t read_acked;                /* the last one that it has returned */
     uint64_t lease_until_us;            /* it votes for nobody before, by our clock */
     bool heartbeat_due;
@@ -113,7 +113,7 @@ struct raft {
         uint32_t role;
         raft_id leader;
         raft_term term;
-    } told; /* as of the last poll */
+    } reported; /* as of the last poll */
 
     /* elections */
     uint64_t election_at_us;

@@ -3,7 +3,7 @@
  *
  * With each receipt a follower promises to vote for nobody, not for itself either, and says for how long.
  * While the promises of a quorum last, no other leader can be elected, which is all that a round would
- * have proved.  The leader counts only what it was told, so members may differ in settings and version.
+ * have proved.  The leader counts only the promises that it got, so members may differ in settings and version.
  *
  * A promise is more than having a live leader (election.c): it also holds when the connection breaks, when
  * the term changes, and after a restart. */

@@ -23,11 +23,11 @@ static void tell_role(struct raft *r, struct raft_output *out)
     out->leader = r->leader;
     out->term = r->hard.term;
     out->why = r->why;
-    out->role_changed =
-        r->told.role != r->role || r->told.leader != r->leader || r->told.term != r->hard.term;
-    r->told.role = r->role;
-    r->told.leader = r->leader;
-    r->told.term = r->hard.term;
+    out->role_changed = r->reported.role != r->role || r->reported.leader != r->leader ||
+                        r->reported.term != r->hard.term;
+    r->reported.role = r->role;
+    r->reported.leader = r->leader;
+    r->reported.term = r->hard.term;
 }
 
 static void tell_lists(const struct raft *r, struct raft_output *out)

@@ -71,7 +71,7 @@ void raft__check_acknowledged(struct raft *r, const struct raft_message *m)
         raft__lose(r, RAFT_LOST_VOTES, known);
 }
 
-/* A later leader may have replaced what an earlier one was told, so only the same term compares. */
+/* A later leader may have replaced what was acknowledged to an earlier one, so only the same term compares. */
 int raft__on_remembered(struct raft *r, const struct raft_event *event)
 {
     raft_term term = event->remembered.term;
@@ -152,7 +152,7 @@ static void begin(struct raft *r, struct raft_peer *p, uint64_t number)
     p->recovery_round = ++r->read_seq;
 }
 
-/* False if a reply must not be used: it is older than the loss that the member has told since. */
+/* False if a reply must not be used: it is older than the loss that the member has reported since. */
 bool raft__peer_speaks(struct raft *r, struct raft_peer *p, const struct raft_message *m)
 {
     if ((m->flags & RAFT_RECOVERS) != 0) {

@@ -168,7 +168,7 @@ static int start(struct raft *r, const struct raft_start *s)
     r->durable = r->tail.last;
     r->persist_next = r->tail.last + 1;
     r->matched = r->commit;
-    r->told.term = s->hard.term;
+    r->reported.term = s->hard.term;
     if (s->forced_members != NULL)
         rc = raft__force_members(r, s);
     if (rc != DKV_OK)

@@ -182,7 +182,7 @@ static struct replica_member as_logged(const struct replica_peer *peer)
 {
     struct replica_member m = peer->member;
 
-    memcpy(m.address, peer->told_address, sizeof(m.address));
+    memcpy(m.address, peer->logged_address, sizeof(m.address));
     return m;
 }
 
@@ -214,7 +214,7 @@ static int let_in(struct replica *r, struct request_members *q, raft_id replaces
 static const struct replica_peer *whose_address(const struct replica *r, const char *address)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (strcmp(r->peers[i].told_address, address) == 0)
+        if (strcmp(r->peers[i].logged_address, address) == 0)
             return &r->peers[i];
     }
     return NULL;
@@ -243,7 +243,8 @@ static int add(struct replica *r, struct request_members *q)
     if (q->peer[0] != '\0')
         memcpy(m.address, q->peer, sizeof(m.address));
     m.stays_learner = m.stays_learner || q->stays_learner; /* a new address is no promotion */
-    if (strcmp(m.address, peer->told_address) == 0 && m.stays_learner == peer->member.stays_learner)
+    if (strcmp(m.address, peer->logged_address) == 0 &&
+        m.stays_learner == peer->member.stays_learner)
         return DKV_OK;
     return put(r, q, &m, RAFT_CHANGE_INFO);
 }

@@ -23,7 +23,7 @@ struct storage_check {
     int status;
     struct dkv_error err;
     uint64_t next_us, started_us;
-    struct storage_check_view told;
+    struct storage_check_view reported;
 };
 
 static void close_view(struct storage_check *c)
@@ -57,7 +57,7 @@ static uint64_t rest_us(struct storage_check *c, int status)
     if (status != DKV_ECANCELED || c->haste == HASTE_MAX)
         return AGAIN_US;
     c->haste *= 2;
-    return c->told.duration_us;
+    return c->reported.duration_us;
 }
 
 static void finish(struct storage_check *c, int status)
@@ -65,14 +65,14 @@ static void finish(struct storage_check *c, int status)
     struct replica *r = c->replica;
 
     (void)replica__now(r);
-    c->told.result = status == DKV_OK ? VIEW_CHECK_OK : VIEW_CHECK_FAILED;
-    c->told.ended_us = r->now_us;
-    c->told.duration_us = r->now_us - c->started_us;
+    c->reported.result = status == DKV_OK ? VIEW_CHECK_OK : VIEW_CHECK_FAILED;
+    c->reported.ended_us = r->now_us;
+    c->reported.duration_us = r->now_us - c->started_us;
     c->next_us = r->now_us + rest_us(c, status);
     if (status == DKV_OK)
         log_info("storage", "storage.checked", "the storage has what it should have",
-                 LOG_U64("index", c->told.index), LOG_U64("keys", c->told.keys),
-                 LOG_MS("dur_ms", c->told.duration_us), LOG_END);
+                 LOG_U64("index", c->reported.index), LOG_U64("keys", c->reported.keys),
+                 LOG_MS("dur_ms", c->reported.duration_us), LOG_END);
     else if (status == DKV_ECORRUPT)
         replica_storage_damaged(r, c->err.text);
     else /* one without snapshots never can be */
@@ -108,7 +108,7 @@ static void gone(struct env_job *job)
     struct storage_check *c = container_of(job, struct storage_check, job);
 
     c->is_busy = false;
-    c->told.result = VIEW_CHECK_NONE;
+    c->reported.result = VIEW_CHECK_NONE;
 }
 
 static void pinned(struct apply_job *job)
@@ -121,8 +121,8 @@ static void pinned(struct apply_job *job)
         finish(c, job->status);
         return;
     }
-    c->told.index = job->state.index;
-    c->told.keys = job->state.keys;
+    c->reported.index = job->state.index;
+    c->reported.keys = job->state.keys;
     kv_check_begin(&c->check, job->view, &job->state);
 }
 
@@ -147,7 +147,7 @@ void replica__check_storage(struct replica *r)
     c->is_busy = true;
     if (c->pin.view == NULL) {
         c->started_us = r->now_us;
-        c->told.result = VIEW_CHECK_RUNNING;
+        c->reported.result = VIEW_CHECK_RUNNING;
         c->pin = (struct apply_job){.kind = APPLY_PIN, .done = pinned};
         r->config.ops->apply(r->config.ctx, &c->pin);
     } else {
@@ -166,5 +166,5 @@ void replica__check_soon(struct replica *r)
 
 void replica__check_view(const struct replica *r, struct storage_check_view *view_out)
 {
-    *view_out = r->check == NULL ? (struct storage_check_view){0} : r->check->told;
+    *view_out = r->check == NULL ? (struct storage_check_view){0} : r->check->reported;
 }

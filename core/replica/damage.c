@@ -36,9 +36,9 @@ static void keep_damaged(struct replica *r)
                       r->damage);
         return;
     }
-    if (r->now_us < r->told_damaged_us)
+    if (r->now_us < r->reported_damaged_us)
         return;
-    r->told_damaged_us = r->now_us + TELL_US;
+    r->reported_damaged_us = r->now_us + TELL_US;
     log_error("storage", "storage.damaged_kept",
               "the storage is damaged: this node answers no reads, and keeps what it has until "
               "another node has sent it the content",

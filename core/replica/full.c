@@ -94,11 +94,11 @@ void replica__tell_if_others_are_full(struct replica *r)
 {
     bool are_full = r->role == RAFT_LEADER && !replica__is_full(r) && replica__lacks_space(r);
 
-    if (are_full && !r->told_others_full)
+    if (are_full && !r->reported_others_full)
         log_warn("raft", "raft.majority_full",
                  "writes are refused: so many other nodes have a full disk, or are away, that no "
                  "majority could store them",
                  LOG_U64("full", look_around(r, false).full), LOG_U64("members", r->voters_count),
                  LOG_END);
-    r->told_others_full = are_full;
+    r->reported_others_full = are_full;
 }

@@ -20,16 +20,16 @@ static void tell_if_stuck(struct replica *r)
 {
     bool is_stuck = replica__is_stuck(r) && !r->storage_is_full;
 
-    if (is_stuck && !r->told_stuck)
+    if (is_stuck && !r->reported_stuck)
         log_warn("raft", "raft.storage_stuck",
                  "the storage of this node does not answer: reads that ask for the newest state "
                  "get 503 until it does",
                  LOG_STR("storage", r->config.storage_name),
                  LOG_U64("applied_index", r->state.index), LOG_END);
-    else if (!is_stuck && r->told_stuck)
+    else if (!is_stuck && r->reported_stuck)
         log_info("raft", "raft.storage_answers", "the storage of this node answers again",
                  LOG_U64("applied_index", r->state.index), LOG_END);
-    r->told_stuck = is_stuck;
+    r->reported_stuck = is_stuck;
 }
 
 const struct replica_peer *replica__find_heir(struct replica *r,

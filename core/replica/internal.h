@@ -17,7 +17,7 @@
 /* What this node knows of a member besides Raft's own view. */
 struct replica_peer {
     struct replica_member member;
-    char told_address[MEMBER_ADDRESS_MAX]; /* by the log */
+    char logged_address[MEMBER_ADDRESS_MAX]; /* by the log */
     char http[MEMBER_ADDRESS_MAX];
     char storage[MEMBER_STORAGE_MAX];
     uint64_t applied_index;
@@ -30,7 +30,7 @@ struct replica_peer {
     uint64_t incarnation;   /* 0: not met yet */
     raft_index round_index; /* promote.c: what the log had at round_us; 0: no round has begun */
     uint64_t round_us;
-    struct replica_acknowledged acknowledged, acknowledged_told; /* to this node, when it led */
+    struct replica_acknowledged acknowledged, acknowledged_reported; /* to this node, when it led */
     struct compare_peer compare;
     struct snapshot_sender *sender; /* a snapshot is on its way there */
     struct buf results;             /* of relayed writes, sent at the end of a turn */
@@ -90,9 +90,9 @@ struct replica {
     bool needs_poll;       /* Raft was stepped since it was polled */
     uint64_t led_until_us; /* it led, and does no more; 0 = never */
     bool members_changed;
-    uint64_t members_version; /* how often somebody came or went */
-    uint64_t leaderless_us;   /* since when; 0: there is a leader */
-    uint32_t told_reachable;  /* in the log, while there is none; 0: not yet */
+    uint64_t members_version;    /* how often somebody came or went */
+    uint64_t leaderless_us;      /* since when; 0: there is a leader */
+    uint32_t reported_reachable; /* in the log, while there is none; 0: not yet */
 
     struct replica_peer peers[MEMBERS_MAX]; /* this node among them */
     size_t peers_count;
@@ -156,13 +156,13 @@ struct replica {
     /* Content that was lost, rebuild.c.  state is all zero as long as it is missing. */
     bool lacks_content;
     bool is_damaged;  /* found while it runs: nothing is read from it, and nothing applied */
-    bool begins_anew; /* and the owner was told to: it stops this replica */
+    bool begins_anew; /* and the owner was asked to: it stops this replica */
     char damage[160]; /* what was found */
     struct env_job damage_job;
-    uint64_t told_damaged_us;    /* that nobody could rebuild it; not again before */
-    struct storage_check *check; /* NULL before the first */
-    uint64_t give_way_us;        /* a leader without content hands over; not again before */
-    uint64_t told_nobody_us;     /* that there is nobody to hand over to; likewise */
+    uint64_t reported_damaged_us; /* that nobody could rebuild it; not again before */
+    struct storage_check *check;  /* NULL before the first */
+    uint64_t give_way_us;         /* a leader without content hands over; not again before */
+    uint64_t reported_nobody_us;  /* that there is nobody to hand over to; likewise */
     /* The end of the log that was found at the start, if the storage did not come back with its content:
      * this node may have shown all of it before. */
     raft_index shown_index;
@@ -181,20 +181,20 @@ struct replica {
     uint64_t info_sent_us, info_sent_index;
     raft_id info_sent_to;
     bool info_sent_space, info_sent_reserve, info_sent_stuck;
-    uint64_t roles;           /* how often role, term or leader changed */
-    uint64_t full_since_us;   /* this leader; 0: it is not */
-    uint64_t hand_over_us;    /* not again before */
-    uint64_t snapshot_way_us; /* the same, for lack of space for a snapshot */
-    bool told_others_full;    /* in the log, while it is so */
-    bool told_stuck;          /* the same */
+    uint64_t roles;            /* how often role, term or leader changed */
+    uint64_t full_since_us;    /* this leader; 0: it is not */
+    uint64_t hand_over_us;     /* not again before */
+    uint64_t snapshot_way_us;  /* the same, for lack of space for a snapshot */
+    bool reported_others_full; /* in the log, while it is so */
+    bool reported_stuck;       /* the same */
     bool is_restoring;
     bool is_recovering;  /* it lacks something that it had acknowledged (core/raft/recovery.c) */
     bool has_lost_votes; /* and may have forgotten how it voted */
-    raft_id told_needs_upgrade;   /* in the log, of this leader */
-    uint64_t remember_us;         /* when the others are told next what they have acknowledged */
-    uint64_t expiry_us;           /* when deadlines are looked at next */
-    struct wire_entries received; /* scratch of replica_frame */
-    struct list fetches;          /* of old entries, under way */
+    raft_id reported_needs_upgrade; /* in the log, of this leader */
+    uint64_t remember_us;           /* when the others hear next what they have acknowledged */
+    uint64_t expiry_us;             /* when deadlines are looked at next */
+    struct wire_entries received;   /* scratch of replica_frame */
+    struct list fetches;            /* of old entries, under way */
     uint64_t frames_refused;
 };
 

@@ -114,7 +114,7 @@ void replica__on_joiner(struct replica *r, const struct blob *payload)
     (void)decoder_string(&d, who.address, sizeof(who.address));
     if (d.failed || who.id == 0 || who.name[0] == '\0')
         r->frames_refused++;
-    else if (r->role == RAFT_LEADER) /* else it is told again */
+    else if (r->role == RAFT_LEADER) /* else the node asks again */
         replica_wants_to_join(r, &who);
 }
 

@@ -186,7 +186,7 @@ static bool misses_leader(const struct replica *r)
 }
 
 /* Only the leader can tell this node of new members, and it may be one of them.  A node that hears its leader
- * will be told, and so it lets no other stranger in. */
+ * will learn of them, and so it lets no other stranger in. */
 bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_index members_index)
 {
     const struct replica *r = replica;
@@ -231,7 +231,7 @@ static void meet(const struct replica_config *config, const struct raft_member *
 
     *peer_out = (struct replica_peer){0};
     decode_member(member, m);
-    snprintf(peer_out->told_address, sizeof(peer_out->told_address), "%s", m->address);
+    snprintf(peer_out->logged_address, sizeof(peer_out->logged_address), "%s", m->address);
     if (address != NULL && strcmp(address, m->address) != 0) {
         snprintf(m->other_address, sizeof(m->other_address), "%s", m->address);
         snprintf(m->address, sizeof(m->address), "%s", address);
@@ -249,11 +249,11 @@ static bool update(struct replica_peer *peer, const struct raft_member *member)
     bool has_moved;
 
     decode_member(member, &now);
-    has_moved = strcmp(now.address, peer->told_address) != 0;
+    has_moved = strcmp(now.address, peer->logged_address) != 0;
     if (has_moved) {
         snprintf(m->other_address, sizeof(m->other_address), "%s", m->address);
         snprintf(m->address, sizeof(m->address), "%s", now.address);
-        snprintf(peer->told_address, sizeof(peer->told_address), "%s", now.address);
+        snprintf(peer->logged_address, sizeof(peer->logged_address), "%s", now.address);
     }
     has_moved = has_moved || now.is_learner != m->is_learner;
     m->is_learner = now.is_learner;

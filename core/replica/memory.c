@@ -51,9 +51,9 @@ static void tell(struct replica *r, raft_id member, bool tells_others)
         struct replica_peer *peer = &r->peers[i];
 
         if ((member != 0 && peer->member.id != member) ||
-            !is_newer(&peer->acknowledged, &peer->acknowledged_told))
+            !is_newer(&peer->acknowledged, &peer->acknowledged_reported))
             continue;
-        peer->acknowledged_told = peer->acknowledged;
+        peer->acknowledged_reported = peer->acknowledged;
         if (peer->member.id != r->config.self)
             r->config.ops->remember(r->config.ctx, &peer->acknowledged);
         add(r, &peer->acknowledged);

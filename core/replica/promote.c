@@ -39,7 +39,7 @@ static void promote(struct replica *r, struct replica_peer *peer)
     uint32_t count = 1;
     char why[400];
 
-    memcpy(m.address, peer->told_address, sizeof(m.address));
+    memcpy(m.address, peer->logged_address, sizeof(m.address));
     m.replaces = 0;
     replica__encode_member(&info, &m);
     changes[0].info = info.data;

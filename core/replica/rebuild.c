@@ -50,9 +50,9 @@ static bool has_damaged_content(const struct replica_peer *peer)
 static void tell_that_nobody_has_it(struct replica *r)
 {
     if (r->now_us < r->leader_since_us + 10 * r->config.election_us ||
-        r->now_us < r->told_nobody_us)
+        r->now_us < r->reported_nobody_us)
         return;
-    r->told_nobody_us = r->now_us + TELL_US;
+    r->reported_nobody_us = r->now_us + TELL_US;
     if (r->config.storage_is_away) { /* nothing is lost, so there is nothing to recover */
         log_error(
             "storage", "storage.nobody_answers",

@@ -202,9 +202,9 @@ static void fetch_content(struct replica *r, raft_index least)
 
 static void tell_that_it_waits(struct replica *r, raft_index index)
 {
-    if (r->now_us < r->repair.told_us)
+    if (r->now_us < r->repair.reported_us)
         return;
-    r->repair.told_us = r->now_us + TELL_US;
+    r->repair.reported_us = r->now_us + TELL_US;
     log_error("wal", "wal.waits_for_copy",
               "no node that runs has a copy of a damaged entry, which may be an acknowledged "
               "write: start the nodes that are down, or see RECOVERY in dkvd(8)",

@@ -25,9 +25,9 @@ struct repair {
     uint64_t next_us;     /* when the next one is asked for at the latest */
     uint32_t holes_count; /* as it was last seen, */
     uint64_t since_us;    /* and since when none was filled */
-    uint64_t told_us;     /* that the node waits; not again before */
+    uint64_t reported_us; /* that the node waits; not again before */
     raft_index settled;   /* a peer's log begins after it, so all up to here is decided */
-    raft_index open_first, open_last; /* the holes behind that, as Raft was told */
+    raft_index open_first, open_last; /* the holes behind that, as Raft knows them */
     raft_index forget;                /* the log is to be cut up to here */
     raft_index content_least; /* an older snapshot does not bring the content past the holes */
     uint32_t stranger_reads;  /* of the log, under way for nodes that are no members here */

@@ -19,7 +19,7 @@
 
 struct replica;
 
-/* What a member had on its disk, as it told the leader of `term`: its log, up to this entry. */
+/* What a member had on its disk, as it reported to the leader of `term`: its log, up to this entry. */
 struct replica_acknowledged {
     raft_id member;
     raft_term term, log_term; /* log_term: of the entry */
@@ -46,7 +46,7 @@ struct replica_member {
     char name[MEMBER_NAME_MAX];
     char address[MEMBER_ADDRESS_MAX]; /* for the other nodes */
     /* Another address that may lead there, if this one does not; "": none.  That of the configuration file, or
-     * that of the log, whichever was told last comes first. */
+     * that of the log, whichever is newer comes first. */
     char other_address[MEMBER_ADDRESS_MAX];
     bool is_learner;
     bool stays_learner; /* it is not promoted when it has caught up */
@@ -120,7 +120,7 @@ void replica_close(struct replica **replica);
 /* --- from clients of this node --- */
 void replica_ask(struct replica *replica, struct request *request);
 
-/* Somebody who read the storage found damage.  No more than the first is told. */
+/* Somebody who read the storage found damage.  Only the first is reported. */
 void replica_storage_damaged(struct replica *replica, const char *what);
 /* Why the storage does not answer, for clients and probes; "": it does. */
 void replica_storage_trouble(struct replica *replica, const char *why);

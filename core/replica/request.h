@@ -107,8 +107,8 @@ struct storage_check_view {
 struct member_view {
     char name[MEMBER_NAME_MAX];
     char peer[MEMBER_ADDRESS_MAX];
-    char http[MEMBER_ADDRESS_MAX];    /* "" until the member has told */
-    char storage[MEMBER_STORAGE_MAX]; /* "" until the member has told */
+    char http[MEMBER_ADDRESS_MAX];    /* "" until the member has sent it */
+    char storage[MEMBER_STORAGE_MAX]; /* "" until the member has sent it */
     bool is_voter, is_leader, is_reachable, is_sending_snapshot;
     bool is_recovering;  /* it lacks something that it had acknowledged */
     bool has_lost_votes; /* it only learns until it has recovered, even if it is a voter */

@@ -293,9 +293,10 @@ static int find_forced_members(struct replica *r, const struct wal_recovery *rec
     r->begins_alone = begins_alone(&r->config, recovery);
     if (!r->begins_alone)
         return DKV_OK;
-    log_warn("raft", "members.alone",
-             "this node goes on without the other members, as dkvd --recover-alone was told",
-             LOG_U64("last_index", recovery->last_index), LOG_END);
+    log_warn(
+        "raft", "members.alone",
+        "this node goes on without the other members, as was confirmed with dkvd --recover-alone",
+        LOG_U64("last_index", recovery->last_index), LOG_END);
     *forced_out = xcalloc(1, sizeof(**forced_out));
     return replica__members_alone(&r->config, recovery, *forced_out, err);
 }

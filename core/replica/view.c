@@ -452,13 +452,13 @@ void replica__tell_what_recovery_needs(struct replica *r)
 {
     struct raft_status status;
 
-    if (!r->is_recovering || r->leader == 0 || r->told_needs_upgrade == r->leader ||
+    if (!r->is_recovering || r->leader == 0 || r->reported_needs_upgrade == r->leader ||
         r->now_us < r->leader_since_us + ELECTIONS_LONG * r->config.election_us)
         return;
     raft_status(r->raft, &status);
     if (!status.waits_for_upgrade)
         return;
-    r->told_needs_upgrade = r->leader;
+    r->reported_needs_upgrade = r->leader;
     log_warn(
         "raft", "raft.needs_upgrade",
         "this node lacks something that it had acknowledged, and only a leader of this version "
@@ -466,15 +466,15 @@ void replica__tell_what_recovery_needs(struct replica *r)
         LOG_STR("leader", name_of(r, r->leader)), LOG_END);
 }
 
-/* An election takes its time; after a few of them it is told what the node waits for, and again
- * when that changes.  That there is a leader again is told where it is found. */
+/* An election takes its time; after a few of them the log says what the node waits for, and again
+ * when that changes.  That there is a leader again is logged where it is found. */
 void replica__tell_no_leader(struct replica *r)
 {
     uint32_t reachable;
     bool has_majority;
 
     if (r->leader != 0 || r->config.is_joining) {
-        r->leaderless_us = r->told_reachable = 0;
+        r->leaderless_us = r->reported_reachable = 0;
         return;
     }
     if (r->leaderless_us == 0)
@@ -483,13 +483,14 @@ void replica__tell_no_leader(struct replica *r)
         return;
     reachable = count_reachable(r);
     has_majority = 2 * reachable > r->voters_count;
-    if (has_majority && r->told_reachable != 0 && 2 * r->told_reachable <= r->voters_count) {
-        r->leaderless_us = r->told_reachable = 0; /* they elect one now */
+    if (has_majority && r->reported_reachable != 0 &&
+        2 * r->reported_reachable <= r->voters_count) {
+        r->leaderless_us = r->reported_reachable = 0; /* they elect one now */
         return;
     }
-    if (reachable == r->told_reachable)
+    if (reachable == r->reported_reachable)
         return;
-    r->told_reachable = reachable;
+    r->reported_reachable = reachable;
     if (!has_majority)
         log_warn("raft", "raft.no_majority",
                  "no leader: waiting until a majority of the nodes can be reached",

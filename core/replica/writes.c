@@ -157,7 +157,7 @@ void replica__propose(struct replica *r)
 void replica__answer_applied(struct replica *r, const struct kv_batch *batch)
 {
     struct pending_slot *slot;
-    bool is_told = false;
+    bool is_reported = false;
 
     while ((slot = pending_first(&r->pending)) != NULL && slot->index <= batch->state.index) {
         struct pending_slot s = *slot;
@@ -167,7 +167,7 @@ void replica__answer_applied(struct replica *r, const struct kv_batch *batch)
         pending_pop(&r->pending);
         if (s.write == NULL)
             continue;
-        is_told = is_told || replica__tell_if_slow(r, s.write, s.index);
+        is_reported = is_reported || replica__tell_if_slow(r, s.write, s.index);
         /* An entry of another term is committed at this index, so ours never will be. */
         if (batch->entries[i].term != s.term)
             replica__fail_write(r, s.write, DKV_EUNAVAIL);
@@ -190,7 +190,7 @@ void replica__answer_overtaken(struct replica *r)
 }
 
 /* Entries that left our log.  A copy may be in another log and be committed later by a leader that
- * has it, so nobody is told that it was not done. */
+ * has it, so no client hears that it was not done. */
 void replica__drop_pending(struct replica *r, raft_index from, raft_term term)
 {
     struct pending_slot *slot;
@@ -223,7 +223,7 @@ static void expire_list(struct replica *r, struct list *writes, uint64_t now_us,
 
 static void expire_pending(struct replica *r, uint64_t now_us, int status)
 {
-    bool is_told = false;
+    bool is_reported = false;
 
     for (size_t i = 0; i < r->pending.count; i++) {
         struct pending_slot *slot = pending_at(&r->pending, i);
@@ -231,7 +231,7 @@ static void expire_pending(struct replica *r, uint64_t now_us, int status)
 
         if (write == NULL || write->head.deadline_us > now_us)
             continue;
-        is_told = is_told || replica__tell_if_slow(r, write, slot->index);
+        is_reported = is_reported || replica__tell_if_slow(r, write, slot->index);
         slot->write = NULL;
         replica__fail_write(r, write, status);
     }

@@ -1,4 +1,4 @@
-/* What a start makes of a segment: every record is judged, a torn end is told from damage.
+/* What a start makes of a segment: every record is judged, and a bad one is either a torn end or damage.
  *
  * In each segment records follow each other at known places, so the first place where neither the
  * header in front of the payload nor its copy in the header zone verifies is where the segment's

@@ -7,10 +7,10 @@
  * What is promised (docs/formats.md has the layout): a header's checksum is verified before any of
  * its lengths is trusted; a batch begins on a block of its own, so a torn write never touches what
  * was synced; every start writes to a new file; truncation is a new segment, never a cut; a torn
- * end is told from damage by the durable mark that every header carries.  Any failed write or sync
+ * end and damage are kept apart by the durable mark that every header carries.  Any failed write or sync
  * ends the node (env->fail_stop, 74), and nothing is retried.
  *
- * A node that is alone does not start on a damaged log.  Any other does, and is told what it has to get from the
+ * A node that is alone does not start on a damaged log.  Any other does, and learns what it has to get from the
  * others (docs/decisions/0032-repair.md). */
 #ifndef WAL_WAL_H
 #define WAL_WAL_H

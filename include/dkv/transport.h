@@ -97,7 +97,7 @@ struct dkv_transport_ops {
                 int role, const char *peer_name, struct bufferevent **bev_out,
                 struct dkv_error *err);
     /* Fills *peer_out, which the caller has zeroed, while the connection is up.  A proof may hold for
-     * several names: a caller who has been told one puts it in peer_out->name, and finds it there
+     * several names: a caller who expects one puts it in peer_out->name, and finds it there
      * again if the peer proves it.  With DKV_CAP_PEER_NAME the daemon lets a node in only if this
      * succeeds with DKV_PEER_VERIFIED and the node's name.  Each call judges anew, so that the daemon
      * finds out when a certificate has expired or was revoked while the connection is open. */
@@ -117,7 +117,7 @@ struct dkv_transport_ops {
     /* Optional.  Writes what the output holds to the socket now, without a turn of the event loop.
      *
      * DKV_OK: the output is empty.  DKV_PENDING: the rest follows by itself, also when the socket is
-     * not connected yet.  An error: the owner is also told by BEV_EVENT_ERROR, from the loop, and
+     * not connected yet.  An error: the owner also gets BEV_EVENT_ERROR, from the loop, and
      * need not look at it here.
      *
      * From the first flush on EV_WRITE of the bufferevent is the transport's: it may be off while

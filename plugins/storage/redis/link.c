@@ -42,7 +42,7 @@ struct link {
     size_t mark;     /* where the request begins that is being written */
     uint64_t offset; /* of the output's first byte in all that was ever sent */
     struct queue waiting;
-    struct queue doomed; /* of a connection that is gone; being told so */
+    struct queue doomed; /* of a connection that is gone; they get an error now */
     struct request greeting;
     struct moment greeted; /* what the store was at */
     char input[INPUT_BYTES];

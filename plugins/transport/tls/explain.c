@@ -35,11 +35,11 @@ static const struct {
     {SSL_R_UNEXPECTED_EOF_WHILE_READING, "the peer closed the connection during the handshake"},
 };
 
-/* What the peer has told us before it closed: an alert has its number in the reason. */
+/* What the peer has sent us before it closed: an alert has its number in the reason. */
 static const struct {
     int alert;
     const char *sentence;
-} told[] = {
+} alerts[] = {
     {SSL_AD_HANDSHAKE_FAILURE, "finds nothing in common: it may lack a cipher or a certificate"},
     {SSL_AD_BAD_CERTIFICATE, "refuses the certificate of this node; its log says why"},
     {SSL_AD_UNSUPPORTED_CERTIFICATE, "says that the certificate of this node is not made for this"},
@@ -65,9 +65,9 @@ static void explain_code(unsigned long code, struct dkv_error *why)
     if (ERR_GET_LIB(code) == ERR_LIB_SSL && reason < SSL_AD_REASON_OFFSET &&
         reason != SSL_R_UNEXPECTED_EOF_WHILE_READING)
         why->status = DKV_EPERM; /* else the peer has ended it */
-    for (size_t i = 0; ERR_GET_LIB(code) == ERR_LIB_SSL && i < COUNT(told); i++)
-        if (reason == SSL_AD_REASON_OFFSET + told[i].alert) {
-            (void)snprintf(why->text, sizeof(why->text), "the peer %s", told[i].sentence);
+    for (size_t i = 0; ERR_GET_LIB(code) == ERR_LIB_SSL && i < COUNT(alerts); i++)
+        if (reason == SSL_AD_REASON_OFFSET + alerts[i].alert) {
+            (void)snprintf(why->text, sizeof(why->text), "the peer %s", alerts[i].sentence);
             return;
         }
     for (size_t i = 0; ERR_GET_LIB(code) == ERR_LIB_SSL && i < COUNT(found); i++)

@@ -4,7 +4,7 @@
 
 #include "stream.h"
 
-/* error: errno of the socket when the failure was told. */
+/* error: errno of the socket when the failure was reported. */
 void explain_failure(struct conn *conn, int error, struct dkv_error *why_out);
 
 #endif
