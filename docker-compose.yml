@@ -21,6 +21,9 @@
 #   curl --cacert ca.pem -X PUT --data world https://127.0.0.1:8501/kv/hello
 # A node that is there before its certificate ends, and is started again. Later starts need no variable, until
 # "down -v" deletes the volumes. Keep the profile: certs makes new certificates before the old ones expire.
+# The fifth node has a certificate too:
+#   docker compose --profile tls --profile n5 up -d
+# The service more has none. For a sixth node, add an n6 wherever this file has n5, with another port.
 
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
@@ -113,6 +116,7 @@ services:
 
   # Any number of them. Each has the name of its container, which its volume remembers, and by which the others
   # find it. It must mean the inner network, so they are on no other.
+  # They cannot use TLS. All copies of a service get the same files, so each could speak as any other.
   more:
     <<: *dkv
     profiles: [more]

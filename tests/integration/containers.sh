@@ -80,7 +80,7 @@ while [ -n "${TEST_GO:-}" ] && [ ! -e "$TEST_GO" ]; do
     kill -0 "$PPID" 2>/dev/null || give_up "who started this is there"
     sleep 0.5
 done
-for port in 8501 8502 8503 8504; do
+for port in 8501 8502 8503 8504 8505; do
     port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
 done
 
@@ -226,4 +226,15 @@ is "what n1 took, n3 gives" letter "$(https 3 sealed)"
 check "plain HTTP is refused" test "$(status_of "http://${http[1]}/kv/sealed")" = 400
 is "a node has its own key, and no other" "ca.pem dkv.conf n2.key n2.pem" \
     "$(docker exec "$(container 2)" ls /etc/dkv | xargs)"
+
+unset DKV_TRANSPORT_PLUGIN # later starts need no variable
+run_compose --profile tls --profile n5 up -d || give_up "a fifth node starts with TLS"
+http[5]=127.0.0.1:8505
+fifth_votes() {
+    [ "$(curl -s -m 10 --cacert "$work/ca.pem" "https://${http[1]}/cluster/members" |
+        jq '.members[]? | select(.name == "n5") | .role == "voter" or .role == "leader"')" = true ]
+}
+fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
+check "a fifth node joins with TLS" wait_for 60 fifth_votes
+check "and gives the data over HTTPS" wait_for 60 fifth_has_data
 finish
