@@ -1,4 +1,4 @@
-/* The one history: what is committed, what each entry does to the keys, and who was told so.  It judges every
+/* The one history: what is committed, what each entry does to the keys, and what clients have heard.  It judges every
  * entry by itself, so that an error of the state machine shows, and answers each question about the past in a
  * few steps, because a client's answer is about the newest versions of one key. */
 #include "world.h"
@@ -148,7 +148,7 @@ static void note_put(struct world *w, uint32_t node, uint64_t put, raft_index in
 
     dkv_assert(put != 0 && put < l->puts_count);
     if (l->puts[put] == REFUSED)
-        world_fail(w, node, "D3-9: entry %llu does what its client was told is not done",
+        world_fail(w, node, "D3-9: entry %llu does a write that was answered as not done",
                    (unsigned long long)index);
     if (l->puts[put] != 0)
         world_fail(w, node, "D3-10: entries %llu and %llu are the same request",
@@ -239,7 +239,7 @@ void ledger_state(struct world *w, struct node *n, const struct kv_state *state)
                    (unsigned long long)state->index);
 }
 
-/* --- what clients were told --- */
+/* --- the answers that clients got --- */
 
 uint64_t ledger_new_put(struct world *w)
 {

@@ -1,6 +1,6 @@
 /* Members that come and go, as the daemon does it (core/node/node_join.c): a new node asks all that it can reach
- * whether it may join, an operator lets it in, and it starts with what a member tells it.  Who is removed is told
- * so by a member that knows it for certain, and ends. */
+ * whether it may join, an operator lets it in, and it starts with what a member tells it.  A removed node hears
+ * of it from a member that knows it for certain, and ends. */
 #include "world.h"
 
 #include <stdio.h>
@@ -124,7 +124,7 @@ static void begin(struct world *w, uint32_t node)
 void members_leave(struct node *n)
 {
     if (is_member(n->world, n->number))
-        world_fail(n->world, n->number, "R-M10: a member is told that it was removed");
+        world_fail(n->world, n->number, "R-M10: a member hears that it was removed");
     world_note(n->world, n->number, "was removed", 0, 0);
     n->is_there = false;
     n->has_left = true;

@@ -20,7 +20,7 @@ enum {
     LANE_STORE = ENV_QUEUE_COUNT,
     KEY_BYTES = 8, /* "k" and its number */
     ROTTED_MAX = 256,
-    HISTORY = 256,  /* events that are told after a violation; a power of two */
+    HISTORY = 256,  /* events that are printed after a violation; a power of two */
     CHANGES_MAX = 4 /* of members, asked for at a time */
 };
 
@@ -268,9 +268,9 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
 /* Every put has a number of its own, which is in its value. */
 uint64_t ledger_new_put(struct world *w);
-/* Its client was told that it was not done, and will not be. */
+/* Its client got the answer that it was not done, and will not be. */
 void ledger_refuse(struct world *w, uint32_t node, uint64_t put);
-/* Its client was told that it is done, with this revision.  No entry is the answer to two requests. */
+/* Its client got this revision as the answer.  No entry is the answer to two requests. */
 void ledger_claim(struct world *w, uint32_t node, uint32_t key, uint64_t put, uint64_t revision);
 /* At some time after `since`, the key had this revision; 0 = there was none. */
 bool ledger_had(const struct world *w, uint32_t key, uint64_t revision, raft_index since);
