@@ -337,3 +337,14 @@ void replicas_run(struct replicas *all, uint64_t us)
         replicas_settle(all);
     }
 }
+
+void replicas_run_and_renew(struct replicas *all, uint64_t us)
+{
+    for (uint64_t end = all->now_us + us; all->now_us < end;) {
+        for (uint32_t n = 0; n < all->count; n++) {
+            if (all->nodes[n].replica != NULL && all->nodes[n].is_damaged)
+                replicas_begin_anew(all, n);
+        }
+        replicas_run(all, T_US / 40);
+    }
+}

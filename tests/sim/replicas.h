@@ -71,6 +71,8 @@ bool replicas_step(struct replicas *all);
 void replicas_settle(struct replicas *all);
 void replicas_set_clock(struct replicas *all, uint64_t now_us); /* and nothing else happens */
 void replicas_run(struct replicas *all, uint64_t us);
+/* The same, and a node that wants to begin anew does so at once, as a daemon would. */
+void replicas_run_and_renew(struct replicas *all, uint64_t us);
 uint32_t replicas_leader(struct replicas *all); /* waits for one */
 struct node_view replicas_view(const struct replicas *all, uint32_t n);
 

@@ -59,6 +59,17 @@ void harm_write(struct replicas *all, uint32_t n, unsigned first, unsigned last)
     }
 }
 
+struct trio harm_leave_b_behind(struct replicas *all, unsigned last)
+{
+    struct trio t = harm_begin(all);
+
+    harm_write(all, t.leader, 1, 10);
+    replicas_kill(all, t.b);
+    harm_write(all, t.leader, 11, last);
+    harm_kill_all(all);
+    return t;
+}
+
 struct search {
     struct fs *fs;
     const char *folder, *ending;

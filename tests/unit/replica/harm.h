@@ -18,13 +18,16 @@ enum { HARM_VALUE_BYTES = 32 };
 struct trio {
     uint32_t leader, a, b;
 };
-struct trio harm_begin(struct replicas *all); /* about twelve writes fill a segment */
+/* About twelve writes fill a segment.  It switches CHECK_DISKS off. */
+struct trio harm_begin(struct replicas *all);
 void harm_kill_all(struct replicas *all);
 void harm_start_all(struct replicas *all); /* those that do not run */
 
 /* Key and value have this number.  harm_write waits until each is acknowledged, and marked as durable. */
 void harm_ask(struct replicas *all, uint32_t n, struct client_write *w, unsigned number);
 void harm_write(struct replicas *all, uint32_t n, unsigned first, unsigned last);
+/* Begins as harm_begin.  All have the writes up to 10, and b lacks those from 11 to last.  Nobody runs. */
+struct trio harm_leave_b_behind(struct replicas *all, unsigned last);
 
 struct place {
     char path[64];

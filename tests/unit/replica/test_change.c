@@ -60,32 +60,6 @@ static const struct replica_member *named(const struct replicas *all, uint32_t n
     return peer == NULL ? NULL : &peer->member;
 }
 
-/* Version 0.1, which the nodes of this world are at first, does not know members that change. */
-static void upgrade(struct replicas *all)
-{
-    for (uint32_t n = 0; n < all->count; n++) {
-        replicas_kill(all, n);
-        all->nodes[n].entry_version = KV_COMMAND_VERSION;
-        replicas_start(all, n);
-    }
-}
-
-static int set_up(void **state)
-{
-    int status = replicas_setup(state);
-
-    upgrade(*state);
-    return status;
-}
-
-static int set_up_in_memory(void **state)
-{
-    int status = replicas_setup_in_memory(state);
-
-    upgrade(*state);
-    return status;
-}
-
 static void test_who_did_not_ask_to_join_is_not_added(void **state)
 {
     struct replicas *all = *state;
@@ -485,30 +459,31 @@ static void test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left(v
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", set_up),
-        REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_durable", set_up),
-        REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", set_up_in_memory),
-        REPLICAS_TEST(test_the_leader_rests_while_a_change_waits_for_another, "", set_up),
-        REPLICAS_TEST(test_what_leaves_no_majority_is_refused, "", set_up),
-        REPLICAS_TEST(test_a_voter_becomes_a_learner_and_votes_again, "", set_up),
-        REPLICAS_TEST(test_a_hand_over_outlives_the_leader_it_was_sent_to, "", set_up),
-        REPLICAS_TEST(test_a_learner_that_was_emptied_stays_a_learner, "", set_up),
-        REPLICAS_TEST(test_a_request_does_no_more_than_it_says, "", set_up),
-        REPLICAS_TEST(test_leadership_goes_where_it_is_told_to, "", set_up),
-        REPLICAS_TEST(test_who_asks_to_join_is_let_in_where_that_is_allowed, "", set_up),
-        REPLICAS_TEST(test_a_member_without_its_data_replaces_what_it_was, "", set_up),
-        REPLICAS_TEST(test_a_request_outlives_the_leader_it_was_sent_to, "", set_up),
-        REPLICAS_TEST(test_a_power_cut_does_not_forget_who_the_members_are, "", set_up),
-        REPLICAS_TEST(test_a_stranger_is_heard_only_where_the_leader_is_missed, "", set_up),
-        REPLICAS_TEST(test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up, "", set_up),
-        REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", set_up),
-        REPLICAS_TEST(test_a_stranger_is_believed_while_a_member_knows_it, "", set_up),
+        REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", replicas_setup),
+        REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_durable", replicas_setup),
+        REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", replicas_setup_in_memory),
+        REPLICAS_TEST(test_the_leader_rests_while_a_change_waits_for_another, "", replicas_setup),
+        REPLICAS_TEST(test_what_leaves_no_majority_is_refused, "", replicas_setup),
+        REPLICAS_TEST(test_a_voter_becomes_a_learner_and_votes_again, "", replicas_setup),
+        REPLICAS_TEST(test_a_hand_over_outlives_the_leader_it_was_sent_to, "", replicas_setup),
+        REPLICAS_TEST(test_a_learner_that_was_emptied_stays_a_learner, "", replicas_setup),
+        REPLICAS_TEST(test_a_request_does_no_more_than_it_says, "", replicas_setup),
+        REPLICAS_TEST(test_leadership_goes_where_it_is_told_to, "", replicas_setup),
+        REPLICAS_TEST(test_who_asks_to_join_is_let_in_where_that_is_allowed, "", replicas_setup),
+        REPLICAS_TEST(test_a_member_without_its_data_replaces_what_it_was, "", replicas_setup),
+        REPLICAS_TEST(test_a_request_outlives_the_leader_it_was_sent_to, "", replicas_setup),
+        REPLICAS_TEST(test_a_power_cut_does_not_forget_who_the_members_are, "", replicas_setup),
+        REPLICAS_TEST(test_a_stranger_is_heard_only_where_the_leader_is_missed, "", replicas_setup),
+        REPLICAS_TEST(test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up, "",
+                      replicas_setup),
+        REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", replicas_setup),
+        REPLICAS_TEST(test_a_stranger_is_believed_while_a_member_knows_it, "", replicas_setup),
         REPLICAS_TEST(test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in, "",
-                      set_up),
-        REPLICAS_TEST(test_a_replacement_that_loses_its_data_too_is_replaced, "", set_up),
-        REPLICAS_TEST(test_who_is_no_member_is_not_replaced, "", set_up),
+                      replicas_setup),
+        REPLICAS_TEST(test_a_replacement_that_loses_its_data_too_is_replaced, "", replicas_setup),
+        REPLICAS_TEST(test_who_is_no_member_is_not_replaced, "", replicas_setup),
         REPLICAS_TEST(test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left, "",
-                      set_up),
+                      replicas_setup),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);

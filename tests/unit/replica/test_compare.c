@@ -13,18 +13,6 @@
 
 #define SECOND_US ((uint64_t)1000 * 1000)
 
-/* As the nodes would: who wants to begin anew does so at once. */
-static void run(struct replicas *all, uint64_t us)
-{
-    for (uint64_t end = all->now_us + us; all->now_us < end;) {
-        for (uint32_t n = 0; n < all->count; n++) {
-            if (all->nodes[n].replica != NULL && all->nodes[n].is_damaged)
-                replicas_begin_anew(all, n);
-        }
-        replicas_run(all, T_US / 40);
-    }
-}
-
 /* No time passes. */
 static void write_many(struct replicas *all, uint32_t n, unsigned count)
 {
@@ -59,7 +47,7 @@ static void assert_repaired(struct replicas *all, uint32_t wrong, uint64_t start
     uint64_t before = all->nodes[wrong].starts;
 
     memset(all->drops, 0, sizeof(all->drops));
-    run(all, 15 * SECOND_US);
+    replicas_run_and_renew(all, 15 * SECOND_US);
     assert_int_equal(all->nodes[wrong].starts - before, starts);
     assert_equal_states(all);
     for (uint32_t n = 0; n < all->count; n++) {
@@ -157,7 +145,7 @@ static void test_it_is_found_on_a_full_disk(void **state)
 
     fs_mem_set_capacity(all->nodes[n].fs, 1);
     diverge(all, n, leader);
-    run(all, 5 * SECOND_US);
+    replicas_run_and_renew(all, 5 * SECOND_US);
     assert_check(all, n, VIEW_DIGEST_DIFFERS);
     fs_mem_set_capacity(all->nodes[n].fs, 1u << 30);
     assert_repaired(all, n, 1);
@@ -171,9 +159,9 @@ static void test_it_votes_only_if_there_is_no_leader_without_it(void **state)
 
     diverge_and_be_found(all, n, leader);
     replicas_kill(all, leader);
-    run(all, 8 * T_US);
+    replicas_run_and_renew(all, 8 * T_US);
     assert_int_equal(replicas_view(all, third).term, term);
-    run(all, 12 * T_US);
+    replicas_run_and_renew(all, 12 * T_US);
     assert_int_equal(replicas_leader(all), third);
     replicas_start(all, leader);
     assert_repaired(all, n, 1);
@@ -186,7 +174,7 @@ static void test_the_third_node_decides_when_it_is_back(void **state)
 
     replicas_kill(all, third);
     diverge(all, leader, leader);
-    run(all, 10 * SECOND_US);
+    replicas_run_and_renew(all, 10 * SECOND_US);
     assert_check(all, leader, VIEW_DIGEST_UNDECIDED);
     assert_check(all, n, VIEW_DIGEST_UNDECIDED);
     replicas_start(all, third);
@@ -204,15 +192,15 @@ static void test_a_wrong_leader_makes_no_majority_with_a_copy(void **state)
     diverge(all, leader, leader);
     replicas_fill(all, leader, "k", 5 * LOG_SIZE);
     replicas_start(all, third);
-    run(all, T_US);
+    replicas_run_and_renew(all, T_US);
     all->drops[FRAME_DIGEST] = false;
-    run(all, 10 * SECOND_US);
+    replicas_run_and_renew(all, 10 * SECOND_US);
     assert_false(host_has_diverged(&all->nodes[third]));
     assert_check(all, n, VIEW_DIGEST_UNDECIDED);
 
     replicas_kill(all, leader); /* what operations.md says */
     replicas_lose_content(all, leader);
-    run(all, 10 * SECOND_US);
+    replicas_run_and_renew(all, 10 * SECOND_US);
     replicas_start(all, leader);
     assert_repaired(all, leader, 0);
 }
@@ -236,7 +224,7 @@ static void test_of_two_nodes_none_gives_up_its_content(void **state)
 
     diverge(all, n, leader);
     replicas_fill(all, leader, "k", 5 * LOG_SIZE);
-    run(all, 10 * SECOND_US);
+    replicas_run_and_renew(all, 10 * SECOND_US);
     assert_check(all, leader, VIEW_DIGEST_UNDECIDED);
     assert_check(all, n, VIEW_DIGEST_UNDECIDED);
 
@@ -252,7 +240,7 @@ static void test_of_two_nodes_the_one_that_lost_a_key_finds_out(void **state)
     uint32_t leader = replicas_leader(all);
 
     write_many(all, leader, 1);
-    run(all, SECOND_US);
+    replicas_run_and_renew(all, SECOND_US);
     all->nodes[leader].may_be_damaged = true;
     replicas_skip_checks(all, CHECK_CONTENT);
     fake_store_forget_one(all->nodes[leader].store);
@@ -267,9 +255,9 @@ static void test_an_idle_cluster_is_silent(void **state)
     uint64_t index = replicas_view(all, leader).applied_index;
 
     write_many(all, leader, 1);
-    run(all, SECOND_US);
+    replicas_run_and_renew(all, SECOND_US);
     all->sent[FRAME_DIGEST] = 0;
-    run(all, 10 * SECOND_US);
+    replicas_run_and_renew(all, 10 * SECOND_US);
     assert_int_equal(all->sent[FRAME_DIGEST], 0);
     for (uint32_t n = 0; n < 3; n++) {
         assert_int_equal(replicas_view(all, n).commit_index, index + 1);
@@ -286,7 +274,7 @@ static void test_an_old_leader_is_not_asked(void **state)
         replica_peer_reads(all->nodes[(leader + i) % 3].replica, REPLICA_ID(leader), 1);
     all->sent[FRAME_DIGEST] = 0;
     write_many(all, leader, 1);
-    run(all, 2 * SECOND_US);
+    replicas_run_and_renew(all, 2 * SECOND_US);
     assert_int_equal(all->sent[FRAME_DIGEST], 0);
 }
 
@@ -317,7 +305,7 @@ static void test_a_node_knows_each_entry_of_a_batch_but_not_for_ever(void **stat
     middle = replicas_view(all, leader);
     write_many(all, leader, 200);
     all->nodes[n].is_storage_slow = false;
-    run(all, T_US);
+    replicas_run_and_renew(all, T_US);
     assert_true(answers(all, n, &middle));
     write_many(all, leader, 66000);
     assert_false(answers(all, n, &middle));
@@ -334,9 +322,9 @@ static void test_a_node_says_nothing_of_entries_that_a_snapshot_has_skipped(void
     skipped = replicas_view(all, leader);
     replicas_fill(all, leader, "k", 10 * LOG_SIZE);
     replicas_cut(all, n, false);
-    run(all, 3 * SECOND_US);
+    replicas_run_and_renew(all, 3 * SECOND_US);
     write_many(all, leader, 5);
-    run(all, SECOND_US);
+    replicas_run_and_renew(all, SECOND_US);
     assert_equal_states(all);
     assert_false(answers(all, n, &skipped));
 }

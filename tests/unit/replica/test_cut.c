@@ -6,7 +6,6 @@
 
 #include "base/exit_codes.h"
 #include "base/log.h"
-#include "kv/command.h"
 #include "replica/internal.h"
 
 enum harm {
@@ -44,23 +43,12 @@ static void do_harm(struct replicas *all, uint32_t n, enum harm harm)
     assert_int_equal(fs->ops->sync_dir(fs, "wal"), DKV_OK);
 }
 
-static struct trio write_without_b(struct replicas *all)
-{
-    struct trio t = harm_begin(all);
-
-    harm_write(all, t.leader, 1, 10);
-    replicas_kill(all, t.b);
-    harm_write(all, t.leader, 11, 40);
-    harm_kill_all(all);
-    return t;
-}
-
 static void test_r_d6_it_waits_for_the_node_that_has_all(void **state)
 {
     (void)state;
     for (unsigned i = 0; i < 2 * HARMS; i++) {
         struct replicas *all = i % 2 == 0 ? replicas_new(3) : replicas_new_in_memory(3);
-        struct trio t = write_without_b(all);
+        struct trio t = harm_leave_b_behind(all, 40);
 
         do_harm(all, t.a, (enum harm)(i / 2));
         replicas_start(all, t.a);
@@ -82,7 +70,7 @@ static void test_no_power_cut_makes_it_forget_the_loss(void **state)
     (void)state;
     for (unsigned harm = 0; harm < HARMS; harm++) {
         struct replicas *all = replicas_new_in_memory(3);
-        struct trio t = write_without_b(all);
+        struct trio t = harm_leave_b_behind(all, 40);
         struct host *a = &all->nodes[t.a];
         struct dkv_error err;
         struct fs *disk;
@@ -125,7 +113,7 @@ static void test_two_that_know_where_their_logs_ended_elect_the_third(void **sta
 static void test_r_d7_a_majority_that_has_lost_entries_does_not_go_on(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = write_without_b(all);
+    struct trio t = harm_leave_b_behind(all, 40);
 
     harm_identity(all, t.a, 15);
     harm_identity(all, t.leader, 17);
@@ -141,7 +129,7 @@ static void test_r_d7_a_majority_that_has_lost_entries_does_not_go_on(void **sta
 static void test_what_was_cut_off_goes_when_the_node_is_whole(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = write_without_b(all);
+    struct trio t = harm_leave_b_behind(all, 40);
 
     harm_identity(all, t.a, 15);
     all->log_size = LOG_SIZE;
@@ -155,13 +143,6 @@ static void test_what_was_cut_off_goes_when_the_node_is_whole(void **state)
 static void answered(struct request *request)
 {
     (void)request;
-}
-
-static struct trio begin_with_changes(struct replicas *all)
-{
-    for (uint32_t n = 0; n < 3; n++)
-        all->nodes[n].entry_version = KV_COMMAND_VERSION;
-    return harm_begin(all);
 }
 
 static int demote(struct replicas *all, uint32_t leader, uint32_t n)
@@ -180,7 +161,7 @@ static int demote(struct replicas *all, uint32_t leader, uint32_t n)
 static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = begin_with_changes(all);
+    struct trio t = harm_begin(all);
 
     harm_write(all, t.leader, 1, 5);
     assert_int_equal(demote(all, t.leader, t.b), DKV_OK);
@@ -225,7 +206,7 @@ static void test_without_its_newest_segment_it_does_not_know_where_its_log_ended
 static void test_a_log_that_has_lost_all_entries_is_not_new(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = write_without_b(all);
+    struct trio t = harm_leave_b_behind(all, 40);
 
     do_harm(all, t.a, BASE_GONE);
     replicas_start(all, t.a);
@@ -246,7 +227,7 @@ static bool is_shown_without_votes(struct replicas *all, uint32_t asked, uint32_
 static void test_without_its_vote_file_it_is_shown_and_counted_as_a_learner(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = begin_with_changes(all);
+    struct trio t = harm_begin(all);
 
     harm_write(all, t.leader, 1, 20);
     replicas_kill(all, t.a);
@@ -290,7 +271,7 @@ static void test_without_end_and_vote_a_node_alone_does_not_start(void **state)
 static void test_without_end_and_vote_it_waits_for_the_other_copy(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = write_without_b(all);
+    struct trio t = harm_leave_b_behind(all, 40);
 
     lose_end_and_vote(all, t.a);
     replicas_start(all, t.a);
@@ -310,7 +291,7 @@ static void go_on_alone(struct replicas *all, uint32_t n, struct replica_config 
 static void test_without_end_and_vote_a_majority_waits_for_an_operator(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = write_without_b(all);
+    struct trio t = harm_leave_b_behind(all, 40);
 
     lose_end_and_vote(all, t.a);
     lose_end_and_vote(all, t.leader);
@@ -328,7 +309,7 @@ static void test_without_end_and_vote_a_majority_waits_for_an_operator(void **st
 static void test_without_end_and_vote_it_misses_no_change_of_members(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = begin_with_changes(all);
+    struct trio t = harm_begin(all);
 
     harm_write(all, t.leader, 1, 39);
     replicas_kill(all, t.a);

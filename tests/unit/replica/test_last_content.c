@@ -17,24 +17,12 @@ static void find_damage(struct replicas *all, uint32_t n)
     replica_storage_damaged(all->nodes[n].replica, "a test");
 }
 
-/* As the nodes would: who wants to begin anew does so at once. */
-static void run(struct replicas *all, uint64_t us)
-{
-    for (uint64_t end = all->now_us + us; all->now_us < end;) {
-        for (uint32_t n = 0; n < all->count; n++) {
-            if (all->nodes[n].replica != NULL && all->nodes[n].is_damaged)
-                replicas_begin_anew(all, n);
-        }
-        replicas_run(all, T_US / 40);
-    }
-}
-
 /* All have the same, and the first of the keys with it. */
 static void assert_nothing_is_lost(struct replicas *all, uint64_t keys)
 {
-    run(all, 40 * T_US);
+    replicas_run_and_renew(all, 40 * T_US);
     (void)replicas_leader(all);
-    run(all, 4 * T_US);
+    replicas_run_and_renew(all, 4 * T_US);
     assert_equal_states(all);
     assert_true(replicas_view(all, 0).keys >= keys);
     for (uint32_t n = 0; n < all->count; n++)
@@ -61,7 +49,7 @@ static void test_damage_is_found_just_after_a_leader_without_content_was_elected
             replicas_run(all, T_US / 40);
     }
     find_damage(all, last);
-    run(all, 10 * T_US);
+    replicas_run_and_renew(all, 10 * T_US);
     replicas_start(all, leader);
     assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);
 }
@@ -77,7 +65,7 @@ static void test_two_nodes_find_damage_at_one_time(void **state)
     replicas_lose_content(all, third);
     find_damage(all, leader);
     find_damage(all, n);
-    run(all, 10 * T_US);
+    replicas_run_and_renew(all, 10 * T_US);
     replicas_start(all, third);
     assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);
 }
@@ -95,7 +83,7 @@ static void test_a_leader_does_not_count_on_a_node_that_has_just_come(void **sta
     replicas_lose_content(all, third);
     replicas_start(all, n);
     find_damage(all, leader);
-    run(all, 10 * T_US);
+    replicas_run_and_renew(all, 10 * T_US);
     replicas_start(all, third);
     assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);
 }
@@ -131,11 +119,11 @@ static void test_a_snapshot_is_read_before_anything_relies_on_it(void **state)
     replicas_lose_content(all, third);
     all->drops[FRAME_SNAPSHOT_CHUNK] = true;
     replicas_start(all, n);
-    run(all, 10 * T_US); /* the leader makes a file for it */
+    replicas_run_and_renew(all, 10 * T_US); /* the leader makes a file for it */
     fs = all->nodes[leader].fs;
     assert_int_equal(fs->ops->list(fs, "snap", damage_first, fs), DKV_OK);
     find_damage(all, leader);
-    run(all, 10 * T_US);
+    replicas_run_and_renew(all, 10 * T_US);
     all->drops[FRAME_SNAPSHOT_CHUNK] = false;
     replicas_start(all, third);
     assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);

@@ -87,22 +87,10 @@ static void test_a_sector_cannot_be_read(void **state)
     assert_repaired(all, 30);
 }
 
-/* Entries 11 to 20 are on the leader and on a.  Nobody runs. */
-static struct trio leave_b_behind(struct replicas *all)
-{
-    struct trio t = harm_begin(all);
-
-    harm_write(all, t.leader, 1, 10);
-    replicas_kill(all, t.b);
-    harm_write(all, t.leader, 11, 20);
-    harm_kill_all(all);
-    return t;
-}
-
 static void try_variant(unsigned variant, unsigned *waited)
 {
     struct replicas *all = variant % 4 == 3 ? replicas_new(3) : replicas_new_in_memory(3);
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
     struct place at = harm_find(all->nodes[t.a].fs, "wal", ".seg", 11 + variant % 10);
     size_t record = at.offset / 4096 * 4096, bits = (at.offset + HARM_VALUE_BYTES - record) * 8;
     struct client_read read;
@@ -138,7 +126,7 @@ static void test_r_d2_one_is_down_one_is_damaged_and_one_is_behind(void **state)
 static void test_nothing_is_given_up_while_a_voter_is_silent(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
 
     harm_payload(all, t.a, 15);
     replicas_start(all, t.a);
@@ -159,7 +147,7 @@ static void go_on_alone(struct replicas *all, uint32_t n, struct replica_config 
 static void test_r_d3_without_any_copy_only_an_operator_goes_on(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
 
     harm_payload(all, t.a, 15);
     harm_payload(all, t.leader, 15);
@@ -179,7 +167,7 @@ static void test_r_d3_without_any_copy_only_an_operator_goes_on(void **state)
 static void test_a_log_that_was_cut_does_not_say_absent(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
 
     harm_payload(all, t.a, 15);
     harm_identity(all, t.leader, 13);
@@ -211,7 +199,7 @@ static void test_a_torn_end_does_not_say_absent(void **state)
 static void test_a_storage_that_has_the_entry_is_a_copy(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
 
     harm_payload(all, t.a, 15);
     harm_payload(all, t.leader, 15);
@@ -290,7 +278,7 @@ static void test_r_d4_an_entry_that_no_majority_had_is_given_up(void **state)
 static void test_r_d5_a_damaged_entry_is_not_acknowledged(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
 
     harm_payload(all, t.a, 15);
     all->drops[FRAME_ENTRY] = true;
@@ -307,7 +295,7 @@ static void test_r_d5_a_damaged_entry_is_not_acknowledged(void **state)
 static void test_a_leader_finds_damage_when_a_follower_needs_the_entry(void **state)
 {
     struct replicas *all = *state;
-    struct trio t = leave_b_behind(all);
+    struct trio t = harm_leave_b_behind(all, 20);
     uint32_t leader;
 
     replicas_start(all, t.a);
