@@ -193,8 +193,11 @@ pause_at() {
     node=$(follower)
     start_trapped "$node" DKV_PAUSE_AT 10
     wait_for 60 is_trapped_or "$node" "$2" && is_paused "$node" || return 1
+    cut_off "$(others "$node")" "$node" # It must not hear of the new leader first.
     wait_for 60 other_leads "$node" && wait_for_writes $((node % nodes + 1)) || rc=1
     kill -CONT "${pids[node]}"
+    nap 0.5
+    tell_switch heal
     add_bite "n$node at $site"
     return "$rc"
 }
