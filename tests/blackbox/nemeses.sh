@@ -245,6 +245,8 @@ other_leads() { # other_leads NODE
 nemesis_full_disk() { # the disk of the leader, then that of most nodes, is full for a while
     local node other
     needs_disks || return 2
+    why="btrfs needs free space even to overwrite, so a node may end (docs/operations.md)"
+    [ "$file_system" != btrfs ] || return 2
     node=$(leader)
     other=$((node % nodes + 1))
     fill_disk "$node"
