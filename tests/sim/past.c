@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 #define U(x) ((unsigned long long)(x))
@@ -22,6 +23,7 @@ struct past {
     struct logged entries[ENTRIES_KEPT];
     struct member_sets members;
     uint32_t removed;
+    raft_id made_up[32 - NODES_MAX];
 };
 
 void past_new(struct world *w)
@@ -89,6 +91,21 @@ static void check_replaced(struct node *n, struct member_sets next)
     }
 }
 
+/* A unit test may add members with any id, which never run.  They get the bits behind those of the nodes. */
+static uint32_t bit_of(struct past *p, raft_id id)
+{
+    uint32_t i = 0;
+
+    if (id <= NODES_MAX)
+        return 1u << (id - 1);
+    while (p->made_up[i] != 0 && p->made_up[i] != id) {
+        i++;
+        dkv_assert(NODES_MAX + i < 32);
+    }
+    p->made_up[i] = id;
+    return 1u << (NODES_MAX + i);
+}
+
 void past_members(struct node *n, const struct raft_members *committed)
 {
     struct world *w = n->world;
@@ -97,7 +114,7 @@ void past_members(struct node *n, const struct raft_members *committed)
 
     for (uint32_t i = 0; i < committed->count; i++) {
         const struct raft_member *m = &committed->member[i];
-        uint32_t bit = 1u << (m->id - 1);
+        uint32_t bit = bit_of(p, m->id);
 
         next.all |= bit;
         next.voters |= (m->flags & RAFT_MEMBER_VOTER) != 0 ? bit : 0;
