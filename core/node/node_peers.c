@@ -118,6 +118,7 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .apply = post_apply,
                                               .remember = remember,
                                               .storage_damaged = storage_damaged,
+                                              .sync_storage = node__sync_storage,
                                               .begin_anew = begin_anew};
 
 static void hear_of_self(struct node *n, const struct net_known *self)

@@ -143,6 +143,7 @@ int node__open_storage(struct node *n, struct dkv_error *err); /* after */
  * begins again, unless it was asked to stop. */
 bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *err);
 void node__watch_storage(struct node *n); /* each turn of the loop */
+raft_index node__sync_storage(void *ctx);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 

@@ -110,6 +110,15 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     return status;
 }
 
+raft_index node__sync_storage(void *ctx)
+{
+    struct node *n = ctx;
+    struct apply_job job = {.kind = APPLY_SYNC};
+
+    applier_run(n->applier, &job);
+    return job.status == DKV_OK ? job.durable_index : 0;
+}
+
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err)
 {
     struct node *n = ctx;

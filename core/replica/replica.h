@@ -32,6 +32,9 @@ struct replica_ops {
     bool (*is_reachable)(void *ctx, raft_id peer);
     /* To the applier; job->done comes later, on this thread. */
     void (*apply)(void *ctx, struct apply_job *job);
+    /* Blocking, at start only: syncs a durable storage.  Answers up to which index it is durable; 0 after an
+     * error. */
+    raft_index (*sync_storage)(void *ctx);
     /* To be kept, and said to that member when it is greeted: replica_remembered there. */
     void (*remember)(void *ctx, const struct replica_acknowledged *acknowledged);
     /* What is stored cannot be trusted: from now on nobody may read it. */

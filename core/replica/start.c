@@ -146,6 +146,22 @@ static bool is_storage_past_cut(const struct replica *r, const struct wal_recove
             r->state.term != wal_recovery_term(recovery, r->state.index));
 }
 
+/* A log that begins after the storage leaves it the only copy here of entries that this node has acknowledged.
+ * What a killed process has left in a storage may not be synced, and a server such as Redis promises nothing. */
+static bool make_storage_durable(struct replica *r)
+{
+    return MUTANT(307) || (r->config.storage_is_durable &&
+                           r->config.ops->sync_storage(r->config.ctx) >= r->state.index);
+}
+
+static void do_without_storage(struct replica *r, const struct wal_recovery *recovery)
+{
+    if (r->snapshots->newest.index != 0)
+        replica__rebuild_later(r, &r->snapshots->newest);
+    else
+        replica__lose_content(r, r->state.index, recovery->base_index);
+}
+
 static int check_storage(struct replica *r, const struct wal_recovery *recovery,
                          struct dkv_error *err)
 {
@@ -156,14 +172,14 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
         replica__lose_content(r, r->state.index, recovery->base_index);
         return DKV_OK;
     }
-    if (is_storage_ahead(r, recovery))
+    if (is_storage_ahead(r, recovery)) {
+        if (!make_storage_durable(r) && !r->begins_alone)
+            do_without_storage(r, recovery);
         return DKV_OK;
+    }
     if (!replica__is_alone(&r->config) && !knows_members(r, recovery) &&
         r->state.term > wal_recovery_term(recovery, recovery->last_index)) {
-        if (r->snapshots->newest.index != 0)
-            replica__rebuild_later(r, &r->snapshots->newest);
-        else
-            replica__lose_content(r, r->state.index, recovery->base_index);
+        do_without_storage(r, recovery);
         return DKV_OK;
     }
     if (r->state.index <= recovery->last_index) {
@@ -268,6 +284,17 @@ static void begin_log_after_storage(struct replica *r, const struct wal_recovery
         replica__reset_log(r, r->state.index, r->state.term, recovery->base_data,
                            recovery->base_data_len);
     }
+}
+
+/* A storage that is not durable has kept its content, and no intact snapshot could bring that back. */
+static void want_file_if_none(struct replica *r)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (!r->config.storage_is_durable && !r->lacks_content &&
+        r->snapshots->newest.index < status.compacted && !MUTANT(308))
+        r->snapshots->file_wanted = true;
 }
 
 static void init_lists(struct replica *r)
@@ -376,6 +403,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     if (status == DKV_OK) {
         if (config->hold_us != 0 && replica_is_new(r))
             r->held_until_us = replica__now(r) + config->hold_us;
+        want_file_if_none(r);
         replica__recall_damage(r);
         *replica_out = r;
     } else {

@@ -475,7 +475,9 @@ void check_start(struct node *n)
     seen->last_term = raft__tail_last_term(&r->tail);
     seen->commit = r->commit;
     seen->applied = r->applied;
-    seen->base = r->tail.base;
+    seen->base = wal_is_resetting(n->host->replica->wal)
+                     ? 0
+                     : r->tail.base;             /* A start may cut the log too. */
     seen->durable = n->has_rot ? r->durable : 0; /* A start must sync what it has found. */
     seen->hard_durable = (struct raft_hard_state){0};
     seen->segment_seq = 0;

@@ -192,6 +192,13 @@ static int do_job(struct host *h, struct apply_job *job)
     return DKV_EINVAL;
 }
 
+raft_index host_sync_at_start(void *ctx)
+{
+    struct apply_job job = {.kind = APPLY_SYNC};
+
+    return do_job(ctx, &job) == DKV_OK ? job.durable_index : 0;
+}
+
 void host_work(struct host *h, struct apply_job *job)
 {
     job->status = do_job(h, job);

@@ -97,6 +97,7 @@ bool host_has_diverged(const struct host *h); /* its storage has the key of will
 
 /* For replica_ops. */
 void host_apply(void *ctx, struct apply_job *job);
+raft_index host_sync_at_start(void *ctx);
 void host_remember(void *ctx, const struct replica_acknowledged *acknowledged);
 
 void host_work(struct host *h, struct apply_job *job);               /* all but its done() */

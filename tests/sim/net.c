@@ -126,6 +126,7 @@ const struct replica_ops net_ops = {.send = send_frame,
                                     .apply = host_apply,
                                     .remember = host_remember,
                                     .storage_damaged = storage_damaged,
+                                    .sync_storage = host_sync_at_start,
                                     .begin_anew = begin_anew};
 
 /* --- frames --- */

@@ -134,6 +134,53 @@ static void test_who_starts_with_more_in_storage_than_in_the_log_goes_on(void **
     assert_equal_states(all);
 }
 
+/* The node is killed, and its storage stays as it is, synced or not, as a server does. */
+static void kill_beside_storage(struct replicas *all, uint32_t n)
+{
+    struct host *node = &all->nodes[n];
+    struct fake_store *left = fake_store_copy(node->store);
+
+    replicas_power_cut(all, n, FS_MEM_LOSE_ALL, 1);
+    fake_store_free(node->store);
+    node->store = left;
+}
+
+/* The invariants say what must hold: a log is cut only where a snapshot or a synced storage has it. */
+static void test_a_log_is_not_given_up_for_a_storage_that_may_forget(void **state)
+{
+    struct replicas *all = *state;
+
+    for (int round = 0; round < 3; round++) {
+        uint32_t leader = replicas_leader(all);
+
+        replicas_fill(all, leader, "k", round == 0 ? FILL_VALUE : 3 * LOG_SIZE);
+        all->nodes[leader].is_disk_slow = true;
+        assert_int_equal(put(all, leader, "ahead"), DKV_OK);
+        kill_beside_storage(all, leader);
+        all->nodes[leader].is_sync_failing = round == 2;
+        replicas_start(all, leader);
+        replicas_run(all, 20 * T_US);
+        assert_equal_states(all);
+    }
+}
+
+static void test_a_storage_that_may_forget_is_not_left_without_a_snapshot(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n = replicas_leader(all);
+    struct fake_store *left;
+
+    replicas_fill(all, n, "k", 5 * LOG_SIZE);
+    left = fake_store_copy(all->nodes[n].store);
+    replicas_kill(all, n);
+    replicas_lose_content(all, n);
+    host_replace_storage(&all->nodes[n], left);
+    all->log_size = 100 * LOG_SIZE; /* its log is no reason for a snapshot */
+    replicas_start(all, n);
+    replicas_run(all, 2 * T_US);
+    assert_int_not_equal(replicas_view(all, n).snapshot_index, 0);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 /* Such a plugin can be one node's alone, and that one can be the leader. */
@@ -162,6 +209,8 @@ int main(void)
         WITH(test_a_leader_whose_plugin_has_no_snapshots_hands_over),
         WITH(test_an_answer_does_not_wait_for_the_leaders_own_log_disk),
         WITH(test_who_starts_with_more_in_storage_than_in_the_log_goes_on),
+        BOTH(test_a_log_is_not_given_up_for_a_storage_that_may_forget),
+        IN_MEMORY(test_a_storage_that_may_forget_is_not_left_without_a_snapshot),
     };
 
     return cmocka_run_group_tests_name("stuck", tests, NULL, NULL);
