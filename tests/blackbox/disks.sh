@@ -50,6 +50,8 @@ disks_down() {
 disk_off() {
     local folder=$work/disk$1
     ! is_stacked || folder=$work/under$1
+    # Otherwise the file system of the machine would be shut down.
+    mountpoint -q "$folder" || give_up "$folder is a file system of its own"
     "$programs/fault" power-cut "$folder"
 }
 
@@ -61,5 +63,6 @@ disk_on() {
         # The loop device may hold the image a moment longer.
         wait_for 60 umount "$work/under$1" 2>/dev/null && mount_image "$work/under$1" || return 1
     fi
-    mount_image "$work/disk$1" && [ ! -e "$work/disk$1/alive" ]
+    mount_image "$work/disk$1" || give_up "the disk of n$1 can be mounted again"
+    [ ! -e "$work/disk$1/alive" ]
 }

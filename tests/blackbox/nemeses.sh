@@ -91,8 +91,10 @@ wait_for_writes() {
 
 # A crash may tear the end of a log, and nothing else. Clients would not notice more, because it is repaired.
 count_damage() {
-    cat "$work"/n?.log | grep -acE 'event=(wal\.(damaged|cut|vote_lost)|(snapshot|storage)\.damaged|storage\.lacks_content|digest\.differs)'
+    local events='wal\.(damaged|cut|vote_lost)|(snapshot|storage)\.damaged|storage\.lacks_content|digest\.differs'
+    echo $(($(cat "$work"/n?.log | grep -acE "event=($events)") - failed_reads))
 }
+failed_reads=0 # of nodes that ran for a moment after their disk was off
 
 has_no_new_damage() { # has_no_new_damage COUNT
     [ "$(count_damage)" != "$1" ] || return 0
@@ -102,9 +104,11 @@ has_no_new_damage() { # has_no_new_damage COUNT
 
 # cut_power NODE...: what they had not synced is lost.
 cut_power() {
-    local i
+    local i damage
+    damage=$(count_damage)
     for i in "$@"; do disk_off "$i" || return 1; done
     kill_at_once "$@"
+    failed_reads=$((failed_reads + $(count_damage) - damage))
     rm -f "$faults"/?
     for i in "$@"; do disk_on "$i" || return 1; done
     bitten="${bitten:+$bitten, then }${*/#/n}"
@@ -264,6 +268,7 @@ lacks_room() {
 
 fill_disk() {
     local free
+    mountpoint -q "$work/disk$1" || give_up "the disk of n$1 is a file system of its own"
     until free=$(df --output=avail -k "$work/disk$1" | tail -n 1) && [ "$free" -lt 8 ]; do
         fallocate -o "$(stat -c %s "$work/disk$1/fill" 2>/dev/null || echo 0)" -l "${free// /}KiB" "$work/disk$1/fill" 2>/dev/null ||
             head -c "$((free / 2 + 4))K" /dev/zero >>"$work/disk$1/fill" 2>/dev/null || break
