@@ -96,16 +96,18 @@ static void derive_peer_advertise(struct conf *conf)
 static void derive_peer_listen(struct conf *conf)
 {
     const struct conf_peer *self = find_self(conf);
+    const struct conf_address *own = self != NULL ? &self->address : &conf->settings.peer.advertise;
 
     if (is_set(conf, "peer", "listen"))
         return;
-    if (self == NULL)
+    if (own->host == NULL)
         set(conf, "peer", "listen", conf__printf(conf, "%u", PEER_PORT), "the usual port");
-    else if (address_is_local_text(self->address.host))
-        set(conf, "peer", "listen", self->address.text, "from cluster.peers");
+    else if (address_is_local_text(own->host))
+        set(conf, "peer", "listen", own->text,
+            self != NULL ? "from cluster.peers" : "from peer.advertise");
     else
-        set(conf, "peer", "listen", conf__printf(conf, "%u", (unsigned)self->address.port),
-            "the port in cluster.peers");
+        set(conf, "peer", "listen", conf__printf(conf, "%u", (unsigned)own->port),
+            self != NULL ? "the port in cluster.peers" : "the port in peer.advertise");
 }
 
 static void derive_peers(struct conf *conf)

@@ -130,7 +130,8 @@ const struct conf_key conf_schema[] = {
      .help = "A file with a token that has all rights here; dkvd --make-token FILE makes it."},
 
     {KEY("peer", "listen", ADDRESS), .sample = "10.0.0.1:8300", FIELD(peer.listen),
-     .help = "Address for the other nodes. Default: all, at this node's port in cluster.peers."},
+     .help = "Address for the other nodes. Default: all, at this node's port in cluster.peers or "
+             "advertise."},
     {KEY("peer", "advertise", ADDRESS), .sample = "10.0.0.4:8300", FIELD(peer.advertise),
      .help =
          "Where the others reach a node that joins. Default: as in cluster.peers, else the host "

@@ -141,7 +141,8 @@ static void test_a_node_that_is_not_among_the_peers_joins_them(void **state)
     assert_string_equal(s->peer.advertise.text, "10.0.0.4:8301");
     s = load_good(f,
                   "[node]\nname = n4\n[cluster]\njoin = n1=10.0.0.1:8300\n[http]\nlisten = 8500\n"
-                  "[peer]\nadvertise = 10.0.0.4:8300\n");
+                  "[peer]\nadvertise = 10.0.0.4:8304\n");
+    assert_int_equal(s->peer.listen.port, 8304);
     assert_string_equal(s->http.advertise.text, "10.0.0.4:8500");
     s = load_good(f,
                   "[node]\nname = n4\n[cluster]\njoin = n1=10.0.0.1:8300\n[http]\nlisten = 8500\n");
