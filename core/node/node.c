@@ -96,7 +96,7 @@ static void tell_alone(const struct node *n)
             "node", "node.stranger",
             "cluster.peers names a node that is no member of this node's cluster: it asks to join "
             "when it is started, but not if it has data of its own",
-            LOG_STR("node", n->identity.stranger), LOG_END);
+            LOG_STR("peer", n->identity.stranger), LOG_END);
 }
 
 static int adopt_members(struct node *n, struct dkv_error *err)

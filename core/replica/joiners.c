@@ -43,7 +43,7 @@ static void let_in_done(struct request *request)
 
     if (request->status != DKV_OK && request->status != DKV_ECANCELED)
         log_warn("raft", "members.not_joined", "a node that asks to join could not be let in",
-                 LOG_STR("node", q->name), LOG_STR("err", q->why), LOG_END);
+                 LOG_STR("peer", q->name), LOG_STR("err", q->why), LOG_END);
     free(q);
 }
 
@@ -93,7 +93,7 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
         joiner = &r->joiners.at[r->joiners.count++];
         *joiner = (struct joiner){.member = *who};
         log_info("raft", "members.asks_to_join", "a node asks to join the cluster",
-                 LOG_STR("node", who->name), LOG_STR("address", who->address),
+                 LOG_STR("peer", who->name), LOG_STR("address", who->address),
                  LOG_STR("let_in", r->config.auto_join ? "at once" : "when an operator says so"),
                  LOG_END);
     }

@@ -154,12 +154,14 @@ static bool make_storage_durable(struct replica *r)
                            r->config.ops->sync_storage(r->config.ctx) >= r->state.index);
 }
 
-static void do_without_storage(struct replica *r, const struct wal_recovery *recovery)
+static void do_without_storage(struct replica *r, const char *why)
 {
-    if (r->snapshots->newest.index != 0)
-        replica__rebuild_later(r, &r->snapshots->newest);
-    else
-        replica__lose_content(r, r->state.index, recovery->base_index);
+    log_warn(
+        "storage", "storage.ahead_of_log",
+        "the storage has more than the log, and cannot take its place: the content is rebuilt, "
+        "and this node answers no reads until then",
+        LOG_STR("why", why), LOG_U64("storage_index", r->state.index), LOG_END);
+    replica__rebuild_later(r, &r->snapshots->newest); /* without one, the leader is asked */
 }
 
 static int check_storage(struct replica *r, const struct wal_recovery *recovery,
@@ -174,12 +176,12 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
     }
     if (is_storage_ahead(r, recovery)) {
         if (!make_storage_durable(r) && !r->begins_alone)
-            do_without_storage(r, recovery);
+            do_without_storage(r, "it cannot be synced");
         return DKV_OK;
     }
     if (!replica__is_alone(&r->config) && !knows_members(r, recovery) &&
         r->state.term > wal_recovery_term(recovery, recovery->last_index)) {
-        do_without_storage(r, recovery);
+        do_without_storage(r, "the members may have changed");
         return DKV_OK;
     }
     if (r->state.index <= recovery->last_index) {

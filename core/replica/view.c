@@ -495,6 +495,12 @@ void replica__tell_no_leader(struct replica *r)
         log_warn("raft", "raft.no_majority",
                  "no leader: waiting until a majority of the nodes can be reached",
                  LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
+    else if (r->is_recovering && reachable == r->voters_count)
+        log_warn(
+            "raft", "raft.waits_for_all",
+            "no leader although all nodes run, and this one has lost something. If that lasts, "
+            "too many have: see RECOVERY in dkvd(8)",
+            LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
     else if (r->is_recovering)
         log_warn("raft", "raft.waits_for_all",
                  "no leader: this node has lost something, and those that are away may be the only "

@@ -16,7 +16,7 @@ static const struct env_ops check_ops = {.now_us = no_time};
 
 static void describe(const struct wal *w, const struct wal_recovery *r, struct buf *report)
 {
-    if (r->has_lost_vote)
+    if (r->has_lost_vote || r->hard.lost_term == RAFT_LOST_VOTES)
         buf_add_text(report, "vote file   lost: this node's vote counts again when a leader has "
                              "brought it up to date\n");
     else
