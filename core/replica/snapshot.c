@@ -339,6 +339,7 @@ static void pin_done(struct apply_job *job)
         r->is_stopping || r->differs) {
         let_view_go(s);
         s->making = MAKING_NOTHING;
+        s->file_would_help = s->file_would_help || s->is_optional; /* it was not tried */
         return;
     }
     if (s->info == NULL)
