@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "fs_mem.h"
+#include "replica/internal.h"
 #include "replicas.h"
 
 enum { STALL_US = 5 * T_US };
@@ -164,6 +165,38 @@ static void test_a_log_is_not_given_up_for_a_storage_that_may_forget(void **stat
     }
 }
 
+static raft_index least_match(struct replicas *all, uint32_t leader)
+{
+    struct raft_status status;
+    raft_index least = UINT64_MAX;
+
+    raft_status(all->nodes[leader].replica->raft, &status);
+    for (uint32_t i = 0; i < status.peers_count; i++)
+        least = status.peers[i].match < least ? status.peers[i].match : least;
+    return least;
+}
+
+static void test_a_log_that_begins_anew_is_confirmed_when_it_is_on_the_disk(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), n = (leader + 1) % 3;
+    raft_index ahead;
+
+    replicas_fill(all, leader, "k", FILL_VALUE);
+    all->nodes[n].is_disk_slow = true;
+    assert_int_equal(put(all, leader, "ahead"), DKV_OK);
+    replicas_run(all, T_US);
+    ahead = replicas_view(all, n).applied_index;
+    kill_beside_storage(all, n);
+    replicas_start(all, n);
+    all->nodes[n].is_disk_slow = true;
+    replicas_run(all, 2 * T_US);
+    assert_true(least_match(all, leader) < ahead);
+    all->nodes[n].is_disk_slow = false;
+    replicas_run(all, 4 * T_US);
+    assert_int_equal(least_match(all, leader), ahead);
+}
+
 static void test_a_storage_that_may_forget_is_not_left_without_a_snapshot(void **state)
 {
     struct replicas *all = *state;
@@ -209,6 +242,7 @@ int main(void)
         WITH(test_a_leader_whose_plugin_has_no_snapshots_hands_over),
         WITH(test_an_answer_does_not_wait_for_the_leaders_own_log_disk),
         WITH(test_who_starts_with_more_in_storage_than_in_the_log_goes_on),
+        WITH(test_a_log_that_begins_anew_is_confirmed_when_it_is_on_the_disk),
         BOTH(test_a_log_is_not_given_up_for_a_storage_that_may_forget),
         IN_MEMORY(test_a_storage_that_may_forget_is_not_left_without_a_snapshot),
     };

@@ -67,7 +67,7 @@ void log_close(struct fixture *f)
         wal_close(&f->wal);
 }
 
-void log_reopen(struct fixture *f)
+void log_open_again(struct fixture *f)
 {
     log_close(f);
     env_test_init(&f->e, f->fs, 99);

@@ -38,7 +38,7 @@ int log_teardown(void **state);
 int log_try_open(struct fixture *f);
 void log_open(struct fixture *f);
 void log_close(struct fixture *f);
-void log_reopen(struct fixture *f);
+void log_open_again(struct fixture *f);
 
 /* Entry i has i % 200 bytes of (uint8_t)i. */
 void log_submit(struct fixture *f, uint32_t count, raft_index truncate_from);

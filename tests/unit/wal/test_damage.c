@@ -275,13 +275,13 @@ static void test_what_a_first_start_has_made_is_there_after_a_kill_and_a_power_c
         if (log_try_open(f) == DKV_OK)
             log_close(f);
         fs_mem_power_off_at(f->fs, 0);
-        log_reopen(f);
+        log_open_again(f);
         log_close(f);
         left = fs_mem_crash(f->fs, FS_MEM_LOSE_ALL, 1);
         f->fs->ops->free(f->fs);
         f->fs = left;
         f->was_used = true;
-        log_reopen(f);
+        log_open_again(f);
     }
 }
 
@@ -379,7 +379,7 @@ static void test_a_start_never_writes_over_the_only_good_copy(void **state)
 /* The process ends when the first copy is written, and not synced. */
 static void kill_in_the_middle(struct fixture *f, bool is_vote)
 {
-    log_reopen(f);
+    log_open_again(f);
     if (is_vote) {
         f->term++;
         log_submit(f, 0, f->last);
@@ -425,13 +425,13 @@ static void test_after_a_failed_sync_a_start_asks_the_disk(void **state)
     struct fixture *f = *state;
 
     cut_off_at(f, 0, 4); /* the sync of the second copy */
-    log_reopen(f);
+    log_open_again(f);
     cut_off_at(f, 2, 0); /* the first one is written, not synced */
     for (uint64_t seed = 0; seed < 16; seed++) {
         struct fs *disk = f->fs;
 
         f->fs = fs_mem_crash(disk, FS_MEM_TEAR, seed);
-        log_reopen(f);
+        log_open_again(f);
         log_close(f);
         f->fs->ops->free(f->fs);
         f->fs = disk;
@@ -498,7 +498,7 @@ static void test_a_segment_that_is_full_is_whole_on_the_disk(void **state)
     bytes = fs_mem_bytes(f->fs, path, &len);
     for (size_t block = 0; block < 4; block++)
         bytes[8192 + SEGMENT / 4 + block * 4096 + 8] ^= 1;
-    log_reopen(f);
+    log_open_again(f);
     assert_int_equal(f->found.last_index, 400);
 }
 
@@ -520,7 +520,7 @@ static void test_a_spare_that_is_not_blank_is_not_used(void **state)
         fs_mem_bytes(f->fs, path, &len)[8192 + SEGMENT / 4 + 4096] = 1;
     }
     log_open(f);
-    log_reopen(f);
+    log_open_again(f);
     assert_int_equal(f->found.last_index, 3);
     assert_false(f->found.tail_unknown);
 }
@@ -537,7 +537,7 @@ static void test_an_older_vote_file_is_refused_whatever_the_entries_say(void **s
     f->term = 5;
     log_submit(f, 0, f->last);
     env_test_run(&f->e);
-    log_reopen(f);
+    log_open_again(f);
     log_close(f);
     memcpy(fs_mem_bytes(f->fs, "wal/vote", &len), old, sizeof(old));
     assert_int_equal(log_try_open(f), DKV_ECORRUPT);

@@ -18,7 +18,7 @@ static void test_entries_come_back_over_many_segments_and_starts(void **state)
         log_write(f, 300);
         log_write(f, 1);
         log_assert_readable(f, 1, f->last);
-        log_reopen(f);
+        log_open_again(f);
         assert_true(f->found.last_index == (raft_index)(round + 1) * 301);
         log_assert_readable(f, 1, f->last);
     }
@@ -51,7 +51,7 @@ static void test_a_full_job_that_ends_in_the_last_block_goes_on_in_a_new_segment
     struct wal_batch batch = {.ticket = 1, .hard = &hard, .entries = entries, .count = COUNT};
 
     f->segment_bytes = 4 << 20;
-    log_reopen(f);
+    log_open_again(f);
     for (uint32_t i = 0; i < COUNT; i++)
         entries[i] = (struct raft_entry){.index = i + 1,
                                          .term = 1,
@@ -64,7 +64,7 @@ static void test_a_full_job_that_ends_in_the_last_block_goes_on_in_a_new_segment
     assert_int_equal(f->e.exit_code, 0);
     assert_true(f->durable == 1);
     assert_int_equal(log_files(f, ".seg").count, 2);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.last_index == COUNT);
 }
 
@@ -113,7 +113,7 @@ static void test_truncated_entries_stay_away(void **state)
     f->term = 2;
     log_submit(f, 5, 20);
     env_test_run(&f->e);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.last_index == 24);
     assert_int_equal(f->found.runs_count, 2);
     assert_true(f->found.runs[1].first == 20 && f->found.runs[1].term == 2);
@@ -149,7 +149,7 @@ static void test_compaction_removes_whole_segments_and_keeps_the_base(void **sta
     env_test_run(&f->e);
     assert_true(wal_bytes_after(f->wal, 0) < before);
     log_assert_readable(f, 901, 1000);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.base_index == 900 && f->found.base_term == 1);
     assert_int_equal(f->found.base_data_len, 7);
     assert_memory_equal(f->found.base_data, "members", 7);
@@ -176,7 +176,7 @@ static void test_bytes_after_an_entry_are_those_of_the_entries_that_follow(void 
     log_submit(f, 1, 501);
     env_test_run(&f->e);
     assert_true(wal_bytes_after(f->wal, 500) < 1000 && wal_bytes_after(f->wal, 501) == 0);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(wal_bytes_after(f->wal, 500) > 0 && wal_bytes_after(f->wal, 501) == 0);
 }
 
@@ -206,7 +206,7 @@ static void test_a_segment_that_was_cut_off_becomes_a_spare(void **state)
         old = log_files(f, ".old");
         assert_int_equal(old.count, 1);
         if (round == 3)
-            log_reopen(f); /* one that waits survives a restart */
+            log_open_again(f); /* one that waits survives a restart */
         assert_string_equal(log_files(f, ".old").items[0], old.items[0]);
         while (log_files(f, ".old").count > 0)
             log_write(f, 5); /* until one spare is taken, and a new one made */
@@ -215,7 +215,7 @@ static void test_a_segment_that_was_cut_off_becomes_a_spare(void **state)
         for (int i = 0; i < spare.count; i++)
             assert_true(is_blank(f, spare.items[i]));
     }
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, f->found.base_index + 1, f->last);
 }
 
@@ -227,7 +227,7 @@ static void test_a_spare_segment_is_made_in_few_steps(void **state)
     int ready, steps = 0;
 
     f->segment_bytes = 64 << 20;
-    log_reopen(f);
+    log_open_again(f);
     ready = log_files(f, ".spare").count;
     log_submit(f, 1, 0); /* takes one */
     while (env_test_work(&f->e, ENV_QUEUE_LOG))
@@ -271,7 +271,7 @@ static void test_a_reset_begins_anew_after_the_snapshot(void **state)
     assert_int_equal(f->resets, 1);
     f->last = 5000;
     log_write(f, 10);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.base_index == 5000 && f->found.base_term == 3);
     assert_memory_equal(f->found.base_data, "new", 3);
     assert_true(f->found.last_index == 5010);
@@ -296,10 +296,10 @@ static void test_after_a_reset_that_was_cut_off_no_number_is_below_the_base(void
     assert_int_equal(log_files(f, ".seg").count, old.count);
     (void)snprintf(path, sizeof(path), "wal/%s", old.items[old.count - 1]);
     assert_int_equal(f->fs->ops->remove(f->fs, path), DKV_OK);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->last == 5000);
     log_write(f, 5);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.last_index == 5005);
     log_assert_readable(f, 5001, 5005);
 }
@@ -352,7 +352,7 @@ static void test_r_p8_a_full_disk_stops_nothing_that_was_promised(void **state)
     env_test_run(&f->e);
     assert_false(wal_is_full(f->wal));
     log_write(f, 500);
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, 1, f->last);
 }
 
@@ -374,7 +374,7 @@ static void test_a_vote_does_not_wait_for_space(void **state)
     }
     env_test_run(&f->e);
     assert_true(f->voted == f->ticket && f->durable < f->ticket);
-    log_reopen(f);
+    log_open_again(f);
     assert_true(f->found.hard.term == 9 && f->found.hard.vote == 2);
     assert_true(f->last >= last);
 }
@@ -386,7 +386,7 @@ static void test_a_start_on_a_full_disk_takes_an_old_segment_or_waits_for_space(
     fs_mem_set_capacity(f->fs, 1);
     while (!wal_is_full(f->wal))
         log_write(f, 50);
-    log_reopen(f); /* no spare, no old segment */
+    log_open_again(f); /* no spare, no old segment */
     log_assert_readable(f, 1, f->last);
     assert_true(wal_is_full(f->wal));
     log_submit(f, 1, 0);
@@ -397,7 +397,7 @@ static void test_a_start_on_a_full_disk_takes_an_old_segment_or_waits_for_space(
     wal_tick(f->wal, f->e.now_us);
     env_test_run(&f->e);
     assert_true(f->durable == f->ticket && f->e.exit_code == 0);
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, 1, f->last);
 
     fs_mem_set_capacity(f->fs, 1);
@@ -406,7 +406,7 @@ static void test_a_start_on_a_full_disk_takes_an_old_segment_or_waits_for_space(
     wal_compact(f->wal, f->last, 1, "members", 7);
     while (log_files(f, ".old").count == 0)
         assert_true(env_test_work(&f->e, ENV_QUEUE_BACKGROUND));
-    log_reopen(f);
+    log_open_again(f);
     assert_false(wal_is_full(f->wal));
     log_write(f, 10);
     assert_int_equal(f->e.exit_code, 0);
@@ -436,7 +436,7 @@ static void test_a_segment_that_cannot_be_used_again_is_no_loss(void **state)
         assert_false(wal_is_full(f->wal));
         assert_int_equal(log_files(f, ".making").count, 0);
     }
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, f->found.base_index + 1, f->last);
 }
 
@@ -474,7 +474,7 @@ static void test_segments_before_the_base_are_removed_at_a_start(void **state)
     log_open(f);
     assert_int_equal(log_files(f, ".seg").count, 1);
     log_write(f, 10);
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, f->found.base_index + 1, f->last);
 }
 

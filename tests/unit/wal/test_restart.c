@@ -28,7 +28,7 @@ static uint64_t bytes_of_a_start(struct fixture *f)
 {
     uint64_t before = fs_mem_bytes_read(f->fs);
 
-    log_reopen(f);
+    log_open_again(f);
     return fs_mem_bytes_read(f->fs) - before;
 }
 
@@ -73,7 +73,7 @@ static void test_single_writes_do_not_make_a_segment_long(void **state)
     for (int i = 0; i < 8; i++) {
         for (int k = 0; k < 100; k++)
             log_write(f, 1);
-        log_reopen(f);
+        log_open_again(f);
         assert_int_equal(log_files(f, ".seg").count, 1);
     }
     log_assert_readable(f, 1, 800);
@@ -87,7 +87,7 @@ static void test_starts_after_a_long_segment_add_one(void **state)
     for (int i = 0; i < 5; i++)
         log_write(f, 2000);
     for (int i = 0; i < 20; i++) {
-        log_reopen(f);
+        log_open_again(f);
         log_write(f, 1);
     }
     assert_int_equal(log_files(f, ".seg").count, 2);
@@ -132,11 +132,11 @@ static void test_without_the_reach_nothing_is_lost(void **state)
     log_close(f);
     assert_memory_not_equal(first, last_segment(f) + WAL__BLOCK, sizeof(first));
     memcpy(last_segment(f) + WAL__BLOCK, first, sizeof(first));
-    log_reopen(f);
+    log_open_again(f);
     assert_int_equal(f->found.last_index, 10001);
     log_close(f);
     last_segment(f)[WAL__BLOCK + 100] ^= 1;
-    log_reopen(f);
+    log_open_again(f);
     assert_int_equal(f->found.last_index, 10001);
     log_assert_readable(f, 1, 10001);
 }
@@ -160,10 +160,10 @@ static void test_the_power_goes_while_a_segment_is_replaced(void **state)
                 log_close(f);
             f->fs = fs_mem_crash(cut, (enum fs_mem_crash_mode)mode, off_at);
             cut->ops->free(cut);
-            log_reopen(f);
+            log_open_again(f);
             assert_int_equal(f->found.last_index, 10);
             log_write(f, 5);
-            log_reopen(f);
+            log_open_again(f);
             log_assert_readable(f, 1, 15);
             log_close(f);
             f->fs->ops->free(f->fs);
@@ -198,7 +198,7 @@ static void test_a_power_cut_leaves_nothing_behind_the_reach(void **state)
         for (int mode = 0; mode < FS_MEM_CRASH_MODES; mode++) {
             struct fs *disk = f->fs = fs_mem_new();
 
-            log_reopen(f);
+            log_open_again(f);
             log_submit(f, 1, 0);
             env_test_run(&f->e);
             fs_mem_power_off_at(disk, off_at);
@@ -214,7 +214,7 @@ static void test_a_power_cut_leaves_nothing_behind_the_reach(void **state)
         }
     }
     f->fs = fs_mem_new();
-    log_reopen(f);
+    log_open_again(f);
 }
 
 /* The power went when the file to be replaced had its second name, and the spares are gone. */
@@ -231,9 +231,9 @@ static void test_a_segment_that_is_to_be_used_again_and_was_not_replaced_stays(v
         (void)snprintf(path, sizeof(path), "wal/%s", spares.items[spares.count - 1]);
         assert_int_equal(f->fs->ops->remove(f->fs, path), DKV_OK);
     }
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, 1, 10);
-    log_reopen(f);
+    log_open_again(f);
     assert_int_equal(f->found.last_index, 10);
 }
 
@@ -244,7 +244,7 @@ static void test_damage_in_what_was_copied_is_damage(void **state)
     uint64_t data = wal__data_offset(SEGMENT);
 
     log_write(f, 10);
-    log_reopen(f);
+    log_open_again(f);
     log_close(f);
     last_segment(f)[data + WAL__RECORD_HEADER] ^= 1;
     env_test_init(&f->e, f->fs, 3);

@@ -114,7 +114,7 @@ static void lose_mark_and_batch(struct fixture *f, int with)
     assert_int_equal(f->found.torn_index, 4); /* the header of that batch is there */
     f->last = 3;
     log_write(f, 2);
-    log_reopen(f);
+    log_open_again(f);
     log_assert_readable(f, 1, 5);
 }
 
@@ -172,7 +172,7 @@ static void test_a_cut_end_without_a_header_names_no_entry(void **state)
     assert_int_equal(f->found.last_index, 3);
     assert_int_equal(f->found.torn_index, 0);
     log_write(f, 1);
-    log_reopen(f);
+    log_open_again(f);
     assert_false(f->found.tail_unknown);
 }
 
