@@ -352,15 +352,36 @@ static uint64_t space_kb(void)
     return folder_kb + (SUITE_SANITIZED ? 0 : memory_kb());
 }
 
+/* A clock that stands still while this thread waits for a processor, because a busy machine is not the
+ * store's fault. */
+static uint64_t own_time_us(void)
+{
+    FILE *file = fopen("/proc/thread-self/schedstat", "re");
+    uint64_t waited_ns = 0;
+
+    if (file == NULL)
+        return now_us();
+    if (fscanf(file, "%*s %" SCNu64, &waited_ns) != 1)
+        waited_ns = 0;
+    (void)fclose(file);
+    return now_us() - waited_ns / 1000;
+}
+
 /* The time it took, in microseconds; it ends early when that is too long. */
 static uint64_t write_for_a_while(struct db *db, struct model *model, uint64_t batches,
                                   uint64_t too_long_us)
 {
-    uint64_t started = now_us();
+    uint64_t started = own_time_us(), took = 0;
 
-    for (uint64_t done = 0; done < batches && now_us() - started < too_long_us; done += 20)
+    for (uint64_t done = 0; done < batches && took < too_long_us; done += 20) {
+        uint64_t now;
+
         db_run(db, model, suite.seed, model->index + 20);
-    return now_us() - started;
+        now = own_time_us();
+        took = now > started ? now - started
+                             : 0; /* the thread may wait between the clock's two readings */
+    }
+    return took;
 }
 
 /* Some time in which a store with a limit for the age of snapshots reaches it. */
