@@ -163,6 +163,11 @@ void node__greet_joiner(struct node *n, const struct net_hello *hello,
         answer_out->verdict = NET_JOINED;
         answer_out->members_index = index;
         memcpy(answer_out->cluster_id, n->identity.dir.cluster_id, sizeof(answer_out->cluster_id));
+    } else {
+        snprintf(answer_out->why, sizeof(answer_out->why),
+                 "the names and addresses of all members have more than %d bytes together: remove "
+                 "a member, or use shorter ones",
+                 DATADIR_MEMBERS_TEXT_MAX - 1);
     }
 }
 

@@ -204,6 +204,8 @@ int raft_members_check(const struct raft_members *m)
         before = member->id;
         has_voter = has_voter || (member->flags & RAFT_MEMBER_VOTER) != 0;
     }
+    if (raft_members_size(m) > RAFT_MEMBERS_BYTES_MAX)
+        return DKV_ETOOBIG;
     return has_voter ? DKV_OK : DKV_EINVAL;
 }
 

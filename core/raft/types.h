@@ -60,6 +60,8 @@ struct raft_run {
 };
 
 #define RAFT_MEMBER_INFO_MAX 512
+/* Of raft_members_encode(): a snapshot and the base of the log have room for so many. */
+#define RAFT_MEMBERS_BYTES_MAX (16u << 10)
 
 /* Flags of a member.  Valid: VOTER, VOTER|OUTGOING, OUTGOING (leaves with the joint phase),
  * OUTGOING|LEARNER (becomes a learner with its end), LEARNER.  On disk: append, never renumber. */
@@ -109,7 +111,7 @@ struct raft_change {
 /* The configuration that comes next, with the changes in their order.  If more than one voter joins or
  * leaves it is a joint one, in which the majorities of both sides count, and which raft_members_leave()
  * ends: else there could be two majorities without a common member (dissertation 4.3).  m is not joint.
- * DKV_EINVAL: a bad id or info, or no voter would be left; DKV_ETOOBIG: too many members. */
+ * DKV_EINVAL: a bad id or info, or no voter would be left; DKV_ETOOBIG: too many members or bytes. */
 int raft_members_change(const struct raft_members *m, const struct raft_change *changes,
                         uint32_t count, struct raft_members *next_out);
 /* The same, but always joint. */
@@ -117,7 +119,8 @@ int raft_members_enter(const struct raft_members *m, const struct raft_change *c
                        uint32_t count, struct raft_members *next_out);
 void raft_members_leave(const struct raft_members *joint, struct raft_members *next_out);
 
-/* DKV_OK if sorted, without duplicates, with valid flags, and with at least one VOTER. */
+/* DKV_OK if sorted, without duplicates, with valid flags, and with at least one VOTER; else DKV_EINVAL.
+ * DKV_ETOOBIG: more than RAFT_MEMBERS_BYTES_MAX. */
 int raft_members_check(const struct raft_members *m);
 
 /* Payload of a CONFIG entry: u8 version (1), u8 0, u16 count, then for each member u64 id, u8 flags,

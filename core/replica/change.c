@@ -153,7 +153,10 @@ static int propose(struct replica *r, struct request_members *q, const struct ra
     case DKV_EINVAL:
         return refuse(q, status, "no voter would be left");
     case DKV_ETOOBIG:
-        return refuse(q, DKV_EINVAL, "a cluster has at most %d members", MEMBERS_MAX);
+        return refuse(q, DKV_EINVAL,
+                      "a cluster has at most %d members, and fewer if their names and addresses "
+                      "are very long: remove a member, or use shorter ones",
+                      MEMBERS_MAX);
     case DKV_ENOTSUP:
         return refuse(q, status,
                       "a member runs version 0.1 of dkvd, which stops when members change");

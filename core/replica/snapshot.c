@@ -108,6 +108,9 @@ void replica__snapshots_fini(struct replica *r)
 
 /* --- cutting the log --- */
 
+_Static_assert(RAFT_MEMBERS_BYTES_MAX <= KV_SNAPSHOT_MEMBERS_MAX, "the members fit in a snapshot");
+_Static_assert(RAFT_MEMBERS_BYTES_MAX <= WAL_BASE_DATA_MAX, "the members fit in the base");
+
 static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
 {
     size_t size = raft_members_size(members);

@@ -91,7 +91,8 @@ static void check_replaced(struct node *n, struct member_sets next)
     }
 }
 
-/* A unit test may add members with any id, which never run.  They get the bits behind those of the nodes. */
+/* A unit test may add members with any id, which never run.  They get the bits behind those of the nodes,
+ * and 0 when none is left. */
 static uint32_t bit_of(struct past *p, raft_id id)
 {
     uint32_t i = 0;
@@ -99,8 +100,8 @@ static uint32_t bit_of(struct past *p, raft_id id)
     if (id <= NODES_MAX)
         return 1u << (id - 1);
     while (p->made_up[i] != 0 && p->made_up[i] != id) {
-        i++;
-        dkv_assert(NODES_MAX + i < 32);
+        if (NODES_MAX + ++i == 32)
+            return 0;
     }
     p->made_up[i] = id;
     return 1u << (NODES_MAX + i);
@@ -116,6 +117,7 @@ void past_members(struct node *n, const struct raft_members *committed)
         const struct raft_member *m = &committed->member[i];
         uint32_t bit = bit_of(p, m->id);
 
+        dkv_assert(bit != 0 || m->flags == RAFT_MEMBER_LEARNER);
         next.all |= bit;
         next.voters |= (m->flags & RAFT_MEMBER_VOTER) != 0 ? bit : 0;
         next.outgoing |= (m->flags & RAFT_MEMBER_OUTGOING) != 0 ? bit : 0;

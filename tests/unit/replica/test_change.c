@@ -98,6 +98,29 @@ static void test_a_node_is_let_in_and_removed(void **state)
         assert_null(named(all, n, "n4"));
 }
 
+/* Snapshots and the base of the log have room for fewer bytes than 64 of the longest members have. */
+static void test_members_with_long_addresses_are_refused_before_they_fill_a_snapshot(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct asking a = {0};
+
+    for (int i = 0; i < MEMBERS_MAX && a.request.head.status == DKV_OK; i++) {
+        struct replica_member who = {.id = NEW_ID + (raft_id)i};
+
+        snprintf(who.name, sizeof(who.name), "n%060d", i);
+        snprintf(who.address, sizeof(who.address), "h%0250d:1", i);
+        replica_wants_to_join(all->nodes[leader].replica, &who);
+        ask(all, leader, &a, MEMBER_ADD, who.name);
+        while (a.done == 0)
+            replicas_run(all, T_US / 4);
+    }
+    replicas_fill(all, leader, "k", 8 * LOG_SIZE);
+    assert_int_equal(a.request.head.status, DKV_EINVAL);
+    assert_non_null(strstr(a.request.why, "use shorter ones"));
+    assert_int_not_equal(replicas_view(all, leader).snapshot_index, 0);
+}
+
 static void test_the_leader_rests_while_a_change_waits_for_another(void **state)
 {
     struct replicas *all = *state;
@@ -460,6 +483,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", replicas_setup),
+        IN_MEMORY(test_members_with_long_addresses_are_refused_before_they_fill_a_snapshot),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_durable", replicas_setup),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", replicas_setup_in_memory),
         REPLICAS_TEST(test_the_leader_rests_while_a_change_waits_for_another, "", replicas_setup),
