@@ -340,7 +340,7 @@ static int read_segments(struct scan *s, struct dkv_error *err)
         s->path[0] = '\0';
         status = wal__scan_fault(s, s->out->last_index + 1, "the newest segment is missing");
     }
-    if (status == DKV_OK && s->out->last_index < s->mark)
+    if (status == DKV_OK && wal__scan_ends_early(s))
         status = wal__scan_fault(s, s->out->last_index + 1, "the log ends before what was durable");
     if (status == DKV_ECORRUPT && s->fault != NULL)
         status = judge_damage(s, &names, i > 0 ? i - 1 : 0, err);

@@ -69,6 +69,13 @@ static raft_index next_of(const struct wal__segment *segment)
     return segment->first == 0 ? segment->super.first_index : segment->first + segment->count;
 }
 
+/* out->last_index is never below the base, also if the segments end before it. */
+bool wal__scan_ends_early(const struct scan *s)
+{
+    return s->out->last_index < s->mark ||
+           (s->segment != NULL && next_of(s->segment) <= s->out->base_index);
+}
+
 static bool fits(const struct scan *s, const struct wal__record *r)
 {
     if (r->chain != wal__chain(s->chain, r))

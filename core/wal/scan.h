@@ -39,6 +39,8 @@ int wal__scan_fault(struct scan *s, raft_index from, const char *what);
 void wal__scan_begin(struct scan *s, const struct wal__super *super); /* s->view is open */
 /* Of a segment with others after it only what they do not replace is needed, and so is read. */
 int wal__scan_records(struct scan *s, bool is_last, raft_index last_needed);
+/* After the last segment: is an entry missing that a mark or the base calls durable? */
+bool wal__scan_ends_early(const struct scan *s);
 struct beyond wal__scan_beyond(struct scan *s, const struct wal__super *super);
 
 #endif

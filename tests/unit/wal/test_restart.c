@@ -256,6 +256,30 @@ static void test_damage_in_what_was_copied_is_damage(void **state)
     assert_non_null(strstr(f->err.text, "entries 1 to 10 cannot be trusted, durable up to 10"));
 }
 
+/* The disk has lost writes to the newest segment, and kept the later write to the base. */
+static void test_segments_that_end_before_the_base_are_damage(void **state)
+{
+    static uint8_t older[SEGMENT];
+    struct fixture *f = *state;
+
+    log_write(f, 10);
+    memcpy(older, last_segment(f), SEGMENT);
+    log_write(f, 10);
+    wal_compact(f->wal, 15, f->term, "members", 7);
+    env_test_run(&f->e);
+    log_close(f);
+    memcpy(last_segment(f), older, SEGMENT);
+    env_test_init(&f->e, f->fs, 3);
+    assert_int_equal(log_try_open(f), DKV_ECORRUPT);
+    assert_non_null(strstr(f->err.text, "the log ends before what was durable"));
+    f->is_alone = false;
+    log_open(f);
+    assert_int_equal(f->found.hard.cut_index, 16);
+    log_write(f, 1);
+    log_open_again(f);
+    log_assert_readable(f, 16, 16);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +293,7 @@ int main(void)
         WITH_LOG(test_a_power_cut_leaves_nothing_behind_the_reach),
         WITH_LOG(test_a_segment_that_is_to_be_used_again_and_was_not_replaced_stays),
         WITH_LOG(test_damage_in_what_was_copied_is_damage),
+        WITH_LOG(test_segments_that_end_before_the_base_are_damage),
     };
 
     return cmocka_run_group_tests_name("wal restart", tests, NULL, NULL);
