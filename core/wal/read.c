@@ -6,6 +6,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "wal/internal.h"
+#include "wal/view.h"
 
 /* Where the entries are; made on the raft thread, carried out on the queue's. */
 struct plan {
@@ -15,6 +16,7 @@ struct plan {
     uint64_t begin, end; /* bytes of the file that hold them; a header at least */
     uint32_t *offsets;
     struct wal__hole hole; /* if the first entry is one; else its index is 0 */
+    bool is_unreadable;    /* some of these bytes are */
 };
 
 static const struct wal__segment *find_segment(const struct wal *w, raft_index index)
@@ -65,7 +67,7 @@ static struct plan *make_plan(const struct wal *w, const struct wal_read *read)
     return plan;
 }
 
-static int load(struct wal_read *read, const struct plan *plan)
+static int load(struct wal_read *read, struct plan *plan)
 {
     struct fs *fs = read->wal->config.env->fs;
     char path[WAL__PATH_MAX];
@@ -82,6 +84,12 @@ static int load(struct wal_read *read, const struct plan *plan)
     status = read->payload == NULL
                  ? DKV_ENOMEM
                  : fs->ops->read(file, read->payload->bytes, len, plan->begin, &got);
+    /* A start accepts the entry if only its header, or a mark behind it, cannot be read. */
+    if (status == DKV_EIO && plan->count == 1) {
+        plan->is_unreadable = !wal__read_blocks(file, read->payload->bytes, plan->begin, plan->end);
+        status = DKV_OK;
+        got = len;
+    }
     (void)fs->ops->close(file);
     return status == DKV_OK && got < len ? DKV_ECORRUPT : status;
 }
@@ -96,13 +104,12 @@ static bool find_copy(struct wal_read *read, const struct plan *plan, uint64_t o
     char path[WAL__PATH_MAX];
     struct fs_file *file;
     bool found = false;
-    size_t got = 0;
 
     wal__segment_path(path, &plan->super);
     if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
         return false;
-    while (!found && at < end && fs->ops->read(file, block, sizeof(block), at, &got) == DKV_OK &&
-           got == sizeof(block)) {
+    while (!found && at < end) {
+        (void)wal__read_blocks(file, block, at, at + sizeof(block));
         for (size_t i = 0; i < sizeof(block) && !found; i += WAL__RECORD_HEADER)
             found = wal__record_decode(block + i, plan->super.salt, at + i, record_out) &&
                     (uint64_t)record_out->data_offset * 8 == offset;
@@ -163,7 +170,9 @@ static int read_segment(struct wal_read *read, struct plan *plan)
     }
     if (status == DKV_OK)
         status = parse(read, plan);
-    return read->count > 0 ? DKV_OK : status;
+    if (read->count > 0)
+        return DKV_OK;
+    return plan->is_unreadable ? DKV_EIO : status;
 }
 
 static void work(struct env_job *job)

@@ -248,7 +248,7 @@ static bool is_unused(struct fs *fs, const char *path, uint64_t bytes_wanted, ui
     /* Past the page cache, as it was written. */
     if (fs->ops->open(fs, path, FS_READ | FS_DIRECT, &file) != DKV_OK)
         return false;
-    bytes = xmalloc(PART_BYTES);
+    bytes = xmalloc(bytes_wanted < PART_BYTES ? (size_t)bytes_wanted : PART_BYTES);
     is_blank = fs->ops->size(file, &size) == DKV_OK && size == bytes_wanted;
     while (is_blank && (want = next_part(size, reach, &at)) > 0) {
         is_blank = fs->ops->read(file, bytes, want, at, &got) == DKV_OK && got == want &&

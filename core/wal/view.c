@@ -9,16 +9,20 @@
 
 enum { STEP_MIN = 16 * WAL__BLOCK, STEP_MAX = 256 * WAL__BLOCK };
 
-static void read_blocks(struct wal__view *v, uint64_t from, uint64_t to)
+bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint64_t to)
 {
-    for (uint64_t at = from; at < to; at += WAL__BLOCK) {
-        size_t want = to - at < WAL__BLOCK ? (size_t)(to - at) : WAL__BLOCK, got = 0;
+    bool is_whole = true;
 
-        if (v->file->fs->ops->read(v->file, v->bytes + at, want, at, &got) == DKV_OK && got == want)
+    for (uint64_t at = from; at < to; at = wal__pad_block(at + 1)) {
+        uint64_t end = wal__pad_block(at + 1);
+        size_t want = (size_t)((end < to ? end : to) - at), got = 0;
+
+        if (file->fs->ops->read(file, bytes + (at - from), want, at, &got) == DKV_OK && got == want)
             continue;
-        memset(v->bytes + at, 0xa5, want);
-        v->is_unreadable = true;
+        memset(bytes + (at - from), 0xa5, want);
+        is_whole = false;
     }
+    return is_whole;
 }
 
 static void read_part(struct wal__view *v, uint64_t from, uint64_t to)
@@ -28,7 +32,7 @@ static void read_part(struct wal__view *v, uint64_t from, uint64_t to)
     if (v->file->fs->ops->read(v->file, v->bytes + from, (size_t)(to - from), from, &got) !=
             DKV_OK ||
         got != to - from)
-        read_blocks(v, from, to);
+        v->is_unreadable |= !wal__read_blocks(v->file, v->bytes + from, from, to);
 }
 
 /* Up to `to` at least, in steps that grow with what was needed so far. */

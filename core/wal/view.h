@@ -22,4 +22,8 @@ void wal__view_close(struct wal__view *view);
  * read become something that no checksum fits. */
 const uint8_t *wal__view_at(struct wal__view *view, uint64_t offset, uint64_t len);
 
+/* Reads that part of a file into bytes, block by block, with the same filling for blocks that cannot be read.
+ * False if there was one. */
+bool wal__read_blocks(struct fs_file *file, uint8_t *bytes, uint64_t from, uint64_t to);
+
 #endif

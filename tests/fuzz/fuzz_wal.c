@@ -1,20 +1,30 @@
 /* Any damage to the files of a log: each four bytes of the input change one byte, wipe a block,
- * exchange two blocks or remove a file.  A start must end, with a log or with a refusal, and every
- * entry that it gives must be one that was written.  What a node that is alone refuses is tried as one of a cluster.
- * A log that takes new entries behind the damage is not cut again. */
+ * exchange two blocks, make one unreadable or remove a file.
+ * A start must end, with a log or with a refusal, and every entry that it gives must be one that was written.
+ * What a node that is alone refuses is tried as one of a cluster.
+ * A log that takes new entries behind the damage is not cut again.
+ *
+ * Damage never passes a checksum.  So an input that begins with FORGED changes fields and makes the sums fit.
+ * Then the entries may be any, but they must still form a log. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/blob.h"
+#include "base/codec.h"
 #include "env_test.h"
 #include "fs_mem.h"
+#include "wal/format.h"
 #include "wal/wal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { SEGMENT = 64 << 10, BATCHES = 60, BATCH = 5, BLOCK = 4096, FILES_MAX = 16 };
+enum { FORGED = 0xff, BASE_FIXED = 88 /* core/wal/base.c */ };
+
+static bool is_forged;
 
 static const struct wal_identity identity = {{1, 2, 3}, 7, 8};
 
@@ -143,23 +153,112 @@ static void damage(struct fs *fs, const struct files *files, const uint8_t edit[
         if (edit[3] > 240)
             (void)fs->ops->remove(fs, path);
         break;
+    case 4:
+        bytes[at / BLOCK * BLOCK + edit[2] * 16u + edit[3] % 16u] ^= edit[3];
+        break;
+    case 5:
+        fs_mem_make_unreadable(fs, path, at, 1);
+        break;
     default:
         bytes[at] ^= edit[3];
     }
 }
+
+/* --- sums that fit --- */
+
+/* One byte changes, or a whole number becomes the least or the greatest. */
+static void forge_field(uint8_t *fields, size_t at, uint8_t how)
+{
+    if (how == 0 || how == 0xff)
+        memset(fields + at / 8 * 8, how, 8);
+    else
+        fields[at] ^= how;
+}
+
+static void forge_base(uint8_t *file, size_t len, const uint8_t edit[4])
+{
+    for (uint64_t i = edit[1] % 2u; i < 2; i++) {
+        uint8_t *copy = file + i * len / 2;
+        size_t summed;
+
+        forge_field(copy, edit[2] % BASE_FIXED, edit[3]);
+        summed = (size_t)BASE_FIXED + get_u32(copy + BASE_FIXED - 8);
+        if (summed + 8 <= len / 2)
+            put_u64(copy + summed, XXH3_64bits_withSeed(copy, summed, i));
+    }
+}
+
+static void forge_super(uint8_t *file, const uint8_t edit[4])
+{
+    uint8_t *copy = file + BLOCK;
+
+    forge_field(copy, edit[2] % WAL__SUPER_BYTES, edit[3]);
+    put_u64(copy + WAL__SUPER_BYTES - 8, XXH3_64bits(copy, WAL__SUPER_BYTES - 8));
+}
+
+/* Both copies of one header change, and the chain of all that follow. */
+static void forge_record(uint8_t *file, size_t len, const uint8_t edit[4])
+{
+    struct wal__super super;
+    struct wal__record r = {0};
+    uint32_t chain = 0;
+
+    if (wal__super_choose(file, &super) != DKV_OK)
+        return;
+    for (size_t slot = 0; slot < wal__slots(len); slot++) {
+        size_t copy = WAL__ZONE_OFFSET + slot * WAL__RECORD_HEADER, at;
+
+        if (!wal__record_decode(file + copy, super.salt, copy, &r))
+            return;
+        at = (size_t)r.data_offset * 8;
+        if (at + WAL__RECORD_HEADER > len)
+            return;
+        if (slot == edit[1] % 64u)
+            forge_field((uint8_t *)&r, edit[2] % sizeof(r), edit[3]);
+        if (slot == edit[1] % 64u && edit[1] < 128 && at + WAL__RECORD_HEADER + r.data_len <= len)
+            r.data_sum = wal__payload_sum(file + at + WAL__RECORD_HEADER, r.data_len, r.index,
+                                          r.term, super.salt);
+        r.chain = chain = wal__chain(chain, &r);
+        wal__record_encode(file + copy, &r, super.salt, copy);
+        wal__record_encode(file + at, &r, super.salt, at);
+    }
+}
+
+/* The vote file has a target of its own. */
+static void forge(struct fs *fs, const struct files *files, const uint8_t edit[4])
+{
+    const char *path = files->path[(edit[0] >> 3) % files->count];
+    size_t len = 0;
+    uint8_t *file = fs_mem_bytes(fs, path, &len);
+
+    if (file == NULL || (edit[0] & 7) < 4)
+        damage(fs, files, edit);
+    else if (strcmp(path, "wal/base") == 0)
+        forge_base(file, len, edit);
+    else if (len == SEGMENT && (edit[0] & 7) == 4)
+        forge_super(file, edit);
+    else if (len == SEGMENT)
+        forge_record(file, len, edit);
+}
+
+/* --- a start --- */
 
 static void on_read(struct wal_read *read)
 {
     (void)read;
 }
 
-static raft_term term_of(const struct wal_recovery *r, raft_index index)
+static void check_entry(const struct raft_entry *entry, const struct wal_recovery *r)
 {
-    raft_term term = r->base_term;
+    const uint8_t *bytes = entry->data;
 
-    for (uint32_t i = 0; i < r->runs_count && r->runs[i].first <= index; i++)
-        term = r->runs[i].term;
-    return term;
+    dkv_assert(entry->term == wal_recovery_term(r, entry->index));
+    dkv_assert(entry->term <= r->hard.term);
+    if (is_forged)
+        return;
+    dkv_assert(entry->len == length_of(entry->index));
+    dkv_assert(entry->len == 0 || (bytes[0] == byte_of(entry->index, entry->term) &&
+                                   memcmp(bytes, bytes + 1, entry->len - 1) == 0));
 }
 
 static void check_entries(struct env_test *e, struct wal *w, const struct wal_recovery *r)
@@ -176,13 +275,8 @@ static void check_entries(struct env_test *e, struct wal *w, const struct wal_re
         env_test_run(e);
         dkv_assert(read.status == DKV_OK && read.count > 0);
         for (uint32_t i = 0; i < read.count; i++) {
-            const struct raft_entry *entry = &read.entries[i];
-            const uint8_t *bytes = entry->data;
-
-            dkv_assert(entry->index == read.first + i && entry->len == length_of(entry->index));
-            dkv_assert(entry->term == term_of(r, entry->index));
-            for (uint32_t at = 0; at < entry->len; at++)
-                dkv_assert(bytes[at] == byte_of(entry->index, entry->term));
+            dkv_assert(read.entries[i].index == read.first + i);
+            check_entry(&read.entries[i], r);
         }
         read.first += read.count;
         free(read.entries);
@@ -192,7 +286,7 @@ static void check_entries(struct env_test *e, struct wal *w, const struct wal_re
 
 static void append_one(struct wal *w, const struct wal_recovery *r)
 {
-    struct raft_hard_state hard = {.term = 99};
+    struct raft_hard_state hard = {.term = r->hard.term > 99 ? r->hard.term : 99};
     uint8_t payload[300];
     struct raft_entry entry = {.index = r->last_index + 1,
                                .term = hard.term,
@@ -202,6 +296,16 @@ static void append_one(struct wal *w, const struct wal_recovery *r)
 
     memset(payload, byte_of(entry.index, entry.term), entry.len);
     wal_submit(w, &(struct wal_batch){.ticket = 1, .hard = &hard, .entries = &entry, .count = 1});
+}
+
+/* Raft refuses any other log at its start (raft.h). */
+static bool suits_raft(const struct wal_recovery *r)
+{
+    for (uint32_t i = 0; i < r->runs_count; i++) {
+        if (r->runs[i].term < (i == 0 ? r->base_term : r->runs[i - 1].term))
+            return false;
+    }
+    return r->last_index <= RAFT_NUMBER_MAX && r->hard.term <= RAFT_NUMBER_MAX;
 }
 
 /* Gives the last index of the log, which gets one more entry; 0: the start is refused. */
@@ -215,8 +319,16 @@ static raft_index live(struct fs *fs, bool is_alone, raft_index expected)
     env_test_init(&e, fs, 2 + expected);
     if (open_wal(&e, is_alone, &w, &r) != DKV_OK)
         return 0;
+    if (!suits_raft(&r)) {
+        dkv_assert(is_forged);
+        wal_recovery_fini(&r);
+        env_test_run(&e);
+        wal_close(&w);
+        return 0;
+    }
     last = r.last_index;
-    dkv_assert(expected == 0 ? last <= BATCHES * BATCH : last == expected && r.cut[0] == '\0');
+    dkv_assert(expected == 0 ? is_forged || last <= BATCHES * BATCH
+                             : last == expected && r.cut[0] == '\0');
     dkv_assert(r.cut[0] == '\0' || (r.hard.cut_index != 0 && r.hard.lost_term != 0));
     dkv_assert(!is_alone || (r.holes_count == 0 && r.hard.lost_term == 0));
     check_entries(&e, w, &r);
@@ -239,8 +351,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fs = fs_mem_crash(image, FS_MEM_KEEP_ALL, 1);
     dkv_assert(fs->ops->list(fs, "wal", note_file, &files) == 0);
     qsort(files.path, files.count, sizeof(files.path[0]), by_text);
-    for (size_t at = 0; at + 4 <= size && at < 64; at += 4)
-        damage(fs, &files, data + at);
+    is_forged = size > 0 && data[0] == FORGED;
+    for (size_t at = is_forged; at + 4 <= size && at < 64; at += 4)
+        (is_forged ? forge : damage)(fs, &files, data + at);
     last = live(fs, true, 0);
     if (last == 0)
         last = live(fs, false, 0);
