@@ -449,10 +449,9 @@ static int check_size(struct http_head *head, size_t text_len, size_t end)
         return text_len > HTTP_LINE_MAX ? refuse_head(&head->fault, 414, "target_too_long",
                                                       "the request line is longer than 8 KiB")
                                         : DKV_OK;
-    if (text_len > HTTP_LINE_MAX)
-        return refuse_head(&head->fault, 431, "headers_too_large", "a header is longer than 8 KiB");
-    if (end - head->fields_at > HTTP_FIELDS_MAX)
-        return refuse_head(&head->fault, 431, "headers_too_large", "the headers exceed 16 KiB");
+    if (text_len > HTTP_LINE_MAX || end - head->fields_at > HTTP_FIELDS_MAX)
+        return refuse_head(&head->fault, 431, "headers_too_large",
+                           "a header is longer than 8 KiB, or the headers exceed 16 KiB");
     return DKV_OK;
 }
 
