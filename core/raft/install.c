@@ -67,8 +67,9 @@ int raft__on_snapshot_received(struct raft *r, const struct raft_event *event)
     raft_term term = event->snapshot.snapshot_term;
     int rc;
 
-    if (event->snapshot.members == NULL || index == 0 || index > RAFT_NUMBER_MAX || term == 0 ||
-        term > event->snapshot.term || raft_members_check(event->snapshot.members) != DKV_OK)
+    if (event->snapshot.members == NULL || index == 0 || index > RAFT_SNAPSHOT_INDEX_MAX ||
+        term == 0 || term > event->snapshot.term ||
+        raft_members_check(event->snapshot.members) != DKV_OK)
         return DKV_EINVAL;
     if (index > r->commit && term < raft__tail_term(&r->tail, r->commit))
         return DKV_EINVAL; /* terms never fall along a log */

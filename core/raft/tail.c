@@ -117,7 +117,8 @@ void raft__tail_compact(struct raft_tail *t, raft_index index)
     if (index == t->last)
         gone = t->runs_count;
     t->runs_count -= gone;
-    memmove(t->runs, t->runs + gone, t->runs_count * sizeof(*t->runs));
+    if (t->runs_count > 0) /* a log that never had an entry has no array */
+        memmove(t->runs, t->runs + gone, t->runs_count * sizeof(*t->runs));
 }
 
 void raft__tail_evict_one(struct raft_tail *t)

@@ -17,6 +17,8 @@ typedef uint64_t raft_id;    /* of a node; 0 is "nobody" */
 
 /* Terms and indexes above this are refused wherever they come from, so that +1 never overflows. */
 #define RAFT_NUMBER_MAX (UINT64_MAX / 4)
+/* Only a snapshot lets the index jump.  It must leave room for all entries that can ever follow. */
+#define RAFT_SNAPSHOT_INDEX_MAX (RAFT_NUMBER_MAX / 2)
 
 /* On disk and on the wire: append, never renumber. */
 enum raft_entry_type {

@@ -290,7 +290,7 @@ static void queue_chunk(struct snapshot_receiver *in, struct blob *payload,
 static bool is_possible(const struct relay_chunk *chunk)
 {
     return chunk->len > 0 && chunk->total <= SNAPSHOT_BYTES_MAX && chunk->index > 0 &&
-           chunk->index <= RAFT_NUMBER_MAX && chunk->snapshot_term > 0 &&
+           chunk->index <= RAFT_SNAPSHOT_INDEX_MAX && chunk->snapshot_term > 0 &&
            chunk->snapshot_term <= chunk->term;
 }
 

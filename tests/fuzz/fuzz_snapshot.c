@@ -231,8 +231,8 @@ static void check_stream(struct fs *fs, const struct kv_snapshot_info *info, boo
     }
     dkv_assert(all->nodes[0].e.exit_code == 0);
     view = replicas_view(all, 0);
-    is_good = is_good && info->index > 0 && info->index <= RAFT_NUMBER_MAX && info->term > 0 &&
-              info->term <= TERM + 2 &&
+    is_good = is_good && info->index > 0 && info->index <= RAFT_SNAPSHOT_INDEX_MAX &&
+              info->term > 0 && info->term <= TERM + 2 &&
               memcmp(info->cluster_id, cluster_id, sizeof(cluster_id)) == 0 &&
               raft_members_decode(info->members, info->members_len, members) == DKV_OK;
     dkv_assert(view.applied_index == (is_good ? info->index : 0));
