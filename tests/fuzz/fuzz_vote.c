@@ -34,7 +34,7 @@ static int open_vote(struct fs *fs, bool may_create, struct wal__vote *vote)
 static bool is_same(const struct raft_hard_state *a, const struct raft_hard_state *b)
 {
     return a->term == b->term && a->vote == b->vote && a->lost_term == b->lost_term &&
-           a->lost_index == b->lost_index;
+           a->lost_index == b->lost_index && a->cut_index == b->cut_index;
 }
 
 static struct fs *make_votes(void)
@@ -56,8 +56,8 @@ static void seal(uint8_t *file)
     for (uint64_t i = 0; i < COPIES; i++) {
         uint8_t *block = file + i * WAL__BLOCK;
 
-        put_u64(block + 80, XXH3_64bits_withSeed(block, 80, i));
-        put_u64(block + 96, XXH3_64bits_withSeed(block, 96, i));
+        for (size_t at = 80; at <= 128; at += 16)
+            put_u64(block + at, XXH3_64bits_withSeed(block, at, i));
     }
 }
 
@@ -65,7 +65,8 @@ static void seal(uint8_t *file)
 static void check_vote(const uint8_t *data, size_t size)
 {
     static struct fs *image;
-    const struct raft_hard_state next = {.term = 12, .vote = 1, .lost_term = 3, .lost_index = 4};
+    const struct raft_hard_state next = {
+        .term = 12, .vote = 1, .lost_term = 3, .lost_index = 4, .cut_index = 2};
     bool is_sealed = size % EDIT == 1, touched[COPIES] = {false};
     struct wal__vote vote;
     struct fs *fs;
