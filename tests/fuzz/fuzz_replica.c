@@ -1,14 +1,17 @@
 /* Any frames from two members to a third, while clients write there and time passes.  The node may stop, and
- * then says why; it never breaks, and each client gets one answer. */
+ * then says why; it never breaks, and each client gets one answer.
+ *
+ * An input that begins with TRIO or a higher byte is for three replicas (trio.h). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "follower.h"
+#include "trio.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { WRITES_MAX = 16 };
+enum { WRITES_MAX = 16, TRIO = 0xfe };
 
 struct clients {
     struct client_write writes[WRITES_MAX];
@@ -45,7 +48,7 @@ static void act(struct replicas *all, struct clients *c, uint8_t what, const uin
         replicas_run(all, T_US);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void play_follower(const uint8_t *data, size_t size)
 {
     static struct clients clients;
     struct replicas *all = follower_start();
@@ -63,5 +66,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         dkv_assert(clients.writes[i].done == 1);
     for (size_t i = 0; i < clients.reads_count; i++)
         dkv_assert(clients.reads[i].done == 1);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    if (size > 0 && data[0] >= TRIO)
+        trio_play(data[0] == TRIO, data + 1, size - 1);
+    else
+        play_follower(data, size);
     return 0;
 }
