@@ -8,6 +8,8 @@
 #include "wal/internal.h"
 #include "wal/view.h"
 
+enum { FAILED_READS_MAX = 4 }; /* in one search, because each may take seconds */
+
 /* Where the entries are; made on the raft thread, carried out on the queue's. */
 struct plan {
     struct wal__super super;
@@ -108,8 +110,8 @@ static bool find_copy(struct wal_read *read, const struct plan *plan, uint64_t o
     wal__segment_path(path, &plan->super);
     if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
         return false;
-    while (!found && at < end) {
-        (void)wal__read_blocks(file, block, at, at + sizeof(block));
+    for (int failures = 0; !found && at < end && failures < FAILED_READS_MAX;) {
+        failures += !wal__read_blocks(file, block, at, at + sizeof(block));
         for (size_t i = 0; i < sizeof(block) && !found; i += WAL__RECORD_HEADER)
             found = wal__record_decode(block + i, plan->super.salt, at + i, record_out) &&
                     (uint64_t)record_out->data_offset * 8 == offset;

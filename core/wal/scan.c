@@ -259,7 +259,7 @@ static int end_of_segment(struct scan *s, bool is_last)
  * written when the machine stopped, damage if anything says that it had been synced. */
 static bool was_synced(struct scan *s, const struct wal__record *r, bool is_last)
 {
-    if (!is_last || r->index <= s->mark)
+    if (!is_last || r->index <= s->mark || r->index <= s->out->base_index)
         return true;
     if (s->last_batch_seq == 0)
         s->last_batch_seq = wal__scan_beyond(s, &s->segment->super).batch_seq;

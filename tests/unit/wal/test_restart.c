@@ -280,6 +280,23 @@ static void test_segments_that_end_before_the_base_are_damage(void **state)
     log_assert_readable(f, 16, 16);
 }
 
+/* No mark follows the last batch, but the base says that it was durable, and that nobody needs it. */
+static void test_damage_before_the_base_is_no_torn_end(void **state)
+{
+    struct fixture *f = *state;
+
+    log_write(f, 10);
+    wal_compact(f->wal, 10, f->term, "members", 7);
+    env_test_run(&f->e);
+    wal_close(&f->wal);
+    last_segment(f)[wal__data_offset(SEGMENT) + WAL__RECORD_HEADER] ^= 1;
+    log_open_again(f);
+    assert_false(f->found.tail_unknown);
+    log_write(f, 1);
+    log_open_again(f);
+    log_assert_readable(f, 11, 11);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +311,7 @@ int main(void)
         WITH_LOG(test_a_segment_that_is_to_be_used_again_and_was_not_replaced_stays),
         WITH_LOG(test_damage_in_what_was_copied_is_damage),
         WITH_LOG(test_segments_that_end_before_the_base_are_damage),
+        WITH_LOG(test_damage_before_the_base_is_no_torn_end),
     };
 
     return cmocka_run_group_tests_name("wal restart", tests, NULL, NULL);
