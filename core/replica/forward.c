@@ -69,6 +69,12 @@ void replica__send_results(struct replica *r)
         send_results(r, r->peers[i].member.id, &r->peers[i].results);
 }
 
+/* cluster.key_max may be less than the key of the tokens has. */
+static bool key_fits(const struct replica *r, struct dkv_slice key)
+{
+    return key.len <= r->config.key_max || (kv_key_is_own(key) && key.len < sizeof(KV_KEY_TOKENS));
+}
+
 /* A command that cannot be read would stop every replica that applies it. */
 static int judge(const struct replica *r, const struct relay_write *write)
 {
@@ -79,7 +85,7 @@ static int judge(const struct replica *r, const struct relay_write *write)
     if (kv_command_version(write->command, write->command_len) > r->config.entry_version)
         return DKV_ENOTSUP; /* of a node that was upgraded before this one */
     if (kv_command_decode(write->command, write->command_len, &command) != DKV_OK ||
-        command.key.len > r->config.key_max || command.value.len > r->config.value_max)
+        !key_fits(r, command.key) || command.value.len > r->config.value_max)
         return DKV_EINVAL;
     return DKV_OK;
 }

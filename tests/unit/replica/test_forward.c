@@ -247,9 +247,37 @@ static void test_answers_to_relayed_writes_fit_into_frames(void **state)
 
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
+static void allow_only_short_keys(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)all;
+    (void)n;
+    config->key_max = 2;
+}
+
+/* The tokens are under such a key. */
+static void test_key_max_does_not_limit_the_own_keys(void **state)
+{
+    const struct kv_command command = {
+        .op = KV_OP_PUT, .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1}, .value = {"v", 1}};
+    struct replicas *all = *state;
+    struct client_write w;
+    uint32_t follower;
+
+    all->adapt = allow_only_short_keys;
+    for (uint32_t n = 0; n < all->count; n++) {
+        replicas_kill(all, n);
+        replicas_start(all, n);
+    }
+    follower = (replicas_leader(all) + 1) % 3;
+    replicas_command(all, follower, &w, &command);
+    replicas_run(all, T_US);
+    assert_answer(&w, DKV_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        DURABLE(test_key_max_does_not_limit_the_own_keys),
         WITH(test_a_turn_relays_all_its_writes_in_one_frame),
         WITH(test_a_write_relayed_to_a_node_that_leads_no_more_finds_the_leader),
         WITH(test_a_lost_connection_makes_a_relayed_write_uncertain_at_once),
