@@ -10,10 +10,10 @@
 #include "api/cluster.h"
 #include "api/reply.h"
 #include "api/routes.h"
-#include "api/text.h"
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/name.h"
 
 static const char *const nothing[] = {NULL};
 static const char *const force[] = {"force", NULL};
@@ -52,7 +52,7 @@ void members_ask(struct call *call, const struct request_members *wish, members_
 
 bool members_set_name(char to[MEMBER_NAME_MAX], struct dkv_slice name)
 {
-    if (!text_is_name(name, MEMBER_NAME_MAX - 1))
+    if (!name_is_valid(name, MEMBER_NAME_MAX - 1))
         return false;
     memcpy(to, name.data, name.len);
     to[name.len] = '\0';

@@ -7,18 +7,6 @@
 static const char base64_digits[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-bool text_is_name(struct dkv_slice text, size_t most)
-{
-    static const char known[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-    const char *bytes = text.data;
-
-    for (size_t i = 0; i < text.len; i++) {
-        if (memchr(known, bytes[i], sizeof(known) - 1) == NULL)
-            return false;
-    }
-    return text.len > 0 && text.len <= most;
-}
-
 bool text_is_utf8(const void *data, size_t len)
 {
     const uint8_t *at = data, *end = at + len;

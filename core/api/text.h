@@ -8,8 +8,6 @@
 #include "base/buf.h"
 
 bool text_is_utf8(const void *data, size_t len);
-/* Whether it is 1 to `most` letters, digits, dots, dashes and underscores, as names are. */
-bool text_is_name(struct dkv_slice text, size_t most);
 void text_make_utf8(char *text); /* with a question mark for each byte that is not */
 void text_add_base64(struct buf *to, const void *data, size_t len);
 /* False if text is not base64; appends to `to`. */

@@ -11,9 +11,9 @@
 #include "access/change.h"
 #include "api/body.h"
 #include "api/reply.h"
-#include "api/text.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/name.h"
 
 enum {
     TRIES_MAX = 20,
@@ -305,7 +305,7 @@ static bool take_name(struct call *call, struct dkv_slice rest)
     if (rest.len == 0)
         return true;
     name = (struct dkv_slice){(const char *)rest.data + 1, rest.len - 1};
-    if (text_is_name(name, ACCESS_NAME_MAX)) {
+    if (name_is_valid(name, ACCESS_NAME_MAX)) {
         memcpy(c->name, name.data, name.len);
         return true;
     }

@@ -17,7 +17,7 @@
 #include "base/limits.h"
 
 #define DATADIR_NAME_MAX         64
-#define DATADIR_MEMBERS_TEXT_MAX 8192
+#define DATADIR_MEMBERS_TEXT_MAX MEMBERS_TEXT_MAX
 
 struct datadir_identity {
     char node_name[DATADIR_NAME_MAX];

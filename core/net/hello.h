@@ -15,7 +15,7 @@
 #define NET_ADDRESS_MAX 262
 #define NET_STORAGE_MAX 32
 #define NET_WHY_MAX     512
-#define NET_MEMBERS_MAX 8192
+#define NET_MEMBERS_MAX MEMBERS_TEXT_MAX
 
 /* A data directory that the sender has met. */
 struct net_known {

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "api/text.h"
 #include "base/address.h"
 #include "base/buf.h"
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/name.h"
 
 raft_id identity_node_id(const char *name)
 {
@@ -89,7 +89,7 @@ bool identity_is_valid(const char *name, const char *address)
 {
     struct address parsed;
 
-    return text_is_name((struct dkv_slice){name, strlen(name)}, MEMBER_NAME_MAX - 1) &&
+    return name_is_valid((struct dkv_slice){name, strlen(name)}, MEMBER_NAME_MAX - 1) &&
            (address[0] == '\0' || address_parse(address, &parsed) == NULL);
 }
 
@@ -189,6 +189,17 @@ static bool parse_members(const char *text, struct replica_member kept_out[MEMBE
         ++*count_out;
     }
     return true;
+}
+
+bool identity_is_among(const struct identity *identity, const char *members)
+{
+    struct replica_member *all = xcalloc(MEMBERS_MAX, sizeof(*all));
+    size_t count;
+    bool is_good = parse_members(members, all, &count) && strchr(members, '\n') == NULL &&
+                   find_name(all, count, identity->dir.node_name) != NULL;
+
+    free(all);
+    return is_good;
 }
 
 /* The replica of a node that joins knows nobody.  Raft needs a voter all the same: it is one that nobody can be. */

@@ -29,6 +29,9 @@ bool identity_is_valid(const char *name, const char *address);
 int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
                            const struct replica_member *members, size_t count);
 
+/* Of such a text from another node: it can be read, also from the file NODE, and names this node. */
+bool identity_is_among(const struct identity *identity, const char *members);
+
 /* After the data directory `path` has said who the members are, or that no cluster has this node: addresses of
  * the same names are taken from cluster.peers.  DKV_ECORRUPT if the directory's list cannot be read. */
 int identity_adopt_members(struct identity *identity, const char *path, struct dkv_error *err);

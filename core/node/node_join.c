@@ -34,6 +34,13 @@ static void join(struct node *n, const struct net_hello_answer *answer)
     struct datadir_identity *dir = &n->identity.dir;
     int status;
 
+    if (!identity_is_among(&n->identity, answer->members)) {
+        log_warn("node", "node.not_joined",
+                 "a node has sent a list of members that this node cannot use, so it asks again; "
+                 "check the addresses in GET /cluster/members",
+                 LOG_END);
+        return;
+    }
     memcpy(dir->cluster_id, answer->cluster_id, sizeof(dir->cluster_id));
     memcpy(dir->members, answer->members, sizeof(dir->members));
     dir->joined_index = answer->members_index;

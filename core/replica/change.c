@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/name.h"
 #include "base/site.h"
 
 enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
@@ -181,6 +182,36 @@ static int put(struct replica *r, struct request_members *q, const struct replic
     return status;
 }
 
+static size_t text_bytes(const char *name, const char *address)
+{
+    return strlen(name) + strlen(address) + strlen("=#0123456789abcdef, ");
+}
+
+/* Every node that joins from now on gets this name and address in a list, and must be able to read it. */
+static int put_new_address(struct replica *r, struct request_members *q,
+                           const struct replica_member *m, uint32_t to)
+{
+    size_t before = 0, after = text_bytes(m->name, m->address);
+
+    if (!name_is_valid((struct dkv_slice){m->name, strlen(m->name)}, MEMBER_NAME_MAX - 1))
+        return refuse(q, DKV_EINVAL, "no node can have this name");
+    if (m->address[0] == '\0' || m->address[strcspn(m->address, ",#\n")] != '\0')
+        return refuse(q, DKV_EINVAL,
+                      "node %s has no address of the form HOST:PORT: set its peer.advertise",
+                      m->name);
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        before += text_bytes(p->member.name, p->logged_address);
+        if (strcmp(p->member.name, m->name) != 0)
+            after += text_bytes(p->member.name, p->logged_address);
+    }
+    if (after >= MEMBERS_TEXT_MAX && after > before)
+        return refuse(q, DKV_EINVAL,
+                      "the names and addresses of all members would have more than %d bytes "
+                      "together: remove a member, or use shorter ones",
+                      MEMBERS_TEXT_MAX - 1);
+    return put(r, q, m, to);
+}
+
 static struct replica_member as_logged(const struct replica_peer *peer)
 {
     struct replica_member m = peer->member;
@@ -210,7 +241,7 @@ static int let_in(struct replica *r, struct request_members *q, raft_id replaces
     m.replaces = replaces;
     if (q->peer[0] != '\0')
         memcpy(m.address, q->peer, sizeof(m.address));
-    return put(r, q, &m, RAFT_CHANGE_LEARNER);
+    return put_new_address(r, q, &m, RAFT_CHANGE_LEARNER);
 }
 
 /* Two nodes cannot be reached at one address. */
@@ -249,7 +280,7 @@ static int add(struct replica *r, struct request_members *q)
     if (strcmp(m.address, peer->logged_address) == 0 &&
         m.stays_learner == peer->member.stays_learner)
         return DKV_OK;
-    return put(r, q, &m, RAFT_CHANGE_INFO);
+    return put_new_address(r, q, &m, RAFT_CHANGE_INFO);
 }
 
 /* It votes as soon as it has caught up, promote.c: who asks hears of it if that is soon. */

@@ -137,6 +137,17 @@ static void test_a_joiner_has_a_proper_name_and_address(void **state)
     assert_false(identity_is_valid("n4", "a#1:1") || identity_is_valid("n4", "[a,b]:1"));
 }
 
+static void test_a_joiner_takes_only_a_list_that_it_can_start_with(void **state)
+{
+    static const struct identity joiner = {.dir = {.node_name = "n4"}};
+
+    (void)state;
+    assert_true(identity_is_among(&joiner, "n1=a:1, n4=d:4#7f"));
+    assert_false(identity_is_among(&joiner, "n1=a:1"));
+    assert_false(identity_is_among(&joiner, "n1=#5, n4=d:4#7f"));
+    assert_false(identity_is_among(&joiner, "n1=a:1\n, n4=d:4#7f"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +155,7 @@ int main(void)
         cmocka_unit_test(test_who_joined_has_another_id_for_each_data_directory),
         cmocka_unit_test(test_ids_that_are_not_made_from_names_are_kept),
         cmocka_unit_test(test_a_joiner_has_a_proper_name_and_address),
+        cmocka_unit_test(test_a_joiner_takes_only_a_list_that_it_can_start_with),
         cmocka_unit_test(test_other_addresses_are_taken_over),
         cmocka_unit_test(test_a_list_that_has_a_name_twice_is_damaged),
         cmocka_unit_test(test_a_node_can_join_while_another_replaces_what_it_was),

@@ -129,6 +129,7 @@ static void test_r_m7_what_cannot_be_is_refused(void **state)
 {
     struct raft_change change = {.id = 1, .to = RAFT_CHANGE_GONE};
     static struct raft_members m, next;
+    static const uint8_t info[RAFT_MEMBER_INFO_MAX];
 
     (void)state;
     m.count = 0;
@@ -141,6 +142,11 @@ static void test_r_m7_what_cannot_be_is_refused(void **state)
     for (raft_id id = 2; id <= MEMBERS_MAX; id++)
         raft_members_set(&m, id, RAFT_MEMBER_LEARNER, NULL, 0);
     change = (struct raft_change){.id = MEMBERS_MAX + 1, .to = RAFT_CHANGE_LEARNER};
+    assert_int_equal(raft_members_change(&m, &change, 1, &next), DKV_ETOOBIG);
+    change = (struct raft_change){
+        .id = 1, .to = RAFT_CHANGE_INFO, .info = info, .info_len = sizeof(info)};
+    for (; raft_members_size(&m) + sizeof(info) <= RAFT_MEMBERS_BYTES_MAX; change.id++, m = next)
+        assert_int_equal(raft_members_change(&m, &change, 1, &next), DKV_OK);
     assert_int_equal(raft_members_change(&m, &change, 1, &next), DKV_ETOOBIG);
 }
 

@@ -98,7 +98,7 @@ static void test_a_node_is_let_in_and_removed(void **state)
         assert_null(named(all, n, "n4"));
 }
 
-/* Snapshots and the base of the log have room for fewer bytes than 64 of the longest members have. */
+/* A snapshot, and the list that a new node gets, have no room for 64 of the longest members. */
 static void test_members_with_long_addresses_are_refused_before_they_fill_a_snapshot(void **state)
 {
     struct replicas *all = *state;
@@ -109,7 +109,7 @@ static void test_members_with_long_addresses_are_refused_before_they_fill_a_snap
         struct replica_member who = {.id = NEW_ID + (raft_id)i};
 
         snprintf(who.name, sizeof(who.name), "n%060d", i);
-        snprintf(who.address, sizeof(who.address), "h%0250d:1", i);
+        snprintf(who.address, sizeof(who.address), "h%060d.h%060d.h%060d.h%060d:1", i, i, i, i);
         replica_wants_to_join(all->nodes[leader].replica, &who);
         ask(all, leader, &a, MEMBER_ADD, who.name);
         while (a.done == 0)
@@ -118,7 +118,28 @@ static void test_members_with_long_addresses_are_refused_before_they_fill_a_snap
     replicas_fill(all, leader, "k", 8 * LOG_SIZE);
     assert_int_equal(a.request.head.status, DKV_EINVAL);
     assert_non_null(strstr(a.request.why, "use shorter ones"));
+    assert_in_range(all->nodes[leader].replica->peers_count, 20, 3 + 8192 / (61 + 249));
     assert_int_not_equal(replicas_view(all, leader).snapshot_index, 0);
+}
+
+/* Every node that joins later would get a list of members that it cannot read. */
+static void test_a_member_needs_a_name_and_an_address(void **state)
+{
+    static const struct replica_member wrong[] = {
+        {.id = NEW_ID, .name = "n4"},
+        {.id = NEW_ID + 1, .name = "n5", .address = "a,b:1"},
+        {.id = NEW_ID + 2, .name = "n=6", .address = "a:1"}};
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct asking a = {0};
+
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        replica_wants_to_join(all->nodes[leader].replica, &wrong[i]);
+        assert_int_equal(answer(all, leader, &a, MEMBER_ADD, wrong[i].name), DKV_EINVAL);
+    }
+    replica_wants_to_join(all->nodes[leader].replica, &wrong[0]);
+    snprintf(a.request.peer, sizeof(a.request.peer), "e:5");
+    assert_int_equal(answer(all, leader, &a, MEMBER_ADD, "n4"), DKV_OK);
 }
 
 static void test_the_leader_rests_while_a_change_waits_for_another(void **state)
@@ -483,6 +504,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         REPLICAS_TEST(test_who_did_not_ask_to_join_is_not_added, "", replicas_setup),
+        IN_MEMORY(test_a_member_needs_a_name_and_an_address),
         IN_MEMORY(test_members_with_long_addresses_are_refused_before_they_fill_a_snapshot),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_durable", replicas_setup),
         REPLICAS_TEST(test_a_node_is_let_in_and_removed, "_in_memory", replicas_setup_in_memory),

@@ -1,0 +1,23 @@
+/* Names of nodes and tokens.  They stand in paths, lists and files without quotes.  Any thread. */
+#ifndef BASE_NAME_H
+#define BASE_NAME_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "dkv/types.h"
+
+/* Whether it is 1 to `most` letters, digits, dots, dashes and underscores. */
+static inline bool name_is_valid(struct dkv_slice text, size_t most)
+{
+    static const char known[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    const char *bytes = text.data;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (memchr(known, bytes[i], sizeof(known) - 1) == NULL)
+            return false;
+    }
+    return text.len > 0 && text.len <= most;
+}
+
+#endif
