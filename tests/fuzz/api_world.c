@@ -106,16 +106,19 @@ void api_world_free(struct api_world **world)
 
 static void take_answer(struct api_world *w)
 {
+    static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
     const char *text, *end;
 
     buf_add_u8(&w->answer, '\0');
     w->answer.len--;
     text = (const char *)w->answer.data;
+    if (strncmp(text, go_on, strlen(go_on)) == 0)
+        text += strlen(go_on);
     end = strstr(text, "\r\n\r\n");
     dkv_assert(end != NULL && sscanf(text, "HTTP/1.1 %3d ", &w->status) == 1);
     dkv_assert(w->status >= 200 && w->status <= 599);
     end += strlen("\r\n\r\n");
-    w->body = (struct dkv_slice){end, w->answer.len - (size_t)(end - text)};
+    w->body = (struct dkv_slice){end, w->answer.len - (size_t)(end - (const char *)w->answer.data)};
 }
 
 int api_world_send(struct api_world *w, const struct buf *request)

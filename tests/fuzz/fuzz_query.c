@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { QUERY_MAX = 2000, PAGE_MAX = 1000 }; /* encoded, it fits into the line of a request */
+enum { QUERY_MAX = 6000, PAGE_MAX = 1000 }; /* encoded, it fits into the line of a request */
 
 static const char *const paths[] = {"/kv/",     "/kv/a",  "/key/a",  "/access/tokens", "/node",
                                     "/cluster", "/livez", "/readyz", "/health",        "/status"};

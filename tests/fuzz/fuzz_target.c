@@ -1,12 +1,17 @@
 /* Any bytes as a path segment and as a query: decoding never grows, never reads behind the end, and
- * what was decoded and encoded again decodes to the same bytes. */
+ * what was decoded and encoded again decodes to the same bytes.
+ *
+ * An input with a line feed is also sent to the API: method and target, headers, an empty line, the body.
+ * Whatever it is, a client without the right neither sees nor changes a protected key, tokens or members. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api_world.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "http/http.h"
+#include "kv/machine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -32,6 +37,78 @@ static void check_decode(struct dkv_slice part)
     free(again);
 }
 
+/* --- a whole request --- */
+
+#define SECRET "7c1f9e04b6d2a853"
+
+static void send_request(struct api_world *w, struct dkv_slice input, const char *token)
+{
+    const char *at = input.data, *end = at + input.len, *feed;
+    struct buf request = {0};
+
+    for (; (feed = memchr(at, '\n', (size_t)(end - at))) != NULL && feed > at; at = feed + 1) {
+        buf_add(&request, at, (size_t)(feed - at));
+        buf_add_text(&request, at == input.data ? " HTTP/1.1\r\nConnection: close\r\n" : "\r\n");
+    }
+    at += feed == at;
+    if (token != NULL)
+        buf_addf(&request, "Authorization: Bearer %s\r\n", token);
+    buf_addf(&request, "Content-Length: %zu\r\n\r\n", (size_t)(end - at));
+    buf_add(&request, at, (size_t)(end - at));
+    (void)api_world_send(w, &request);
+    buf_fini(&request);
+}
+
+static int ask_as_admin(struct api_world *w, const char *method, const char *path, const char *body)
+{
+    return api_world_ask(w, method, slice_of(path), slice_of(API_WORLD_TOKEN), slice_of(body));
+}
+
+/* All records, but not the state of the machine and the keys that begin with a. */
+static void add_protected(struct buf *to, const struct fake_store *store)
+{
+    for (const struct fake_pair *p = store->pairs; p < store->pairs + store->count; p++) {
+        if (kv_space_is_replicated(p->key[0]) && p->key[1] != 'a') {
+            buf_add(to, p->key, p->key_len);
+            buf_add(to, p->value, p->value_len);
+        }
+    }
+}
+
+static void check_without_right(struct api_world *w, struct dkv_slice input, const char *token)
+{
+    struct buf before = {0}, after = {0};
+    uint64_t index = w->ask.store->index;
+
+    add_protected(&before, w->ask.store);
+    send_request(w, input, token);
+    add_protected(&after, w->ask.store);
+    dkv_assert(before.len == after.len && memcmp(before.data, after.data, after.len) == 0);
+    dkv_assert(w->changes == 0);
+    /* A refusal, and the answer to a write, may quote the request. */
+    dkv_assert(w->status >= 400 || w->ask.store->index > index ||
+               memmem(w->body.data, w->body.len, SECRET, strlen(SECRET)) == NULL);
+    buf_fini(&before);
+    buf_fini(&after);
+}
+
+static void check_request(struct dkv_slice input)
+{
+    struct api_world *w = api_world_new(true);
+    json_t *made;
+
+    dkv_assert(ask_as_admin(w, "PUT", "/kv/b", SECRET) < 300);
+    dkv_assert(ask_as_admin(w, "PUT", "/access/tokens/t",
+                            "{\"rules\":[\"allow read a\",\"allow write a\",\"allow list a\"]}") <
+               300);
+    made = api_world_json(w);
+    check_without_right(w, input, NULL);
+    check_without_right(w, input, json_string_value(json_object_get(made, "token")));
+    send_request(w, input, API_WORLD_TOKEN);
+    json_decref(made);
+    api_world_free(&w);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct dkv_slice whole = {data, size}, rest = whole, name, value;
@@ -49,5 +126,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     dkv_assert(rest.len == 0);
     (void)http_query_find(whole, "prefix", &value);
+    if (memchr(data, '\n', size) != NULL)
+        check_request(whole);
     return 0;
 }
