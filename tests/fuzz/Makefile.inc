@@ -22,7 +22,7 @@ fuzz_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/s
 # A client of the REST API.
 fuzz_api = tests/fuzz/api_world.c tests/fuzz/api_world.h tests/fuzz/watch_log.h tests/unit/api/ask.c tests/unit/api/ask.h $(FUZZ_MAIN)
 fuzz_follower = tests/fuzz/follower.c tests/fuzz/follower.h tests/fuzz/watch_log.h $(FUZZ_MAIN)
-EXTRA_DIST += tests/fuzz/main.c tests/fuzz/corpus tests/fuzz/dict tests/fuzz/run.sh
+EXTRA_DIST += tests/fuzz/main.c tests/fuzz/corpus tests/fuzz/dict tests/fuzz/grown tests/fuzz/run.sh
 
 tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz_body.c $(fuzz_api)
 tests_fuzz_fuzz_body_CPPFLAGS = $(fuzz_cppflags)
