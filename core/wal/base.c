@@ -38,6 +38,8 @@ static int decode(const uint8_t *at, uint64_t number, const struct wal_identity 
         return DKV_ENOTSUP;
     if (!wal__is_same(&found, identity))
         return STATUS_EFOREIGN;
+    if (get_u64(at + 56) > RAFT_NUMBER_MAX || get_u64(at + 64) > RAFT_NUMBER_MAX)
+        return DKV_ECORRUPT;
     base_out->gen = get_u64(at + 48);
     base_out->index = get_u64(at + 56);
     base_out->term = get_u64(at + 64);

@@ -122,7 +122,10 @@ bool wal__record_decode(const uint8_t *from, uint64_t salt, uint64_t offset,
     record_out->data_offset = get_u32(from + 48);
     record_out->chain = get_u32(from + 52);
     record_out->data_sum = get_u64(from + 56);
-    return record_out->data_len <= WAL__PAYLOAD_MAX &&
+    if (record_out->type < WAL__RECORD_MARK &&
+        (record_out->term == 0 || record_out->term > RAFT_NUMBER_MAX))
+        return false; /* as the term of a loss, 0 would say that nothing is lost */
+    return record_out->index <= RAFT_NUMBER_MAX && record_out->data_len <= WAL__PAYLOAD_MAX &&
            record_out->batch_pos < record_out->batch_count;
 }
 
