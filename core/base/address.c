@@ -39,7 +39,7 @@ static const char *check_name(const char *host)
     return NULL;
 }
 
-/* The text between the brackets; a zone such as %eth0 is left to the system. */
+/* The text between the brackets.  The system says later whether a zone such as %eth0 exists. */
 static const char *check_v6(const char *host)
 {
     char plain[INET6_ADDRSTRLEN];
@@ -48,6 +48,10 @@ static const char *check_v6(const char *host)
 
     if (len >= sizeof(plain))
         return "is not an IPv6 address";
+    for (const char *p = host + len + (host[len] == '%'); *p != '\0'; p++) {
+        if (!is_host_char(*p))
+            return "has a zone that is not the name or number of an interface";
+    }
     memcpy(plain, host, len);
     plain[len] = '\0';
     return inet_pton(AF_INET6, plain, &address) == 1 ? NULL : "is not an IPv6 address";

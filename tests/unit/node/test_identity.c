@@ -135,6 +135,8 @@ static void test_a_joiner_has_a_proper_name_and_address(void **state)
     assert_false(identity_is_valid("n4,n5", "a:1") || identity_is_valid("", "a:1"));
     assert_false(identity_is_valid("n4", "a,b:1") || identity_is_valid("n4", "a\nb:1"));
     assert_false(identity_is_valid("n4", "a#1:1") || identity_is_valid("n4", "[a,b]:1"));
+    assert_false(identity_is_valid("n4", "[fe80::1%a,b]:1"));
+    assert_true(identity_is_valid("n4", "[fe80::1%eth0.7]:1"));
 }
 
 static void test_a_joiner_takes_only_a_list_that_it_can_start_with(void **state)
