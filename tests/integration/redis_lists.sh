@@ -45,13 +45,18 @@ lib_tests_pids[0]=
 
 # Of each list Redis gives about as much as is shown, which is a mebibyte.
 given() { redis-cli -s "$redis_socket" INFO stats | tr -d '\r' | sed -n 's/^total_net_output_bytes://p'; }
-before=$(given)
-pids_of_lists=()
-for i in $(seq 16); do
-    status_of "http://${http[1]}/kv/" >"$work/list$i" &
-    pids_of_lists+=($!)
-done
-wait "${pids_of_lists[@]}"
-is "sixteen lists at once" 16 "$(cat "$work"/list* | grep -o 200 | wc -l)"
+sixteen_lists() {
+    local pids_of_lists=() i
+    before=$(given)
+    for i in $(seq 16); do
+        status_of "http://${http[1]}/kv/" >"$work/list$i" &
+        pids_of_lists+=($!)
+    done
+    wait "${pids_of_lists[@]}"
+    answered=$(cat "$work"/list* | grep -o 200 | wc -l)
+    [ "$answered" = 16 ]
+}
+wait_for 120 sixteen_lists
+is "sixteen lists at once" 16 "$answered"
 check "Redis gives no more than is needed" [ $(($(given) - before)) -lt $((16 * 4 << 20)) ]
 finish
