@@ -118,15 +118,29 @@ void replica__on_joiner(struct replica *r, const struct blob *payload)
         replica_wants_to_join(r, &who);
 }
 
+/* It, or another joiner of its name, is a member now.  If it still runs and is none, it asks again. */
+static bool is_answered(struct replica *r, const struct joiner *joiner)
+{
+    for (size_t i = 0; i < r->joiners.count; i++) {
+        const struct replica_member *other = &r->joiners.at[i].member;
+
+        if (strcmp(other->name, joiner->member.name) == 0 && replica__peer(r, other->id) != NULL)
+            return true;
+    }
+    return false;
+}
+
 void replica__expire_joiners(struct replica *r)
 {
-    for (size_t i = 0; i < r->joiners.count;) {
-        const struct joiner *joiner = &r->joiners.at[i];
+    bool stays[JOINERS_MAX];
+    size_t kept = 0;
 
-        if (r->now_us >= joiner->seen_us + FORGET_US || r->role != RAFT_LEADER ||
-            replica__peer(r, joiner->member.id) != NULL)
-            r->joiners.at[i] = r->joiners.at[--r->joiners.count];
-        else
-            i++;
+    for (size_t i = 0; i < r->joiners.count; i++)
+        stays[i] = r->role == RAFT_LEADER && r->now_us < r->joiners.at[i].seen_us + FORGET_US &&
+                   !is_answered(r, &r->joiners.at[i]);
+    for (size_t i = 0; i < r->joiners.count; i++) {
+        if (stays[i])
+            r->joiners.at[kept++] = r->joiners.at[i];
     }
+    r->joiners.count = kept;
 }

@@ -303,6 +303,7 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
     if (!is_same) {
         r->members_version++;
         r->members_changed = true;
+        replica__expire_joiners(r); /* else an old request could let a removed member in again */
     }
     free(next);
 }

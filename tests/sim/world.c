@@ -49,6 +49,8 @@ void world_fail(struct world *w, uint32_t node, const char *fmt, ...)
     if (w->hand != NULL)
         printf("If the test forges frames, files or content, see replicas_skip_checks.\n");
     (void)fflush(stdout);
+    if (w->hand != NULL)
+        abort(); /* so that a fuzzer keeps the input */
     _Exit(1);
 }
 
