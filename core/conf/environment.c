@@ -79,6 +79,10 @@ void conf__put_text(struct conf *conf, const struct conf_scope *scope, const cha
         conf_error(conf, origin, "value has a control character or is not UTF-8");
         return;
     }
+    if (scope->name != NULL && (!conf__is_name(key) || strcmp(key, "include") == 0)) {
+        conf_error(conf, origin, "no plugin has such an option; check its name");
+        return;
+    }
     if (is_list(scope, key)) {
         if (!conf__split(conf, text, origin, &entry))
             return;
