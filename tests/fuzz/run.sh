@@ -80,7 +80,8 @@ pack() {
 }
 
 # limit PID LOG: ends the target when it has had its time, and leaves that time in $seconds. The limit of
-# libFuzzer counts by the clock. The time begins when the inputs that exist have all been run.
+# libFuzzer counts by the clock, and is only the deadline of this wait.
+# The time begins when the inputs that exist have all been run.
 limit() {
     local stat ticks used began=
     ticks=$(getconf CLK_TCK)
@@ -105,6 +106,7 @@ run() {
     find "$work/findings" -name "$1-*" -exec mv -t "$work/$1" {} +
     [ ! -f "$dict" ] || args+=("-dict=$dict")
     "$build/tests/fuzz/fuzz_$1" -entropic_scale_per_exec_time=1 -timeout=60 -report_slow_units=60 \
+        -max_total_time=$((600 + 50 * time)) \
         -rss_limit_mb=1024 \
         -max_len="$(longest "$1")" -print_final_stats=1 -artifact_prefix="$work/findings/$1-" "${args[@]}" \
         "$work/$1" "$srcdir/tests/fuzz/corpus/$1" >"$log" 2>&1 </dev/null &
