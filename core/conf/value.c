@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/name.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
 #include "conf/units.h"
@@ -11,10 +12,8 @@
 
 bool conf__is_name(const char *text)
 {
-    size_t len = strlen(text);
-
-    return len > 0 && len <= NAME_MAX_LEN && text[0] != '.' && text[0] != '-' &&
-           strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == len;
+    return name_is_valid((struct dkv_slice){text, strlen(text)}, NAME_MAX_LEN) && text[0] != '.' &&
+           text[0] != '-';
 }
 
 const char *conf__near(struct conf *conf, const char *word, const char *const *words)
