@@ -3,9 +3,11 @@
  *
  * An input with a line feed is also sent to the API: method and target, headers, an empty line, the body.
  * Whatever it is, a client without the right neither sees nor changes a protected key, tokens or members. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "api_world.h"
 #include "base/assert.h"
@@ -39,7 +41,8 @@ static void check_decode(struct dkv_slice part)
 
 /* --- a whole request --- */
 
-#define SECRET "7c1f9e04b6d2a853"
+/* The protected value.  It is made from the input, so that no input has it: answers may quote the request. */
+static char secret[17];
 
 static void send_request(struct api_world *w, struct dkv_slice input, const char *token)
 {
@@ -78,16 +81,13 @@ static void add_protected(struct buf *to, const struct fake_store *store)
 static void check_without_right(struct api_world *w, struct dkv_slice input, const char *token)
 {
     struct buf before = {0}, after = {0};
-    uint64_t index = w->ask.store->index;
 
     add_protected(&before, w->ask.store);
     send_request(w, input, token);
     add_protected(&after, w->ask.store);
     dkv_assert(before.len == after.len && memcmp(before.data, after.data, after.len) == 0);
     dkv_assert(w->changes == 0);
-    /* A refusal, and the answer to a write, may quote the request. */
-    dkv_assert(w->status >= 400 || w->ask.store->index > index ||
-               memmem(w->body.data, w->body.len, SECRET, strlen(SECRET)) == NULL);
+    dkv_assert(memmem(w->answer.data, w->answer.len, secret, strlen(secret)) == NULL);
     buf_fini(&before);
     buf_fini(&after);
 }
@@ -97,7 +97,8 @@ static void check_request(struct dkv_slice input)
     struct api_world *w = api_world_new(true);
     json_t *made;
 
-    dkv_assert(ask_as_admin(w, "PUT", "/kv/b", SECRET) < 300);
+    snprintf(secret, sizeof(secret), "%016" PRIx64, (uint64_t)XXH3_64bits(input.data, input.len));
+    dkv_assert(ask_as_admin(w, "PUT", "/kv/b", secret) < 300);
     dkv_assert(ask_as_admin(w, "PUT", "/access/tokens/t",
                             "{\"rules\":[\"allow read a\",\"allow write a\",\"allow list a\"]}") <
                300);
