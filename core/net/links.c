@@ -21,8 +21,6 @@ struct peer {
     uint32_t verdict; /* of its last answer; NET_WELCOME: none, or it let this node in */
 };
 
-enum { LINKS_MAX = 2 * MEMBERS_MAX }; /* also to nodes that are no members yet, or no more */
-
 struct links {
     struct links_config config;
     struct inbound *inbound;

@@ -8,6 +8,8 @@
 #include "net/inbound.h"
 #include "net/link.h"
 
+enum { LINKS_MAX = 2 * MEMBERS_MAX }; /* also to nodes that are no members yet, or no more */
+
 struct links;
 
 struct links_config {
@@ -34,7 +36,7 @@ struct links_config {
 int links_open(const struct links_config *config, struct links **links_out, struct dkv_error *err);
 void links_close(struct links **links);
 
-/* other_address as in net/link.h. */
+/* There must be fewer than LINKS_MAX.  other_address as in net/link.h. */
 void links_add(struct links *links, uint64_t peer_id, const char *name, const char *address,
                const char *other_address);
 void links_move(struct links *links, uint64_t peer_id, const char *address); /* see link_move */

@@ -194,9 +194,13 @@ static bool parse_members(const char *text, struct replica_member kept_out[MEMBE
 bool identity_is_among(const struct identity *identity, const char *members)
 {
     struct replica_member *all = xcalloc(MEMBERS_MAX, sizeof(*all));
+    const struct replica_member *self = NULL;
     size_t count;
-    bool is_good = parse_members(members, all, &count) && strchr(members, '\n') == NULL &&
-                   find_name(all, count, identity->dir.node_name) != NULL;
+    bool is_good;
+
+    if (parse_members(members, all, &count) && strchr(members, '\n') == NULL)
+        self = find_name(all, count, identity->dir.node_name);
+    is_good = self != NULL && self->id == identity->self && count > 1;
 
     free(all);
     return is_good;

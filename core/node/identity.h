@@ -29,7 +29,8 @@ bool identity_is_valid(const char *name, const char *address);
 int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
                            const struct replica_member *members, size_t count);
 
-/* Of such a text from another node: it can be read, also from the file NODE, and names this node. */
+/* Of such a text from another node: it can be read, also from the file NODE, and names this node with its own
+ * id.  It also names another node, because who joins has no vote at first. */
 bool identity_is_among(const struct identity *identity, const char *members);
 
 /* After the data directory `path` has said who the members are, or that no cluster has this node: addresses of

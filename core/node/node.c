@@ -142,7 +142,7 @@ static int open_data(struct node *n)
     return status == DKV_OK ? DKV_OK : fail(n, status, &err);
 }
 
-static void configure_replica(const struct node *n, struct replica_config *c)
+void node__configure_replica(const struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
 
@@ -200,7 +200,7 @@ static int open_replica(struct node *n)
 
     n->is_held = !n->identity.dir.has_log && !n->identity.is_joining &&
                  n->identity.members_count > 1 && n->identity.dir.joined_index == 0;
-    configure_replica(n, &config);
+    node__configure_replica(n, &config);
     status = replica_open(&config, node__restore, &n->replica, &err);
     if (node__storage_is_gone(n, status, &err))
         return status;

@@ -34,7 +34,7 @@ static void join(struct node *n, const struct net_hello_answer *answer)
     struct datadir_identity *dir = &n->identity.dir;
     int status;
 
-    if (!identity_is_among(&n->identity, answer->members)) {
+    if (answer->members_index == 0 || !identity_is_among(&n->identity, answer->members)) {
         log_warn("node", "node.not_joined",
                  "a node has sent a list of members that this node cannot use, so it asks again; "
                  "check the addresses in GET /cluster/members",

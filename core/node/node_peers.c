@@ -74,13 +74,29 @@ static bool is_same_incarnation(const struct node *n, uint64_t id, uint64_t inca
     return known == NULL || known->incarnation == incarnation;
 }
 
+/* Its limits do not bind the cluster any more, and its place in the file PEERS is needed for others. */
+static void forget(struct node *n, uint64_t id)
+{
+    known_peers_forget(&n->known, id);
+    tell_known(n);
+    node__find_size_limits(n);
+}
+
+/* For a member that is new in the list.  If that is full, it has a former member. */
+static void make_room(struct node *n)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX && n->known.count == MEMBERS_MAX; i++) {
+        if (replica_member(n->replica, n->known.items[i].id) == NULL)
+            forget(n, n->known.items[i].id);
+    }
+}
+
 static void learn(struct node *n, const struct datadir_peer *peer)
 {
     const struct datadir_peer *known = known_peers_find(&n->known, peer->id);
     struct datadir_peer news = *peer;
-    bool is_news = known == NULL ? n->known.count < MEMBERS_MAX
-                                 : peer->key_max != 0 && (peer->key_max != known->key_max ||
-                                                          peer->value_max != known->value_max);
+    bool is_news = known == NULL || (peer->key_max != 0 && (peer->key_max != known->key_max ||
+                                                            peer->value_max != known->value_max));
 
     if (!is_news || peer->id == n->identity.self || replica_member(n->replica, peer->id) == NULL)
         return;
@@ -88,6 +104,8 @@ static void learn(struct node *n, const struct datadir_peer *peer)
         news.acked_term = known->acked_term;
         news.acked_log_term = known->acked_log_term;
         news.acked_index = known->acked_index;
+    } else {
+        make_room(n);
     }
     known_peers_put(&n->known, &news);
     tell_known(n);
@@ -221,7 +239,7 @@ static bool admits_stranger(const struct node *n, const struct net_hello *hello)
     bool can_call_back = links_has(n->links, hello->from) ||
                          (hello->peer[0] != '\0' && n->strangers_count < NODE_STRANGERS_MAX);
 
-    return can_call_back && hello->from != 0 && hello->from != n->identity.self &&
+    return can_call_back && hello->from != 0 &&
            replica_admits_stranger(n->replica, hello->from, hello->members_index) &&
            is_believed(n, hello);
 }
@@ -276,6 +294,9 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
         answer_out->verdict = NET_LATER;
     else if (hello->to != n->identity.self)
         refuse_wrong_node(n, hello, answer_out);
+    else if (hello->from == n->identity.self)
+        refuse_hello(answer_out, NET_UNKNOWN_NODE, "the caller says that it is node %s itself",
+                     us->node_name);
     else if (replica_was_removed(n->replica, hello->from, hello->members_index))
         refuse_hello(answer_out, NET_REMOVED, "node %s was removed from the cluster", hello->name);
     else if (replica_member(n->replica, hello->from) == NULL && !admits_stranger(n, hello))
@@ -409,20 +430,48 @@ static void review_strangers(struct node *n)
     }
 }
 
-/* Its limits do not bind the cluster any more, and its place in the file PEERS is needed for others. */
-static void forget(struct node *n, uint64_t id)
+/* A node that catches up can pass any number of members before they are settled.  All members, and the strangers
+ * that may call before the next turn, must still have room.  So must the leader, which is always kept. */
+enum { GUESTS_MAX = LINKS_MAX - MEMBERS_MAX - NODE_STRANGERS_MAX - 1 };
+
+static void close_guests(struct node *n)
 {
-    links_remove(n->links, id);
-    known_peers_forget(&n->known, id);
-    tell_known(n);
-    node__find_size_limits(n);
+    uint32_t guests = 0;
+    uint64_t id;
+
+    for (uint32_t i = 0; (id = links_peer_at(n->links, i)) != 0;) {
+        if (replica_member(n->replica, id) != NULL) {
+            i++;
+        } else if (replica_keeps_guest(n->replica, id) &&
+                   (id == replica_leader(n->replica) || guests++ < GUESTS_MAX)) {
+            n->has_guests = true;
+            i++;
+        } else {
+            links_remove(n->links, id); /* another one is at its place now */
+        }
+    }
+}
+
+/* Not only those that have a connection: after a start, the file PEERS can name others. */
+static void forget_former_members(struct node *n)
+{
+    for (uint32_t i = n->known.count; i > 0; i--) {
+        uint64_t id = n->known.items[i - 1].id;
+
+        if (replica_member(n->replica, id) != NULL)
+            continue;
+        if (replica_keeps_guest(n->replica, id) ||
+            replica_has_old_members(n->replica, n->identity.dir.joined_index))
+            n->has_guests = true;
+        else
+            forget(n, id);
+    }
 }
 
 void node__follow_members(struct node *n)
 {
     const struct replica_member *m;
     raft_index index;
-    uint64_t id;
 
     if (n->identity.is_joining)
         return;
@@ -438,16 +487,8 @@ void node__follow_members(struct node *n)
     n->members_version = replica_members_version(n->replica);
     n->has_guests = false;
     links_flush(n->links); /* who leaves may wait for an answer */
-    for (uint32_t i = 0; (id = links_peer_at(n->links, i)) != 0;) {
-        if (replica_member(n->replica, id) != NULL) {
-            i++;
-        } else if (replica_keeps_guest(n->replica, id)) {
-            n->has_guests = true;
-            i++;
-        } else {
-            forget(n, id); /* another one is at its place now */
-        }
-    }
+    close_guests(n);
+    forget_former_members(n);
     review_strangers(n);
     for (size_t i = 0; (m = replica_member_at(n->replica, i)) != NULL; i++) {
         if (links_has(n->links, m->id))

@@ -95,10 +95,10 @@ struct node {
 
     /* Where the content of the storage is damaged or gone, or the storage comes late, the node closes
      * everything and opens it anew, in the same process. */
-    atomic_int verdict;                     /* as kv_reader_open's; on any thread */
-    bool is_first;                          /* life of this process */
-    bool is_anew;                           /* what is stored is set aside when it is opened */
-    bool has_guests;                        /* connections to nodes that are no members here */
+    atomic_int verdict; /* as kv_reader_open's; on any thread */
+    bool is_first;      /* life of this process */
+    bool is_anew;       /* what is stored is set aside when it is opened */
+    bool has_guests;    /* nodes that are no members here are still called, or known */
     uint64_t strangers[NODE_STRANGERS_MAX]; /* those of them that this node has never known */
     uint32_t strangers_count;
     bool is_held;         /* no leader is elected yet */
@@ -117,6 +117,9 @@ struct node {
     bool rest_is_drained;
     int exit_code;
 };
+
+/* node.c */
+void node__configure_replica(const struct node *n, struct replica_config *config_out);
 
 /* node_loop.c */
 struct event_base *node__new_base(void); /* for one thread; cannot fail */

@@ -15,3 +15,8 @@ if HAVE_CMOCKA
 libdkvtest_a_SOURCES += tests/sim/replicas.c tests/sim/replicas.h tests/sim/replicas_clients.c tests/unit/raft/lone.c tests/unit/raft/lone.h \
     tests/unit/raft/vectors.c tests/unit/raft/vectors.h
 endif
+
+# Not in the library, because other tests need the real core/net.
+node_fixture = tests/unit/node/node_fixture.c tests/unit/node/node_fixture.h \
+    tests/unit/node/fake_net.c tests/unit/node/fake_net.h
+node_fixture_ldflags = $(AM_LDFLAGS) -Wl,--wrap=daemon_env_base,--wrap=datadir_fs

@@ -5,3 +5,9 @@ tests_unit_node_test_identity_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/node/test_daemon_env
 tests_unit_node_test_daemon_env_SOURCES = tests/unit/node/test_daemon_env.c
 tests_unit_node_test_daemon_env_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/node/test_peers
+tests_unit_node_test_peers_SOURCES = tests/unit/node/test_peers.c $(node_fixture)
+tests_unit_node_test_peers_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_node_test_peers_LDFLAGS = $(node_fixture_ldflags)
+tests_unit_node_test_peers_LDADD = $(UNIT_LIBS)

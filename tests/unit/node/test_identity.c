@@ -141,7 +141,7 @@ static void test_a_joiner_has_a_proper_name_and_address(void **state)
 
 static void test_a_joiner_takes_only_a_list_that_it_can_start_with(void **state)
 {
-    static const struct identity joiner = {.dir = {.node_name = "n4"}};
+    static const struct identity joiner = {.dir = {.node_name = "n4"}, .self = 0x7f};
 
     (void)state;
     assert_true(identity_is_among(&joiner, "n1=a:1, n4=d:4#7f"));
