@@ -1,7 +1,7 @@
 # With --with-fuzzer these are libFuzzer programs, for tests/fuzz/run.sh; without, `make check` replays
 # tests/fuzz/corpus/NAME through fuzz_NAME.
 fuzz_programs = tests/fuzz/fuzz_body tests/fuzz/fuzz_conf tests/fuzz/fuzz_connection \
-    tests/fuzz/fuzz_hello tests/fuzz/fuzz_http tests/fuzz/fuzz_peer tests/fuzz/fuzz_query \
+    tests/fuzz/fuzz_greeting tests/fuzz/fuzz_hello tests/fuzz/fuzz_http tests/fuzz/fuzz_peer tests/fuzz/fuzz_query \
     tests/fuzz/fuzz_raft tests/fuzz/fuzz_target tests/fuzz/fuzz_token tests/fuzz/fuzz_vote \
     tests/fuzz/fuzz_wal
 if HAVE_CMOCKA
@@ -34,6 +34,10 @@ tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_conf_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_connection_SOURCES = tests/fuzz/fuzz_connection.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_connection_LDADD = $(FUZZ_LIBS)
+tests_fuzz_fuzz_greeting_SOURCES = tests/fuzz/fuzz_greeting.c tests/fuzz/watch_log.h $(node_fixture) $(FUZZ_MAIN)
+tests_fuzz_fuzz_greeting_CPPFLAGS = $(fuzz_cppflags)
+tests_fuzz_fuzz_greeting_LDFLAGS = $(node_fixture_ldflags)
+tests_fuzz_fuzz_greeting_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_hello_SOURCES = tests/fuzz/fuzz_hello.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_hello_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_hello_LDADD = $(FUZZ_LIBS)
