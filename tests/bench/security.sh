@@ -15,7 +15,8 @@ Prints three tables for this machine, medians over the rounds:
   request has a token. Each figure is the ratio to the plain cluster, measured right before or after it, with
   64 connections that stay open, on loopback;
 - how much longer a good client waits while others only take the server's time;
-- whether 500 clients that connect over TLS at the same moment delay the leader's heartbeats.
+- whether 500 clients that connect over TLS at the same moment delay the leader's heartbeats; also if each
+  has sent one byte before.
 
   --rounds N    15; 7 for the second table, and 5 for the third, if that is less
   --seconds S   for each measurement (2)
@@ -158,6 +159,9 @@ for kind in ec rsa; do
         # shellcheck disable=SC2086
         "$LOAD" --json -d 3 --warmup 0 -c 500 --leader ${options[storm-$kind]} ${servers[storm-$kind]} >"$root/storm.json" ||
             give_up "500 clients connect"
+        for server in ${servers[storm-$kind]}; do
+            "$lib_builddir/tests/bench/slow_clients" --tls --burst 500 "${server##*:}" || give_up "500 clients are answered"
+        done
         after=$(term $certs "storm-$kind")
         storms=$((storms + 1))
         elections=$((elections + after - before))

@@ -20,13 +20,18 @@
 
 enum { TICK_MS = 10, TICKS_PER_BYTE = 100, HELLO_MAX = 4096 };
 
-enum kind { IDLE, HEADERS, BODY, HANDSHAKE, KINDS };
+enum kind { IDLE, HEADERS, BODY, HANDSHAKE, BURST, KINDS };
 
 static const char *const usage =
     "usage: slow_clients [--tls] [--idle N] [--headers N] [--body N] [--handshake N] PORT\n"
-    "  on loopback; prints \"ready\" when each has begun\n";
+    "       slow_clients --tls --burst N PORT\n"
+    "  on loopback; prints \"ready\" when each has begun\n"
+    "  --burst: all send one byte of the handshake, then all the rest of its first message; ends "
+    "when\n"
+    "  all have an answer\n";
 
-static const char *const options[KINDS] = {"--idle", "--headers", "--body", "--handshake"};
+static const char *const options[KINDS] = {"--idle", "--headers", "--body", "--handshake",
+                                           "--burst"};
 static const char request[] = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
 static const char headers[] = "GET /kv/slow HTTP/1.1\r\nHost: localhost\r\nX-Long: ";
 static const char before_body[] =
@@ -34,7 +39,7 @@ static const char before_body[] =
 
 struct client {
     enum kind kind;
-    struct wire wire; /* of a HANDSHAKE the socket alone is used */
+    struct wire wire; /* of a HANDSHAKE or BURST the socket alone is used */
     size_t sent;
 };
 
@@ -74,7 +79,7 @@ static void begin(struct client *client)
     if (fd < 0 || connect(fd, (struct sockaddr *)&server, sizeof(server)) != 0)
         die("connect");
     client->sent = 0;
-    client->wire = client->kind == HANDSHAKE ? (struct wire){.fd = fd} : wire_open(fd);
+    client->wire = client->kind >= HANDSHAKE ? (struct wire){.fd = fd} : wire_open(fd);
 }
 
 static char next_byte(const struct client *client)
@@ -128,6 +133,27 @@ static void start_all(struct client *clients, size_t count)
     fflush(stdout);
 }
 
+/* Who only counts new connections does not see this work coming. */
+static int burst(struct client *clients, size_t count)
+{
+    char byte;
+
+    for (size_t i = 0; i < count; i++) {
+        begin(&clients[i]);
+        if (write(clients[i].wire.fd, hello, 1) != 1)
+            die("write");
+    }
+    (void)poll(NULL, 0, 500); /* a server that is slower has it easier */
+    for (size_t i = 0; i < count; i++)
+        if (write(clients[i].wire.fd, hello + 1, hello_len - 1) < 0)
+            die("write");
+    for (size_t i = 0; i < count; i++)
+        if (read(clients[i].wire.fd, &byte, 1) != 1)
+            die("a client gets no answer");
+    free(clients);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     struct rlimit files;
@@ -148,7 +174,8 @@ int main(int argc, char **argv)
         counts[kind] = strtoul(*argv, NULL, 10);
         count += counts[kind];
     }
-    if (argc != 1 || count == 0 || (counts[HANDSHAKE] > 0 && !tls)) {
+    if (argc != 1 || count == 0 || (counts[HANDSHAKE] + counts[BURST] > 0 && !tls) ||
+        (counts[BURST] != 0 && counts[BURST] != count)) {
         fputs(usage, stderr);
         return 64;
     }
@@ -161,12 +188,14 @@ int main(int argc, char **argv)
     }
     if (tls && wire_use_tls(NULL) != 0)
         return 1;
-    if (counts[HANDSHAKE] > 0)
+    if (counts[HANDSHAKE] + counts[BURST] > 0)
         learn_hello();
     clients = xcalloc(count, sizeof(*clients));
     for (kind = 0; kind < KINDS; kind++)
         for (size_t i = 0; i < counts[kind]; i++)
             clients[at++].kind = (enum kind)kind;
+    if (counts[BURST] > 0)
+        return burst(clients, count);
     start_all(clients, count);
     for (size_t tick = 0;; tick++) {
         (void)poll(NULL, 0, TICK_MS);

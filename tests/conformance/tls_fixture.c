@@ -211,8 +211,24 @@ static SSL_CTX *context_of(const struct stranger *s)
         (void)snprintf(name, sizeof(name), "%s.key", s->cert);
         MUST(SSL_CTX_use_PrivateKey_file(context, tls_path(name), SSL_FILETYPE_PEM) == 1);
     }
+    for (unsigned i = 0; i < s->copies; i++)
+        MUST(SSL_CTX_add1_chain_cert(context, SSL_CTX_get0_certificate(context)) == 1);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, take_anybody);
     return context;
+}
+
+/* In one piece, because a socket takes only a few hundred small ones. */
+static void send_tiny_records(SSL *ssl, unsigned count)
+{
+    BIO *gathered = BIO_new(BIO_s_mem());
+    char *bytes;
+    long len;
+
+    SSL_set0_wbio(ssl, gathered);
+    for (unsigned i = 0; i < count; i++)
+        MUST(SSL_write(ssl, "xy", 2) == 2);
+    len = BIO_get_mem_data(gathered, &bytes);
+    MUST(send(SSL_get_rfd(ssl), bytes, (size_t)len, MSG_NOSIGNAL) == len);
 }
 
 static bool shake_hands(const struct stranger *s, SSL *ssl)
@@ -221,6 +237,8 @@ static bool shake_hands(const struct stranger *s, SSL *ssl)
         return false;
     for (unsigned i = 0; i < s->new_keys; i++)
         MUST(SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1 && SSL_do_handshake(ssl) == 1);
+    if (s->tiny_records > 0)
+        send_tiny_records(ssl, s->tiny_records);
     return true;
 }
 
@@ -252,4 +270,33 @@ bool stranger_greets(const struct stranger *s, int fd, struct event_base *base, 
     SSL_CTX_free(context);
     (void)close(fd);
     return is_complete;
+}
+
+/* OpenSSL announces early data only with a ticket.  So an empty extension of its hello gets that number. */
+static void announce_early_data(unsigned char *hello, size_t len)
+{
+    static const unsigned char empty[] = {0, TLSEXT_TYPE_encrypt_then_mac, 0, 0};
+    size_t at = len - sizeof(empty);
+
+    while (memcmp(hello + at, empty, sizeof(empty)) != 0)
+        MUST(at-- > 0);
+    hello[at + 1] = TLSEXT_TYPE_early_data;
+}
+
+size_t stranger_hello(bool has_early_data, unsigned char hello_out[HELLO_MAX])
+{
+    SSL_CTX *context = context_of(&(struct stranger){.cert = NULL});
+    SSL *ssl = SSL_new(context);
+    int len;
+
+    MUST(SSL_set1_groups_list(ssl, "X25519") == 1);
+    SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    (void)SSL_connect(ssl);
+    len = BIO_read(SSL_get_wbio(ssl), hello_out, HELLO_MAX);
+    MUST(len > 0);
+    if (has_early_data)
+        announce_early_data(hello_out, (size_t)len);
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    return (size_t)len;
 }

@@ -29,16 +29,22 @@ void tls_revoke(const char *ca, const char *name, const char *revoked);
 struct stranger {
     const char *cert; /* a NAME, or NULL: shows none */
     bool is_server;
-    int version_max;      /* TLS1_2_VERSION, ...; 0: the newest */
-    const char *ciphers;  /* of TLS 1.2, or NULL */
-    const char *protocol; /* ALPN, or NULL */
-    const char *bytes;    /* sends these instead of a handshake */
-    unsigned new_keys;    /* takes new ones so often as soon as it has some */
+    int version_max;       /* TLS1_2_VERSION, ...; 0: the newest */
+    const char *ciphers;   /* of TLS 1.2, or NULL */
+    const char *protocol;  /* ALPN, or NULL */
+    const char *bytes;     /* sends these instead of a handshake */
+    unsigned new_keys;     /* takes new ones so often as soon as it has some */
+    unsigned tiny_records; /* sends so many of two bytes then */
+    unsigned copies;       /* shows its certificate so many times more */
 };
 
 /* Handshake over fd, which it takes, while the loop runs; goes on until *is_over or a limit.  True if the
  * stranger's side was completed. */
 bool stranger_greets(const struct stranger *stranger, int fd, struct event_base *base,
                      const bool *is_over);
+
+/* The first bytes of a client, which may announce early data.  Answers how many they are. */
+enum { HELLO_MAX = 4096 };
+size_t stranger_hello(bool has_early_data, unsigned char hello_out[HELLO_MAX]);
 
 #endif

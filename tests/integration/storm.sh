@@ -1,6 +1,9 @@
 #!/bin/bash
 # After a break of the network many clients may come back at the same moment. The leader serves 500 new ones over
 # HTTPS, and its heartbeats are on time meanwhile: it still leads in the same term.
+#
+# On a busy machine only a long time-out of elections is safe, so this test does not show that handshakes are paced.
+# tests/conformance/test_tls_running.c shows that without a clock, and tests/bench/security.sh with 100 ms.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
@@ -10,9 +13,9 @@ CLIENTS=500
 
 # Ten times the default, for machines that are busy with other things.
 cluster_new 3 memory '[raft]' 'election_timeout = 5s'
-export DKV_RAFT_DISK_STALL_TIMEOUT=1m DKV_HTTP_REQUEST_TIMEOUT=1m
+export DKV_RAFT_DISK_STALL_TIMEOUT=1m DKV_HTTP_REQUEST_TIMEOUT=1m DKV_HTTP_HEADER_TIMEOUT=2m
 certs=$work/certs
-"$lib_srcdir/scripts/make-certs" "$certs" n1 n2 n3 >"$work/made" 2>&1 || give_up "the certificates are made"
+"$lib_srcdir/scripts/make-certs" --rsa "$certs" n1 n2 n3 >"$work/made" 2>&1 || give_up "the certificates are made"
 servers=()
 for i in 1 2 3; do
     printf '%s\n' '[transport]' 'plugin = tls' '[transport "tls"]' "cert = $certs/n$i.pem" "key = $certs/n$i.key" \
@@ -41,5 +44,7 @@ storm() {
 # A machine that is busy with other things may stand still for seconds, but not each time.
 storms() { storm 2 || storm 10 || storm 30; }
 check "$CLIENTS clients at once are served, and the leader stays in its place" storms
+check "$CLIENTS handshakes that wait for their turn are all answered" \
+    "$lib_builddir/tests/bench/slow_clients" --tls --burst "$CLIENTS" "${http[1]##*:}"
 for i in 1 2 3; do node_stop "$i" || not_ok "node $i stops in good order"; done
 finish

@@ -3,6 +3,7 @@ tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
     plugins/transport/tls/files.c plugins/transport/tls/files.h \
     plugins/transport/tls/identity.c plugins/transport/tls/identity.h \
     plugins/transport/tls/keyring.c plugins/transport/tls/keyring.h \
+    plugins/transport/tls/pace.c plugins/transport/tls/pace.h \
     plugins/transport/tls/stream.c plugins/transport/tls/stream.h \
     plugins/transport/tls/verify.c plugins/transport/tls/verify.h plugins/common/socket.h
 tls_libs = -levent_openssl $(OPENSSL_LIBS) $(LIBEVENT_LIBS) -lpthread
@@ -19,11 +20,15 @@ endif
 
 if PLUGIN_TRANSPORT_TLS
 if HAVE_CMOCKA
-check_PROGRAMS += tests/conformance/test_tls
-tests_conformance_test_tls_SOURCES = tests/conformance/test_tls.c tests/conformance/tls_fixture.c \
-    tests/conformance/tls_fixture.h $(tls_sources)
-tests_conformance_test_tls_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins $(OPENSSL_CFLAGS) \
-    $(CMOCKA_CFLAGS)
+tls_test_sources = tests/conformance/tls_fixture.c tests/conformance/tls_fixture.h \
+    tests/conformance/tls_meeting.c tests/conformance/tls_meeting.h $(tls_sources)
+tls_test_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS)
+check_PROGRAMS += tests/conformance/test_tls tests/conformance/test_tls_running
+tests_conformance_test_tls_SOURCES = tests/conformance/test_tls.c $(tls_test_sources)
+tests_conformance_test_tls_CPPFLAGS = $(tls_test_cppflags)
 tests_conformance_test_tls_LDADD = $(tls_libs) $(CMOCKA_LIBS)
+tests_conformance_test_tls_running_SOURCES = tests/conformance/test_tls_running.c $(tls_test_sources)
+tests_conformance_test_tls_running_CPPFLAGS = $(tls_test_cppflags)
+tests_conformance_test_tls_running_LDADD = $(tls_libs) $(CMOCKA_LIBS)
 endif
 endif

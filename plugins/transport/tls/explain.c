@@ -32,6 +32,9 @@ static const struct {
     {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "the peer showed no certificate, and must have one"},
     {SSL_R_NO_APPLICATION_PROTOCOL, "the peer wants another protocol: nodes connect to "
                                     "peer.listen, clients to http.listen"},
+    {SSL_R_EXCESSIVE_MESSAGE_SIZE,
+     "the peer sends too much; its certificates may have 16 KiB together"},
+    {SSL_R_TOO_MUCH_EARLY_DATA, "the peer sends early data (0-RTT), which is not allowed here"},
     {SSL_R_UNEXPECTED_EOF_WHILE_READING, "the peer closed the connection during the handshake"},
 };
 

@@ -11,6 +11,8 @@
 #include "verify.h"
 
 enum { SECURITY_BITS_MIN = 112 }; /* RSA with 2048 bits */
+/* All certificates that a peer shows are decoded before the first is checked.  OpenSSL would take 500. */
+enum { CHAIN_BYTES_MAX = 16 << 10 };
 
 static const char tls13_suites[] =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
@@ -105,6 +107,9 @@ static bool set_protocol(SSL_CTX *context, int role)
     else if (SSL_CTX_set_alpn_protos(context, protocol, len) != 0)
         return false;
     SSL_CTX_set_security_level(context, 2);
+    (void)SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
+    /* Else OpenSSL skips early data up to a number of bytes, which empty records never reach. */
+    (void)SSL_CTX_set_recv_max_early_data(context, 0);
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                            SSL_OP_CIPHER_SERVER_PREFERENCE |
                                            SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);

@@ -12,10 +12,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "pace.h"
+
 enum {
     RECORD_BYTES = 16384, /* the most that one record of TLS holds */
     FIRST_READ_BYTES = 4096,
     TURN_BYTES = 256 * 1024, /* of one connection, before others have their turn */
+    TURN_RECORDS = 64,       /* likewise; those that have been read ahead come on top */
+    FREE_RECORDS = 16,       /* in one turn, however little they bring; and one more for: */
+    RECORD_BYTES_USUAL = 256,
     ASIDES_MAX = 100 /* in one turn; new keys take two or three, and are needed once in gigabytes */
 };
 
@@ -105,6 +110,45 @@ static void drop_input(const struct conn *conn)
         continue;
 }
 
+/* --- one connection does not take a whole turn --- */
+
+static void begin_turn(struct conn *conn)
+{
+    conn->asides = conn->records = 0;
+    ERR_clear_error();
+}
+
+/* OpenSSL goes on reading inside one call as long as records come that it skips.  So the socket seems to be empty
+ * after a while.  It is still readable in the next turn. */
+static long on_socket_call(BIO *bio, int call, const char *bytes, size_t len, int number,
+                           long large_number, int result, size_t *processed)
+{
+    const struct conn *conn = (void *)BIO_get_callback_arg(bio);
+
+    (void)bytes;
+    (void)len;
+    (void)number;
+    (void)large_number;
+    (void)processed;
+    if (call != BIO_CB_READ || conn->records < TURN_RECORDS)
+        return result;
+    BIO_clear_retry_flags(bio);
+    BIO_set_retry_read(bio);
+    return -1;
+}
+
+static void on_message(int is_sent, int version, int type, const void *bytes, size_t len, SSL *ssl,
+                       void *arg)
+{
+    struct conn *conn = arg;
+
+    (void)version;
+    (void)bytes;
+    (void)len;
+    (void)ssl;
+    conn->records += !is_sent && type == SSL3_RT_HEADER;
+}
+
 /* --- the handshake --- */
 
 static void open_stream(struct conn *conn)
@@ -126,13 +170,26 @@ static void open_stream(struct conn *conn)
     bufferevent_trigger_event(bev, BEV_EVENT_CONNECTED, 0);
 }
 
+static bool is_accepted(int role)
+{
+    return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
+}
+
+/* The caller decides which step of a handshake is the one that costs, so each step is paced. */
 static void greet(struct conn *conn)
 {
+    enum pace_kind kind =
+        conn->role == DKV_ROLE_PEER_SERVER ? PACE_NODE_HANDSHAKES : PACE_CLIENT_HANDSHAKES;
+    uint64_t began_us = 0;
     int result;
 
-    ERR_clear_error();
+    if (is_accepted(conn->role) && !pace_allows(kind, &began_us))
+        return;
+    begin_turn(conn);
     errno = 0;
     result = SSL_do_handshake(conn->ssl);
+    if (is_accepted(conn->role))
+        pace_charge(kind, began_us);
     if (result == 1) {
         open_stream(conn);
     } else if (note_failure(conn, result)) {
@@ -190,12 +247,14 @@ static void read_input(struct conn *conn)
     struct bufferevent *bev = conn->bev;
     struct evbuffer *input = bufferevent_get_input(bev);
     size_t room = room_for_input(bev), sum = 0;
-    bool has_failed = false;
+    bool has_failed = false, is_paced = conn->role == DKV_ROLE_HTTP_SERVER;
+    uint64_t began_us = 0;
     int got;
 
+    if (is_paced && !pace_allows(PACE_CLIENT_RECORDS, &began_us))
+        return;
     conn->read_waits = false;
-    conn->asides = 0;
-    ERR_clear_error();
+    begin_turn(conn);
     do {
         if (sum >= room)
             SSL_set_read_ahead(conn->ssl, 0);
@@ -206,6 +265,8 @@ static void read_input(struct conn *conn)
     SSL_set_read_ahead(conn->ssl, 1);
     if (got <= 0)
         has_failed = note_failure(conn, got);
+    if (is_paced && (conn->asides > 0 || conn->records > FREE_RECORDS + sum / RECORD_BYTES_USUAL))
+        pace_charge(PACE_CLIENT_RECORDS, began_us);
     if (sum > 0)
         bufferevent_trigger(bev, EV_READ, 0);
     if (has_failed && conn->ssl_error == SSL_ERROR_ZERO_RETURN && conn->why[0] == '\0') {
@@ -347,6 +408,8 @@ static void take_events(struct conn *conn, evutil_socket_t fd)
     bool writes = event_pending(&bev->ev_write, EV_WRITE, NULL) != 0;
 
     conn->is_ours = true;
+    BIO_set_callback_arg(SSL_get_rbio(conn->ssl), (void *)conn);
+    BIO_set_callback_ex(SSL_get_rbio(conn->ssl), on_socket_call);
     (void)event_del(&bev->ev_read);
     (void)event_del(&bev->ev_write);
     (void)event_assign(&bev->ev_read, bev->ev_base, fd, EV_READ | EV_PERSIST | EV_FINALIZE,
@@ -406,13 +469,15 @@ static SSL *make_ssl(struct keyring *keyring, int role, const char *peer_name)
     conn->keyring = keyring_ref(keyring);
     conn->role = role;
     SSL_set_info_callback(ssl, on_info);
+    SSL_set_msg_callback(ssl, on_message);
+    (void)SSL_set_msg_callback_arg(ssl, conn);
     return ssl;
 }
 
 struct conn *conn_new(struct keyring *keyring, struct event_base *base, evutil_socket_t fd,
                       int role, const char *peer_name)
 {
-    bool is_server = role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
+    bool is_server = is_accepted(role);
     SSL *ssl = make_ssl(keyring, role, peer_name);
     struct conn *conn;
     struct bufferevent *bev;

@@ -23,7 +23,10 @@ struct conn {
     bool is_ours;    /* the events of the bufferevent call us */
     bool must_write; /* somebody has flushed before the handshake was over */
     bool read_waits; /* reading goes on when something can be written */
-    unsigned asides; /* steps of TLS itself since reading began: new keys, alerts */
+
+    /* Since the socket was last found readable. */
+    unsigned asides; /* steps of TLS itself: new keys, alerts */
+    unsigned records;
 
     /* Of the failure, for explain(). */
     char why[200]; /* what is wrong with the peer's certificate, or with what it does */
