@@ -99,17 +99,53 @@ static void test_a_key_that_others_can_read_is_refused(void **state)
     assert_int_equal(chmod(options.key, 0600), 0);
 }
 
-static void test_the_log_says_when_a_certificate_expires_soon(void **state)
-{
-    struct tls_options options = options_of("rsa");
-    struct dkv_transport *transport;
+enum { DAY_S = 24 * 3600 };
 
-    (void)state;
+/* Opens with a certificate and a CA that are valid for so many days. */
+static struct dkv_transport *open_for_days(long own, long ca)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+    uintmax_t end = (uintmax_t)(time(NULL) + (own < ca ? own : ca) * DAY_S);
+
+    tls_make(&(struct recipe){.name = "long-ca", .is_ca = true, .until_s = ca * DAY_S});
+    tls_make(&(struct recipe){
+        .name = "long", .ca = "long-ca", .san = NODE("n1"), .until_s = own * DAY_S});
+    options = options_of("long");
+    options.ca = tls_path("long-ca.pem");
     logged[0] = '\0';
     transport = open_transport(&options);
+    assert_in_range(transport->ops->expires(transport), end, end + 3600);
+    return transport;
+}
+
+static void test_the_log_says_when_a_certificate_expires_soon(void **state)
+{
+    (void)state;
+    dkv_plugin.ops.transport->close(open_for_days(15, 16));
+    assert_string_equal(logged, "");
+    dkv_plugin.ops.transport->close(open_for_days(13, 16));
     expect_text(logged, "the certificate of this node expires on 20");
-    assert_in_range(transport->ops->expires(transport), (uintmax_t)time(NULL) + 3000,
-                    (uintmax_t)time(NULL) + 3600);
+    dkv_plugin.ops.transport->close(open_for_days(365, 13));
+    expect_text(logged, "the certificate of a CA above this node expires on 20");
+}
+
+/* The daemon asks every few seconds whether the files have changed. */
+static void test_a_node_without_connections_warns_each_day(void **state)
+{
+    struct dkv_transport *transport = open_for_days(13, 16);
+    struct tls_options options = options_of("long");
+    struct dkv_transport_args args = args_of(&options);
+    struct dkv_error err = {0};
+
+    (void)state;
+    options.ca = tls_path("long-ca.pem");
+    logged[0] = '\0';
+    assert_int_equal(transport->ops->reload(transport, &args, &err), DKV_OK);
+    assert_string_equal(logged, "");
+    clock_ahead_ms += DAY_S * 1000u;
+    assert_int_equal(transport->ops->reload(transport, &args, &err), DKV_OK);
+    expect_text(logged, "the certificate of this node expires on 20");
     transport->ops->close(transport);
 }
 
@@ -128,6 +164,8 @@ static void test_only_nodes_come_in_on_the_port_of_nodes(void **state)
         {{.cert = "revoked"}, "was revoked"},
         {{.cert = "cluster"}, "of cluster \"prod\", this is \"dkv\""},
         {{.cert = "two"}, "has 2 dkv:// URIs"},
+        {{.cert = "spiffe"}, "has 2 URIs"},
+        {{.cert = "dns-client"}, "is not made for a node"},
         {{.cert = "alice"}, "is for client alice, not for a node"},
         {{.cert = "weak"}, "too weak"},
         {{.cert = "n2", .copies = 100}, "its certificates may have 16 KiB together"},
@@ -177,6 +215,7 @@ static void test_a_node_connects_only_to_whom_it_means(void **state)
         const char *wanted;
     } bad[] = {
         {{.cert = "n1", .is_server = true}, "is for \"n1\", not for \"n2\""},
+        {{.cert = "dns-server", .is_server = true}, "is not made for a node"},
         {{.cert = "foreign", .is_server = true}, "not signed by a CA"},
         {{.cert = "cluster", .is_server = true}, "of cluster \"prod\""},
         {{.cert = "n2", .is_server = true, .version_max = TLS1_2_VERSION}, "version"},
@@ -238,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_a_start_with_bad_files_is_refused),
         cmocka_unit_test(test_a_key_that_others_can_read_is_refused),
         cmocka_unit_test(test_the_log_says_when_a_certificate_expires_soon),
+        cmocka_unit_test(test_a_node_without_connections_warns_each_day),
         cmocka_unit_test(test_only_nodes_come_in_on_the_port_of_nodes),
         cmocka_unit_test(test_who_leaves_before_the_handshake_is_told_apart),
         cmocka_unit_test(test_a_node_connects_only_to_whom_it_means),

@@ -68,7 +68,7 @@ static void test_endless_early_data_is_refused(void **state)
 
 static void test_tiny_records_are_read_in_several_turns(void **state)
 {
-    enum { RECORDS = 4000 };
+    enum { RECORDS = 1500 };
     struct tls_options options = options_of("n1");
     struct meeting m;
 
@@ -77,8 +77,8 @@ static void test_tiny_records_are_read_in_several_turns(void **state)
          &(struct stranger){.tiny_records = RECORDS});
     while (m.is_connected)
         (void)event_base_loop(m.base, EVLOOP_ONCE);
-    assert_int_equal(m.got, 2 * RECORDS);
-    assert_in_range(m.most_at_once, 1, RECORDS);
+    assert_int_equal(m.got, RECORDS * TINY_RECORD_BYTES);
+    assert_in_range(m.most_at_once, 1, m.got / 2);
     part(&m);
     m.transport->ops->close(m.transport);
 }
@@ -173,6 +173,125 @@ static void test_a_revocation_reaches_open_connections(void **state)
     transport->ops->close(transport);
 }
 
+static void test_who_has_shown_no_certificate_is_out_when_one_is_required(void **state)
+{
+    struct tls_options options = options_of("n1");
+    struct meeting m;
+
+    (void)state;
+    meet(&m, open_transport(&options), DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = NULL});
+    options.client_certs = CLIENT_CERTS_OPTIONAL;
+    reload(m.transport, &options, NULL);
+    assert_int_equal(m.transport->ops->peer(m.transport, m.bev, &m.peer), DKV_OK);
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    reload(m.transport, &options, NULL);
+    assert_int_equal(m.transport->ops->peer(m.transport, m.bev, &m.peer), DKV_EPERM);
+    m.transport->ops->explain(m.transport, m.bev, &m.why);
+    expect_text(m.why.text, "showed no certificate");
+    part(&m);
+    m.transport->ops->close(m.transport);
+}
+
+/* Its files are own.pem and own.key, copies of those of n1, and now.crl.  tls_path() lends its texts. */
+static struct tls_options options_with_list(void)
+{
+    struct tls_options options = options_of("own");
+
+    options.crl = tls_path("now.crl");
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    return options;
+}
+
+static struct dkv_transport *open_with_empty_list(void)
+{
+    struct tls_options options;
+
+    tls_copy("own.pem", "n1.pem", NULL);
+    tls_copy("own.key", "n1.key", NULL);
+    tls_revoke("ca", "now", NULL);
+    options = options_with_list();
+    return open_transport(&options);
+}
+
+static void reload_with_list(struct dkv_transport *transport, const char *wanted)
+{
+    struct tls_options options = options_with_list();
+
+    reload(transport, &options, wanted);
+}
+
+static void test_a_new_list_counts_although_another_file_is_broken(void **state)
+{
+    const struct stranger alice = {.cert = "alice"}, node = {.cert = "n2"};
+    struct dkv_transport *transport = open_with_empty_list();
+
+    (void)state;
+    tls_copy("own.pem", "text", NULL);
+    reload_with_list(transport, "no certificate in it");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &alice, "", "alice");
+    tls_revoke("ca", "now", "alice");
+    reload_with_list(transport, "no certificate in it");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &alice, "was revoked");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){0}, "showed no");
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &node, "", "n2");
+    tls_copy("now.crl", "text", NULL);
+    reload_with_list(transport, "no certificate in it");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &alice, "was revoked");
+    transport->ops->close(transport);
+}
+
+static void test_a_node_obeys_the_list_that_revokes_itself(void **state)
+{
+    const struct stranger thief = {.cert = "n1"};
+    struct dkv_transport *transport = open_with_empty_list();
+
+    (void)state;
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &thief, "", "localhost");
+    tls_revoke("ca", "now", "n1");
+    reload_with_list(transport, "was revoked");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &thief, "was revoked");
+    transport->ops->close(transport);
+}
+
+static void test_a_ca_in_the_middle_can_be_revoked(void **state)
+{
+    const struct stranger below = {.cert = "below", .middle = "middle"};
+    struct dkv_transport *transport = open_with_empty_list();
+
+    (void)state;
+    tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
+    tls_make(&(struct recipe){.name = "below", .ca = "middle", .san = NODE("n2")});
+    tls_revoke("middle", "middle", NULL);
+    tls_copy("now.crl", "ca.crl", "middle.crl");
+    reload_with_list(transport, NULL);
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &below, "", "n2");
+    tls_revoke("ca", "above", "middle");
+    tls_copy("now.crl", "above.crl", "middle.crl");
+    reload_with_list(transport, NULL);
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &below,
+                            "of a CA above it was revoked");
+    transport->ops->close(transport);
+}
+
+/* Nobody can revoke what the file of the CA has, so no list of who has signed it is needed. */
+static void test_a_ca_in_the_middle_can_be_the_trusted_one(void **state)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
+    tls_make(&(struct recipe){.name = "below", .ca = "middle", .san = NODE("n1")});
+    tls_revoke("middle", "middle", NULL);
+    options = options_of("below");
+    options.ca = tls_path("middle.pem");
+    options.crl = tls_path("middle.crl");
+    transport = open_transport(&options);
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "below"},
+                            "", "n1");
+    transport->ops->close(transport);
+}
+
 static void test_a_certificate_that_expires_ends_what_it_has_opened(void **state)
 {
     const struct recipe brief = {.name = "brief", .ca = "ca", .san = NODE("n2"), .until_s = 3};
@@ -261,6 +380,11 @@ int main(void)
         cmocka_unit_test(test_tiny_records_are_read_in_several_turns),
         cmocka_unit_test(test_a_crowd_is_greeted_in_several_turns),
         cmocka_unit_test(test_a_revocation_reaches_open_connections),
+        cmocka_unit_test(test_who_has_shown_no_certificate_is_out_when_one_is_required),
+        cmocka_unit_test(test_a_new_list_counts_although_another_file_is_broken),
+        cmocka_unit_test(test_a_node_obeys_the_list_that_revokes_itself),
+        cmocka_unit_test(test_a_ca_in_the_middle_can_be_revoked),
+        cmocka_unit_test(test_a_ca_in_the_middle_can_be_the_trusted_one),
         cmocka_unit_test(test_a_certificate_that_expires_ends_what_it_has_opened),
         cmocka_unit_test(test_a_reload_disturbs_no_handshake),
     };

@@ -181,6 +181,28 @@ void tls_revoke(const char *ca, const char *name, const char *revoked)
     EVP_PKEY_free(key);
 }
 
+static void add_file(FILE *to, const char *name)
+{
+    FILE *from = open_named(name, "", "r");
+    int byte;
+
+    while ((byte = getc(from)) != EOF)
+        (void)putc(byte, to);
+    (void)fclose(from);
+}
+
+/* As an operator does it, with a new file: the time of a change may be too coarse to tell. */
+void tls_copy(const char *to, const char *first, const char *second)
+{
+    FILE *file = open_named("copy", "", "w");
+
+    MUST(fchmod(fileno(file), 0600) == 0);
+    add_file(file, first);
+    if (second != NULL)
+        add_file(file, second);
+    MUST(fclose(file) == 0 && rename(tls_path("copy"), tls_path(to)) == 0);
+}
+
 /* --- the stranger --- */
 
 static int take_anybody(int is_good, X509_STORE_CTX *context)
@@ -211,6 +233,8 @@ static SSL_CTX *context_of(const struct stranger *s)
         (void)snprintf(name, sizeof(name), "%s.key", s->cert);
         MUST(SSL_CTX_use_PrivateKey_file(context, tls_path(name), SSL_FILETYPE_PEM) == 1);
     }
+    if (s->middle != NULL)
+        MUST(SSL_CTX_add0_chain_cert(context, read_cert(s->middle)) == 1);
     for (unsigned i = 0; i < s->copies; i++)
         MUST(SSL_CTX_add1_chain_cert(context, SSL_CTX_get0_certificate(context)) == 1);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, take_anybody);
@@ -220,13 +244,14 @@ static SSL_CTX *context_of(const struct stranger *s)
 /* In one piece, because a socket takes only a few hundred small ones. */
 static void send_tiny_records(SSL *ssl, unsigned count)
 {
+    static const char data[TINY_RECORD_BYTES];
     BIO *gathered = BIO_new(BIO_s_mem());
     char *bytes;
     long len;
 
     SSL_set0_wbio(ssl, gathered);
     for (unsigned i = 0; i < count; i++)
-        MUST(SSL_write(ssl, "xy", 2) == 2);
+        MUST(SSL_write(ssl, data, sizeof(data)) == sizeof(data));
     len = BIO_get_mem_data(gathered, &bytes);
     MUST(send(SSL_get_rfd(ssl), bytes, (size_t)len, MSG_NOSIGNAL) == len);
 }

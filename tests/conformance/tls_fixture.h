@@ -25,6 +25,12 @@ void tls_make(const struct recipe *recipe);
 /* Writes DIR/NAME.crl of the CA: the certificate `revoked` (a NAME, or NULL) is on it. */
 void tls_revoke(const char *ca, const char *name, const char *revoked);
 
+/* Writes the file DIR/TO: what is in DIR/FIRST, and in DIR/SECOND unless that is NULL. */
+void tls_copy(const char *to, const char *first, const char *second);
+
+/* With this size each read of OpenSSL 3.0 ends inside the header of a record, and so the next read follows at once. */
+enum { TINY_RECORD_BYTES = 43 };
+
 /* The other end of a connection. */
 struct stranger {
     const char *cert; /* a NAME, or NULL: shows none */
@@ -34,7 +40,8 @@ struct stranger {
     const char *protocol;  /* ALPN, or NULL */
     const char *bytes;     /* sends these instead of a handshake */
     unsigned new_keys;     /* takes new ones so often as soon as it has some */
-    unsigned tiny_records; /* sends so many of two bytes then */
+    unsigned tiny_records; /* sends so many then */
+    const char *middle;    /* the NAME of a CA whose certificate it shows too, or NULL */
     unsigned copies;       /* shows its certificate so many times more */
 };
 

@@ -24,6 +24,9 @@ static const struct recipe recipes[] = {
     {.name = "foreign", .ca = "other-ca", .san = NODE("n1")},
     {.name = "cluster", .ca = "ca", .san = "URI:dkv://prod/node/n1"},
     {.name = "two", .ca = "ca", .san = NODE("n1") "," NODE("n2")},
+    {.name = "spiffe", .ca = "ca", .san = NODE("n1") ",URI:spiffe://example/n1"},
+    {.name = "dns-client", .ca = "ca", .san = "DNS:n2", .usage = "clientAuth"},
+    {.name = "dns-server", .ca = "ca", .san = "DNS:n2", .usage = "serverAuth"},
     {.name = "crooked", .ca = "ca", .san = "URI:dkv://dkv/node/n1/n2"},
     {.name = "server-only", .ca = "ca", .san = NODE("n1"), .usage = "serverAuth"},
     {.name = "weak", .ca = "ca", .san = NODE("n1"), .rsa_bits = 1024},
@@ -51,6 +54,7 @@ int make_all(void **state)
 /* --- the daemon's side --- */
 
 char logged[1024];
+uint64_t clock_ahead_ms;
 
 static void keep_line(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
 
@@ -68,7 +72,7 @@ static void keep_line(void *ctx, int level, const char *fmt, ...)
 static uint64_t now_ms(void *ctx)
 {
     (void)ctx;
-    return (uint64_t)time(NULL) * 1000;
+    return (uint64_t)time(NULL) * 1000 + clock_ahead_ms;
 }
 
 static const struct dkv_host host = {.size = sizeof(host), .log = keep_line, .now_ms = now_ms};

@@ -11,6 +11,7 @@ static const char scheme[] = "dkv://";
 struct names {
     char cluster[IDENTITY_NAME_SIZE], kind[16], name[IDENTITY_NAME_SIZE]; /* of the dkv:// URI */
     unsigned uris; /* how many of those there are */
+    unsigned all_uris;
     bool is_malformed;
     char first_dns[IDENTITY_NAME_SIZE], common[IDENTITY_NAME_SIZE];
     bool has_wanted; /* one of the DNS names is the one that was asked for */
@@ -99,6 +100,7 @@ static void read_names(const X509 *cert, const char *wanted, struct names *names
     for (int i = 0; i < sk_GENERAL_NAME_num(list); i++) {
         const GENERAL_NAME *one = sk_GENERAL_NAME_value(list, i);
 
+        names->all_uris += one->type == GEN_URI;
         if (one->type == GEN_URI)
             read_uri(names, one->d.uniformResourceIdentifier);
         else if (one->type == GEN_DNS)
@@ -115,6 +117,8 @@ static bool is_usable(const struct names *names, const char *cluster, struct ide
     if (names->uris > 1)
         return refuse(identity, "the certificate has %u dkv:// URIs, and must have one",
                       names->uris);
+    if (names->all_uris > 1)
+        return refuse(identity, "the certificate has %u URIs, and may have one", names->all_uris);
     if (names->is_malformed)
         return refuse(identity, "the dkv:// URI of the certificate is not "
                                 "dkv://CLUSTER/node/NAME or dkv://CLUSTER/client/NAME");

@@ -1,7 +1,7 @@
 /* Whom a certificate names.  A function of the certificate alone: whether it is to be trusted is said by
  * verify.h.
  *
- * A node has exactly one SAN URI dkv://CLUSTER/node/NAME, a client dkv://CLUSTER/client/NAME.  For those
+ * A node has exactly one SAN URI, dkv://CLUSTER/node/NAME, a client dkv://CLUSTER/client/NAME.  For those
  * who have a CA already, a certificate without a dkv:// URI names a node by its DNS names, and a client
  * by the first of them or by its CN; nothing then ties it to one cluster. */
 #ifndef TLS_IDENTITY_H

@@ -28,12 +28,6 @@ static const char *const groups[] = {"X25519MLKEM768:X25519:P-256", "X25519:P-25
 /* As ALPN has it: a length, and the name. */
 static const unsigned char protocol_of_nodes[] = "\5dkv/1", protocol_of_clients[] = "\10http/1.1";
 
-struct material {
-    const struct tls_options *options;
-    STACK_OF(X509) * others; /* between our certificate and the CA */
-    EVP_PKEY *key;
-};
-
 static bool is_server(int role)
 {
     return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
@@ -119,13 +113,21 @@ static bool set_protocol(SSL_CTX *context, int role)
            SSL_CTX_set_cipher_list(context, tls12_suites) == 1;
 }
 
-static SSL_CTX *make_context(const struct keyring *keyring, const struct material *material,
-                             int role)
+/* A client with several certificates chooses by these names. */
+static void name_trusted(SSL_CTX *context, X509_STORE *store)
 {
-    const struct tls_options *options = material->options;
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
+
+    for (int i = 0; i < sk_X509_num(all); i++)
+        (void)SSL_CTX_add_client_CA(context, sk_X509_value(all, i));
+    sk_X509_pop_free(all, X509_free);
+}
+
+static SSL_CTX *make_context(const struct keyring *keyring, int role)
+{
     SSL_CTX *context = SSL_CTX_new(is_server(role) ? TLS_server_method() : TLS_client_method());
-    int mode = verify_mode(role, options->client_certs);
-    bool is_for_clients = role == DKV_ROLE_HTTP_SERVER;
+    X509_STORE *store = role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes;
+    int mode = verify_mode(role, keyring->client_certs);
 
     if (context == NULL)
         return NULL;
@@ -133,48 +135,56 @@ static SSL_CTX *make_context(const struct keyring *keyring, const struct materia
     SSL_CTX_set_verify(context, mode, NULL);
     SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, NULL);
     set_sessions(context, mode);
-    SSL_CTX_set1_cert_store(context, is_for_clients ? keyring->clients : keyring->nodes);
+    SSL_CTX_set1_cert_store(context, store);
     if (is_server(role) && mode != SSL_VERIFY_NONE)
-        SSL_CTX_set_client_CA_list(
-            context, SSL_load_client_CA_file(is_for_clients && options->client_ca != NULL
-                                                 ? options->client_ca
-                                                 : options->ca));
+        name_trusted(context, store);
     if (set_protocol(context, role) &&
-        SSL_CTX_use_cert_and_key(context, keyring->own, material->key, material->others, 1) == 1)
+        SSL_CTX_use_cert_and_key(context, keyring->own, keyring->key, keyring->others, 1) == 1)
         return context;
     SSL_CTX_free(context);
     return NULL;
 }
 
+static int make_contexts(struct keyring *keyring, const struct tls_options *o,
+                         struct dkv_error *err)
+{
+    for (int role = DKV_ROLE_PEER_CLIENT; role <= DKV_ROLE_HTTP_SERVER; role++) {
+        keyring->contexts[role - 1] = make_context(keyring, role);
+        if (keyring->contexts[role - 1] == NULL) {
+            const char *why = ERR_reason_error_string(ERR_peek_last_error());
+
+            return tls_fail(err, DKV_EINVAL, "cert = %s: OpenSSL cannot use it: %s", o->cert,
+                            why == NULL ? "unknown reason" : why);
+        }
+    }
+    return DKV_OK;
+}
+
 /* --- the files --- */
 
-static int check_key(const struct keyring *keyring, const struct material *material,
+static int check_key(const struct keyring *keyring, const struct tls_options *o,
                      struct dkv_error *err)
 {
-    const struct tls_options *o = material->options;
-
-    if (X509_check_private_key(keyring->own, material->key) != 1)
+    if (X509_check_private_key(keyring->own, keyring->key) != 1)
         return tls_fail(err, DKV_EINVAL, "key = %s does not fit cert = %s; which of them is old?",
                         o->key, o->cert);
-    if (EVP_PKEY_get_security_bits(material->key) < SECURITY_BITS_MIN)
+    if (EVP_PKEY_get_security_bits(keyring->key) < SECURITY_BITS_MIN)
         return tls_fail(err, DKV_EINVAL,
                         "key = %s: a key of %d bits is too weak; take P-256, or RSA with 2048 bits "
                         "or more",
-                        o->key, EVP_PKEY_get_bits(material->key));
+                        o->key, EVP_PKEY_get_bits(keyring->key));
     return DKV_OK;
 }
 
 /* Would another node accept us?  Both as who connects and as who is connected to. */
-static int check_ourselves(const struct keyring *keyring, const struct material *material,
-                           struct dkv_error *err)
+static int check_ourselves(struct keyring *keyring, const char *path, struct dkv_error *err)
 {
     static const int purposes[] = {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT};
-    const char *path = material->options->cert;
     struct identity identity;
 
     for (size_t i = 0; i < sizeof(purposes) / sizeof(purposes[0]); i++)
-        if (!verify_chain(keyring->nodes, purposes[i], keyring->own, material->others, identity.why,
-                          sizeof(identity.why)))
+        if (!verify_chain(keyring->nodes, purposes[i], keyring->own, keyring->others,
+                          &keyring->expires, identity.why, sizeof(identity.why)))
             return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
     if (!identity_of_node(keyring->own, keyring->cluster, keyring->node, &identity))
         return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
@@ -216,8 +226,11 @@ static int read_lists(struct keyring *keyring, const struct tls_options *o, stru
             err, DKV_EINVAL,
             "crl = %s: no revocation list of client_ca = %s in it; put both into one file", o->crl,
             o->client_ca);
-    (void)X509_STORE_set_flags(keyring->nodes, X509_V_FLAG_CRL_CHECK);
-    (void)X509_STORE_set_flags(keyring->clients, X509_V_FLAG_CRL_CHECK);
+    keyring->crl = strdup(o->crl);
+    if (keyring->crl == NULL)
+        return tls_fail(err, DKV_ENOMEM, "out of memory");
+    (void)X509_STORE_set_flags(keyring->nodes, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    (void)X509_STORE_set_flags(keyring->clients, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     return DKV_OK;
 }
 
@@ -233,67 +246,93 @@ static int read_trust(struct keyring *keyring, const struct tls_options *o, stru
     return read_lists(keyring, o, err);
 }
 
-static int read_all(struct keyring *keyring, struct material *material, struct dkv_error *err)
+static int read_all(struct keyring *keyring, const struct tls_options *o, struct dkv_error *err)
 {
-    const struct tls_options *o = material->options;
-    int status = files_cert("cert", o->cert, &keyring->own, &material->others, err);
+    int status = files_cert("cert", o->cert, &keyring->own, &keyring->others, err);
 
     if (status == DKV_OK)
-        status = files_key("key", o->key, &material->key, err);
+        status = files_key("key", o->key, &keyring->key, err);
     if (status == DKV_OK)
-        status = check_key(keyring, material, err);
+        status = check_key(keyring, o, err);
     if (status == DKV_OK)
         status = read_trust(keyring, o, err);
     if (status == DKV_OK)
-        status = check_ourselves(keyring, material, err);
-    if (status != DKV_OK)
-        return status;
-    keyring->expires = files_time(X509_get0_notAfter(keyring->own));
-    for (int i = 0; i < sk_X509_num(material->others); i++) {
-        int64_t end = files_time(X509_get0_notAfter(sk_X509_value(material->others, i)));
-
-        keyring->expires = end < keyring->expires ? end : keyring->expires;
-    }
-    for (int role = DKV_ROLE_PEER_CLIENT; role <= DKV_ROLE_HTTP_SERVER; role++) {
-        keyring->contexts[role - 1] = make_context(keyring, material, role);
-        if (keyring->contexts[role - 1] == NULL) {
-            const char *why = ERR_reason_error_string(ERR_peek_last_error());
-
-            return tls_fail(err, DKV_EINVAL, "cert = %s: OpenSSL cannot use it: %s", o->cert,
-                            why == NULL ? "unknown reason" : why);
-        }
-    }
-    return DKV_OK;
+        status = check_ourselves(keyring, o->cert, err);
+    return status == DKV_OK ? make_contexts(keyring, o, err) : status;
 }
 
-int keyring_open(const struct tls_options *options, const char *cluster, const char *node,
-                 struct keyring **keyring_out, struct dkv_error *err)
+/* --- life --- */
+
+/* NULL without memory. */
+static struct keyring *keyring_new(const char *cluster, const char *node)
 {
     struct keyring *keyring = calloc(1, sizeof(*keyring));
-    struct material material = {.options = options};
-    int status = DKV_ENOMEM;
 
     if (keyring == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
+        return NULL;
     atomic_init(&keyring->references, 1);
-    keyring->socket = options->socket;
     keyring->cluster = strdup(cluster);
     keyring->node = strdup(node);
     keyring->nodes = verify_store_new();
     keyring->clients = verify_store_new();
     if (keyring->cluster != NULL && keyring->node != NULL && keyring->nodes != NULL &&
         keyring->clients != NULL)
-        status = read_all(keyring, &material, err);
-    else
-        (void)tls_fail(err, DKV_ENOMEM, "out of memory");
-    EVP_PKEY_free(material.key);
-    sk_X509_pop_free(material.others, X509_free);
+        return keyring;
+    keyring_unref(keyring);
+    return NULL;
+}
+
+static int give(struct keyring *keyring, int status, struct keyring **keyring_out)
+{
     ERR_clear_error();
     if (status != DKV_OK)
         keyring_unref(keyring);
     else
         *keyring_out = keyring;
     return status;
+}
+
+int keyring_open(const struct tls_options *options, const char *cluster, const char *node,
+                 struct keyring **keyring_out, struct dkv_error *err)
+{
+    struct keyring *keyring = keyring_new(cluster, node);
+
+    if (keyring == NULL)
+        return tls_fail(err, DKV_ENOMEM, "out of memory");
+    keyring->socket = options->socket;
+    keyring->client_certs = options->client_certs;
+    return give(keyring, read_all(keyring, options, err), keyring_out);
+}
+
+static void copy_trust(X509_STORE *to, X509_STORE *from)
+{
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(from);
+
+    for (int i = 0; i < sk_X509_num(all); i++)
+        (void)X509_STORE_add_cert(to, sk_X509_value(all, i));
+    sk_X509_pop_free(all, X509_free);
+}
+
+int keyring_with_lists(const struct keyring *old, const struct tls_options *options,
+                       struct keyring **keyring_out, struct dkv_error *err)
+{
+    struct keyring *keyring = keyring_new(old->cluster, old->node);
+    int status;
+
+    if (keyring == NULL)
+        return tls_fail(err, DKV_ENOMEM, "out of memory");
+    keyring->socket = old->socket;
+    keyring->client_certs = old->client_certs;
+    keyring->expires = old->expires;
+    keyring->own = X509_up_ref(old->own) == 1 ? old->own : NULL;
+    keyring->key = EVP_PKEY_up_ref(old->key) == 1 ? old->key : NULL;
+    keyring->others = X509_chain_up_ref(old->others);
+    copy_trust(keyring->nodes, old->nodes);
+    copy_trust(keyring->clients, old->clients);
+    status = read_lists(keyring, options, err);
+    if (status == DKV_OK)
+        status = make_contexts(keyring, options, err);
+    return give(keyring, status, keyring_out);
 }
 
 struct keyring *keyring_ref(struct keyring *keyring)
@@ -311,7 +350,10 @@ void keyring_unref(struct keyring *keyring)
     X509_STORE_free(keyring->nodes);
     X509_STORE_free(keyring->clients);
     X509_free(keyring->own);
+    sk_X509_pop_free(keyring->others, X509_free);
+    EVP_PKEY_free(keyring->key);
     free(keyring->cluster);
     free(keyring->node);
+    free(keyring->crl);
     free(keyring);
 }

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "explain.h"
+#include "files.h"
 #include "verify.h"
 
 enum { DAY_SECONDS = 24 * 60 * 60, WARNING_DAYS = 14 };
@@ -57,13 +58,14 @@ static void format_day(int64_t seconds, char *into, size_t size)
 static void warn_of_end(struct tls_transport *t, const struct keyring *keyring)
 {
     int64_t now = (int64_t)time(NULL), left = keyring->expires - now;
+    bool is_own = keyring->expires == files_time(X509_get0_notAfter(keyring->own));
     char day[40];
 
     if (left < (int64_t)WARNING_DAYS * DAY_SECONDS) {
         format_day(keyring->expires, day, sizeof(day));
         t->host->log(t->host->ctx, left <= 0 ? DKV_LOG_ERROR : DKV_LOG_WARNING,
-                     "the certificate of this node %s on %s; without a new one %s",
-                     left <= 0 ? "expired" : "expires", day,
+                     "the certificate of %sthis node %s on %s; without a new one %s",
+                     is_own ? "" : "a CA above ", left <= 0 ? "expired" : "expires", day,
                      left <= 0 ? "nobody connects to it" : "nobody connects to it from then on");
     }
     if (keyring->crl_next != 0 && keyring->crl_next < now) {
@@ -122,6 +124,16 @@ static char *stamp_of(const struct tls_options *o)
     return NULL;
 }
 
+static char *stamp_of_lists(const struct tls_options *o)
+{
+    return stamp_of(&(struct tls_options){.crl = o->crl});
+}
+
+static bool is_same(const char *stamp, const char *other)
+{
+    return stamp != NULL && other != NULL && strcmp(stamp, other) == 0;
+}
+
 static int read_keyring(const struct dkv_transport_args *args, struct keyring **keyring_out,
                         struct dkv_error *err)
 {
@@ -136,13 +148,17 @@ static int tls_open(const struct dkv_transport_args *args, struct dkv_transport 
 
     if (t == NULL)
         return tls_fail(err, DKV_ENOMEM, "out of memory");
+    /* Before the files are read: one that changes meanwhile is read again. */
+    t->stamp = stamp_of(args->options);
+    t->lists_stamp = stamp_of_lists(args->options);
     status = read_keyring(args, &t->keyring, err);
     if (status != DKV_OK) {
+        free(t->stamp);
+        free(t->lists_stamp);
         free(t);
         return status;
     }
     t->host = args->host;
-    t->stamp = stamp_of(args->options);
     (void)pthread_mutex_init(&t->lock, NULL);
     t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME;
     look_at_the_date(t, t->keyring);
@@ -156,42 +172,78 @@ static void tls_close(struct dkv_transport *base)
 
     keyring_unref(t->keyring);
     free(t->stamp);
+    free(t->lists_stamp);
     (void)pthread_mutex_destroy(&t->lock);
     free(t);
 }
 
-static int tls_reload(struct dkv_transport *base, const struct dkv_transport_args *args,
-                      struct dkv_error *err)
+/* Only reload changes t->keyring, so there it is read without the lock. */
+static void exchange(struct tls_transport *t, struct keyring *fresh)
 {
-    struct tls_transport *t = transport_of(base);
-    char *stamp = stamp_of(args->options), day[40];
-    struct keyring *fresh, *old;
-    int status;
+    struct keyring *old = t->keyring;
 
-    if (stamp != NULL && t->stamp != NULL && strcmp(stamp, t->stamp) == 0) {
-        free(stamp);
-        return DKV_OK; /* the daemon looks every few seconds */
-    }
-    status = read_keyring(args, &fresh, err);
-    if (status != DKV_OK) {
-        free(stamp);
-        return status;
-    }
-    free(t->stamp);
-    t->stamp = stamp;
-    format_day(fresh->expires, day, sizeof(day));
-    t->host->log(t->host->ctx, DKV_LOG_INFO,
-                 "new connections use the certificate that was read again; it expires on %s", day);
     (void)pthread_mutex_lock(&t->lock);
-    old = t->keyring;
     t->keyring = fresh;
     (void)pthread_mutex_unlock(&t->lock);
     keyring_unref(old);
     atomic_store(&t->warn_at_ms, 0);
-    fresh = keyring_now(t);
-    look_at_the_date(t, fresh);
-    keyring_unref(fresh);
+}
+
+static int take_all(struct tls_transport *t, const struct dkv_transport_args *args,
+                    struct dkv_error *err)
+{
+    struct keyring *fresh;
+    char day[40];
+    int status = read_keyring(args, &fresh, err);
+
+    if (status != DKV_OK)
+        return status;
+    format_day(fresh->expires, day, sizeof(day));
+    exchange(t, fresh);
+    t->host->log(t->host->ctx, DKV_LOG_INFO,
+                 "new connections use the certificate that was read again; it expires on %s", day);
     return DKV_OK;
+}
+
+/* A revocation must not wait until another file is repaired, and it counts also where it revokes this node. */
+static bool take_lists(struct tls_transport *t, const struct tls_options *options)
+{
+    struct keyring *fresh;
+    struct dkv_error ignored; /* the log hears what is wrong with the whole */
+
+    if (options->crl == NULL || t->keyring->crl == NULL ||
+        strcmp(options->crl, t->keyring->crl) != 0 ||
+        keyring_with_lists(t->keyring, options, &fresh, &ignored) != DKV_OK)
+        return false;
+    exchange(t, fresh);
+    t->host->log(t->host->ctx, DKV_LOG_INFO, "the revocation list was read again, and is in force");
+    return true;
+}
+
+static void swap(char **one, char **other)
+{
+    char *first = *one;
+
+    *one = *other;
+    *other = first;
+}
+
+/* The daemon calls this every few seconds. */
+static int tls_reload(struct dkv_transport *base, const struct dkv_transport_args *args,
+                      struct dkv_error *err)
+{
+    struct tls_transport *t = transport_of(base);
+    char *stamp = stamp_of(args->options), *lists_stamp = stamp_of_lists(args->options);
+    int status = is_same(stamp, t->stamp) ? DKV_OK : take_all(t, args, err);
+
+    if (status == DKV_OK)
+        swap(&t->stamp, &stamp);
+    if (status == DKV_OK || (!is_same(lists_stamp, t->lists_stamp) && take_lists(t, args->options)))
+        swap(&t->lists_stamp, &lists_stamp);
+    free(stamp);
+    free(lists_stamp);
+    look_at_the_date(t, t->keyring);
+    return status;
 }
 
 /* --- connections --- */
@@ -231,15 +283,11 @@ static int tls_peer(struct dkv_transport *base, struct bufferevent *bev, struct 
 
     (void)snprintf(peer_out->detail, sizeof(peer_out->detail), "%s %s", SSL_get_version(conn->ssl),
                    SSL_get_cipher_name(conn->ssl));
-    if (cert == NULL) {
-        peer_out->name[0] = '\0';
-        return DKV_OK;
-    }
     keyring = keyring_now(t);
     look_at_the_date(t, keyring);
     if (verify_peer(keyring, conn->role, cert, SSL_get_peer_cert_chain(conn->ssl), wanted,
                     &identity)) {
-        peer_out->flags = DKV_PEER_VERIFIED;
+        peer_out->flags = cert == NULL ? 0 : DKV_PEER_VERIFIED;
     } else {
         (void)snprintf(conn->why, sizeof(conn->why), "%s", identity.why);
         (void)snprintf(peer_out->detail, sizeof(peer_out->detail), "%.120s", identity.why);

@@ -25,7 +25,8 @@ struct tls_transport {
     pthread_mutex_t
         lock; /* of `keyring`: held to take a reference or to exchange it, never longer */
     struct keyring *keyring;
-    char *stamp; /* of the files that it was read from; only open and reload look at it */
+    char *stamp;       /* of the files that it was read from; only open and reload look at it */
+    char *lists_stamp; /* the same of the revocation lists alone */
     atomic_uint_least64_t warn_at_ms; /* when to look again whether something expires soon */
 };
 

@@ -30,8 +30,11 @@ static void format_issuer(const X509 *cert, char *into, size_t size)
             *at = '?';
 }
 
-static void explain_chain(int error, const X509 *cert, char *why, size_t size)
+static void explain_chain(const X509_STORE_CTX *context, char *why, size_t size)
 {
+    const X509 *cert = X509_STORE_CTX_get_current_cert(context);
+    const char *whose = X509_STORE_CTX_get_error_depth(context) > 0 ? " of a CA above it" : "";
+    int error = X509_STORE_CTX_get_error(context);
     char day[40] = "", issuer[64] = "";
 
     if (cert != NULL)
@@ -39,14 +42,16 @@ static void explain_chain(int error, const X509 *cert, char *why, size_t size)
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         format_day(X509_get0_notAfter(cert), day, sizeof(day));
-        (void)snprintf(why, size, "the certificate expired on %s, so a new one is needed", day);
+        (void)snprintf(why, size, "the certificate%s expired on %s, so a new one is needed", whose,
+                       day);
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
         format_day(X509_get0_notBefore(cert), day, sizeof(day));
-        (void)snprintf(why, size, "the certificate is not valid before %s; is a clock wrong?", day);
+        (void)snprintf(why, size, "the certificate%s is not valid before %s; is a clock wrong?",
+                       whose, day);
         break;
     case X509_V_ERR_CERT_REVOKED:
-        (void)snprintf(why, size, "the certificate was revoked, so a new one is needed");
+        (void)snprintf(why, size, "the certificate%s was revoked, so a new one is needed", whose);
         break;
     case X509_V_ERR_UNABLE_TO_GET_CRL:
         (void)snprintf(why, size, "there is no revocation list of the CA that signed it (\"%s\")",
@@ -83,13 +88,16 @@ static void explain_chain(int error, const X509 *cert, char *why, size_t size)
 }
 
 /* An old revocation list still revokes: for want of a new one the nodes must not lose each other.  One
- * from the future is that of a CA whose clock is ahead. */
+ * from the future is that of a CA whose clock is ahead.  A CA itself is checked only if there is a list of the
+ * CA above it: the one that is trusted here may have none. */
 static int accept_old_lists(int is_good, X509_STORE_CTX *context)
 {
     int error = X509_STORE_CTX_get_error(context);
+    bool is_ca = X509_STORE_CTX_get_error_depth(context) > 0;
 
     if (is_good == 0 &&
-        (error == X509_V_ERR_CRL_HAS_EXPIRED || error == X509_V_ERR_CRL_NOT_YET_VALID)) {
+        (error == X509_V_ERR_CRL_HAS_EXPIRED || error == X509_V_ERR_CRL_NOT_YET_VALID ||
+         (error == X509_V_ERR_UNABLE_TO_GET_CRL && is_ca))) {
         X509_STORE_CTX_set_error(context, X509_V_OK);
         return 1;
     }
@@ -108,8 +116,20 @@ X509_STORE *verify_store_new(void)
     return store;
 }
 
+static int64_t first_end(const STACK_OF(X509) * chain)
+{
+    int64_t first = INT64_MAX;
+
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t end = files_time(X509_get0_notAfter(sk_X509_value(chain, i)));
+
+        first = end < first ? end : first;
+    }
+    return first;
+}
+
 bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
-                  char *why_out, size_t size)
+                  int64_t *expires_out, char *why_out, size_t size)
 {
     X509_STORE_CTX *context = X509_STORE_CTX_new();
     bool is_good = false;
@@ -121,8 +141,9 @@ bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * o
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context), SECURITY_LEVEL);
         is_good = X509_verify_cert(context) == 1;
         if (!is_good)
-            explain_chain(X509_STORE_CTX_get_error(context),
-                          X509_STORE_CTX_get_current_cert(context), why_out, size);
+            explain_chain(context, why_out, size);
+        else if (expires_out != NULL)
+            *expires_out = first_end(X509_STORE_CTX_get0_chain(context));
     }
     X509_STORE_CTX_free(context);
     ERR_clear_error();
@@ -142,11 +163,25 @@ static bool is_ourselves(const struct keyring *keyring, int role, const X509 *ce
            X509_cmp(cert, keyring->own) == 0;
 }
 
+/* A handshake asks for one purpose only.  A node has both, and with DNS names nothing else tells it from a client
+ * or a web server of the same CA. */
+static bool is_made_for_node(X509 *cert, struct identity *identity)
+{
+    const uint32_t both = XKU_SSL_SERVER | XKU_SSL_CLIENT;
+
+    if ((X509_get_extended_key_usage(cert) & both) == both)
+        return true;
+    *identity = (struct identity){.why = "the certificate is not made for a node (its "
+                                         "extendedKeyUsage must have serverAuth and clientAuth)"};
+    return false;
+}
+
 static bool verify_names(const struct keyring *keyring, int role, X509 *cert, const char *wanted,
                          struct identity *identity_out)
 {
     if (role == DKV_ROLE_PEER_CLIENT || role == DKV_ROLE_PEER_SERVER)
-        return identity_of_node(cert, keyring->cluster, wanted, identity_out);
+        return identity_of_node(cert, keyring->cluster, wanted, identity_out) &&
+               is_made_for_node(cert, identity_out);
     if (role == DKV_ROLE_HTTP_SERVER)
         return identity_of_client(cert, keyring->cluster, identity_out);
     *identity_out = (struct identity){.name = ""};
@@ -160,16 +195,27 @@ static bool verify_names(const struct keyring *keyring, int role, X509 *cert, co
     return true;
 }
 
+/* The option may have changed since its handshake. */
+static bool verify_nobody(const struct keyring *keyring, int role, struct identity *identity_out)
+{
+    *identity_out =
+        (struct identity){.why = "the peer showed no certificate, and must have one now"};
+    return role == DKV_ROLE_HTTP_SERVER && keyring->client_certs != CLIENT_CERTS_REQUIRED;
+}
+
 bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X509) * others,
                  const char *wanted, struct identity *identity_out)
 {
     bool is_server = role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
+    bool is_client;
     char why[sizeof(identity_out->why)];
 
-    if (!is_ourselves(keyring, role, cert) &&
-        !verify_chain(role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes,
+    if (cert == NULL)
+        return verify_nobody(keyring, role, identity_out);
+    is_client = role == DKV_ROLE_HTTP_SERVER && !is_ourselves(keyring, role, cert);
+    if (!verify_chain(is_client ? keyring->clients : keyring->nodes,
                       is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER, cert, others,
-                      why, sizeof(why))) {
+                      NULL, why, sizeof(why))) {
         *identity_out = (struct identity){.name = ""};
         memcpy(identity_out->why, why, sizeof(why));
         return false;
@@ -182,17 +228,19 @@ int verify_in_handshake(X509_STORE_CTX *context, void *arg)
     const SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct conn *conn = conn_of(ssl);
     X509 *cert = X509_STORE_CTX_get0_cert(context);
+    bool is_own = is_ourselves(conn->keyring, conn->role, cert);
     struct identity identity;
 
     (void)arg;
     /* With the context of OpenSSL, so that the peer gets the alert that fits. */
-    if (!is_ourselves(conn->keyring, conn->role, cert) && X509_verify_cert(context) != 1) {
-        explain_chain(X509_STORE_CTX_get_error(context), X509_STORE_CTX_get_current_cert(context),
-                      conn->why, sizeof(conn->why));
+    if (!is_own && X509_verify_cert(context) != 1) {
+        explain_chain(context, conn->why, sizeof(conn->why));
         return 0;
     }
     X509_STORE_CTX_set_error(context, X509_V_OK);
-    if (verify_names(conn->keyring, conn->role, cert, conn->peer_name, &identity))
+    if (is_own ? verify_peer(conn->keyring, conn->role, cert,
+                             X509_STORE_CTX_get0_untrusted(context), conn->peer_name, &identity)
+               : verify_names(conn->keyring, conn->role, cert, conn->peer_name, &identity))
         return 1;
     memcpy(conn->why, identity.why, sizeof(conn->why));
     X509_STORE_CTX_set_error(context, X509_V_ERR_APPLICATION_VERIFICATION);

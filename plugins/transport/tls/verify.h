@@ -10,14 +10,15 @@
 int verify_in_handshake(X509_STORE_CTX *context, void *arg);
 
 /* Judges by what `keyring` says now: chain, dates, revocation and names.  wanted (may be NULL) is whom the
- * peer should be: a node, as in identity.h, or a host for DKV_ROLE_HTTP_CLIENT.  False: identity_out->why
- * has a sentence. */
+ * peer should be: a node, as in identity.h, or a host for DKV_ROLE_HTTP_CLIENT.  cert is NULL if the peer
+ * has shown none.  False: identity_out->why has a sentence. */
 bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X509) * others,
                  const char *wanted, struct identity *identity_out);
 
-/* One purpose of a certificate, X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT, against one store. */
+/* One purpose of a certificate, X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT, against one store.
+ * *expires_out (may be NULL): when the first certificate from there up to the CA ends. */
 bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
-                  char *why_out, size_t size);
+                  int64_t *expires_out, char *why_out, size_t size);
 
 /* A new empty store with the rules that hold for all of them. */
 X509_STORE *verify_store_new(void);
