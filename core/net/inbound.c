@@ -290,23 +290,40 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
         close_because(c, c->is_greeted ? "a frame did not end in time" : "no hello in time");
 }
 
-/* Who says nothing gives way, the oldest first: a member says its hello at once. */
+/* Those that were not let in and have its address, from this one on. */
+static uint32_t count_its_kind(const struct connection *first)
+{
+    uint32_t count = 0;
+
+    for (const struct list *at = &first->link; at != &first->inbound->connections; at = at->next) {
+        const struct connection *c = container_of(at, struct connection, link);
+
+        count += !c->is_greeted && strcmp(c->origin, first->origin) == 0;
+    }
+    return count;
+}
+
+/* Who was not let in gives way: the oldest from the address that has the most.  So a stranger who connects again
+ * and again does not end the handshake of a member. */
 static bool make_room(struct inbound *inbound)
 {
-    struct list *at = inbound->connections.next;
+    struct connection *chosen = NULL;
+    uint32_t most = 0, left = inbound->count;
 
     if (inbound->count < inbound->config.connections_max)
         return true;
-    while (at != &inbound->connections) {
+    for (struct list *at = inbound->connections.next; left > most; at = at->next, left--) {
         struct connection *c = container_of(at, struct connection, link);
+        uint32_t count = c->is_greeted ? 0 : count_its_kind(c);
 
-        if (!c->is_greeted) {
-            close_because(c, "it has said nothing that is known, and others wait");
-            return true;
+        if (count > most) {
+            chosen = c;
+            most = count;
         }
-        at = at->next;
     }
-    return false;
+    if (chosen != NULL)
+        close_because(chosen, "it has said nothing that is known, and others wait");
+    return chosen != NULL;
 }
 
 static void pause_accepting(struct inbound *inbound, struct timeval pause)

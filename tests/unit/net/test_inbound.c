@@ -72,6 +72,34 @@ static void test_not_all_are_accepted_at_once(void **state)
         close(fds[i]);
 }
 
+static int call_from(uint32_t host)
+{
+    struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK + host)}};
+    int fds[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds), 0);
+    inbound_adopt(the->inbound, fds[1], (struct sockaddr *)&from);
+    return fds[0];
+}
+
+/* The handshake of a member takes its time, and a stranger can connect faster. */
+static void test_a_crowd_from_one_address_pushes_out_nobody_else(void **state)
+{
+    enum { CROWD = 30 };
+    int member = call_from(1), crowd[CROWD];
+    char byte;
+
+    (void)state;
+    for (int i = 0; i < CROWD; i++)
+        crowd[i] = call_from(2);
+    event_base_loop(the->base, EVLOOP_NONBLOCK);
+    assert_int_equal(read(crowd[0], &byte, 1), 0);
+    assert_int_equal(read(member, &byte, 1), -1);
+    for (int i = 0; i < CROWD; i++)
+        close(crowd[i]);
+    close(member);
+}
+
 /* A member that was let in. */
 static int call_as_member(void)
 {
@@ -129,6 +157,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_without_descriptors_the_loop_rests_and_peers_get_in_later, setup, teardown),
         cmocka_unit_test_setup_teardown(test_not_all_are_accepted_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_crowd_from_one_address_pushes_out_nobody_else, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_damaged_length_does_not_silence_a_member, setup,
                                         teardown),
     };
