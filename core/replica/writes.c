@@ -65,12 +65,14 @@ static uint32_t collect(struct replica *r)
     return count;
 }
 
-static bool makes_room(const struct request_write *write)
+/* Deletes make room.  And the token of a client who fills the store must be revocable; all tokens together are
+ * small. */
+static bool may_use_reserve(const struct request_write *write)
 {
     struct kv_command command;
 
     return kv_command_decode(write->command->bytes, write->command->len, &command) == DKV_OK &&
-           command.op == KV_OP_DELETE;
+           (command.op == KV_OP_DELETE || (kv_key_is_own(command.key) && !command.is_old));
 }
 
 /* True if something is left to propose.  What a leader cannot apply would be done, and nobody would hear of
@@ -87,13 +89,12 @@ static bool refuse_for_space(struct replica *r)
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;
-        if (!takes_deletes || !makes_room(write))
+        if (!takes_deletes || !may_use_reserve(write))
             replica__fail_write(r, write, DKV_ENOSPC);
     }
     return !r->storage_is_full && !list_is_empty(&r->writes_new);
 }
 
-/* Deletions are what makes room. */
 static void refuse_values(struct replica *r)
 {
     struct list *at = r->writes_new.next;
@@ -104,7 +105,7 @@ static void refuse_values(struct replica *r)
 
         at = at->next;
         if (kv_command_decode(write->command->bytes, write->command->len, &command) == DKV_OK &&
-            command.op == KV_OP_PUT)
+            command.op == KV_OP_PUT && !may_use_reserve(write))
             replica__fail_write(r, write, DKV_ENOSPC);
     }
 }

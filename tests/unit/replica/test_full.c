@@ -485,12 +485,45 @@ static void test_values_are_refused_where_most_storages_are_full(void **state)
     assert_int_equal(put(all, leader, "new", 10), DKV_OK);
 }
 
+static int put_tokens(struct replicas *all, uint32_t n)
+{
+    const struct kv_command command = {
+        .op = KV_OP_PUT, .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1}, .value = {"{}", 2}};
+    struct client_write w;
+
+    replicas_command(all, n, &w, &command);
+    replicas_run(all, T_US);
+    assert_int_equal(w.done, 1);
+    return w.write.head.status;
+}
+
+/* Else who fills the store could keep his token for ever. */
+static void test_a_token_can_be_taken_back_where_all_is_full(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+
+    for (uint32_t n = 0; n < 3; n++)
+        all->nodes[n].refuses_values = true;
+    fill(all, leader);
+    assert_int_equal(put_tokens(all, (leader + 1) % 3), DKV_OK);
+    for (uint32_t n = 0; n < 3; n++) {
+        all->nodes[n].refuses_values = false;
+        set_full(all, n, true);
+        all->nodes[n].is_sync_failing = true;
+    }
+    replicas_run(all, 2 * 1000 * 1000);
+    fill(all, leader);
+    assert_int_equal(put_tokens(all, leader), DKV_OK);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_a_full_storage_refuses_values_and_takes_deletions),
+        WITH(test_a_token_can_be_taken_back_where_all_is_full),
         WITH(test_deletes_go_on_where_the_others_cannot_apply),
         WITH(test_deletes_wait_for_a_leader_that_can_apply_them),
         WITH(test_a_leader_whose_storage_is_full_hands_over),
