@@ -27,22 +27,36 @@ static int check_storage(struct conf *conf, const char *name, struct dkv_error *
     return status;
 }
 
+static const char *find_other_machine(const struct conf_peer_list *peers)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct conf_address *at = &peers->items[i].address;
+
+        if (at->host != NULL && !address_is_local_text(at->host))
+            return at->text;
+    }
+    return NULL;
+}
+
 /* Without a proof of who is calling, everybody who reaches the port can speak as a member and change all data.
  * That is for the one who knows the network to decide, and not for a default. */
 static int check_peers(struct conf *conf, uint32_t caps, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
-    const char *host = s->peer.listen.host;
+    const char *host = s->peer.listen.host, *open;
 
-    if (s->peer.listen.host == NULL || (caps & DKV_CAP_PEER_NAME) || s->peer.insecure ||
-        address_is_local_text(host))
+    if (host == NULL || (caps & DKV_CAP_PEER_NAME) || s->peer.insecure)
+        return DKV_OK;
+    open =
+        address_is_local_text(host) ? find_other_machine(&s->cluster.peers) : s->peer.listen.text;
+    if (open == NULL)
         return DKV_OK;
     (void)dkv_error_set(
         err, DKV_EINVAL,
         "over %s anybody who reaches %s could speak as a node and change all data: take "
         "peer.transport = tls (docs/security.md) or, if only the nodes can reach it, write "
         "peer.insecure = yes",
-        s->peer.transport, s->peer.listen.text);
+        s->peer.transport, open);
     conf_error_once(conf, conf_origin(conf, "peer.transport"), "%s", err->text);
     return err->status;
 }

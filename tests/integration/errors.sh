@@ -208,6 +208,9 @@ check "nodes that prove nothing, on all addresses" start_fails 78 \
     --set "node.data_dir=$work/else" --set "cluster.peers=n1=127.0.0.1:${free#*:}, n2=127.0.0.1:1" \
     --set "peer.listen=${free#*:}" --set "http.listen=127.0.0.1:$(free_ports 1)"
 check "and what to write if nobody else is there" grep -qF "write peer.insecure = yes" "$work/start"
+check "also if only the others are on other machines" start_fails 78 \
+    "anybody who reaches n2.invalid:1" "$DKVD" --config "$work/n1.conf" --check-config \
+    --set "cluster.peers=n1=$free, n2=n2.invalid:1" --set "peer.listen=$free"
 other=("$DKVD" --config "$work/n1.conf" --set "http.listen=$free")
 check "a data directory that another dkvd uses" start_fails 69 "is used by another dkvd" "${other[@]}"
 check "the REST port of another dkvd" start_fails 69 "(dkvd" "$DKVD" --config "$work/n1.conf" \
