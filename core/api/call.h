@@ -22,6 +22,9 @@ struct api {
     size_t free_count, live_count;
     size_t turn_bytes; /* of values read since the last api_turn */
     struct api_reads gets, lists;
+    size_t probes_waiting; /* for a barrier; see health.c */
+    int probe_status;      /* of the newest barrier of a probe, which has ended at: */
+    uint64_t probe_us;
 };
 
 /* A status beside those of the ABI: this node's storage does not answer. */
@@ -49,8 +52,9 @@ struct call {
     const struct access_token *caller;
     uint64_t caller_version;
     unsigned rights;
-    bool is_free;           /* nobody is asked who they are */
-    uint64_t read_since_us; /* if the storage answers later */
+    struct dkv_slice seen_keys; /* on which it has read or list: a key, or a prefix; borrowed */
+    bool is_free;               /* nobody is asked who they are */
+    uint64_t read_since_us;     /* if the storage answers later */
     call_found_fn *found;
     call_not_found_fn *not_found;
     bool is_stale;         /* answered from what this node has; then: */

@@ -9,6 +9,7 @@
 #include "api/routes.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/clock.h"
 #include "base/refusals.h"
 
 static const char *const role_names[] = {
@@ -111,9 +112,8 @@ static json_t *refused(void)
     return object;
 }
 
-static json_t *certificate_expires(struct api_backend *backend)
+static json_t *time_or_null(time_t at)
 {
-    time_t at = backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
     char text[40];
     struct tm parts;
 
@@ -121,6 +121,16 @@ static json_t *certificate_expires(struct api_backend *backend)
         strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
         return json_null();
     return json_string(text);
+}
+
+static void add_certificate(json_t *body, struct api_backend *backend)
+{
+    enum { SOON_S = 14 * 24 * 3600 };
+    int64_t at = backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
+
+    json_object_set_new(body, "certificate_expires", time_or_null((time_t)at));
+    json_object_set_new(body, "certificate_expires_soon",
+                        json_boolean(at != 0 && at - clock_wall_s() < SOON_S));
 }
 
 void route_node(struct call *call, struct dkv_slice rest)
@@ -153,7 +163,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
-    json_object_set_new(body, "certificate_expires", certificate_expires(call->api->backend));
+    add_certificate(body, call->api->backend);
     json_object_set_new(body, "refused", refused());
     reply_json(call, body);
 }

@@ -9,10 +9,14 @@
 #include <string.h>
 
 #include "api/reply.h"
+#include "base/clock.h"
 #include "base/mem.h"
 
 /* Whoever probes gives up sooner than a client: `dkvd --health` and Kubernetes after 1 or 2 s. */
 enum { TURN_AGE_MAX_US = 5 * 1000 * 1000, READ_MAX_US = 1500 * 1000 };
+
+/* Probes need no token.  However many come, they leave the room for requests in flight to the clients. */
+enum { PROBES_WAITING_MAX = 64, RESULT_AGE_MAX_US = 2 * READ_MAX_US };
 
 struct check {
     const char *name;
@@ -141,13 +145,12 @@ static const char *why_no_read(struct call *call, int status)
                : "no leader with a majority answered in time";
 }
 
-static void barrier_done(struct request *request)
+static void answer_ready(struct call *call)
 {
-    struct call *call = container_of(request, struct call, barrier.head);
-    bool is_ok = request->status == DKV_OK;
+    int status = call->api->probe_status;
 
-    add_check(call->state, "linearizable_read", is_ok,
-              is_ok ? NULL : why_no_read(call, request->status));
+    add_check(call->state, "linearizable_read", status == DKV_OK,
+              status == DKV_OK ? NULL : why_no_read(call, status));
     answer(call);
 }
 
@@ -166,16 +169,36 @@ static const char *why_alone(struct call *call)
     return h->alone;
 }
 
-/* False if no leader is known: a probe need not wait for what will not come. */
-static bool begin_barrier(struct call *call, void (*done)(struct request *request))
+static void barrier_done(struct request *request)
 {
-    struct api_backend *backend = call->api->backend;
+    struct call *call = container_of(request, struct call, barrier.head);
+
+    call->api->probes_waiting--;
+    call->api->probe_status = request->status;
+    call->api->probe_us = clock_now_us();
+    call->proceed(call);
+}
+
+/* False if no leader is known: a probe need not wait for what will not come.  proceed() finds the result in
+ * api->probe_status.  Where many probes wait, one more gets the result of the newest. */
+static bool begin_barrier(struct call *call, void (*proceed)(struct call *call))
+{
+    struct api *api = call->api;
+    struct api_backend *backend = api->backend;
     struct node_view view;
 
     backend->ops->node_view(backend, &view);
     if (view.leader[0] == '\0')
         return false;
-    call_ask_barrier(call, done, READ_MAX_US);
+    if (api->probes_waiting < PROBES_WAITING_MAX) {
+        api->probes_waiting++;
+        call->proceed = proceed;
+        call_ask_barrier(call, barrier_done, READ_MAX_US);
+    } else if (api->probe_us != 0 && clock_now_us() - api->probe_us < RESULT_AGE_MAX_US) {
+        proceed(call);
+    } else {
+        reply_problem(call, &problem_overload, "too many health checks wait already; try again");
+    }
     return true;
 }
 
@@ -220,7 +243,7 @@ void route_readyz(struct call *call, struct dkv_slice rest)
     if (!is_good(call, of_checks))
         return;
     h = begin(call, rest, true);
-    if (begin_barrier(call, barrier_done))
+    if (begin_barrier(call, answer_ready))
         return;
     add_check(h, "linearizable_read", false, why_alone(call));
     answer(call);
@@ -235,9 +258,9 @@ static void answer_health(struct call *call, bool is_healthy)
     reply_text(call, is_healthy ? 200 : 503, "application/json", text, strlen(text));
 }
 
-static void health_done(struct request *request)
+static void health_done(struct call *call)
 {
-    answer_health(container_of(request, struct call, barrier.head), request->status == DKV_OK);
+    answer_health(call, call->api->probe_status == DKV_OK);
 }
 
 void route_health(struct call *call, struct dkv_slice rest)

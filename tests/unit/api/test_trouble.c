@@ -15,6 +15,7 @@
 #include "ask.h"
 #include "base/blob.h"
 #include "base/clock.h"
+#include "http/http.h"
 
 static int setup(void **state)
 {
@@ -173,6 +174,61 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
     }
 }
 
+static size_t answer_all(struct ask *ask)
+{
+    struct list *node;
+    size_t count = 0;
+
+    for (; (node = list_pop(&ask->asked)) != NULL; count++)
+        request_answer(container_of(node, struct request, link), DKV_OK);
+    return count;
+}
+
+/* Probes need no token, so they must not take the room that clients with a token need. */
+static void test_only_some_probes_wait_for_the_cluster(void **state)
+{
+    enum { PROBES = 100 };
+    static const char probe[] = "GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    struct ask *ask = *state;
+    int clients[2][PROBES];
+
+    snprintf(ask->view.leader, sizeof(ask->view.leader), "n1");
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < PROBES; i++) {
+            clients[round][i] = ask_connect(ask);
+            assert_int_equal(send(clients[round][i], probe, strlen(probe), 0), strlen(probe));
+            (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
+        }
+        /* One more hears how the newest one has ended, if there is one. */
+        assert_in_range(http_server_stats(ask->server)->in_flight, 1, PROBES - 1);
+        assert_answer(ask, "GET /health", round == 0 ? " 429 " : " 200 ", "");
+        assert_in_range(answer_all(ask), 1, PROBES - 1);
+    }
+    for (size_t i = 0; i < 2 * PROBES; i++)
+        (void)close(clients[i % 2][i / 2]);
+}
+
+static int64_t expires_s;
+
+static int64_t on_expires(struct api_backend *backend)
+{
+    (void)backend;
+    return expires_s;
+}
+
+static void test_a_certificate_that_expires_soon_is_shown(void **state)
+{
+    enum { DAY_S = 24 * 3600 };
+    struct ask *ask = *state;
+
+    assert_answer(ask, "GET /node", " 200 ", "\"certificate_expires_soon\":false");
+    ask->backend.certificate_expires = on_expires;
+    expires_s = clock_wall_s() + 15 * DAY_S;
+    assert_answer(ask, "GET /node", " 200 ", "\"certificate_expires_soon\":false");
+    expires_s = clock_wall_s() + 13 * DAY_S;
+    assert_answer(ask, "GET /node", " 200 ", "\"certificate_expires_soon\":true");
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -184,6 +240,8 @@ int main(void)
         WITH(test_a_node_that_is_not_let_in_says_so_to_probes),
         WITH(test_an_outcome_that_is_not_known_is_an_answer_too),
         WITH(test_lists_that_wait_hold_up_no_other_reads),
+        WITH(test_only_some_probes_wait_for_the_cluster),
+        WITH(test_a_certificate_that_expires_soon_is_shown),
     };
 
     return cmocka_run_group_tests_name("api/trouble", tests, NULL, NULL);
