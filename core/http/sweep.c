@@ -3,6 +3,7 @@
 
 #include <event2/buffer.h>
 
+#include "base/refusals.h"
 #include "http/server.h"
 
 /* A certificate that ends, or that is revoked, ends its connection within a minute. */
@@ -74,6 +75,8 @@ void http__conn_sweep(struct http_conn *conn, uint64_t now_us)
 
     if (conn->is_greeting) {
         if (is_over(conn->since_us, config->header_timeout_ms, now_us)) {
+            refusals_tell(REFUSED_CLIENT, conn->peer,
+                          "its handshake did not end in time (http.header_timeout)");
             conn->server->stats.timeouts++;
             http__conn_kill(conn);
         }

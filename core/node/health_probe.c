@@ -161,7 +161,9 @@ int health_probe(struct conf *conf, struct dkv_error *err)
     int fd = -1, status = transport_open(conf, settings->http.transport, &transport, err);
 
     if (status != DKV_OK)
-        return status;
+        return dkv_error_wrap(err,
+                              "the node was not asked, because its files are wrong; it may run "
+                              "with those that it has read before, but could not start again");
     q.transport = transport_instance(transport);
     q.base = event_base_new();
     status = q.base == NULL ? dkv_error_set(err, DKV_ENOMEM, "no memory for an event loop")

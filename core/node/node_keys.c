@@ -18,7 +18,8 @@ static void tell(struct node_keys *keys, size_t i, const struct dkv_error *err, 
     bool is_old = strcmp(keys->trouble[i], err->text) == 0;
 
     if ((is_asked || (is_old && !keys->is_reported[i])) && err->text[0] != '\0') {
-        refusals_add(REFUSED_FILE);
+        if (!is_asked) /* else the whole configuration is refused, and counted */
+            refusals_add(REFUSED_FILE);
         log_error("net", "net.reload_failed",
                   "what a transport was to take over is wrong; the old certificate and options "
                   "stay in use",
@@ -41,6 +42,8 @@ void node__read_keys(struct node *n, struct conf *conf)
             continue;
         (void)transport_reload(transports[i], conf, &err);
         tell(&n->keys, i, &err, conf != NULL);
+        if (conf != NULL && conf_failed(conf))
+            return;
     }
 }
 

@@ -64,7 +64,7 @@ static bool is_option_of(const char *key, const char *transport)
            name[len] == '.';
 }
 
-/* A transport that reads its files again takes all its options.  If it could not, the log says so. */
+/* A transport that reads its files again takes all its options.  If it could not, nothing is adopted. */
 static bool is_taken_over(const struct node *n, const char *key)
 {
     return (is_option_of(key, n->settings->http.transport) && transport_reloads(n->plugins.http)) ||

@@ -100,6 +100,15 @@ static const struct conf_origin *origin_of(const struct conf *conf, const char *
     return origin->layer == CONF_DEFAULT ? conf_origin(conf, "transport.plugin") : origin;
 }
 
+/* What the plugin has found wrong with its files is an error of the configuration. */
+static void report(struct conf *conf, const char *name, const struct dkv_error *err)
+{
+    const struct conf_section *section = conf_section(conf, "transport", name);
+
+    conf_error_once(conf, section == NULL ? origin_of(conf, name) : &section->origin,
+                    "transport \"%s\": %s", name, err->text);
+}
+
 static int fill_options(struct conf *conf, const struct conf_section *section,
                         const struct dkv_plugin *descriptor, void **options_out,
                         struct dkv_error *err)
@@ -149,7 +158,6 @@ static int load_and_open(struct conf *conf, const char *name, bool is_check,
                          struct transport **transport_out, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
-    const struct conf_section *section = conf_section(conf, "transport", name);
     struct transport *t = xcalloc(1, sizeof(*t));
     int status;
 
@@ -162,8 +170,7 @@ static int load_and_open(struct conf *conf, const char *name, bool is_check,
     if (status == DKV_OK) {
         status = open_instance(t, err);
         if (status != DKV_OK && is_check)
-            conf_error_once(conf, section == NULL ? origin_of(conf, name) : &section->origin,
-                            "transport \"%s\": %s", name, err->text);
+            report(conf, name, err);
     }
     if (status != DKV_OK) {
         (void)dkv_error_wrap(err, "transport \"%s\"", name);
@@ -214,6 +221,8 @@ int transport_reload(struct transport *transport, struct conf *conf, struct dkv_
     if (status == DKV_OK)
         status = transport->plugin->transport.reload(transport->instance, &args, err);
     if (status != DKV_OK) {
+        if (options != NULL)
+            report(conf, transport->name, err);
         free_options(descriptor->options, options);
         return dkv_error_wrap(err, "transport \"%s\"", transport->name);
     }

@@ -19,7 +19,7 @@ int transport_open(struct conf *conf, const char *name, struct transport **trans
 /* Whether it has keys, or anything else, that can be read again. */
 bool transport_reloads(const struct transport *transport);
 /* Any thread, one at a time.  Takes the options of conf, or, if that is NULL, keeps those it has, and reads its
- * files again.  After a failure all is as it was. */
+ * files again.  After a failure the options are as they were, and conf has the error. */
 int transport_reload(struct transport *transport, struct conf *conf, struct dkv_error *err);
 /* Borrowed. */
 struct dkv_transport *transport_instance(const struct transport *transport);

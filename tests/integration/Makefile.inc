@@ -1,7 +1,7 @@
 dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tests/integration/rest_workers.sh \
     tests/integration/errors.sh tests/integration/trouble.sh tests/integration/cluster.sh \
     tests/integration/recovery.sh tests/integration/threads.sh tests/integration/stops.sh tests/integration/plugin_outside.sh \
-    tests/integration/demo.sh tests/integration/first_steps.sh tests/integration/reload.sh tests/integration/tls.sh tests/integration/limits.sh \
+    tests/integration/demo.sh tests/integration/first_steps.sh tests/integration/reload.sh tests/integration/limits.sh \
     tests/integration/addresses.sh tests/integration/damage.sh tests/integration/storage_away.sh tests/integration/backends.sh \
     tests/integration/lost.sh tests/integration/upgrade.sh tests/integration/tokens.sh tests/integration/operator.sh \
     tests/integration/malformed.sh tests/integration/options.sh tests/integration/members.sh \
@@ -19,7 +19,8 @@ dist_check_SCRIPTS += tests/integration/redis.sh tests/integration/redis_lists.s
 endif
 
 if PLUGIN_TRANSPORT_TLS
-dist_check_SCRIPTS += tests/integration/tls_ports.sh tests/integration/refusals.sh \
+dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh \
+    tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c
