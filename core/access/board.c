@@ -9,7 +9,8 @@
 struct access_board {
     pthread_mutex_t lock; /* guards state; held for a copy only */
     struct access_state state;
-    _Atomic uint64_t version; /* grows with every change, under the lock */
+    _Atomic uint64_t version;  /* grows with every change, under the lock */
+    _Atomic uint64_t revision; /* of state.table, for those who need no lock */
 };
 
 struct access_board *access_board_new(void)
@@ -47,6 +48,7 @@ void access_board_put_table(struct access_board *board, struct access_table *tab
     if (access_table_revision(table) >= access_table_revision(board->state.table)) {
         other = board->state.table;
         board->state.table = table;
+        atomic_store(&board->revision, access_table_revision(table));
     }
     unlock_changed(board);
     access_table_unref(other);
@@ -62,11 +64,16 @@ void access_board_set_mode(struct access_board *board, bool is_on, const struct 
     unlock_changed(board);
 }
 
-void access_board_set_whole(struct access_board *board)
+void access_board_set_whole(struct access_board *board, bool is_whole)
 {
     (void)pthread_mutex_lock(&board->lock);
-    board->state.is_whole = true;
+    board->state.is_whole = is_whole;
     unlock_changed(board);
+}
+
+uint64_t access_board_revision(const struct access_board *board)
+{
+    return atomic_load(&board->revision);
 }
 
 bool access_board_look(struct access_board *board, uint64_t *version,

@@ -10,8 +10,9 @@ struct access_board;
 
 struct access_state {
     bool is_on; /* access.mode = token */
-    bool
-        is_whole; /* the node has been as far as the cluster once: tokens that it lacks do not exist */
+    /* The node has been as far as the cluster, and has not fallen behind a change of tokens since.  Else only the
+     * first token counts. */
+    bool is_whole;
     bool has_first;
     struct access_hash first;   /* of access.token_file: all rights, on this node */
     struct access_table *table; /* NULL: no tokens */
@@ -24,7 +25,9 @@ void access_board_free(struct access_board **board); /* when nobody looks any mo
  * were taken back long ago would be valid for a moment. */
 void access_board_put_table(struct access_board *board, struct access_table *table);
 void access_board_set_mode(struct access_board *board, bool is_on, const struct access_hash *first);
-void access_board_set_whole(struct access_board *board);
+void access_board_set_whole(struct access_board *board, bool is_whole);
+uint64_t
+access_board_revision(const struct access_board *board); /* of the table; 0: there is none */
 
 /* If something has changed since *version, gives it with a reference to the table. */
 bool access_board_look(struct access_board *board, uint64_t *version,

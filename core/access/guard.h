@@ -18,7 +18,7 @@ void access_guard_free(struct access_guard **guard);
 uint64_t access_guard_refresh(struct access_guard *guard);
 uint64_t access_guard_version(const struct access_guard *guard); /* of the last refresh */
 bool access_guard_is_on(const struct access_guard *guard);
-/* Whether a token that the guard does not know may exist all the same: this node has just started. */
+/* Whether a token that the guard does not know may exist all the same: this node has just started, or is behind. */
 bool access_guard_may_lack(const struct access_guard *guard);
 const struct access_table *access_guard_table(const struct access_guard *guard);
 

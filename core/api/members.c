@@ -40,9 +40,15 @@ static void free_change(struct call *call)
 
 void members_ask(struct call *call, const struct request_members *wish, members_done_fn *done)
 {
+    static const char *const actions[] = {
+        [MEMBER_ADD] = "member.add",         [MEMBER_PROMOTE] = "member.promote",
+        [MEMBER_DEMOTE] = "member.demote",   [MEMBER_REMOVE] = "member.remove",
+        [MEMBER_REPLACE] = "member.replace", [MEMBER_LEAD] = "member.lead"};
     struct change *c = xmalloc(sizeof(*c));
 
     dkv_assert(call->is_free || (call->rights & ACCESS_ADMIN) != 0);
+    rights_audit(call, actions[wish->action],
+                 wish->action == MEMBER_REPLACE ? wish->old : wish->name);
     *c = (struct change){.request = *wish, .call = call, .done = done};
     c->request.head = (struct request){.kind = REQUEST_MEMBERS, .done = changed};
     call->state = c;

@@ -5,6 +5,7 @@
 
 #include "api/reply.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/refusals.h"
 
 static const unsigned rights_of[] = {[NEEDS_READ] = ACCESS_READ,
@@ -111,7 +112,8 @@ static void refuse_caller(struct call *call)
     if ((shown == SHOWN_TOKEN || shown == SHOWN_CERTIFICATE) &&
         access_guard_may_lack(call->api->backend->guard)) {
         reply_problem(call, &problem_no_tokens,
-                      "this node has started and does not know all tokens yet; try again, or ask "
+                      "this node has just started or is behind, and does not know all tokens; try "
+                      "again, or ask "
                       "another node");
         return;
     }
@@ -195,6 +197,14 @@ static bool has_caller(struct call *call)
     return call->caller != NULL;
 }
 
+static bool grant(struct call *call, enum access_right right, struct dkv_slice keys)
+{
+    call->rights |= right;
+    if (right == ACCESS_READ || right == ACCESS_LIST)
+        call->seen_keys = keys;
+    return true;
+}
+
 bool rights_on(struct call *call, enum access_right right, struct dkv_slice key)
 {
     if (call->is_free)
@@ -205,8 +215,7 @@ bool rights_on(struct call *call, enum access_right right, struct dkv_slice key)
         refuse_keys(call, right, key, "");
         return false;
     }
-    call->rights |= right;
-    return true;
+    return grant(call, right, key);
 }
 
 bool rights_on_all(struct call *call, enum access_right right, struct dkv_slice prefix)
@@ -220,8 +229,7 @@ bool rights_on_all(struct call *call, enum access_right right, struct dkv_slice 
                     prefix.len == 0 ? "all keys, " : "all keys that begin with ");
         return false;
     }
-    call->rights |= right;
-    return true;
+    return grant(call, right, prefix);
 }
 
 bool rights_are_left(struct call *call)
@@ -230,6 +238,11 @@ bool rights_are_left(struct call *call)
         return true;
     if (!has_caller(call))
         return false;
+    if ((call->rights & ACCESS_LIST) != 0 && !rights_on_all(call, ACCESS_LIST, call->seen_keys))
+        return false;
+    if ((call->rights & ACCESS_READ) != 0)
+        return ((call->rights & ACCESS_LIST) != 0 ? rights_on_all : rights_on)(call, ACCESS_READ,
+                                                                               call->seen_keys);
     if ((call->rights & ~call->caller->rights) == 0)
         return true;
     reply_problem(call, &problem_right,
@@ -269,4 +282,17 @@ bool rights_manage_other(struct call *call, const struct access_token *token)
                   "token %s has a rule about keys on which this token lacks the right admin",
                   token->name);
     return false;
+}
+
+void rights_audit(const struct call *call, const char *action, const char *name)
+{
+    char shown[MEMBER_NAME_MAX + ACCESS_NAME_MAX], by[sizeof(shown)];
+
+    snprintf(shown, sizeof(shown), "%s", name);
+    snprintf(by, sizeof(by), "%s", call->is_free ? "" : call->caller->name);
+    access_secret_hide(shown); /* somebody may have taken the secret for the name */
+    access_secret_hide(by);
+    log_info("access", "access.audit", "an admin asks for a change", LOG_STR("action", action),
+             LOG_STR("name", shown), LOG_STR("by", call->is_free ? NULL : by),
+             LOG_STR("from", http_request_peer(call->request)), LOG_END);
 }

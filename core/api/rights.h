@@ -23,12 +23,13 @@ enum needs {
 /* Whether the caller may use the route at all.  If not, it answers. */
 bool rights_admit(struct call *call, enum needs needs);
 
-/* On one key, or on all that begin with a prefix.  If not, it answers with 403 and says what is missing. */
+/* On one key, or on all that begin with a prefix.  If not, it answers with 403 and says what is missing.  For
+ * read and list the bytes are borrowed as long as the call lives. */
 bool rights_on(struct call *call, enum access_right right, struct dkv_slice key);
 bool rights_on_all(struct call *call, enum access_right right, struct dkv_slice prefix);
 
 /* After a wait: a token that was taken back meanwhile is refused, also if this node did not know it when the
- * request came.  If so, it answers. */
+ * request came; and so is one whose rules do not allow the read any more.  If so, it answers. */
 bool rights_are_left(struct call *call);
 
 /* Whether a token is about nothing but keys on which the caller has the right admin.  To tokens without rules every
@@ -38,5 +39,9 @@ bool rights_may_manage(const struct call *call, const struct access_token *token
 bool rights_manage(struct call *call, const struct access_token *token);
 /* The same for a token that is there, whose rules are nobody else's business. */
 bool rights_manage_other(struct call *call, const struct access_token *token);
+
+/* A line in the log for a change that only an admin may ask for, when it is sent on.  `name` is that of the token
+ * or member. */
+void rights_audit(const struct call *call, const char *action, const char *name);
 
 #endif

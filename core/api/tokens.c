@@ -257,6 +257,12 @@ static void try_change(struct request *request)
     else
         access_write_with(access_guard_table(call->api->backend->guard), &c->wish, clock_wall_s(),
                           &text);
+    if (c->tries == 0)
+        rights_audit(call,
+                     c->wish.token == NULL ? "token.delete"
+                     : old == NULL         ? "token.make"
+                                           : "token.replace",
+                     c->name);
     write_document(call, &text);
     buf_fini(&text);
 }

@@ -81,6 +81,8 @@ void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value)
 /* --- the tokens of the cluster count once this node has been as far as the cluster --- */
 
 enum { ASK_AGAIN_US = 100 * 1000 };
+/* Two changes may follow each other, and the second must still be in force within a second. */
+enum { BEHIND_MAX_US = 400 * 1000 };
 
 static void barrier_done(struct request *request)
 {
@@ -91,12 +93,35 @@ static void barrier_done(struct request *request)
     if (request->status != DKV_OK)
         return;
     n->access_is_whole = true;
-    access_board_set_whole(n->access);
+    n->access_lacks = 0;
+    access_board_set_whole(n->access, true);
+}
+
+/* Its storage may be away, or its disk full.  It would go on forwarding writes for tokens that were taken back. */
+static void compare_with_leader(struct node *n)
+{
+    uint64_t own = access_board_revision(n->access),
+             leaders = replica_leader_tokens_revision(n->replica);
+
+    replica_set_tokens_revision(n->replica, own);
+    if (own >= n->access_lacks) {
+        n->access_lacks = leaders;
+        n->access_lacks_us = leaders > own ? clock_now_us() : 0;
+    } else if (n->access_lacks_us != 0 && clock_now_us() >= n->access_lacks_us + BEHIND_MAX_US) {
+        log_warn("access", "access.behind",
+                 "the tokens have changed, and this node has not applied that: until it has, it "
+                 "takes only the token of access.token_file",
+                 LOG_U64("revision", own), LOG_U64("leader_revision", n->access_lacks), LOG_END);
+        n->access_lacks_us = 0;
+        n->access_is_whole = false;
+        access_board_set_whole(n->access, false);
+    }
 }
 
 /* What the storage has at a start may be a week old, and tokens were taken back since. */
 void node__watch_access(struct node *n)
 {
+    compare_with_leader(n);
     if (n->access_is_whole || n->access_is_asking || n->stop != NODE_RUNNING ||
         clock_now_us() < n->access_ask_us)
         return;

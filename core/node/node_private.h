@@ -59,6 +59,7 @@ struct node {
     struct access_board *access; /* of all lives */
     struct request_barrier access_barrier;
     uint64_t access_ask_us;
+    uint64_t access_lacks, access_lacks_us; /* a revision of the leader's tokens, and since when */
     bool access_is_asking, access_is_whole;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
@@ -164,7 +165,7 @@ void node__set_log_levels(const struct conf_log_levels *levels);
 
 /* node_keys.c */
 void node__watch_keys(struct node *n);
-/* Beside the loop.  With the options in conf; NULL: only if the files have changed. */
+/* Beside the loop.  With the options in conf, which gets the errors; NULL: only if the files have changed. */
 void node__read_keys(struct node *n, struct conf *conf);
 
 /* node_peers.c */

@@ -21,10 +21,11 @@ struct replica_peer {
     char http[MEMBER_ADDRESS_MAX];
     char storage[MEMBER_STORAGE_MAX];
     uint64_t applied_index;
-    bool has_space, is_full; /* as it said last; neither: it has not yet */
-    bool is_exhausted;       /* so full that it does not even take deletes */
-    bool is_stuck;           /* its storage does not answer */
-    unsigned entry_version;  /* the newest that it reads; 0: it has not said yet */
+    uint64_t tokens_revision, tokens_revision_sent; /* what it has said, and what this leader has */
+    bool has_space, is_full;                        /* as it said last; neither: it has not yet */
+    bool is_exhausted;                              /* so full that it does not even take deletes */
+    bool is_stuck;                                  /* its storage does not answer */
+    unsigned entry_version; /* the newest that it reads; 0: it has not said yet */
     bool lacks_content;
     bool has_damage;        /* lacks_content, because what it has is damaged */
     uint64_t incarnation;   /* 0: not met yet */
@@ -180,6 +181,7 @@ struct replica {
     struct snapshots *snapshots;
     uint64_t info_sent_us, info_sent_index;
     raft_id info_sent_to;
+    uint64_t tokens_revision;
     bool info_sent_space, info_sent_reserve, info_sent_stuck;
     uint64_t roles;            /* how often role, term or leader changed */
     uint64_t full_since_us;    /* this leader; 0: it is not */

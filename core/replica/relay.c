@@ -56,6 +56,8 @@ void relay_node_info_encode(struct buf *to, const struct relay_node_info *info)
                         (info->has_reserve ? (uint32_t)NODE_INFO_HAS_RESERVE : 0) |
                         (info->lacks_content ? (uint32_t)NODE_INFO_LACKS_CONTENT : 0) |
                         (info->has_damage ? (uint32_t)NODE_INFO_HAS_DAMAGE : 0));
+    if (info->tokens_revision != 0)
+        buf_add_u64(to, info->tokens_revision);
 }
 
 int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_info *info_out)
@@ -73,6 +75,7 @@ int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_in
     info_out->is_stuck = (flags & NODE_INFO_IS_STUCK) != 0;
     info_out->lacks_content = (flags & NODE_INFO_LACKS_CONTENT) != 0;
     info_out->has_damage = (flags & NODE_INFO_HAS_DAMAGE) != 0;
+    info_out->tokens_revision = decoder_left(&d) > 0 ? decoder_u64(&d) : 0;
     return d.failed ? DKV_EINVAL : DKV_OK;
 }
 

@@ -43,6 +43,8 @@ struct relay_node_info {
     bool is_stuck;    /* its storage does not answer */
     bool lacks_content;
     bool has_damage; /* lacks_content, because what is stored is damaged */
+    uint64_t
+        tokens_revision; /* of the newest table of tokens that it has; 0: none, or it did not say */
 };
 
 void relay_node_info_encode(struct buf *to, const struct relay_node_info *info);

@@ -359,6 +359,7 @@ void replica__on_node_info(struct replica *r, raft_id from, const struct blob *p
     peer->is_stuck = info.is_stuck;
     peer->lacks_content = info.lacks_content;
     peer->has_damage = info.has_damage;
+    peer->tokens_revision = info.tokens_revision;
     memcpy(peer->http, info.http, sizeof(peer->http));
     memcpy(peer->storage, info.storage, sizeof(peer->storage));
 }
@@ -366,6 +367,10 @@ void replica__on_node_info(struct replica *r, raft_id from, const struct blob *p
 /* What was sent may have been lost with the connection. */
 void replica__repeat_info(struct replica *r, raft_id peer)
 {
+    struct replica_peer *known = replica__peer(r, peer);
+
+    if (known != NULL)
+        known->tokens_revision_sent = 0;
     if (r->info_sent_to == peer)
         r->info_sent_to = 0;
 }
@@ -397,7 +402,8 @@ static struct relay_node_info encode_info(struct replica *r)
                                    .has_reserve = !wal_is_exhausted(r->wal),
                                    .is_stuck = cannot_apply(r),
                                    .lacks_content = replica__cannot_judge(r),
-                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs};
+                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
+                                   .tokens_revision = r->tokens_revision};
 
     copy_text(info.http, sizeof(info.http), r->config.http_address);
     copy_text(info.storage, sizeof(info.storage), r->config.storage_name);
@@ -406,10 +412,37 @@ static struct relay_node_info encode_info(struct replica *r)
     return info;
 }
 
+void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
+{
+    replica->needs_turn = replica->needs_turn || revision != replica->tokens_revision;
+    replica->tokens_revision = revision;
+}
+
+uint64_t replica_leader_tokens_revision(struct replica *replica)
+{
+    const struct replica_peer *leader = replica__peer(replica, replica->leader);
+
+    return leader == NULL ? 0 : leader->tokens_revision;
+}
+
+static void tell_of_tokens(struct replica *r)
+{
+    for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
+        if (peer->tokens_revision_sent == r->tokens_revision || peer->member.id == r->config.self ||
+            !r->config.ops->is_reachable(r->config.ctx, peer->member.id))
+            continue;
+        (void)encode_info(r);
+        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
+            peer->tokens_revision_sent = r->tokens_revision;
+    }
+}
+
 void replica__send_info(struct replica *r)
 {
     SCRATCH struct relay_node_info info;
 
+    if (r->role == RAFT_LEADER)
+        tell_of_tokens(r);
     if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
         return;
     info = encode_info(r);

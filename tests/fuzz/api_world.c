@@ -86,7 +86,7 @@ struct api_world *api_world_new(bool only_tokens)
     snprintf(w->ask.view.leader, sizeof(w->ask.view.leader), "n1");
     access_hash_of(slice_of(API_WORLD_TOKEN), &first);
     access_board_set_mode(w->ask.board, only_tokens, &first);
-    access_board_set_whole(w->ask.board);
+    access_board_set_whole(w->ask.board, true);
     dkv_assert(kv_machine_open(&w->ask.store->base, NULL, &config, &w->machine, &err) == DKV_OK);
     return w;
 }

@@ -102,6 +102,9 @@ try time PUT /access/tokens/x "${with[@]}" -d "{\"rules\": [\"allow read *\"], \
 is "the token as a time" 400 "$code"
 try name GET "/access/tokens/$first" "${with[@]}"
 is "the token as a name" 404 "$code"
+try audited DELETE "/cluster/members/$first" "${with[@]}"
+check "the token as the name of a member, in the line about what an admin does" wait_for 60 \
+    grep -qF 'action=member.remove name=dkv_***' "$work/n1.log"
 try query GET "/kv/?token=$first"
 is "the token in the query, as others take it" 401 "$code"
 for path in /node /cluster /status /livez /readyz /health / /access/tokens /access/tokens/shop; do

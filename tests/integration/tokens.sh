@@ -118,6 +118,9 @@ for ((i = 0; i < 10 && took >= 1000; i++)); do
 done
 check "all nodes refuse a token within a second after it was taken back" test "$took" -lt 1000
 note "the last one $took ms after the answer"
+check "the log says who has done that" wait_for 60 \
+    grep -q 'event=access.audit.* action=token.delete name=gone by=access.token_file from=127.0.0.1' "$work/n3.log"
+check "and nobody is warned of open access" test -z "$(grep access.open "$work"/n?.log)"
 
 # --- a node that was away while a token was taken back ---
 
@@ -162,6 +165,30 @@ for i in 1 2 3; do
 done
 as "$gone" 1 GET /kv/app/a
 check "and not the one that was taken back" answers 401
+
+# --- a node that cannot apply a revocation, and still forwards writes ---
+
+mood() { echo "$1" >"$work/mood.new" && mv "$work/mood.new" "$work/mood"; }
+writes() { as "$1" 3 PUT /kv/app/b -d x && [[ $code == "$2"* ]]; } # writes TOKEN STATUS; 2 is any success
+node_stop 3
+mood fine
+sed -i 's/^plugin = lmdb$/plugin = moody/' "$work/n3.conf"
+printf '[storage "moody"]\nwraps = lmdb\nmood = %s\n' "$work/mood" >>"$work/n3.conf"
+node_start 3
+wait_for 60 all_ready || give_up "node 3 is back"
+check "a token for a thief is made" make_token thief '{"rules": ["allow write app/"]}'
+thief=$token
+check "node 3 knows it" wait_for 60 writes "$thief" 2
+mood away
+check "and takes it also while its storage is away" wait_for 60 writes "$thief" 2
+is_revoked() { as "$first" 1 DELETE /access/tokens/thief && [[ $code == 204 || $code == 404 ]]; }
+check "it is taken back" wait_for 60 is_revoked
+check "node 3 finds out that it is behind" wait_for 60 logged 3 access.behind
+writes "$thief" 503
+check "and refuses the thief" refused 503 no_tokens none
+mood fine
+check "with its storage it knows the token that stayed" wait_for 60 writes "$app" 2
+check "and not that of the thief" writes "$thief" 401
 
 # --- another first token, without a restart ---
 

@@ -84,7 +84,7 @@ static void test_a_token_is_valid_until_it_is_taken_back_or_expires(void **state
     struct fixture *f = *state;
 
     assert_null(ask(f, "a", NOW_S));
-    access_board_set_whole(f->board);
+    access_board_set_whole(f->board, true);
     access_board_put_table(f->board, table_of(1, (const char *const[]){"a", "b", NULL}));
     assert_string_equal(ask(f, "a", NOW_S)->name, "a");
     assert_string_equal(ask(f, "b", NOW_S)->name, "b");
@@ -101,7 +101,7 @@ static void test_an_older_table_never_comes_back(void **state)
 {
     struct fixture *f = *state;
 
-    access_board_set_whole(f->board);
+    access_board_set_whole(f->board, true);
     access_board_put_table(f->board, table_of(7, (const char *const[]){"new", NULL}));
     access_board_put_table(f->board, table_of(3, (const char *const[]){"old", NULL}));
     assert_null(ask(f, "old", NOW_S));
@@ -120,7 +120,7 @@ static void test_only_the_first_token_counts_before_the_table_is_whole(void **st
     assert_null(ask(f, "a", NOW_S));
     assert_true(access_guard_may_lack(f->guard) && access_guard_is_on(f->guard));
     assert_int_equal(ask(f, "first", NOW_S)->rights, ACCESS_ALL);
-    access_board_set_whole(f->board);
+    access_board_set_whole(f->board, true);
     assert_non_null(ask(f, "a", NOW_S));
     assert_false(access_guard_may_lack(f->guard));
     access_board_set_mode(f->board, false, NULL);
@@ -139,7 +139,7 @@ static void test_many_tokens_are_not_mixed_up(void **state)
         (void)snprintf(names[i], sizeof(names[i]), "t%d", i);
         secrets[i] = names[i];
     }
-    access_board_set_whole(f->board);
+    access_board_set_whole(f->board, true);
     access_board_put_table(f->board, table_of(1, secrets));
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 300; i++)
@@ -162,7 +162,7 @@ static void test_a_certificate_is_known_by_its_name_alone(void **state)
     access_board_put_table(f->board, table);
     (void)access_guard_refresh(f->guard);
     assert_null(access_guard_by_certificate(f->guard, "w1", NOW_S));
-    access_board_set_whole(f->board);
+    access_board_set_whole(f->board, true);
     (void)access_guard_refresh(f->guard);
     for (int i = 0; i < 2; i++) {
         assert_string_equal(access_guard_by_certificate(f->guard, "w1", NOW_S)->name, "web");

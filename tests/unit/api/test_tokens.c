@@ -103,7 +103,7 @@ static int setup(void **state)
     w->ask.ops.members = on_members;
     w->ask.between = between;
     set_mode(w, true);
-    access_board_set_whole(w->ask.board);
+    access_board_set_whole(w->ask.board, true);
     *state = w;
     return 0;
 }
@@ -372,7 +372,21 @@ static void test_nobody_reaches_the_tokens_as_a_key(void **state)
     assert_int_equal(w->others.len, 0);
 }
 
-/* A token that was taken back while the read waited for the cluster. */
+/* The tokens change while the read waits for the cluster: "allow read b" becomes a rule about c. */
+static void between_narrows(struct ask *ask)
+{
+    struct world *w = world_of(ask);
+    char *rule = memmem(w->table.data, w->table.len, "read b", 6);
+
+    if (list_is_empty(&w->ask.asked))
+        return;
+    if (rule != NULL)
+        rule[5] = 'c';
+    w->revision++;
+    publish(w);
+    between(ask);
+}
+
 static void between_revokes(struct ask *ask)
 {
     struct world *w = world_of(ask);
@@ -381,9 +395,24 @@ static void between_revokes(struct ask *ask)
         return;
     buf_reset(&w->table);
     buf_add_text(&w->table, "{\"version\":1,\"tokens\":[]}");
-    w->revision++;
-    publish(w);
-    between(ask);
+    between_narrows(ask);
+}
+
+static void test_a_read_that_waited_is_judged_by_the_new_rules(void **state)
+{
+    static const char *const reads[] = {"GET /kv/b", "GET /key/b", "GET /kv/?prefix=b"};
+    struct world *w = *state;
+
+    for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
+        char *token = make(w, "a", "\"allow read a\",\"allow read b\",\"allow list *\"");
+
+        w->ask.between = between_narrows;
+        assert_int_equal(ask(w, reads[i], token, NULL), 403);
+        assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
+        assert_int_equal(ask(w, "GET /kv/?prefix=a", token, NULL), 200);
+        w->ask.between = between;
+        free(token);
+    }
 }
 
 static void test_a_read_that_waited_is_refused_if_the_token_is_gone(void **state)
@@ -551,6 +580,7 @@ int main(void)
         WITH(test_hraftd_routes_ask_for_every_key),
         WITH(test_nobody_reaches_the_tokens_as_a_key),
         WITH(test_a_read_that_waited_is_refused_if_the_token_is_gone),
+        WITH(test_a_read_that_waited_is_judged_by_the_new_rules),
         WITH(test_tokens_are_shown_without_secrets),
         WITH(test_a_token_can_change_and_keep_its_secret),
         WITH(test_two_admins_at_once_both_get_their_token),
