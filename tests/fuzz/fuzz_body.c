@@ -1,5 +1,8 @@
 /* Any bytes as a JSON body: the first chooses whose.  What was taken can be read again, and be sent again as it
- * was shown, with the same effect; what was refused has changed nothing, and the refusal says why. */
+ * was shown, with the same effect; what was refused has changed nothing, and the refusal says why.
+ *
+ * A short input can stand for a long body: MARK, a count, a text and MARK again is that text so many times, with
+ * its number in place of each #. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -215,14 +218,48 @@ static void post_members(struct api_world *w, const struct members_path *path,
 
 /* --- */
 
+enum { MARK = 1, BODY_MAX = 300000 };
+
+static void repeat(struct buf *to, const uint8_t *text, size_t len, uint8_t count)
+{
+    unsigned times = count < 128 ? count : (count - 127u) * 64;
+
+    for (unsigned number = 0; number < times && to->len < BODY_MAX; number++) {
+        for (size_t i = 0; i < len; i++) {
+            if (text[i] == '#')
+                buf_addf(to, "%u", number);
+            else
+                buf_add_u8(to, text[i]);
+        }
+    }
+}
+
+static void expand(struct buf *to, const uint8_t *at, const uint8_t *end)
+{
+    for (; at < end; at++) {
+        const uint8_t *last =
+            *at == MARK && end - at > 2 ? memchr(at + 2, MARK, (size_t)(end - at - 2)) : NULL;
+
+        if (last == NULL) {
+            buf_add_u8(to, *at);
+        } else {
+            repeat(to, at + 2, (size_t)(last - at - 2), at[1]);
+            at = last;
+        }
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct dkv_slice body = {data + 1, size - 1};
+    struct buf text = {0};
+    struct dkv_slice body;
     const struct members_path *path;
     struct api_world *w;
 
     if (size == 0)
         return 0;
+    expand(&text, data + 1, data + size);
+    body = (struct dkv_slice){text.len == 0 ? data : text.data, text.len};
     w = api_world_new(true);
     path = find_members_path(data[0]);
     if (path != NULL)
@@ -232,5 +269,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     else
         post_pairs(w, body);
     api_world_free(&w);
+    buf_fini(&text);
     return 0;
 }
