@@ -168,6 +168,8 @@ static void test_only_nodes_come_in_on_the_port_of_nodes(void **state)
         {{.cert = "dns-client"}, "is not made for a node"},
         {{.cert = "alice"}, "is for client alice, not for a node"},
         {{.cert = "weak"}, "too weak"},
+        {{.cert = "n2", .middle = "own-curve"}, "a kind of key that is not allowed"},
+        {{.cert = "n2", .copies = 10}, "more than 10 certificates"},
         {{.cert = "n2", .copies = 100}, "its certificates may have 16 KiB together"},
         {{.cert = "n2", .version_max = TLS1_2_VERSION}, "versions of TLS that are too old"},
         {{.cert = "n2", .protocol = "http/1.1"}, "wants another protocol"},
@@ -216,6 +218,7 @@ static void test_a_node_connects_only_to_whom_it_means(void **state)
     } bad[] = {
         {{.cert = "n1", .is_server = true}, "is for \"n1\", not for \"n2\""},
         {{.cert = "dns-server", .is_server = true}, "is not made for a node"},
+        {{.cert = "n2", .middle = "own-curve", .is_server = true}, "a kind of key"},
         {{.cert = "foreign", .is_server = true}, "not signed by a CA"},
         {{.cert = "cluster", .is_server = true}, "of cluster \"prod\""},
         {{.cert = "n2", .is_server = true, .version_max = TLS1_2_VERSION}, "version"},
@@ -257,6 +260,14 @@ static void test_clients_show_certificates_if_they_are_asked(void **state)
     expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &nobody, "", "");
     expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &alice, "", "alice");
     expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &bob, "by \"client-ca\"");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &good, "", "");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER,
+                            &(struct stranger){.cert = "rsa", .version_max = TLS1_2_VERSION}, "",
+                            "rsa");
+    expect_stranger_refused(
+        transport, DKV_ROLE_HTTP_SERVER,
+        &(struct stranger){.cert = "rsa", .middle = "own-curve", .version_max = TLS1_2_VERSION},
+        "a kind of key");
     transport->ops->close(transport);
 
     options.client_certs = CLIENT_CERTS_REQUIRED;

@@ -253,6 +253,21 @@ static void test_a_node_obeys_the_list_that_revokes_itself(void **state)
     transport->ops->close(transport);
 }
 
+static void test_a_node_obeys_its_first_list_if_that_revokes_itself(void **state)
+{
+    struct tls_options options = options_of("revoked");
+    struct dkv_transport *transport = open_transport(&options);
+    const struct stranger thief = {.cert = "revoked"};
+
+    (void)state;
+    options.crl = tls_path("ca.crl");
+    reload(transport, &options, "was revoked");
+    options.crl = NULL; /* the daemon goes on with the options that it had */
+    reload(transport, &options, NULL);
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &thief, "was revoked");
+    transport->ops->close(transport);
+}
+
 static void test_a_ca_in_the_middle_can_be_revoked(void **state)
 {
     const struct stranger below = {.cert = "below", .middle = "middle"};
@@ -383,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_who_has_shown_no_certificate_is_out_when_one_is_required),
         cmocka_unit_test(test_a_new_list_counts_although_another_file_is_broken),
         cmocka_unit_test(test_a_node_obeys_the_list_that_revokes_itself),
+        cmocka_unit_test(test_a_node_obeys_its_first_list_if_that_revokes_itself),
         cmocka_unit_test(test_a_ca_in_the_middle_can_be_revoked),
         cmocka_unit_test(test_a_ca_in_the_middle_can_be_the_trusted_one),
         cmocka_unit_test(test_a_certificate_that_expires_ends_what_it_has_opened),

@@ -125,6 +125,8 @@ void tls_make(const struct recipe *r)
     X509 *cert = X509_new(), *issuer = r->ca == NULL ? cert : read_cert(r->ca);
 
     MUST(key != NULL && cert != NULL);
+    if (r->has_own_curve)
+        MUST(EVP_PKEY_set_utf8_string_param(key, "encoding", "explicit") == 1);
     (void)X509_set_version(cert, X509_VERSION_3);
     (void)ASN1_INTEGER_set(X509_get_serialNumber(cert), serial++);
     (void)X509_gmtime_adj(X509_getm_notBefore(cert), r->from_s == 0 ? -HOUR_S : r->from_s);

@@ -13,6 +13,7 @@ struct recipe {
     const char *san;   /* as in openssl.cnf, or NULL */
     const char *usage; /* extendedKeyUsage; NULL: of a node */
     bool is_ca;
+    bool has_own_curve;   /* P-256, but with all its numbers in place of its name */
     int rsa_bits;         /* 0: P-256 */
     long from_s, until_s; /* from now; 0: an hour ago, in an hour */
 };

@@ -30,6 +30,7 @@ static const struct recipe recipes[] = {
     {.name = "crooked", .ca = "ca", .san = "URI:dkv://dkv/node/n1/n2"},
     {.name = "server-only", .ca = "ca", .san = NODE("n1"), .usage = "serverAuth"},
     {.name = "weak", .ca = "ca", .san = NODE("n1"), .rsa_bits = 1024},
+    {.name = "own-curve", .ca = "ca", .is_ca = true, .has_own_curve = true},
     {.name = "rsa", .ca = "ca", .san = NODE("n1"), .rsa_bits = 2048},
     {.name = "revoked", .ca = "ca", .san = NODE("n1")},
     {.name = "alice", .ca = "ca", .san = CLIENT("alice"), .usage = "clientAuth"},

@@ -1,7 +1,8 @@
 /* Any bytes as the certificate of a peer, signed by a CA that is trusted: as names that somebody has talked the
  * CA into, or as a whole certificate in DER.  The first byte says which, and for what it is shown.  A peer that
- * gets in does so under a name that is in the certificate, to the last byte; another is told why, in plain
- * text. */
+ * gets in does so under a name that is in the certificate, to the last byte; another hears why, in plain
+ * text.  What passes the first look at its bytes has no curve of its own. */
+#include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/x509v3.h>
@@ -10,6 +11,8 @@
 #include <strings.h>
 
 #include "base/assert.h"
+#include "base/buf.h"
+#include "transport/tls/screen.h"
 #include "transport/tls/verify.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -179,6 +182,36 @@ static void check_role(X509 *cert, int role, const char *wanted)
     check_words(identity.why);
 }
 
+static void add_length(struct buf *to, size_t len)
+{
+    for (int shift = 16; shift >= 0; shift -= 8)
+        buf_add_u8(to, (uint8_t)(len >> shift));
+}
+
+/* As the whole message of a handshake, and as the only certificate in it.  False if OpenSSL would never see that. */
+static bool check_screen(const uint8_t *data, size_t size)
+{
+    struct buf message = {0};
+    X509 *cert = NULL;
+    int is_own = 0;
+    bool passes;
+
+    (void)screen_certificates(data, size, size % 2 == 0);
+    add_length(&message, size + 3);
+    add_length(&message, size);
+    buf_add(&message, data, size);
+    passes = screen_certificates(message.data, message.len, false) == NULL;
+    if (passes)
+        cert = d2i_X509(NULL, &data, (long)size);
+    if (cert != NULL && X509_get0_pubkey(cert) != NULL)
+        (void)EVP_PKEY_get_int_param(X509_get0_pubkey(cert),
+                                     OSSL_PKEY_PARAM_EC_DECODED_FROM_EXPLICIT_PARAMS, &is_own);
+    dkv_assert(!is_own);
+    X509_free(cert);
+    buf_fini(&message);
+    return passes;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct {
@@ -193,7 +226,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         begin();
     if (size == 0)
         return 0;
-    cert = data[0] % 2 == 0 ? make_cert(data + 1, size - 1) : read_cert(data + 1, size - 1);
+    if (data[0] % 2 == 0)
+        cert = make_cert(data + 1, size - 1);
+    else
+        cert = check_screen(data + 1, size - 1) ? read_cert(data + 1, size - 1) : NULL;
     use = data[0] / 2 % (sizeof(uses) / sizeof(uses[0]));
     if (cert != NULL)
         check_role(cert, uses[use].role, uses[use].wanted);

@@ -11,7 +11,7 @@
 #include "verify.h"
 
 enum { SECURITY_BITS_MIN = 112 }; /* RSA with 2048 bits */
-/* All certificates that a peer shows are decoded before the first is checked.  OpenSSL would take 500. */
+/* Of all certificates that a peer shows; screen.h has the other limits. */
 enum { CHAIN_BYTES_MAX = 16 << 10 };
 
 static const char tls13_suites[] =
@@ -102,6 +102,10 @@ static bool set_protocol(SSL_CTX *context, int role)
         return false;
     SSL_CTX_set_security_level(context, 2);
     (void)SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+    (void)SSL_CTX_set_options(context,
+                              SSL_OP_NO_RX_CERTIFICATE_COMPRESSION); /* screen.h must see them */
+#endif
     /* Else OpenSSL skips early data up to a number of bytes, which empty records never reach. */
     (void)SSL_CTX_set_recv_max_early_data(context, 0);
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
@@ -226,9 +230,6 @@ static int read_lists(struct keyring *keyring, const struct tls_options *o, stru
             err, DKV_EINVAL,
             "crl = %s: no revocation list of client_ca = %s in it; put both into one file", o->crl,
             o->client_ca);
-    keyring->crl = strdup(o->crl);
-    if (keyring->crl == NULL)
-        return tls_fail(err, DKV_ENOMEM, "out of memory");
     (void)X509_STORE_set_flags(keyring->nodes, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     (void)X509_STORE_set_flags(keyring->clients, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     return DKV_OK;
@@ -354,6 +355,5 @@ void keyring_unref(struct keyring *keyring)
     EVP_PKEY_free(keyring->key);
     free(keyring->cluster);
     free(keyring->node);
-    free(keyring->crl);
     free(keyring);
 }

@@ -10,7 +10,6 @@
 struct keyring {
     atomic_uint references;
     char *cluster, *node;
-    char *crl;                    /* the path of the revocation lists; NULL: there are none */
     struct socket_options socket; /* no file, but of the same moment */
     SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1 */
     X509_STORE *nodes, *clients;  /* who signs them, and what was revoked */

@@ -3,8 +3,9 @@
 #include <time.h>
 
 enum {
-    PAUSE_PART = 4,          /* each piece of work is followed by a pause of this part of it */
-    PAUSE_OWED_US = 1000,    /* pauses may be put off until they add up to this */
+    PAUSE_PART = 4,       /* each piece of work is followed by a pause of this part of it */
+    PAUSE_OWED_US = 1000, /* pauses may be put off until they add up to this */
+    PAUSE_OWED_MAX_US = 10 * 1000,
     WORK_MAX_US = 100 * 1000 /* if it has taken longer, the process has stood still */
 };
 
@@ -19,10 +20,10 @@ static uint64_t now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-bool pace_allows(enum pace_kind kind, uint64_t *began_us_out)
+bool pace_allows(enum pace_kind kind, bool is_likely, uint64_t *began_us_out)
 {
     *began_us_out = now_us();
-    return *began_us_out + PAUSE_OWED_US >= free_at_us[kind];
+    return *began_us_out + (is_likely ? PAUSE_OWED_US : PAUSE_OWED_MAX_US) >= free_at_us[kind];
 }
 
 void pace_charge(enum pace_kind kind, uint64_t began_us)

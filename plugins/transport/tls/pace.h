@@ -17,8 +17,9 @@ enum pace_kind {
     PACE_KINDS
 };
 
-/* False if such work has to wait.  Else *began_us_out is for pace_charge. */
-bool pace_allows(enum pace_kind kind, uint64_t *began_us_out);
+/* False if such work has to wait.  Else *began_us_out is for pace_charge.  What is not likely to be such work waits
+ * only if very much of it has come at once: good clients do not pay for a bad one that is known. */
+bool pace_allows(enum pace_kind kind, bool is_likely, uint64_t *began_us_out);
 /* The time since then went into such work. */
 void pace_charge(enum pace_kind kind, uint64_t began_us);
 

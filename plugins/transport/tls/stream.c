@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "pace.h"
+#include "screen.h"
 
 enum {
     RECORD_BYTES = 16384, /* the most that one record of TLS holds */
@@ -137,16 +138,33 @@ static long on_socket_call(BIO *bio, int call, const char *bytes, size_t len, in
     return -1;
 }
 
+/* OpenSSL has no call that could refuse a message before it is decoded.  But it shows its own buffer here, and
+ * fails at once on a list of certificates that is all zeros. */
+static void screen(struct conn *conn, const unsigned char *body, size_t len)
+{
+    const char *why = screen_certificates(body, len, SSL_version(conn->ssl) >= TLS1_3_VERSION);
+
+    if (why == NULL)
+        return;
+    (void)snprintf(conn->why, sizeof(conn->why), "%s", why);
+    memset((void *)(uintptr_t)body, 0, len);
+}
+
 static void on_message(int is_sent, int version, int type, const void *bytes, size_t len, SSL *ssl,
                        void *arg)
 {
+    const unsigned char *message = bytes;
     struct conn *conn = arg;
 
     (void)version;
-    (void)bytes;
-    (void)len;
     (void)ssl;
-    conn->records += !is_sent && type == SSL3_RT_HEADER;
+    if (is_sent)
+        return;
+    if (type == SSL3_RT_HEADER)
+        conn->records++;
+    else if (type == SSL3_RT_HANDSHAKE && len >= SSL3_HM_HEADER_LENGTH &&
+             message[0] == SSL3_MT_CERTIFICATE)
+        screen(conn, message + SSL3_HM_HEADER_LENGTH, len - SSL3_HM_HEADER_LENGTH);
 }
 
 /* --- the handshake --- */
@@ -183,16 +201,16 @@ static void greet(struct conn *conn)
     uint64_t began_us = 0;
     int result;
 
-    if (is_accepted(conn->role) && !pace_allows(kind, &began_us))
+    if (is_accepted(conn->role) && !pace_allows(kind, true, &began_us))
         return;
     begin_turn(conn);
     errno = 0;
     result = SSL_do_handshake(conn->ssl);
     if (is_accepted(conn->role))
         pace_charge(kind, began_us);
-    if (result == 1) {
+    if (result == 1 && conn->why[0] == '\0') {
         open_stream(conn);
-    } else if (note_failure(conn, result)) {
+    } else if (result == 1 || note_failure(conn, result)) {
         drop_input(conn);
         tell_failure(conn, BEV_EVENT_READING);
     } else if (conn->ssl_error == SSL_ERROR_WANT_WRITE) {
@@ -251,7 +269,7 @@ static void read_input(struct conn *conn)
     uint64_t began_us = 0;
     int got;
 
-    if (is_paced && !pace_allows(PACE_CLIENT_RECORDS, &began_us))
+    if (is_paced && !pace_allows(PACE_CLIENT_RECORDS, conn->was_charged, &began_us))
         return;
     conn->read_waits = false;
     begin_turn(conn);
@@ -265,8 +283,10 @@ static void read_input(struct conn *conn)
     SSL_set_read_ahead(conn->ssl, 1);
     if (got <= 0)
         has_failed = note_failure(conn, got);
-    if (is_paced && (conn->asides > 0 || conn->records > FREE_RECORDS + sum / RECORD_BYTES_USUAL))
+    if (is_paced && (conn->asides > 0 || conn->records > FREE_RECORDS + sum / RECORD_BYTES_USUAL)) {
         pace_charge(PACE_CLIENT_RECORDS, began_us);
+        conn->was_charged = true;
+    }
     if (sum > 0)
         bufferevent_trigger(bev, EV_READ, 0);
     if (has_failed && conn->ssl_error == SSL_ERROR_ZERO_RETURN && conn->why[0] == '\0') {

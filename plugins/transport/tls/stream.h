@@ -20,9 +20,10 @@ struct conn {
     int role;
     char *peer_name; /* whom a client expects, or NULL */
     enum conn_state state;
-    bool is_ours;    /* the events of the bufferevent call us */
-    bool must_write; /* somebody has flushed before the handshake was over */
-    bool read_waits; /* reading goes on when something can be written */
+    bool is_ours;     /* the events of the bufferevent call us */
+    bool must_write;  /* somebody has flushed before the handshake was over */
+    bool was_charged; /* for its records; see pace.h */
+    bool read_waits;  /* reading goes on when something can be written */
 
     /* Since the socket was last found readable. */
     unsigned asides; /* steps of TLS itself: new keys, alerts */

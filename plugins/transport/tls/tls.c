@@ -211,9 +211,7 @@ static bool take_lists(struct tls_transport *t, const struct tls_options *option
     struct keyring *fresh;
     struct dkv_error ignored; /* the log hears what is wrong with the whole */
 
-    if (options->crl == NULL || t->keyring->crl == NULL ||
-        strcmp(options->crl, t->keyring->crl) != 0 ||
-        keyring_with_lists(t->keyring, options, &fresh, &ignored) != DKV_OK)
+    if (options->crl == NULL || keyring_with_lists(t->keyring, options, &fresh, &ignored) != DKV_OK)
         return false;
     exchange(t, fresh);
     t->host->log(t->host->ctx, DKV_LOG_INFO, "the revocation list was read again, and is in force");
