@@ -97,21 +97,21 @@ static void barrier_done(struct request *request)
     access_board_set_whole(n->access, true);
 }
 
-/* Its storage may be away, or its disk full.  It would go on forwarding writes for tokens that were taken back. */
-static void compare_with_leader(struct node *n)
+/* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for tokens that were taken back. */
+static void compare_with_others(struct node *n)
 {
     uint64_t own = access_board_revision(n->access),
-             leaders = replica_leader_tokens_revision(n->replica);
+             newest = replica_newest_tokens_revision(n->replica);
 
     replica_set_tokens_revision(n->replica, own);
     if (own >= n->access_lacks) {
-        n->access_lacks = leaders;
-        n->access_lacks_us = leaders > own ? clock_now_us() : 0;
+        n->access_lacks = newest;
+        n->access_lacks_us = newest > own ? clock_now_us() : 0;
     } else if (n->access_lacks_us != 0 && clock_now_us() >= n->access_lacks_us + BEHIND_MAX_US) {
         log_warn("access", "access.behind",
                  "the tokens have changed, and this node has not applied that: until it has, it "
                  "takes only the token of access.token_file",
-                 LOG_U64("revision", own), LOG_U64("leader_revision", n->access_lacks), LOG_END);
+                 LOG_U64("revision", own), LOG_U64("newest_revision", n->access_lacks), LOG_END);
         n->access_lacks_us = 0;
         n->access_is_whole = false;
         access_board_set_whole(n->access, false);
@@ -121,7 +121,7 @@ static void compare_with_leader(struct node *n)
 /* What the storage has at a start may be a week old, and tokens were taken back since. */
 void node__watch_access(struct node *n)
 {
-    compare_with_leader(n);
+    compare_with_others(n);
     if (n->access_is_whole || n->access_is_asking || n->stop != NODE_RUNNING ||
         clock_now_us() < n->access_ask_us)
         return;

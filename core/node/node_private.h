@@ -59,7 +59,8 @@ struct node {
     struct access_board *access; /* of all lives */
     struct request_barrier access_barrier;
     uint64_t access_ask_us;
-    uint64_t access_lacks, access_lacks_us; /* a revision of the leader's tokens, and since when */
+    uint64_t access_lacks,
+        access_lacks_us; /* a revision of another node's tokens, and since when */
     bool access_is_asking, access_is_whole;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];

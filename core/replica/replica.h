@@ -173,10 +173,10 @@ void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
 
 /* A node that cannot apply its log, or does not get it, still forwards writes.  It must learn in another way that
- * the tokens have changed.  So the owner says which table this node has, and a leader tells all others. */
+ * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other. */
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision);
-uint64_t
-replica_leader_tokens_revision(struct replica *replica); /* 0: not known, or this node leads */
+/* The highest that another member has said; 0: none has. */
+uint64_t replica_newest_tokens_revision(const struct replica *replica);
 
 /* What can change while it runs. */
 struct replica_limits {

@@ -414,15 +414,22 @@ static struct relay_node_info encode_info(struct replica *r)
 
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
 {
-    replica->needs_turn = replica->needs_turn || revision != replica->tokens_revision;
+    if (revision == replica->tokens_revision)
+        return;
     replica->tokens_revision = revision;
+    replica->info_sent_to = 0; /* the leader hears it again */
+    replica->needs_turn = true;
 }
 
-uint64_t replica_leader_tokens_revision(struct replica *replica)
+uint64_t replica_newest_tokens_revision(const struct replica *replica)
 {
-    const struct replica_peer *leader = replica__peer(replica, replica->leader);
+    uint64_t newest = 0;
 
-    return leader == NULL ? 0 : leader->tokens_revision;
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        if (replica->peers[i].tokens_revision > newest)
+            newest = replica->peers[i].tokens_revision;
+    }
+    return newest;
 }
 
 static void tell_of_tokens(struct replica *r)

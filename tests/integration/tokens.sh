@@ -190,6 +190,23 @@ mood fine
 check "with its storage it knows the token that stayed" wait_for 60 writes "$app" 2
 check "and not that of the thief" writes "$thief" 401
 
+# It goes on leading here, and the others apply what it cannot.
+node_stop 3
+DKV_RAFT_DISK_STALL_TIMEOUT=10m node_start 3
+wait_for 60 all_ready || give_up "node 3 is back"
+check "the thief has another token" make_token thief '{"rules": ["allow write app/"]}'
+thief=$token
+leads() { as "$first" 1 POST /cluster/leader -d '{"name": "n3"}' && [ "$code" = 200 ]; }
+check "node 3 leads" wait_for 60 leads
+wait_for 60 writes "$thief" 2 || give_up "node 3 knows the token"
+: >"$work/n3.log"
+mood away
+is_refused_on_1() { as "$first" 1 DELETE /access/tokens/thief; gets "$thief" 1 401; }
+check "the others apply the revocation" wait_for 60 is_refused_on_1
+check "and the leader finds out that it is behind" wait_for 60 logged 3 access.behind
+mood fine
+wait_for 60 all_ready || give_up "node 3 has its storage again"
+
 # --- another first token, without a restart ---
 
 mv "$work/first" "$work/old"
