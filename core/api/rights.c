@@ -113,8 +113,7 @@ static void refuse_caller(struct call *call)
         access_guard_may_lack(call->api->backend->guard)) {
         reply_problem(call, &problem_no_tokens,
                       "this node has just started or is behind, and does not know all tokens; try "
-                      "again, or ask "
-                      "another node");
+                      "again, or ask another node");
         return;
     }
     tell_unknown(call, shown);
@@ -234,15 +233,17 @@ bool rights_on_all(struct call *call, enum access_right right, struct dkv_slice 
 
 bool rights_are_left(struct call *call)
 {
+    bool is_list = (call->rights & ACCESS_LIST) != 0;
+
     if (call->is_free || access_guard_refresh(call->api->backend->guard) == call->caller_version)
         return true;
     if (!has_caller(call))
         return false;
-    if ((call->rights & ACCESS_LIST) != 0 && !rights_on_all(call, ACCESS_LIST, call->seen_keys))
+    if (is_list && !rights_on_all(call, ACCESS_LIST, call->seen_keys))
         return false;
     if ((call->rights & ACCESS_READ) != 0)
-        return ((call->rights & ACCESS_LIST) != 0 ? rights_on_all : rights_on)(call, ACCESS_READ,
-                                                                               call->seen_keys);
+        return is_list ? rights_on_all(call, ACCESS_READ, call->seen_keys)
+                       : rights_on(call, ACCESS_READ, call->seen_keys);
     if ((call->rights & ~call->caller->rights) == 0)
         return true;
     reply_problem(call, &problem_right,

@@ -97,7 +97,8 @@ static void barrier_done(struct request *request)
     access_board_set_whole(n->access, true);
 }
 
-/* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for tokens that were taken back. */
+/* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for
+ * tokens that were taken back. */
 static void compare_with_others(struct node *n)
 {
     uint64_t own = access_board_revision(n->access),
