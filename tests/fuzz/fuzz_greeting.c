@@ -209,7 +209,7 @@ static void send_members(uint8_t how)
     uint8_t first_ones = take_byte(), first = take_byte(), count = take_byte() % MEMBERS_MAX;
 
     members.count = 0;
-    for (unsigned i = 1; i <= 8 + count; i++) {
+    for (unsigned i = 1; i <= 8u + count; i++) {
         char name[NET_NAME_MAX];
         raft_id id = node_of((uint8_t)(i <= 8 ? i : first + i), name);
         uint8_t flags = i > 8 ? RAFT_MEMBER_LEARNER : RAFT_MEMBER_VOTER;
