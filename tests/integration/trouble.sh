@@ -292,8 +292,16 @@ check "with Retry-After" test "$(header retry-after)" -ge 1
 note "$accepted writes of 16 KiB were taken before"
 ask "$(others "$old" | head -n 1)" PUT /kv/through --data-binary @"$work/value"
 check "through another node too" refused 507 disk_full none
-ask "$old" GET /readyz/disk_writable
-is "the node says that it is not ready" 503 "$code"
+# The leader refuses also if only the others have found their disk full.
+one_is_not_ready() {
+    local i
+    for i in 1 2 3; do
+        ask "$i" GET /readyz/disk_writable
+        [ "$code" != 503 ] || return 0
+    done
+    return 1
+}
+check "a node says that it is not ready" wait_for 60 one_is_not_ready
 reads_go_on() { # for three seconds, on every node, and so do heartbeats: the same leader in the same term
     local state end=$((SECONDS + 3))
     old=$(leader) || return 1
