@@ -168,7 +168,7 @@ static void leave(int *fd)
     *fd = -1;
 }
 
-/* The address is only what the server is told: the socket is one of a pair. */
+/* The address is made up, and nothing is sent there: the socket is one of a pair. */
 static void connect_from(struct world *w, int *fd, uint8_t host)
 {
     struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = {htonl(0xc0000200u + host)}};
