@@ -134,6 +134,18 @@ int client_new(void)
     return fds[0];
 }
 
+int client_from(const char *address)
+{
+    struct sockaddr_storage from;
+    int len = sizeof(from), fds[2];
+
+    assert_int_equal(evutil_parse_sockaddr_port(address, (struct sockaddr *)&from, &len), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds), 0);
+    http__now(the->server);
+    http__server_admit(the->server, fds[1], (struct sockaddr *)&from, (size_t)len);
+    return fds[0];
+}
+
 int client_connect(void)
 {
     struct sockaddr_storage ss;

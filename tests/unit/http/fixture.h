@@ -52,7 +52,8 @@ int teardown(void **state);
 /* Makes the server anew from the->config. */
 void restart(void);
 int client_new(void);
-int client_connect(void); /* to where the server listens */
+int client_from(const char *address); /* the server takes it for one from "192.0.2.1:80" */
+int client_connect(void);             /* to where the server listens */
 void client_send(int fd, const char *text);
 void client_send_bytes(int fd, const void *data, size_t len);
 void turn(void);

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 
-#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
 
@@ -434,32 +433,9 @@ static void test_nonsense_is_no_address(void **state)
         assert_int_equal(http_server_listen(the->server, bad[i], &err), DKV_EINVAL);
 }
 
-/* An IPv4 address of this machine that is not loopback's, with port 0; false if there is none. */
-static bool find_own_address(char *address, size_t size)
-{
-    struct ifaddrs *all, *one;
-    bool found = false;
-
-    if (getifaddrs(&all) != 0)
-        return false;
-    for (one = all; one != NULL && !found; one = one->ifa_next) {
-        const struct sockaddr_in *sin = (const void *)one->ifa_addr;
-        char ip[INET_ADDRSTRLEN];
-
-        if (sin == NULL || sin->sin_family != AF_INET || ntohl(sin->sin_addr.s_addr) >> 24 == 127)
-            continue;
-        evutil_inet_ntop(AF_INET, &sin->sin_addr, ip, sizeof(ip));
-        snprintf(address, size, "%s:0", ip);
-        found = true;
-    }
-    freeifaddrs(all);
-    return found;
-}
-
 static void test_one_address_has_so_many_connections_but_loopback_has_more(void **state)
 {
     struct dkv_error err = {0};
-    char address[80];
     int fd, fd2;
 
     (void)state;
@@ -471,26 +447,24 @@ static void test_one_address_has_so_many_connections_but_loopback_has_more(void 
     await(http_server_stats(the->server)->accepted == 2);
     close(fd);
     close(fd2);
-    if (!find_own_address(address, sizeof(address)))
-        skip(); /* the line says so: no address but loopback's */
-    assert_int_equal(http_server_listen(the->server, address, &err), DKV_OK);
-    fd = client_connect();
+    await(http_server_stats(the->server)->connections == 0);
+    fd = client_from("192.0.2.1:1");
     client_send(fd, GET("/later"));
     await(the->kept_count == 1);
-    fd2 = client_connect();
+    fd2 = client_from("192.0.2.1:1");
     expect(fd2, "HTTP/1.1 503 ");
     close(fd2);
     forget();
     http_reply(the->kept[0], 200, NULL, "ok", 2);
     expect(fd, "\r\n\r\nok");
-    fd2 = client_connect();
+    fd2 = client_from("192.0.2.1:1");
     expect_end(fd); /* idle, it gives way to another of its address */
     close(fd);
     fd = fd2;
     close(fd);
     await(http_server_stats(the->server)->connections == 0);
     forget();
-    fd = client_connect();
+    fd = client_from("192.0.2.1:1");
     client_send(fd, GET("/"));
     expect(fd, "\r\n\r\nok");
     close(fd);
