@@ -19,15 +19,6 @@
 #include "http/connection.h"
 #include "http/server.h"
 
-#define IDLE_LOOKS 16 /* at idle connections, for one whose next request is not here yet */
-
-/* The clients of one address, while there are any. */
-struct http_source {
-    struct list idle; /* by http_conn.idle_of_source, the oldest first */
-    uint32_t connections;
-    uint8_t ip[16], ip_len;
-};
-
 /* Loopback is exempt: a program on this machine has other ways to hurt it, and a proxy or a load
  * generator there is many clients. */
 static uint8_t address_of(const struct sockaddr *sa, uint8_t ip[16])
@@ -71,14 +62,15 @@ static struct http_source *source_of(struct http_server *server, const struct so
     source = xcalloc(1, sizeof(*source));
     *source = wanted;
     list_init(&source->idle);
+    list_init(&source->arrivals);
     found = tsearch(source, &server->per_ip, by_ip);
     dkv_assert(found != NULL); /* there is memory for a node of the tree */
     return source;
 }
 
-static void free_source_if_unused(struct http_server *server, struct http_source *source)
+void http__source_leave(struct http_server *server, struct http_source *source)
 {
-    if (source == NULL || source->connections > 0)
+    if (source == NULL || --source->connections > 0)
         return;
     (void)tdelete(source, &server->per_ip, by_ip);
     free(source);
@@ -87,9 +79,7 @@ static void free_source_if_unused(struct http_server *server, struct http_source
 void http__server_conn_gone(struct http_server *server, struct http_conn *conn)
 {
     server->stats.connections--;
-    if (conn->source != NULL)
-        conn->source->connections--;
-    free_source_if_unused(server, conn->source);
+    http__source_leave(server, conn->source);
 }
 
 /* ---- Idle connections ---- */
@@ -108,35 +98,44 @@ void http__conn_wakes(struct http_conn *conn)
     list_remove(&conn->idle_of_source);
 }
 
-/* A request that has arrived, but not been read yet, is not lost. */
-static bool close_if_silent(struct http_conn *conn)
+bool http__is_silent(evutil_socket_t fd)
 {
     char byte;
 
-    if (recv(bufferevent_getfd(conn->bev), &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0)
+    return recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+}
+
+/* Of this source, or of any if it is NULL.  A request that has arrived, but not been read yet, is not lost. */
+static struct http_conn *oldest_idle(struct http_server *server, struct http_source *source)
+{
+    struct list *all = source != NULL ? &source->idle : &server->idle, *node = all->next;
+
+    for (int i = 0; i < HTTP_IDLE_LOOKS && node != all; i++, node = node->next) {
+        struct http_conn *conn = source != NULL
+                                     ? container_of(node, struct http_conn, idle_of_source)
+                                     : container_of(node, struct http_conn, idle);
+
+        if (http__is_silent(bufferevent_getfd(conn->bev)))
+            return conn;
+    }
+    return NULL;
+}
+
+/* Age decides between an arrival and an idle connection, because the first bytes of a new client are still on
+ * their way when the next one comes.  The descriptor of a connection is free at the end of this turn.  Until then
+ * nobody else is accepted, so that there is never more than one too many for each listener. */
+static bool close_oldest(struct http_server *server, struct http_source *source)
+{
+    struct http_conn *conn = oldest_idle(server, source);
+
+    if (http__arrivals_close_one(server, source, conn != NULL ? conn->idle_since_us : UINT64_MAX))
+        return true;
+    if (conn == NULL)
         return false;
     http__conn_part(conn);
+    http__listeners_pause(server);
+    server->accepts_after_flush = true;
     return true;
-}
-
-static bool close_oldest(struct http_server *server)
-{
-    struct list *node = server->idle.next;
-
-    for (int i = 0; i < IDLE_LOOKS && node != &server->idle; i++, node = node->next)
-        if (close_if_silent(container_of(node, struct http_conn, idle)))
-            return true;
-    return false;
-}
-
-static bool close_oldest_of(struct http_source *source)
-{
-    struct list *node = source->idle.next;
-
-    for (int i = 0; i < IDLE_LOOKS && node != &source->idle; i++, node = node->next)
-        if (close_if_silent(container_of(node, struct http_conn, idle_of_source)))
-            return true;
-    return false;
 }
 
 /* Best effort: the client may have sent something already, and then sees a reset instead. */
@@ -153,26 +152,24 @@ void http__server_turn_away(struct http_server *server, evutil_socket_t fd, cons
     close(fd);
 }
 
-/* The closed one's descriptor is free at the end of this turn.  Until then nobody else is accepted, so
- * that there is never more than one too many for each listener. */
+/* The new client counts in its source already, so that the source stays when its other one is closed. */
 static bool make_room(struct http_server *server, struct http_source *source, const char **why_out)
 {
-    bool is_full = server->stats.connections >= server->config.connections_max;
+    bool is_full =
+        server->stats.connections + server->arrivals_count >= server->config.connections_max;
     bool is_source_full =
-        source != NULL && source->connections >= server->config.connections_per_ip_max;
+        source != NULL && source->connections > server->config.connections_per_ip_max;
 
     if (!is_full && !is_source_full)
         return true;
     *why_out = is_source_full ? "refused a connection: http.max_connections_per_ip is reached"
                               : "refused a connection: http.max_connections is reached";
-    if (is_source_full ? !close_oldest_of(source) : !close_oldest(server))
+    if (!close_oldest(server, is_source_full ? source : NULL))
         return false;
     http__server_warn(server, is_source_full ? "closed an idle connection for a new one: "
                                                "http.max_connections_per_ip is reached"
                                              : "closed an idle connection for a new one: "
                                                "http.max_connections is reached");
-    http__listeners_pause(server);
-    server->accepts_after_flush = true;
     return true;
 }
 
@@ -192,28 +189,24 @@ static int wrap(struct http_server *server, const struct http_transport *transpo
 
 struct http_conn *http__server_take(struct http_server *server,
                                     const struct http_transport *transport, evutil_socket_t fd,
-                                    const struct sockaddr *from, uint64_t since_us)
+                                    const struct sockaddr *from, struct http_source *source,
+                                    uint64_t since_us)
 {
     struct sockaddr_storage room;
-    const struct sockaddr *sa = address_plain(from, &room);
-    struct http_source *source = source_of(server, sa);
     struct dkv_error err = {0};
     struct http_conn *conn;
-    const char *why = err.text;
     int on = 1;
 
     /* Answers are written whole; the kernel has nothing to wait for. */
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    if (!make_room(server, source, &why) || wrap(server, transport, fd, &conn, &err) != DKV_OK) {
-        free_source_if_unused(server, source);
-        http__server_turn_away(server, fd, why);
+    if (wrap(server, transport, fd, &conn, &err) != DKV_OK) {
+        http__source_leave(server, source);
+        http__server_turn_away(server, fd, err.text);
         return NULL;
     }
     conn->since_us = since_us;
     conn->source = source;
-    if (source != NULL)
-        source->connections++;
-    address_format_host(sa, conn->peer);
+    address_format_host(address_plain(from, &room), conn->peer);
     server->stats.accepted++;
     server->stats.connections++;
     list_push(&server->open, &conn->link);
@@ -224,10 +217,20 @@ struct http_conn *http__server_take(struct http_server *server,
 void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa,
                         size_t sa_len)
 {
-    if (server->config.transport.is_encrypted)
-        http__arrival_add(server, fd, sa, sa_len);
-    else
-        (void)http__server_take(server, &server->config.transport, fd, sa, server->now_us);
+    struct sockaddr_storage room;
+    struct http_source *source = source_of(server, address_plain(sa, &room));
+    const char *why;
+
+    if (source != NULL)
+        source->connections++;
+    if (!make_room(server, source, &why)) {
+        http__source_leave(server, source);
+        http__server_turn_away(server, fd, why);
+    } else if (server->config.transport.is_encrypted) {
+        http__arrival_add(server, fd, sa, sa_len, source);
+    } else {
+        (void)http__server_take(server, &server->config.transport, fd, sa, source, server->now_us);
+    }
 }
 
 void http_server_adopt(struct http_server *server, evutil_socket_t fd)

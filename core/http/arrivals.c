@@ -22,6 +22,8 @@
 
 struct arrival {
     struct list link; /* in the server's list, the oldest first */
+    struct list of_source;
+    struct http_source *source;
     struct http_server *server;
     struct event *readable;
     evutil_socket_t fd;
@@ -33,25 +35,25 @@ static void forget(struct arrival *arrival)
 {
     arrival->server->arrivals_count--;
     list_remove(&arrival->link);
+    list_remove(&arrival->of_source);
     event_free(arrival->readable);
     free(arrival);
 }
 
 static void turn_away(struct arrival *arrival)
 {
+    struct http_server *server = arrival->server;
+    struct http_source *source = arrival->source;
+
     close(arrival->fd);
     forget(arrival);
+    http__source_leave(server, source);
 }
 
 /* Its client would get no answer from the transport, and not know why.  Of the request nothing but the method is
  * looked at, and then the connection ends like any other: there is time to read the answer. */
-static void refuse_plain(struct http_server *server, evutil_socket_t fd,
-                         const struct sockaddr *from, uint64_t since_us, enum http_method method)
+static void refuse_plain(struct http_conn *conn, enum http_method method)
 {
-    struct http_conn *conn = http__server_take(server, &http_transport_plain, fd, from, since_us);
-
-    if (conn == NULL)
-        return;
     http__conn_wakes(conn);
     conn->reading = http__exchange_new(conn);
     conn->reading->head.method = (uint8_t)method;
@@ -63,10 +65,13 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     struct arrival *arrival = arg;
     struct http_server *server = arrival->server;
     struct sockaddr_storage from = arrival->from;
+    struct http_source *source = arrival->source;
     uint64_t since_us = arrival->since_us;
+    struct http_conn *conn;
     enum http_method method;
     char first[HTTP_FIRST_BYTES];
     ssize_t len;
+    bool is_plain;
 
     (void)what;
     if (server->handshakes_now >= HANDSHAKES_MAX)
@@ -80,22 +85,19 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     http__server_mark(server, NULL); /* the turn has an end, where it is counted anew */
     forget(arrival);
     http__now(server);
-    if (len > 0 && http_begins(first, (size_t)len, &method))
-        refuse_plain(server, fd, (struct sockaddr *)&from, since_us, method);
-    else
-        (void)http__server_take(server, &server->config.transport, fd, (struct sockaddr *)&from,
-                                since_us);
+    is_plain = len > 0 && http_begins(first, (size_t)len, &method);
+    conn = http__server_take(server, is_plain ? &http_transport_plain : &server->config.transport,
+                             fd, (struct sockaddr *)&from, source, since_us);
+    if (conn != NULL && is_plain)
+        refuse_plain(conn, method);
 }
 
 void http__arrival_add(struct http_server *server, evutil_socket_t fd, const struct sockaddr *from,
-                       size_t from_len)
+                       size_t from_len, struct http_source *source)
 {
-    struct arrival *arrival;
+    struct arrival *arrival = xcalloc(1, sizeof(*arrival));
 
-    if (server->arrivals_count > 0 &&
-        server->arrivals_count + server->stats.connections >= server->config.connections_max)
-        turn_away(container_of(server->arrivals.next, struct arrival, link));
-    arrival = xcalloc(1, sizeof(*arrival));
+    arrival->source = source;
     arrival->server = server;
     arrival->fd = fd;
     arrival->since_us = server->now_us;
@@ -105,6 +107,26 @@ void http__arrival_add(struct http_server *server, evutil_socket_t fd, const str
     (void)event_add(arrival->readable, NULL);
     server->arrivals_count++;
     list_push(&server->arrivals, &arrival->link);
+    list_init(&arrival->of_source);
+    if (source != NULL)
+        list_push(&source->arrivals, &arrival->of_source);
+}
+
+bool http__arrivals_close_one(struct http_server *server, struct http_source *source,
+                              uint64_t until_us)
+{
+    struct list *all = source != NULL ? &source->arrivals : &server->arrivals, *node = all->next;
+
+    for (int i = 0; i < HTTP_IDLE_LOOKS && node != all; i++, node = node->next) {
+        struct arrival *arrival = source != NULL ? container_of(node, struct arrival, of_source)
+                                                 : container_of(node, struct arrival, link);
+
+        if (arrival->since_us <= until_us && http__is_silent(arrival->fd)) {
+            turn_away(arrival);
+            return true;
+        }
+    }
+    return false;
 }
 
 uint32_t http__arrivals_sweep(struct http_server *server, uint32_t most)

@@ -7,12 +7,21 @@
 #include "http/http.h"
 
 #define HTTP_SWEEP_MS   250
+#define HTTP_IDLE_LOOKS 16 /* at idle connections, for one whose next bytes are not here yet */
 #define HTTP_DATE_MAX   192
 #define HTTP_SPARES_MAX 256u /* exchanges kept for the next request */
 
 struct http_conn;
 struct event;
 struct sockaddr;
+
+/* The clients of one address, while there are any. */
+struct http_source {
+    struct list idle;     /* by http_conn.idle_of_source, the oldest first */
+    struct list arrivals; /* the oldest first */
+    uint32_t connections; /* with the arrivals */
+    uint8_t ip[16], ip_len;
+};
 
 struct http_server {
     struct http_config config;
@@ -65,17 +74,26 @@ void http__server_warn(struct http_server *server, const char *text);
 /* Takes a connection that was accepted, or refuses it; owns fd. */
 void http__server_admit(struct http_server *server, evutil_socket_t fd, const struct sockaddr *sa,
                         size_t sa_len);
-/* The same, once its first bytes are there, if it is encrypted.  since_us: when it was accepted.  NULL: there was no
- * room for it, or the transport did not take it. */
+/* Makes a connection of an fd that has got a place; owns fd and the place.  since_us: when it was accepted.
+ * NULL: the transport did not take it. */
 struct http_conn *http__server_take(struct http_server *server,
                                     const struct http_transport *transport, evutil_socket_t fd,
-                                    const struct sockaddr *from, uint64_t since_us);
+                                    const struct sockaddr *from, struct http_source *source,
+                                    uint64_t since_us);
 void http__server_turn_away(struct http_server *server, evutil_socket_t fd, const char *why);
 void http__server_conn_gone(struct http_server *server, struct http_conn *conn);
+/* Gives a place back.  source is NULL where the connections of an address are not counted. */
+void http__source_leave(struct http_server *server, struct http_source *source);
+/* False if bytes have come that were not read yet. */
+bool http__is_silent(evutil_socket_t fd);
 
-/* arrivals.c: owns fd until the client has said something. */
+/* arrivals.c: owns fd and its place until the client has said something. */
 void http__arrival_add(struct http_server *server, evutil_socket_t fd, const struct sockaddr *from,
-                       size_t from_len);
+                       size_t from_len, struct http_source *source);
+/* Closes the oldest that is silent and was accepted at until_us or before; of this source, or of any if that is
+ * NULL.  False: there is none. */
+bool http__arrivals_close_one(struct http_server *server, struct http_source *source,
+                              uint64_t until_us);
 uint32_t http__arrivals_sweep(struct http_server *server, uint32_t most); /* how many it ended */
 void http__arrivals_free(struct http_server *server);
 

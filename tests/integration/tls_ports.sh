@@ -123,4 +123,19 @@ check "and one more client" stay
 check "leave the options as they are" test "$(probes | sed -n 2p)" -gt 3600
 
 check "and stops in good order" node_stop 1
+
+# --- more clients than places ---
+
+printf '[http]\nmax_connections = 16\n' >>"$work/n1.conf"
+cluster_start
+wait_for 60 answers || give_up "no answer over HTTPS"
+for i in $(seq 16); do
+    openssl s_client -connect "${http[1]}" -CAfile "$certs/ca.pem" >"$work/idle$i" 2>&1 <&"$lib_silence" &
+    lib_tests_pids+=($!)
+    wait_for 60 grep -qs 'Verify return code' "$work/idle$i" || give_up "no handshake"
+done
+check "idle clients have all places, and eight who come at once are all served" \
+    ask --parallel --parallel-immediate --fail-early -o "$work/out#1" "https://${http[1]}/status?n=[1-8]"
+check "the log says who has made room" wait_for 60 grep -q 'closed an idle connection for a new one' "$work/n1.log"
+check "and it stops in good order again" node_stop 1
 finish

@@ -185,6 +185,102 @@ static void test_who_says_nothing_makes_room(void **state)
     close(second);
 }
 
+static bool is_open(int fd)
+{
+    char byte;
+
+    turn();
+    return recv(fd, &byte, 1, MSG_PEEK) < 0 && errno == EAGAIN;
+}
+
+static int idle_client(void)
+{
+    unsigned number = tls.wrapped;
+    int fd = client_new();
+
+    client_send(fd, "x");
+    await(tls.wrapped == number + 1);
+    say(number, BEV_EVENT_CONNECTED);
+    turn();
+    pass_time(SECOND);
+    return fd;
+}
+
+static void test_idle_connections_make_room_for_several_who_come_at_once(void **state)
+{
+    int fds[6];
+
+    (void)state;
+    the->config.connections_max = 3;
+    restart();
+    for (int i = 0; i < 6; i++)
+        fds[i] = i < 3 ? idle_client() : client_new();
+    for (int i = 3; i < 6; i++) {
+        assert_true(is_open(fds[i]));
+        client_send(fds[i], "x");
+    }
+    await(tls.wrapped == 6);
+    for (int i = 0; i < 6; i++) {
+        assert_int_equal(is_open(fds[i]), i >= 3);
+        close(fds[i]);
+    }
+}
+
+static void test_the_one_who_is_silent_longest_makes_room(void **state)
+{
+    int silent, idle, third;
+
+    (void)state;
+    the->config.connections_max = 2;
+    restart();
+    silent = client_new();
+    pass_time(SECOND);
+    idle = idle_client();
+    third = client_new();
+    assert_false(is_open(silent));
+    assert_true(is_open(idle));
+    close(silent);
+    close(idle);
+    close(third);
+}
+
+static void test_who_waits_for_his_handshake_keeps_his_place(void **state)
+{
+    int first, second;
+
+    (void)state;
+    the->config.connections_max = 1;
+    restart();
+    first = client_new();
+    client_send(first, "x");
+    second = client_new();
+    assert_false(is_open(second));
+    await(tls.wrapped == 1);
+    assert_int_equal(http_server_stats(the->server)->refused, 1);
+    close(first);
+    close(second);
+}
+
+static void test_a_silent_crowd_from_one_address_ends_only_its_own(void **state)
+{
+    int other, crowd[10];
+
+    (void)state;
+    the->config.connections_max = 4;
+    the->config.connections_per_ip_max = 2;
+    restart();
+    other = client_from("192.0.2.1:1");
+    for (int i = 0; i < 10; i++)
+        crowd[i] = client_from("192.0.2.2:1");
+    assert_true(is_open(other));
+    for (int i = 0; i < 10; i++) {
+        assert_int_equal(is_open(crowd[i]), i >= 8);
+        close(crowd[i]);
+    }
+    close(other);
+    await(the->server->per_ip == NULL);
+}
+
 static void fail_handshake(int status)
 {
     unsigned number = tls.wrapped;
@@ -354,6 +450,15 @@ int main(void)
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_says_nothing_makes_room, encrypted_setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            test_idle_connections_make_room_for_several_who_come_at_once, encrypted_setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(test_the_one_who_is_silent_longest_makes_room,
+                                        encrypted_setup, teardown),
+        cmocka_unit_test_setup_teardown(test_who_waits_for_his_handshake_keeps_his_place,
+                                        encrypted_setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_silent_crowd_from_one_address_ends_only_its_own,
+                                        encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_says_why_a_handshake_failed, encrypted_setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_plain_http_is_told_to_use_https_and_nothing_else,
