@@ -1,0 +1,364 @@
+/* Who gets in with which token, and what the others get as an answer. */
+#include "token_world.h"
+
+#include "api/routes.h"
+
+/* --- every route --- */
+
+static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"};
+
+static bool is_reading(const char *method)
+{
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
+           strcmp(method, "OPTIONS") == 0;
+}
+
+static void check_route(struct world *w, const struct route *route, const char *method,
+                        const char *nobody)
+{
+    enum needs needs = is_reading(method) ? route->reading : route->writing;
+    const char *rest = route->kind != ROUTE_PREFIX        ? ""
+                       : strcmp(route->path, "/kv/") == 0 ? "a"
+                                                          : "/a";
+    const char *body = is_reading(method) || strcmp(method, "DELETE") == 0 ? NULL : "{}";
+    char what[100];
+    int status;
+
+    snprintf(what, sizeof(what), "%s %s%s", method, route->path, rest);
+    assert_int_not_equal(needs, NEEDS_UNSAID); /* a new route needs a row with a decision */
+    status = ask(w, what, NULL, body);
+    if (needs == NEEDS_NOTHING) {
+        assert_true(status != 401 && status != 403);
+        return;
+    }
+    if (status != 401)
+        fail_msg("%s without a token: %d", what, status);
+    assert_says(w, "WWW-Authenticate: Bearer\r\n");
+    status = ask(w, what, nobody, body);
+    if ((status == 403) != (needs != NEEDS_TOKEN))
+        fail_msg("%s with a token without rules: %d", what, status);
+    status = ask(w, what, FIRST, body);
+    if (status == 401 || status == 403)
+        fail_msg("%s with all rights: %s", what, w->answer);
+}
+
+static void test_every_route_asks_for_what_its_row_says(void **state)
+{
+    struct world *w = *state;
+    char *nobody = make(w, "nobody", "");
+    const struct route *route;
+    size_t count = 0;
+
+    for (; (route = route_at(count)) != NULL; count++) {
+        for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+            if (strcmp(route->path, "*") != 0 || strcmp(methods[i], "OPTIONS") == 0)
+                check_route(w, route, methods[i], nobody);
+        }
+    }
+    assert_true(count > 10);
+    free(nobody);
+}
+
+/* A token for a part of the keys is not for the whole cluster. */
+static void test_members_are_changed_by_admins_of_all_keys(void **state)
+{
+    struct world *w = *state;
+    char *part = make(w, "part", "\"allow admin app/\"");
+    char *nearly = make(w, "nearly", "\"allow admin *\",\"deny admin app/\"");
+    char *all = make(w, "all", "\"allow admin *\"");
+
+    assert_int_equal(ask(w, "DELETE /cluster/members/n3", part, NULL), 403);
+    assert_says(w, "it needs a rule such as \\\"allow admin *\\\"");
+    assert_int_equal(ask(w, "DELETE /cluster/members/n3", nearly, NULL), 403);
+    assert_int_equal(ask(w, "DELETE /cluster/members/n3", all, NULL), 200);
+    assert_int_equal(ask(w, "GET /cluster/members", part, NULL), 200);
+    free(part);
+    free(nearly);
+    free(all);
+}
+
+static void test_nothing_is_asked_while_access_is_off(void **state)
+{
+    struct world *w = *state;
+
+    set_mode(w, false);
+    assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/a", "wrong", NULL), 200);
+    assert_int_equal(ask(w, "PUT /kv/a", NULL, "v"), 201);
+    assert_int_equal(ask(w, "GET /kv/", NULL, NULL), 200);
+    assert_int_equal(ask(w, "GET /node", NULL, NULL), 200);
+    assert_int_equal(ask(w, "DELETE /cluster/members/n3", NULL, NULL), 200);
+    /* Else somebody could make a token today and come in with it tomorrow. */
+    assert_int_equal(ask(w, "GET /access/tokens", NULL, NULL), 401);
+    assert_int_equal(ask(w, "GET /access/tokens", FIRST, NULL), 200);
+}
+
+/* --- who is who --- */
+
+static void test_all_wrong_tokens_get_the_same_answer(void **state)
+{
+    struct world *w = *state;
+    static const char *const wrong[] = {
+        "x", "dkv_", "dkv_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA", FIRST "x"};
+    char first[sizeof(w->answer)], *token = make(w, "short", "\"allow read *\"");
+
+    assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
+    assert_int_equal(ask(w, "DELETE /access/tokens/short", FIRST, NULL), 204);
+    assert_int_equal(ask(w, "GET /kv/a", token, NULL), 401);
+    memcpy(first, strstr(w->answer, "\"title\""), 200);
+    assert_null(strstr(w->answer, token));
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_int_equal(ask(w, "GET /kv/a", wrong[i], NULL), 401);
+        assert_memory_equal(strstr(w->answer, "\"title\""), first, 200);
+    }
+    free(token);
+}
+
+/* What a client can see itself is told apart: it helps who has made a mistake, and nobody else. */
+static void test_a_401_says_what_to_do(void **state)
+{
+    static const char *const crooked[] = {"Basic dXNlcjpwYXNz", FIRST, "Bearer"};
+    struct world *w = *state;
+    char request[200];
+
+    assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 401);
+    assert_says(w, "send the header Authorization: Bearer TOKEN;");
+    assert_int_equal(ask(w, "GET /kv/a", FIRST "x", NULL), 401);
+    assert_says(w, "this token is not valid: it is mistyped, has expired or was taken back");
+    for (size_t i = 0; i < sizeof(crooked) / sizeof(crooked[0]); i++) {
+        snprintf(request, sizeof(request),
+                 "GET /kv/a HTTP/1.1\r\nHost: a\r\nAuthorization: %s\r\n\r\n", crooked[i]);
+        ask_send_all(&w->ask, request, w->answer, sizeof(w->answer));
+        assert_says(w, " 401 ");
+        assert_says(w, "the header Authorization is not of the form: Bearer TOKEN");
+    }
+    ask_send_all(&w->ask,
+                 "GET /kv/a HTTP/1.1\r\nHost: a\r\nauthorization: bearer  " FIRST "\r\n\r\n",
+                 w->answer, sizeof(w->answer));
+    assert_says(w, " 200 ");
+}
+
+static void test_a_node_that_may_lack_tokens_does_not_say_that_one_is_wrong(void **state)
+{
+    struct world *w = *state;
+
+    access_guard_free(&w->ask.backend.guard);
+    access_board_free(&w->ask.board);
+    w->ask.board = access_board_new();
+    w->ask.backend.guard = access_guard_new(w->ask.board);
+    set_mode(w, true);
+    assert_int_equal(ask(w, "GET /kv/a", "dkv_x", NULL), 503);
+    assert_says(w, "\"no_tokens\"");
+    assert_int_equal(ask(w, "GET /kv/a", NULL, NULL), 401);
+    assert_int_equal(ask(w, "GET /kv/a", FIRST, NULL), 200);
+}
+
+/* --- what is allowed --- */
+
+static void test_rules_are_about_the_bytes_that_are_stored(void **state)
+{
+    struct world *w = *state;
+    char *token = make(w, "app", "\"allow read a\",\"allow write a/\",\"deny write a/no\"");
+
+    assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/%61", token, NULL), 200);
+    assert_int_equal(ask(w, "HEAD /kv/a", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/b", token, NULL), 403);
+    assert_says(w, "lacks the right read on b; it needs a rule such as \\\"allow read b\\\"");
+    assert_int_equal(ask(w, "GET /kv/%62", token, NULL), 403);
+    assert_int_equal(ask(w, "PUT /kv/a%2fb", token, "v"), 201);
+    assert_int_equal(ask(w, "PUT /kv/a/b", token, "v"), 201);
+    assert_int_equal(ask(w, "PUT /kv/a/%6Eo", token, "v"), 403);
+    assert_int_equal(ask(w, "DELETE /kv/a/no/x", token, NULL), 403);
+    assert_int_equal(ask(w, "PUT /kv/a", token, "v"), 403);
+    assert_int_equal(ask(w, "GET /kv/", token, NULL), 403);
+    assert_says(w, "has the right list on no key");
+    free(token);
+}
+
+static void test_a_list_with_values_needs_read_too(void **state)
+{
+    struct world *w = *state;
+    char *token = make(w, "lister", "\"allow list *\",\"allow read a\"");
+
+    assert_int_equal(ask(w, "GET /kv/?keys=1", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/?count=1", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/", token, NULL), 403);
+    assert_says(w, "lacks the right read on all keys, *");
+    assert_int_equal(ask(w, "GET /kv/?prefix=a", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /kv/?prefix=%62", token, NULL), 403);
+    free(token);
+    token = make(w, "lister", "\"allow list a\"");
+    assert_int_equal(ask(w, "GET /kv/?keys=1", token, NULL), 403);
+    assert_int_equal(ask(w, "GET /kv/?count=1&prefix=b", token, NULL), 403);
+    assert_int_equal(ask(w, "GET /kv/?count=1&prefix=a", token, NULL), 200);
+    free(token);
+}
+
+static void test_hraftd_routes_ask_for_every_key(void **state)
+{
+    struct world *w = *state;
+    char *token = make(w, "old", "\"allow read a\",\"allow write a\"");
+
+    assert_int_equal(ask(w, "GET /key/a", token, NULL), 200);
+    assert_int_equal(ask(w, "GET /key/b", token, NULL), 403);
+    assert_int_equal(ask(w, "POST /key", token, "{\"a\":\"1\",\"ab\":\"2\"}"), 200);
+    buf_reset(&w->others);
+    assert_int_equal(ask(w, "POST /key", token, "{\"a\":\"1\",\"b\":\"2\"}"), 403);
+    assert_int_equal(w->others.len, 0);
+    assert_int_equal(ask(w, "DELETE /key/b", token, NULL), 403);
+    assert_int_equal(ask(w, "DELETE /key/a", token, NULL), 200);
+    free(token);
+}
+
+static void test_nobody_reaches_the_tokens_as_a_key(void **state)
+{
+    struct world *w = *state;
+    static const char *const paths[] = {"GET /kv/%00access", "PUT /kv/%00access",
+                                        "DELETE /kv/%00access", "GET /key/%00access",
+                                        "DELETE /key/%00access"};
+
+    free(make(w, "a", ""));
+    set_mode(w, false);
+    buf_reset(&w->others);
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+        assert_int_equal(ask(w, paths[i], FIRST, strncmp(paths[i], "PUT", 3) == 0 ? "x" : NULL),
+                         400);
+    assert_int_equal(ask(w, "POST /key", FIRST, "{\"\\u0000access\":\"x\"}"), 400);
+    assert_int_equal(w->others.len, 0);
+}
+
+/* The tokens change while the read waits for the cluster: "allow read b" becomes a rule about c. */
+static void between_narrows(struct ask *ask)
+{
+    struct world *w = world_of(ask);
+    char *rule = memmem(w->table.data, w->table.len, "read b", 6);
+
+    if (list_is_empty(&w->ask.asked))
+        return;
+    if (rule != NULL)
+        rule[5] = 'c';
+    w->revision++;
+    publish(w);
+    between(ask);
+}
+
+static void between_revokes(struct ask *ask)
+{
+    struct world *w = world_of(ask);
+
+    if (list_is_empty(&w->ask.asked))
+        return;
+    buf_reset(&w->table);
+    buf_add_text(&w->table, "{\"version\":1,\"tokens\":[]}");
+    between_narrows(ask);
+}
+
+static void test_a_read_that_waited_is_judged_by_the_new_rules(void **state)
+{
+    static const char *const reads[] = {"GET /kv/b", "GET /key/b", "GET /kv/?prefix=b"};
+    struct world *w = *state;
+
+    for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
+        char *token = make(w, "a", "\"allow read a\",\"allow read b\",\"allow list *\"");
+
+        w->ask.between = between_narrows;
+        assert_int_equal(ask(w, reads[i], token, NULL), 403);
+        assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
+        assert_int_equal(ask(w, "GET /kv/?prefix=a", token, NULL), 200);
+        w->ask.between = between;
+        free(token);
+    }
+}
+
+static void test_a_read_that_waited_is_refused_if_the_token_is_gone(void **state)
+{
+    struct world *w = *state;
+    char *token = make(w, "a", "\"allow read *\",\"allow list *\"");
+
+    assert_int_equal(ask(w, "GET /kv/a", token, NULL), 200);
+    w->ask.between = between_revokes;
+    assert_int_equal(ask(w, "GET /kv/a", token, NULL), 401);
+    free(token);
+}
+
+static struct buf next_table;
+
+static void between_changes(struct ask *ask)
+{
+    struct world *w = world_of(ask);
+
+    if (list_is_empty(&ask->asked))
+        return;
+    buf_reset(&w->table);
+    buf_add(&w->table, next_table.data, next_table.len);
+    buf_fini(&next_table);
+    w->revision++;
+    publish(w);
+    ask->between = between;
+    between(ask);
+}
+
+/* The token has the rules `before` when it asks, and `after` when the cluster has answered. */
+static int ask_across_a_change(struct world *w, const char *what, const char *before,
+                               const char *after)
+{
+    char *token = make(w, "a", after), body[300];
+    int status;
+
+    buf_add(&next_table, w->table.data, w->table.len);
+    snprintf(body, sizeof(body), "{\"rules\":[%s],\"keep_secret\":true}", before);
+    assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, body), 200);
+    w->ask.between = between_changes;
+    status = ask(w, what, token, NULL);
+    assert_int_equal(next_table.len, 0); /* it has waited */
+    free(token);
+    return status;
+}
+
+#define LIST_ALL "\"allow list *\",\"allow read *\""
+
+static void test_a_list_that_waited_is_judged_as_a_whole(void **state)
+{
+    struct world *w = *state;
+
+    assert_int_equal(ask_across_a_change(w, "GET /kv/", LIST_ALL, LIST_ALL), 200);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/", LIST_ALL, LIST_ALL ",\"deny list b\""),
+                     403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/", LIST_ALL, LIST_ALL ",\"deny read b\""),
+                     403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?count=1", LIST_ALL, "\"allow list a\""), 403);
+}
+
+static void test_an_admin_that_waited_must_still_be_one(void **state)
+{
+    static const char admin[] = "\"allow admin *\"";
+    struct world *w = *state;
+
+    free(make(w, "nobody", ""));
+    assert_int_equal(ask_across_a_change(w, "DELETE /access/tokens/nobody", admin, ""), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /access/tokens", admin, ""), 403);
+    assert_int_equal(ask_across_a_change(w, "DELETE /access/tokens/nobody", admin, admin), 204);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH(test_every_route_asks_for_what_its_row_says),
+        WITH(test_members_are_changed_by_admins_of_all_keys),
+        WITH(test_nothing_is_asked_while_access_is_off),
+        WITH(test_all_wrong_tokens_get_the_same_answer),
+        WITH(test_a_401_says_what_to_do),
+        WITH(test_a_node_that_may_lack_tokens_does_not_say_that_one_is_wrong),
+        WITH(test_rules_are_about_the_bytes_that_are_stored),
+        WITH(test_a_list_with_values_needs_read_too),
+        WITH(test_hraftd_routes_ask_for_every_key),
+        WITH(test_nobody_reaches_the_tokens_as_a_key),
+        WITH(test_a_read_that_waited_is_judged_by_the_new_rules),
+        WITH(test_a_read_that_waited_is_refused_if_the_token_is_gone),
+        WITH(test_a_list_that_waited_is_judged_as_a_whole),
+        WITH(test_an_admin_that_waited_must_still_be_one),
+    };
+
+    return cmocka_run_group_tests_name("rights", tests, NULL, NULL);
+}
