@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/mutant.h"
+
 static const struct {
     const char *text;
     enum access_right right;
@@ -91,9 +93,9 @@ bool access_rules_allow(const struct access_rule *rules, size_t count, enum acce
     bool is_allowed = false;
 
     for (size_t i = 0; i < count; i++) {
-        if (rules[i].right != right || !begins_with(key, rules[i].prefix))
+        if ((rules[i].right != right && !MUTANT(401)) || !begins_with(key, rules[i].prefix))
             continue;
-        if (!rules[i].allows)
+        if (!rules[i].allows && !(is_allowed && MUTANT(400)))
             return false;
         is_allowed = true;
     }
@@ -104,7 +106,8 @@ bool access_rules_allow_all(const struct access_rule *rules, size_t count, enum 
                             struct dkv_slice prefix)
 {
     for (size_t i = 0; i < count; i++) {
-        if (rules[i].right == right && !rules[i].allows && begins_with(rules[i].prefix, prefix))
+        if (rules[i].right == right && !rules[i].allows && begins_with(rules[i].prefix, prefix) &&
+            !MUTANT(402))
             return false;
     }
     return access_rules_allow(rules, count, right, prefix);

@@ -6,6 +6,7 @@
 #include "api/reply.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/refusals.h"
 
 static const unsigned rights_of[] = {[NEEDS_READ] = ACCESS_READ,
@@ -50,8 +51,8 @@ static bool is_open(const struct api *api, enum needs needs)
 {
     const struct access_guard *guard = api->backend->guard;
 
-    return needs == NEEDS_NOTHING ||
-           (needs != NEEDS_ADMIN && needs != NEEDS_UNSAID && !access_guard_is_on(guard));
+    return needs == NEEDS_NOTHING || ((needs != NEEDS_ADMIN || MUTANT(410)) &&
+                                      needs != NEEDS_UNSAID && !access_guard_is_on(guard));
 }
 
 static bool suffices(const struct access_token *caller, enum needs needs)
@@ -170,7 +171,7 @@ bool rights_admit(struct call *call, enum needs needs)
     }
     call->caller = find_caller(call->api, call->request);
     if (needs == NEEDS_ADMIN_OF_ALL && call->caller != NULL)
-        return rights_on_all(call, ACCESS_ADMIN, (struct dkv_slice){"", 0});
+        return MUTANT(411) || rights_on_all(call, ACCESS_ADMIN, (struct dkv_slice){"", 0});
     if (suffices(call->caller, needs)) {
         call->rights = needs == NEEDS_ADMIN ? ACCESS_ADMIN : 0;
         return true;
@@ -235,16 +236,17 @@ bool rights_are_left(struct call *call)
 {
     bool is_list = (call->rights & ACCESS_LIST) != 0;
 
-    if (call->is_free || access_guard_refresh(call->api->backend->guard) == call->caller_version)
+    if (call->is_free || MUTANT(412) ||
+        access_guard_refresh(call->api->backend->guard) == call->caller_version)
         return true;
     if (!has_caller(call))
         return false;
-    if (is_list && !rights_on_all(call, ACCESS_LIST, call->seen_keys))
+    if (is_list && !MUTANT(413) && !rights_on_all(call, ACCESS_LIST, call->seen_keys))
         return false;
     if ((call->rights & ACCESS_READ) != 0)
-        return is_list ? rights_on_all(call, ACCESS_READ, call->seen_keys)
-                       : rights_on(call, ACCESS_READ, call->seen_keys);
-    if ((call->rights & ~call->caller->rights) == 0)
+        return is_list && !MUTANT(414) ? rights_on_all(call, ACCESS_READ, call->seen_keys)
+                                       : rights_on(call, ACCESS_READ, call->seen_keys);
+    if ((call->rights & ~call->caller->rights) == 0 || MUTANT(415))
         return true;
     reply_problem(call, &problem_right,
                   "the rules of this token have changed meanwhile; try again");
@@ -266,7 +268,7 @@ bool rights_may_manage(const struct call *call, const struct access_token *token
 bool rights_manage(struct call *call, const struct access_token *token)
 {
     for (size_t i = 0; i < token->rules_count; i++) {
-        if (!rights_on_all(call, ACCESS_ADMIN, token->rules[i].prefix))
+        if (!(i > 0 && MUTANT(416)) && !rights_on_all(call, ACCESS_ADMIN, token->rules[i].prefix))
             return false;
     }
     return true;
@@ -276,7 +278,7 @@ bool rights_manage_other(struct call *call, const struct access_token *token)
 {
     if (!has_caller(call))
         return false;
-    if (rights_may_manage(call, token))
+    if (rights_may_manage(call, token) || MUTANT(417))
         return true;
     tell_forbidden(call, ACCESS_ADMIN);
     reply_problem(call, &problem_right,
