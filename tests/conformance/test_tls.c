@@ -281,6 +281,183 @@ static void test_clients_show_certificates_if_they_are_asked(void **state)
     transport->ops->close(transport);
 }
 
+/* --- names that are nearly right --- */
+
+/* dkv://dkv/node/n2, a zero byte and an x. */
+#define WITH_ZERO "DER:30158613646b763a2f2f646b762f6e6f64652f6e320078"
+
+static void test_a_name_that_is_nearly_right_proves_nothing(void **state)
+{
+    static const struct {
+        const char *san, *wanted;
+    } bad[] = {
+        {NODE("n22"), "is for \"n22\", not for \"n2\""},
+        {"DNS:n22", "is for \"n22\", not for \"n2\""},
+        {"DNS:*", "names no node"},
+        {NODE("n3") ",DNS:n2", "is for \"n3\", not for \"n2\""},
+        {"URI:dkv://dkv2/node/n2", "of cluster \"dkv2\""},
+        {"URI:DKV://prod/node/n2,DNS:n2", "of cluster \"prod\""},
+        {WITH_ZERO, "is not dkv://CLUSTER/node/NAME"},
+    };
+    const struct stranger near = {.cert = "near", .is_server = true};
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport = open_transport(&options);
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        tls_make(&(struct recipe){.name = "near", .ca = "ca", .san = bad[i].san});
+        expect_stranger_refused(transport, DKV_ROLE_PEER_CLIENT, &near, bad[i].wanted);
+    }
+    transport->ops->close(transport);
+}
+
+static void test_a_client_of_another_cluster_is_refused(void **state)
+{
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport;
+
+    (void)state;
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    transport = open_transport(&options);
+    tls_make(&(struct recipe){.name = "near", .ca = "ca", .san = "URI:dkv://prod/client/alice"});
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "near"},
+                            "is for client alice of cluster \"prod\"");
+    transport->ops->close(transport);
+}
+
+/* The node's own certificate passes where clients have another CA, for `dkvd --health`. */
+static void test_the_same_names_do_not_make_a_certificate_our_own(void **state)
+{
+    const struct recipe twin = {.name = "twin", .ca = "ca", .san = NODE("n1")};
+    struct tls_options options = options_of("twin");
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_make(&twin);
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    options.client_ca = tls_path("client-ca.pem");
+    transport = open_transport(&options);
+    tls_make(&twin);
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "twin"},
+                            "not signed by a CA");
+    transport->ops->close(transport);
+}
+
+static void test_a_server_of_rest_must_have_the_name_of_its_host(void **state)
+{
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport = open_transport(&options);
+
+    (void)state;
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_CLIENT,
+                            &(struct stranger){.cert = "n2", .is_server = true},
+                            "is not for \"n2\"");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_CLIENT,
+                            &(struct stranger){.cert = "dns-server", .is_server = true}, "", "n2");
+    transport->ops->close(transport);
+}
+
+/* --- keys, lists and tickets --- */
+
+static void test_keys_are_of_the_usual_kinds(void **state)
+{
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport = open_transport(&options);
+
+    (void)state;
+    tls_make(&(struct recipe){.name = "ed", .ca = "ca", .san = NODE("n2"), .key_kind = "ED25519"});
+    tls_make(&(struct recipe){.name = "odd", .ca = "ca", .key_kind = "X25519"});
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "ed"}, "",
+                            "n2");
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER,
+                            &(struct stranger){.cert = "n2", .middle = "odd"}, "a kind of key");
+    transport->ops->close(transport);
+}
+
+static void test_a_list_that_is_too_old_or_too_new_still_counts(void **state)
+{
+    (void)state;
+    for (long at_s = -DAY_S; at_s <= DAY_S; at_s += 2 * DAY_S) {
+        struct tls_options options = options_of("n1");
+        struct dkv_transport *transport;
+
+        tls_revoke_at("ca", "odd", "revoked", at_s);
+        options.crl = tls_path("odd.crl");
+        transport = open_transport(&options);
+        expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "n2"},
+                                "", "n2");
+        expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER,
+                                &(struct stranger){.cert = "revoked"}, "was revoked");
+        transport->ops->close(transport);
+    }
+}
+
+static void test_each_ca_that_signs_peers_needs_its_list(void **state)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_copy("both.pem", "ca.pem", "other-ca.pem");
+    options = options_of("n1");
+    options.ca = tls_path("both.pem");
+    options.crl = tls_path("ca.crl");
+    transport = open_transport(&options);
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "foreign"},
+                            "no revocation list of the CA that signed it (\"other-ca\")");
+    transport->ops->close(transport);
+}
+
+/* As when it is read while somebody copies it. */
+static const char *cut_short(const char *first, const char *second)
+{
+    struct stat st;
+
+    tls_copy("short", first, second);
+    assert_int_equal(stat(tls_path("short"), &st), 0);
+    assert_int_equal(truncate(tls_path("short"), st.st_size - 50), 0);
+    return tls_path("short");
+}
+
+static void test_a_file_whose_end_is_missing_is_refused(void **state)
+{
+    struct tls_options options = options_of("n1");
+
+    (void)state;
+    options.ca = cut_short("ca.pem", "other-ca.pem");
+    expect_refused(&options, "a certificate in it is damaged");
+    options = options_of("n1");
+    options.crl = cut_short("ca.crl", "other-ca.crl");
+    expect_refused(&options, "a revocation list in it is damaged");
+}
+
+static bool gives_ticket(int client_certs, int version)
+{
+    struct tls_options options = options_of("n1");
+    struct meeting m;
+    bool got_ticket = false;
+
+    options.client_certs = client_certs;
+    meet(
+        &m, open_transport(&options), DKV_ROLE_HTTP_SERVER,
+        &(struct stranger){.cert = "alice", .version_max = version, .got_ticket_out = &got_ticket});
+    assert_true(m.is_connected);
+    part(&m);
+    m.transport->ops->close(m.transport);
+    return got_ticket;
+}
+
+/* Who came back with one would not show his certificate again. */
+static void test_there_are_no_tickets_where_certificates_are_asked_for(void **state)
+{
+    (void)state;
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        assert_true(gives_ticket(CLIENT_CERTS_OFF, version));
+        assert_false(gives_ticket(CLIENT_CERTS_OPTIONAL, version));
+        assert_false(gives_ticket(CLIENT_CERTS_REQUIRED, version));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +470,15 @@ int main(void)
         cmocka_unit_test(test_who_leaves_before_the_handshake_is_told_apart),
         cmocka_unit_test(test_a_node_connects_only_to_whom_it_means),
         cmocka_unit_test(test_clients_show_certificates_if_they_are_asked),
+        cmocka_unit_test(test_a_name_that_is_nearly_right_proves_nothing),
+        cmocka_unit_test(test_a_client_of_another_cluster_is_refused),
+        cmocka_unit_test(test_the_same_names_do_not_make_a_certificate_our_own),
+        cmocka_unit_test(test_a_server_of_rest_must_have_the_name_of_its_host),
+        cmocka_unit_test(test_keys_are_of_the_usual_kinds),
+        cmocka_unit_test(test_a_list_that_is_too_old_or_too_new_still_counts),
+        cmocka_unit_test(test_each_ca_that_signs_peers_needs_its_list),
+        cmocka_unit_test(test_a_file_whose_end_is_missing_is_refused),
+        cmocka_unit_test(test_there_are_no_tickets_where_certificates_are_asked_for),
     };
 
     return cmocka_run_group_tests(tests, make_all, NULL);

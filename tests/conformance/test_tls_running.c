@@ -240,6 +240,31 @@ static void test_a_new_list_counts_although_another_file_is_broken(void **state)
     transport->ops->close(transport);
 }
 
+static void test_a_new_list_alone_leaves_clients_their_ca(void **state)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_copy("own.pem", "n1.pem", NULL);
+    tls_copy("own.key", "n1.key", NULL);
+    tls_revoke("client-ca", "clients", NULL);
+    tls_copy("now.crl", "ca.crl", "clients.crl");
+    options = options_with_list();
+    options.client_ca = tls_path("client-ca.pem");
+    transport = open_transport(&options);
+    tls_copy("own.pem", "text", NULL);
+    tls_copy("now.crl", "clients.crl", "ca.crl");
+    options = options_with_list();
+    options.client_ca = tls_path("client-ca.pem");
+    reload(transport, &options, "no certificate in it");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "bob"}, "",
+                            "bob");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "alice"},
+                            "not signed by a CA");
+    transport->ops->close(transport);
+}
+
 static void test_a_node_obeys_the_list_that_revokes_itself(void **state)
 {
     const struct stranger thief = {.cert = "n1"};
@@ -397,6 +422,7 @@ int main(void)
         cmocka_unit_test(test_a_revocation_reaches_open_connections),
         cmocka_unit_test(test_who_has_shown_no_certificate_is_out_when_one_is_required),
         cmocka_unit_test(test_a_new_list_counts_although_another_file_is_broken),
+        cmocka_unit_test(test_a_new_list_alone_leaves_clients_their_ca),
         cmocka_unit_test(test_a_node_obeys_the_list_that_revokes_itself),
         cmocka_unit_test(test_a_node_obeys_its_first_list_if_that_revokes_itself),
         cmocka_unit_test(test_a_ca_in_the_middle_can_be_revoked),

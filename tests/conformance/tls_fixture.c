@@ -120,7 +120,9 @@ static void write_pair(const char *name, X509 *cert, EVP_PKEY *key)
 void tls_make(const struct recipe *r)
 {
     static long serial = 1;
-    EVP_PKEY *key = r->rsa_bits != 0 ? EVP_RSA_gen((unsigned)r->rsa_bits) : EVP_EC_gen("P-256");
+    EVP_PKEY *key = r->key_kind != NULL ? EVP_PKEY_Q_keygen(NULL, NULL, r->key_kind)
+                    : r->rsa_bits != 0  ? EVP_RSA_gen((unsigned)r->rsa_bits)
+                                        : EVP_EC_gen("P-256");
     EVP_PKEY *signer = r->ca == NULL ? key : read_key(r->ca);
     X509 *cert = X509_new(), *issuer = r->ca == NULL ? cert : read_cert(r->ca);
 
@@ -153,10 +155,16 @@ void tls_make(const struct recipe *r)
 
 void tls_revoke(const char *ca, const char *name, const char *revoked)
 {
+    tls_revoke_at(ca, name, revoked, 0);
+}
+
+void tls_revoke_at(const char *ca, const char *name, const char *revoked, long at_s)
+{
     X509_CRL *list = X509_CRL_new();
     X509 *issuer = read_cert(ca);
     EVP_PKEY *key = read_key(ca);
-    ASN1_TIME *now = X509_gmtime_adj(NULL, -HOUR_S), *next = X509_gmtime_adj(NULL, HOUR_S);
+    ASN1_TIME *now = X509_gmtime_adj(NULL, at_s - HOUR_S),
+              *next = X509_gmtime_adj(NULL, at_s + HOUR_S);
     FILE *file;
 
     (void)X509_CRL_set_version(list, X509_CRL_VERSION_2);
@@ -291,8 +299,11 @@ bool stranger_greets(const struct stranger *s, int fd, struct event_base *base, 
             (void)SSL_read(ssl, &byte, 1); /* in TLS 1.3 the refusal comes after the handshake */
         (void)event_base_loop(base, EVLOOP_NONBLOCK);
     }
-    if (is_complete) /* bytes that nobody has read would make the close a reset */
+    if (is_complete ||
+        s->got_ticket_out != NULL) /* bytes that nobody has read would make the close a reset */
         (void)SSL_read(ssl, &byte, 1);
+    if (s->got_ticket_out != NULL)
+        *s->got_ticket_out = SSL_SESSION_is_resumable(SSL_get0_session(ssl)) == 1;
     SSL_free(ssl);
     SSL_CTX_free(context);
     (void)close(fd);

@@ -15,6 +15,7 @@ struct recipe {
     bool is_ca;
     bool has_own_curve;   /* P-256, but with all its numbers in place of its name */
     int rsa_bits;         /* 0: P-256 */
+    const char *key_kind; /* "ED25519", ...; NULL: as rsa_bits says */
     long from_s, until_s; /* from now; 0: an hour ago, in an hour */
 };
 
@@ -25,6 +26,8 @@ const char *tls_path(const char *name);
 void tls_make(const struct recipe *recipe);
 /* Writes DIR/NAME.crl of the CA: the certificate `revoked` (a NAME, or NULL) is on it. */
 void tls_revoke(const char *ca, const char *name, const char *revoked);
+/* The same with a list that is valid for two hours around this time from now. */
+void tls_revoke_at(const char *ca, const char *name, const char *revoked, long at_s);
 
 /* Writes the file DIR/TO: what is in DIR/FIRST, and in DIR/SECOND unless that is NULL. */
 void tls_copy(const char *to, const char *first, const char *second);
@@ -44,6 +47,7 @@ struct stranger {
     unsigned tiny_records; /* sends so many then */
     const char *middle;    /* the NAME of a CA whose certificate it shows too, or NULL */
     unsigned copies;       /* shows its certificate so many times more */
+    bool *got_ticket_out;  /* with which it could come back without a handshake; or NULL */
 };
 
 /* Handshake over fd, which it takes, while the loop runs; goes on until *is_over or a limit.  True if the
