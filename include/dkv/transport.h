@@ -109,9 +109,10 @@ struct dkv_transport_ops {
     void (*explain)(struct dkv_transport *transport, struct bufferevent *bev,
                     struct dkv_error *why_out);
     /* Optional.  Takes new options, and reads keys and certificates again; connections made before keep
-     * theirs.  The daemon also calls it every few seconds with the same options, so that files which were
-     * replaced are taken over: what has not changed costs little and is not logged.  From now on the new options are borrowed, and the old ones are not.  After a failure
-     * everything is as it was, except that a plugin may refuse more peers: a revocation need not wait. */
+     * theirs.  From now on the new options are borrowed, and the old ones are not.  The daemon also calls it
+     * every few seconds with the options that are borrowed, so that files which were replaced are taken over:
+     * what has not changed costs little and is not logged.  After a failure everything is as it was, except
+     * that a plugin may refuse more peers: a revocation need not wait. */
     int (*reload)(struct dkv_transport *transport, const struct dkv_transport_args *args,
                   struct dkv_error *err);
     /* Optional.  Writes what the output holds to the socket now, without a turn of the event loop.

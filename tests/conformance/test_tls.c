@@ -431,6 +431,53 @@ static void test_a_file_whose_end_is_missing_is_refused(void **state)
     expect_refused(&options, "a revocation list in it is damaged");
 }
 
+static void test_a_start_with_certificates_that_peers_would_refuse_is_refused(void **state)
+{
+    struct tls_options options;
+
+    (void)state;
+    tls_copy("own.key", "n1.key", NULL);
+    tls_copy("own.pem", "n1.pem", "own-curve.pem");
+    options = options_of("own");
+    expect_refused(&options, "a kind of key that is not allowed");
+    tls_copy("own.pem", "n1.pem", NULL);
+    for (int i = 0; i < 10; i++)
+        tls_copy("own.pem", "own.pem", "ca.pem");
+    options = options_of("own");
+    expect_refused(&options, "more than 10 certificates");
+    tls_make(&(struct recipe){.name = "large", .is_ca = true, .is_costly = true});
+    tls_copy("own.pem", "n1.pem", "large.pem");
+    tls_copy("own.pem", "own.pem", "large.pem");
+    options = options_of("own");
+    expect_refused(&options, "more than 16 KiB");
+}
+
+/* A handshake names the CAs that are trusted, and a node takes 16 KiB of that. */
+static void test_nodes_meet_although_the_names_of_their_cas_are_long(void **state)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_copy("many.pem", "ca.pem", NULL);
+    for (char name[] = "ca0"; name[2] < '6'; name[2]++) {
+        char file[16];
+
+        tls_make(&(struct recipe){.name = name, .is_ca = true, .is_costly = true});
+        (void)snprintf(file, sizeof(file), "%s.pem", name);
+        tls_copy("many.pem", "many.pem", file);
+    }
+    options = options_of("n1");
+    options.ca = tls_path("many.pem");
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    transport = open_transport(&options);
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "n2"}, "",
+                            "n2");
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "alice"},
+                            "", "alice");
+    transport->ops->close(transport);
+}
+
 static bool gives_ticket(int client_certs, int version)
 {
     struct tls_options options = options_of("n1");
@@ -479,6 +526,8 @@ int main(void)
         cmocka_unit_test(test_each_ca_that_signs_peers_needs_its_list),
         cmocka_unit_test(test_a_file_whose_end_is_missing_is_refused),
         cmocka_unit_test(test_there_are_no_tickets_where_certificates_are_asked_for),
+        cmocka_unit_test(test_a_start_with_certificates_that_peers_would_refuse_is_refused),
+        cmocka_unit_test(test_nodes_meet_although_the_names_of_their_cas_are_long),
     };
 
     return cmocka_run_group_tests(tests, make_all, NULL);

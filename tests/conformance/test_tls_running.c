@@ -278,19 +278,93 @@ static void test_a_node_obeys_the_list_that_revokes_itself(void **state)
     transport->ops->close(transport);
 }
 
-static void test_a_node_obeys_its_first_list_if_that_revokes_itself(void **state)
+static void test_extensions_that_no_trusted_ca_has_signed_are_not_read(void **state)
 {
-    struct tls_options options = options_of("revoked");
-    struct dkv_transport *transport = open_transport(&options);
-    const struct stranger thief = {.cert = "revoked"};
+    const struct stranger alone = {.cert = "costly"}, beside = {.cert = "n2", .middle = "costly"},
+                          above = {.cert = "below", .middle = "costly"},
+                          server = {.cert = "costly", .is_server = true};
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport;
 
     (void)state;
-    options.crl = tls_path("ca.crl");
-    reload(transport, &options, "was revoked");
-    options.crl = NULL; /* the daemon goes on with the options that it had */
-    reload(transport, &options, NULL);
-    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &thief, "was revoked");
+    options.client_certs = CLIENT_CERTS_OPTIONAL;
+    transport = open_transport(&options);
+    tls_make(&(struct recipe){.name = "costly", .is_ca = true, .is_costly = true});
+    tls_make(&(struct recipe){.name = "below", .ca = "costly", .san = NODE("n2")});
+    tls_allocations = 0;
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &alone, "but by \"costly\"");
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &alone, "but by \"costly\"");
+    expect_stranger_refused(transport, DKV_ROLE_PEER_CLIENT, &server, "but by \"costly\"");
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &above, "but by \"costly\"");
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &beside, "", "n2");
+    assert_in_range(tls_allocations, 1000, 250000);
     transport->ops->close(transport);
+}
+
+static void test_a_first_list_stays_when_the_node_gets_its_new_certificate(void **state)
+{
+    const struct stranger alice = {.cert = "alice"}, node = {.cert = "n2"};
+    struct tls_options first, without, with;
+    struct dkv_transport *transport;
+    char ca[128], crl[128];
+
+    (void)state;
+    tls_copy("own.pem", "revoked.pem", NULL);
+    tls_copy("own.key", "revoked.key", NULL);
+    (void)snprintf(ca, sizeof(ca), "%s", tls_path("ca.pem"));
+    (void)snprintf(crl, sizeof(crl), "%s", tls_path("now.crl"));
+    first = options_of("own");
+    first.ca = ca;
+    first.client_certs = CLIENT_CERTS_REQUIRED;
+    with = without = first;
+    with.crl = crl;
+    transport = open_transport(&first);
+    tls_revoke("ca", "now", "revoked");
+    reload(transport, &with, "was revoked");
+    /* The daemon goes on with the options that it had. */
+    reload(transport, &first, "was revoked");
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "revoked"},
+                            "was revoked");
+    tls_copy("own.pem", "n1.pem", NULL);
+    tls_copy("own.key", "n1.key", NULL);
+    reload(transport, &first, NULL);
+    expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "revoked"},
+                            "was revoked");
+    tls_revoke("ca", "next", "alice");
+    tls_copy("now.crl", "next.crl", NULL);
+    reload(transport, &first, NULL);
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &alice, "was revoked");
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &node, "", "n2");
+    reload(transport, &without, NULL);
+    expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &alice, "", "alice");
+    transport->ops->close(transport);
+}
+
+static void test_a_ca_in_the_middle_can_be_revoked_if_ca_has_it_too(void **state)
+{
+    const struct stranger below = {.cert = "below"};
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
+    tls_make(&(struct recipe){.name = "below", .ca = "middle", .san = NODE("n2")});
+    tls_revoke("middle", "middle", NULL);
+    tls_copy("both.pem", "ca.pem", "middle.pem");
+    for (int is_revoked = 0; is_revoked <= 1; is_revoked++) {
+        tls_revoke("ca", "above", is_revoked ? "middle" : NULL);
+        tls_copy("now.crl", "above.crl", "middle.crl");
+        options = options_of("n1");
+        options.ca = tls_path("both.pem");
+        options.crl = tls_path("now.crl");
+        transport = open_transport(&options);
+        if (is_revoked)
+            expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &below,
+                                    "above it was revoked");
+        else
+            expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &below, "", "n2");
+        transport->ops->close(transport);
+    }
 }
 
 static void test_a_ca_in_the_middle_can_be_revoked(void **state)
@@ -323,9 +397,10 @@ static void test_a_ca_in_the_middle_can_be_the_trusted_one(void **state)
     tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
     tls_make(&(struct recipe){.name = "below", .ca = "middle", .san = NODE("n1")});
     tls_revoke("middle", "middle", NULL);
+    tls_copy("now.crl", "ca.crl", "middle.crl"); /* but it does no harm */
     options = options_of("below");
     options.ca = tls_path("middle.pem");
-    options.crl = tls_path("middle.crl");
+    options.crl = tls_path("now.crl");
     transport = open_transport(&options);
     expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "below"},
                             "", "n1");
@@ -424,12 +499,15 @@ int main(void)
         cmocka_unit_test(test_a_new_list_counts_although_another_file_is_broken),
         cmocka_unit_test(test_a_new_list_alone_leaves_clients_their_ca),
         cmocka_unit_test(test_a_node_obeys_the_list_that_revokes_itself),
-        cmocka_unit_test(test_a_node_obeys_its_first_list_if_that_revokes_itself),
+        cmocka_unit_test(test_extensions_that_no_trusted_ca_has_signed_are_not_read),
+        cmocka_unit_test(test_a_first_list_stays_when_the_node_gets_its_new_certificate),
+        cmocka_unit_test(test_a_ca_in_the_middle_can_be_revoked_if_ca_has_it_too),
         cmocka_unit_test(test_a_ca_in_the_middle_can_be_revoked),
         cmocka_unit_test(test_a_ca_in_the_middle_can_be_the_trusted_one),
         cmocka_unit_test(test_a_certificate_that_expires_ends_what_it_has_opened),
         cmocka_unit_test(test_a_reload_disturbs_no_handshake),
     };
 
+    tls_count_allocations();
     return cmocka_run_group_tests(tests, make_all, NULL);
 }

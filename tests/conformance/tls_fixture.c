@@ -105,6 +105,22 @@ static void add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
     X509_EXTENSION_free(extension);
 }
 
+/* OpenSSL copies the name of the issuer for each place of a revocation list that is named relative to it. */
+static void make_costly(X509 *cert)
+{
+    enum { PARTS = 300, PLACES = 300 };
+    static const char place[] = "3004a002a100";
+    char value[16 + PLACES * sizeof(place)];
+    int len = snprintf(value, sizeof(value), "DER:3082%04x", PLACES * 6);
+
+    for (int i = 0; i < PARTS; i++)
+        MUST(X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "O", MBSTRING_ASC,
+                                        (const unsigned char *)"o", -1, -1, 0) == 1);
+    for (int i = 0; i < PLACES; i++)
+        len += snprintf(value + len, sizeof(value) - (size_t)len, "%s", place);
+    add_extension(cert, cert, NID_crl_distribution_points, value);
+}
+
 static void write_pair(const char *name, X509 *cert, EVP_PKEY *key)
 {
     FILE *file = open_named(name, ".key", "w");
@@ -136,6 +152,8 @@ void tls_make(const struct recipe *r)
     (void)X509_set_pubkey(cert, key);
     (void)X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC,
                                      (const unsigned char *)r->name, -1, -1, 0);
+    if (r->is_costly)
+        make_costly(cert);
     (void)X509_set_issuer_name(cert, X509_get_subject_name(issuer));
     add_extension(cert, issuer, NID_basic_constraints, r->is_ca ? "critical,CA:TRUE" : "CA:FALSE");
     if (!r->is_ca)
@@ -213,6 +231,39 @@ void tls_copy(const char *to, const char *first, const char *second)
     MUST(fclose(file) == 0 && rename(tls_path("copy"), tls_path(to)) == 0);
 }
 
+/* --- the work of OpenSSL --- */
+
+size_t tls_allocations;
+static _Thread_local bool is_counted;
+
+static void *counted_malloc(size_t size, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    if (is_counted)
+        tls_allocations++;
+    return malloc(size);
+}
+
+static void *plain_realloc(void *old, size_t size, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    return realloc(old, size);
+}
+
+static void plain_free(void *old, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    free(old);
+}
+
+void tls_count_allocations(void)
+{
+    MUST(CRYPTO_set_mem_functions(counted_malloc, plain_realloc, plain_free) == 1);
+}
+
 /* --- the stranger --- */
 
 static int take_anybody(int is_good, X509_STORE_CTX *context)
@@ -229,6 +280,7 @@ static SSL_CTX *context_of(const struct stranger *s)
 
     MUST(context != NULL);
     SSL_CTX_set_security_level(context, 0);
+    (void)SSL_CTX_set_max_cert_list(context, 16 << 10); /* as a node */
     if (s->version_max != 0)
         (void)SSL_CTX_set_max_proto_version(context, s->version_max);
     if (s->ciphers != NULL)
@@ -297,7 +349,9 @@ bool stranger_greets(const struct stranger *s, int fd, struct event_base *base, 
             is_complete = shake_hands(s, ssl);
         else if (s->bytes == NULL)
             (void)SSL_read(ssl, &byte, 1); /* in TLS 1.3 the refusal comes after the handshake */
+        is_counted = true;
         (void)event_base_loop(base, EVLOOP_NONBLOCK);
+        is_counted = false;
     }
     if (is_complete ||
         s->got_ticket_out != NULL) /* bytes that nobody has read would make the close a reset */

@@ -14,6 +14,7 @@ struct recipe {
     const char *usage; /* extendedKeyUsage; NULL: of a node */
     bool is_ca;
     bool has_own_curve;   /* P-256, but with all its numbers in place of its name */
+    bool is_costly;       /* OpenSSL needs 300,000 allocations to read its extensions */
     int rsa_bits;         /* 0: P-256 */
     const char *key_kind; /* "ED25519", ...; NULL: as rsa_bits says */
     long from_s, until_s; /* from now; 0: an hour ago, in an hour */
@@ -54,6 +55,11 @@ struct stranger {
  * stranger's side was completed. */
 bool stranger_greets(const struct stranger *stranger, int fd, struct event_base *base,
                      const bool *is_over);
+
+/* From now on, counts how often OpenSSL allocates memory in the loop of stranger_greets().  That is a measure of work
+ * which does not depend on the machine.  Called before anything else of OpenSSL. */
+void tls_count_allocations(void);
+extern size_t tls_allocations;
 
 /* The first bytes of a client, which may announce early data.  Answers how many they are. */
 enum { HELLO_MAX = 4096 };

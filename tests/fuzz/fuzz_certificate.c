@@ -1,7 +1,8 @@
 /* Any bytes as the certificate of a peer, signed by a CA that is trusted: as names that somebody has talked the
  * CA into, or as a whole certificate in DER.  The first byte says which, and for what it is shown.  A peer that
  * gets in does so under a name that is in the certificate, to the last byte; another hears why, in plain
- * text.  What passes the first look at its bytes has no curve of its own. */
+ * text.  What passes the first look at its bytes has no curve of its own, and as it comes, without that signature,
+ * it lets nobody in. */
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -101,12 +102,26 @@ static X509 *make_cert(const uint8_t *data, size_t size)
     return cert;
 }
 
+/* Alone it is refused, and behind a good one it changes nothing. */
+static void check_unsigned(X509 *cert)
+{
+    STACK_OF(X509) *others = sk_X509_new_null();
+    struct identity identity;
+
+    dkv_assert(sk_X509_push(others, cert) == 1);
+    dkv_assert(!verify_peer(&keyring, DKV_ROLE_HTTP_SERVER, cert, others, NULL, &identity));
+    dkv_assert(verify_peer(&keyring, DKV_ROLE_HTTP_SERVER, keyring.own, others, NULL, &identity));
+    sk_X509_free(others);
+}
+
 static X509 *read_cert(const uint8_t *data, size_t size)
 {
     X509 *cert = d2i_X509(NULL, &data, (long)size);
 
-    if (cert != NULL)
+    if (cert != NULL) {
+        check_unsigned(cert);
         sign(cert);
+    }
     return cert;
 }
 

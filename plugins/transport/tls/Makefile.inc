@@ -5,6 +5,7 @@ tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
     plugins/transport/tls/keyring.c plugins/transport/tls/keyring.h \
     plugins/transport/tls/pace.c plugins/transport/tls/pace.h \
     plugins/transport/tls/screen.c plugins/transport/tls/screen.h \
+    plugins/transport/tls/signed.c plugins/transport/tls/signed.h \
     plugins/transport/tls/stream.c plugins/transport/tls/stream.h \
     plugins/transport/tls/verify.c plugins/transport/tls/verify.h plugins/common/socket.h
 tls_libs = -levent_openssl $(OPENSSL_LIBS) $(LIBEVENT_LIBS) -lpthread

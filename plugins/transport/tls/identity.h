@@ -15,7 +15,8 @@ enum { IDENTITY_NAME_SIZE = 256 };
 
 struct identity {
     char name[IDENTITY_NAME_SIZE];
-    char why[200]; /* what is wrong with the certificate, if the call has given false */
+    char why[200];   /* what is wrong with the certificate, if the call has given false */
+    int chain_error; /* X509_V_ERR_*, if it is the chain and not a name; else 0 */
 };
 
 /* Is this the certificate of a node of the cluster, and, unless `wanted` is NULL or "", of this node?

@@ -8,11 +8,17 @@
 
 #include "files.h"
 #include "identity.h"
+#include "screen.h"
 #include "verify.h"
 
 enum { SECURITY_BITS_MIN = 112 }; /* RSA with 2048 bits */
-/* Of all certificates that a peer shows; screen.h has the other limits. */
-enum { CHAIN_BYTES_MAX = 16 << 10 };
+/* The names of CAs in a handshake count for SCREEN_BYTES_MAX of a node that receives them. */
+enum { NAMES_BYTES_MAX = SCREEN_BYTES_MAX / 2 };
+
+/* A plugin that was built with OpenSSL 3.0 also runs with 3.2, which knows this bit. */
+#ifndef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+#define SSL_OP_NO_RX_CERTIFICATE_COMPRESSION SSL_OP_BIT(33)
+#endif
 
 static const char tls13_suites[] =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
@@ -101,11 +107,9 @@ static bool set_protocol(SSL_CTX *context, int role)
     else if (SSL_CTX_set_alpn_protos(context, protocol, len) != 0)
         return false;
     SSL_CTX_set_security_level(context, 2);
-    (void)SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
-#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
-    (void)SSL_CTX_set_options(context,
-                              SSL_OP_NO_RX_CERTIFICATE_COMPRESSION); /* screen.h must see them */
-#endif
+    (void)SSL_CTX_set_max_cert_list(context, SCREEN_BYTES_MAX);
+    /* screen.h must see them. */
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
     /* Else OpenSSL skips early data up to a number of bytes, which empty records never reach. */
     (void)SSL_CTX_set_recv_max_early_data(context, 0);
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
@@ -117,12 +121,15 @@ static bool set_protocol(SSL_CTX *context, int role)
            SSL_CTX_set_cipher_list(context, tls12_suites) == 1;
 }
 
-/* A client with several certificates chooses by these names. */
+/* A client with several certificates chooses by these names.  Without any it may show each. */
 static void name_trusted(SSL_CTX *context, X509_STORE *store)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
+    long bytes = 0;
 
     for (int i = 0; i < sk_X509_num(all); i++)
+        bytes += 2 + i2d_X509_NAME(X509_get_subject_name(sk_X509_value(all, i)), NULL);
+    for (int i = 0; i < sk_X509_num(all) && bytes <= NAMES_BYTES_MAX; i++)
         (void)SSL_CTX_add_client_CA(context, sk_X509_value(all, i));
     sk_X509_pop_free(all, X509_free);
 }
@@ -184,11 +191,14 @@ static int check_key(const struct keyring *keyring, const struct tls_options *o,
 static int check_ourselves(struct keyring *keyring, const char *path, struct dkv_error *err)
 {
     static const int purposes[] = {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT};
+    const char *why = screen_own(keyring->own, keyring->others);
     struct identity identity;
 
+    if (why != NULL)
+        return tls_fail(err, DKV_EINVAL, "cert = %s: other nodes would refuse it: %s", path, why);
     for (size_t i = 0; i < sizeof(purposes) / sizeof(purposes[0]); i++)
         if (!verify_chain(keyring->nodes, purposes[i], keyring->own, keyring->others,
-                          &keyring->expires, identity.why, sizeof(identity.why)))
+                          &keyring->expires, &identity))
             return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);
     if (!identity_of_node(keyring->own, keyring->cluster, keyring->node, &identity))
         return tls_fail(err, DKV_EINVAL, "cert = %s: %s", path, identity.why);

@@ -87,23 +87,54 @@ static bool is_usual(struct bytes algorithm)
            nid == NID_ED448;
 }
 
+static const char malformed[] = "the certificates are malformed";
+
+/* The first has the number 1. */
+static const char *screen_one(struct bytes der, int number)
+{
+    struct bytes algorithm;
+
+    if (number > CERTIFICATES_MAX)
+        return "there are more than 10 certificates";
+    if (!find_algorithm(der, &algorithm))
+        return malformed;
+    if (!is_usual(algorithm))
+        return "a certificate has a kind of key that is not allowed; take RSA, or a curve with a "
+               "name such as P-256";
+    return NULL;
+}
+
 const char *screen_certificates(const unsigned char *body, size_t len, bool is_tls13)
 {
-    static const char malformed[] = "the certificates of the peer are malformed";
-    struct bytes rest = {body, len}, list, der, algorithm, ignored;
+    struct bytes rest = {body, len}, list, der, ignored;
+    const char *why = NULL;
 
     if ((is_tls13 && !take_vector(&rest, 1, &ignored)) || !take_vector(&rest, 3, &list))
         return malformed;
-    for (int count = 1; list.len > 0; count++) {
-        if (count > CERTIFICATES_MAX)
-            return "the peer shows more than 10 certificates";
-        if (!take_vector(&list, 3, &der) || (is_tls13 && !take_vector(&list, 2, &ignored)) ||
-            !find_algorithm(der, &algorithm))
+    for (int number = 1; list.len > 0 && why == NULL; number++) {
+        if (!take_vector(&list, 3, &der) || (is_tls13 && !take_vector(&list, 2, &ignored)))
             return malformed;
-        if (!is_usual(algorithm))
-            return "a certificate of the peer has a kind of key that is not allowed; take RSA, or "
-                   "a "
-                   "curve with a name such as P-256";
+        why = screen_one(der, number);
     }
-    return NULL;
+    return why;
+}
+
+const char *screen_own(const X509 *cert, const STACK_OF(X509) * others)
+{
+    enum { HEAD_BYTES = 4, ENTRY_BYTES = 5 }; /* the lengths in the message of TLS 1.3 */
+    size_t sum = HEAD_BYTES;
+    const char *why = NULL;
+
+    for (int i = 0; i <= sk_X509_num(others) && why == NULL; i++) {
+        unsigned char *der = NULL;
+        int len = i2d_X509(i == 0 ? cert : sk_X509_value(others, i - 1), &der);
+
+        if (len <= 0)
+            return malformed;
+        why = screen_one((struct bytes){der, (size_t)len}, i + 1);
+        sum += ENTRY_BYTES + (size_t)len;
+        OPENSSL_free(der);
+    }
+    return why == NULL && sum > SCREEN_BYTES_MAX ? "the certificates have more than 16 KiB together"
+                                                 : why;
 }

@@ -159,6 +159,7 @@ static int tls_open(const struct dkv_transport_args *args, struct dkv_transport 
         return status;
     }
     t->host = args->host;
+    t->options = args->options;
     (void)pthread_mutex_init(&t->lock, NULL);
     t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME;
     look_at_the_date(t, t->keyring);
@@ -173,6 +174,7 @@ static void tls_close(struct dkv_transport *base)
     keyring_unref(t->keyring);
     free(t->stamp);
     free(t->lists_stamp);
+    free(t->newer_crl);
     (void)pthread_mutex_destroy(&t->lock);
     free(t);
 }
@@ -208,11 +210,16 @@ static int take_all(struct tls_transport *t, const struct dkv_transport_args *ar
 /* A revocation must not wait until another file is repaired, and it counts also where it revokes this node. */
 static bool take_lists(struct tls_transport *t, const struct tls_options *options)
 {
+    char *path = options->crl == NULL ? NULL : strdup(options->crl);
     struct keyring *fresh;
     struct dkv_error ignored; /* the log hears what is wrong with the whole */
 
-    if (options->crl == NULL || keyring_with_lists(t->keyring, options, &fresh, &ignored) != DKV_OK)
+    if (path == NULL || keyring_with_lists(t->keyring, options, &fresh, &ignored) != DKV_OK) {
+        free(path);
         return false;
+    }
+    free(t->newer_crl);
+    t->newer_crl = path;
     exchange(t, fresh);
     t->host->log(t->host->ctx, DKV_LOG_INFO, "the revocation list was read again, and is in force");
     return true;
@@ -226,20 +233,45 @@ static void swap(char **one, char **other)
     *other = first;
 }
 
-/* The daemon calls this every few seconds. */
+static int take_what_is_new(struct tls_transport *t, const struct dkv_transport_args *args,
+                            struct dkv_error *err)
+{
+    char *stamp = stamp_of(args->options), *lists_stamp = stamp_of_lists(args->options);
+    int status = is_same(stamp, t->stamp) ? DKV_OK : take_all(t, args, err);
+
+    if (status == DKV_OK) {
+        swap(&t->stamp, &stamp);
+        swap(&t->lists_stamp, &lists_stamp);
+    } else if (!is_same(lists_stamp, t->lists_stamp) && take_lists(t, args->options)) {
+        swap(&t->lists_stamp, &lists_stamp);
+        free(t->stamp); /* the keyring is no longer that of those options */
+        t->stamp = NULL;
+    }
+    free(stamp);
+    free(lists_stamp);
+    return status;
+}
+
+/* The daemon calls this every few seconds.  After a failure it goes on with the options that it had.  They may
+ * name no lists, or older ones, and must not take a revocation back. */
 static int tls_reload(struct dkv_transport *base, const struct dkv_transport_args *args,
                       struct dkv_error *err)
 {
     struct tls_transport *t = transport_of(base);
-    char *stamp = stamp_of(args->options), *lists_stamp = stamp_of_lists(args->options);
-    int status = is_same(stamp, t->stamp) ? DKV_OK : take_all(t, args, err);
+    struct tls_options options = *(const struct tls_options *)args->options;
+    struct dkv_transport_args in_force = {
+        .options = &options, .cluster = args->cluster, .node = args->node};
+    bool is_new = args->options != t->options;
+    int status;
 
-    if (status == DKV_OK)
-        swap(&t->stamp, &stamp);
-    if (status == DKV_OK || (!is_same(lists_stamp, t->lists_stamp) && take_lists(t, args->options)))
-        swap(&t->lists_stamp, &lists_stamp);
-    free(stamp);
-    free(lists_stamp);
+    if (!is_new && t->newer_crl != NULL)
+        options.crl = t->newer_crl;
+    status = take_what_is_new(t, &in_force, err);
+    if (is_new && status == DKV_OK) {
+        t->options = args->options;
+        free(t->newer_crl);
+        t->newer_crl = NULL;
+    }
     look_at_the_date(t, t->keyring);
     return status;
 }

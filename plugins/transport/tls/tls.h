@@ -27,6 +27,8 @@ struct tls_transport {
     struct keyring *keyring;
     char *stamp;       /* of the files that it was read from; only open and reload look at it */
     char *lists_stamp; /* the same of the revocation lists alone */
+    const struct tls_options *options; /* those that the daemon has, and gives to each reload */
+    char *newer_crl; /* of options that were refused, but whose lists are in force; or NULL */
     atomic_uint_least64_t warn_at_ms; /* when to look again whether something expires soon */
 };
 

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "files.h"
+#include "signed.h"
 #include "stream.h"
 
 enum { SECURITY_LEVEL = 2 };
@@ -30,13 +31,13 @@ static void format_issuer(const X509 *cert, char *into, size_t size)
             *at = '?';
 }
 
-static void explain_chain(const X509_STORE_CTX *context, char *why, size_t size)
+static void explain_chain(int error, const X509 *cert, int depth, struct identity *why_out)
 {
-    const X509 *cert = X509_STORE_CTX_get_current_cert(context);
-    const char *whose = X509_STORE_CTX_get_error_depth(context) > 0 ? " of a CA above it" : "";
-    int error = X509_STORE_CTX_get_error(context);
-    char day[40] = "", issuer[64] = "";
+    const char *whose = depth > 0 ? " of a CA above it" : "";
+    char day[40] = "", issuer[64] = "", *why = why_out->why;
+    size_t size = sizeof(why_out->why);
 
+    why_out->chain_error = error;
     if (cert != NULL)
         format_issuer(cert, issuer, sizeof(issuer));
     switch (error) {
@@ -89,15 +90,19 @@ static void explain_chain(const X509_STORE_CTX *context, char *why, size_t size)
 
 /* An old revocation list still revokes: for want of a new one the nodes must not lose each other.  One
  * from the future is that of a CA whose clock is ahead.  A CA itself is checked only if there is a list of the
- * CA above it: the one that is trusted here may have none. */
+ * CA above it, and the key of that CA: the last one that is trusted here may have neither. */
 static int accept_old_lists(int is_good, X509_STORE_CTX *context)
 {
-    int error = X509_STORE_CTX_get_error(context);
-    bool is_ca = X509_STORE_CTX_get_error_depth(context) > 0;
+    int error = X509_STORE_CTX_get_error(context), depth = X509_STORE_CTX_get_error_depth(context);
+    bool is_ca = depth > 0;
+    bool lacks_key_above = is_ca && depth == sk_X509_num(X509_STORE_CTX_get0_chain(context)) - 1 &&
+                           X509_self_signed(X509_STORE_CTX_get_current_cert(context), 0) != 1;
 
     if (is_good == 0 &&
         (error == X509_V_ERR_CRL_HAS_EXPIRED || error == X509_V_ERR_CRL_NOT_YET_VALID ||
-         (error == X509_V_ERR_UNABLE_TO_GET_CRL && is_ca))) {
+         (error == X509_V_ERR_UNABLE_TO_GET_CRL && is_ca) ||
+         (lacks_key_above && (error == X509_V_ERR_CRL_SIGNATURE_FAILURE ||
+                              error == X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER)))) {
         X509_STORE_CTX_set_error(context, X509_V_OK);
         return 1;
     }
@@ -108,11 +113,8 @@ X509_STORE *verify_store_new(void)
 {
     X509_STORE *store = X509_STORE_new();
 
-    if (store != NULL) {
+    if (store != NULL)
         X509_STORE_set_verify_cb(store, accept_old_lists);
-        /* Whatever is in the file of a CA is trusted, also one that is below another. */
-        (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-    }
     return store;
 }
 
@@ -128,25 +130,63 @@ static int64_t first_end(const STACK_OF(X509) * chain)
     return first;
 }
 
-bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
-                  int64_t *expires_out, char *why_out, size_t size)
+struct chain {
+    X509_STORE *store;
+    int purpose;
+    X509 *cert;
+    STACK_OF(X509) * others;
+    int64_t expires; /* out */
+};
+
+static bool follow(struct chain *chain, unsigned long flags, struct identity *why_out)
 {
     X509_STORE_CTX *context = X509_STORE_CTX_new();
     bool is_good = false;
 
-    (void)snprintf(why_out, size, "out of memory");
-    if (context != NULL && X509_STORE_CTX_init(context, store, cert, others) == 1) {
+    *why_out = (struct identity){.why = "out of memory"};
+    if (context != NULL &&
+        X509_STORE_CTX_init(context, chain->store, chain->cert, chain->others) == 1) {
         (void)X509_STORE_CTX_set_default(
-            context, purpose == X509_PURPOSE_SSL_SERVER ? "ssl_server" : "ssl_client");
+            context, chain->purpose == X509_PURPOSE_SSL_SERVER ? "ssl_server" : "ssl_client");
+        X509_STORE_CTX_set_flags(context, flags);
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context), SECURITY_LEVEL);
         is_good = X509_verify_cert(context) == 1;
-        if (!is_good)
-            explain_chain(context, why_out, size);
-        else if (expires_out != NULL)
-            *expires_out = first_end(X509_STORE_CTX_get0_chain(context));
+        if (is_good)
+            chain->expires = first_end(X509_STORE_CTX_get0_chain(context));
+        else
+            explain_chain(X509_STORE_CTX_get_error(context),
+                          X509_STORE_CTX_get_current_cert(context),
+                          X509_STORE_CTX_get_error_depth(context), why_out);
     }
     X509_STORE_CTX_free(context);
-    ERR_clear_error();
+    return is_good;
+}
+
+/* Whatever is in the file of a CA is trusted, also one that is below another.  But if the file has the root
+ * too, the chain must go up to it, because the root may have revoked a CA on the way. */
+static bool follow_as_far_as_possible(struct chain *chain, struct identity *why_out)
+{
+    return follow(chain, 0, why_out) ||
+           (why_out->chain_error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT &&
+            follow(chain, X509_V_FLAG_PARTIAL_CHAIN, why_out));
+}
+
+bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
+                  int64_t *expires_out, struct identity *why_out)
+{
+    struct chain chain = {store, purpose, cert, sk_X509_new_null(), 0};
+    bool is_good = false;
+
+    *why_out = (struct identity){.why = "out of memory"};
+    (void)ERR_set_mark();
+    if (chain.others != NULL && signed_by_trusted(store, cert, others, chain.others))
+        is_good = follow_as_far_as_possible(&chain, why_out);
+    else if (chain.others != NULL)
+        explain_chain(X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, cert, 0, why_out);
+    if (is_good && expires_out != NULL)
+        *expires_out = chain.expires;
+    sk_X509_free(chain.others);
+    (void)ERR_pop_to_mark();
     return is_good;
 }
 
@@ -160,7 +200,7 @@ static bool is_host(X509 *cert, const char *host)
 static bool is_ourselves(const struct keyring *keyring, int role, const X509 *cert)
 {
     return (role == DKV_ROLE_HTTP_CLIENT || role == DKV_ROLE_HTTP_SERVER) &&
-           X509_cmp(cert, keyring->own) == 0;
+           signed_is_same(cert, keyring->own);
 }
 
 /* A handshake asks for one purpose only.  A node has both, and with DNS names nothing else tells it from a client
@@ -208,41 +248,30 @@ bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X
 {
     bool is_server = role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
     bool is_client;
-    char why[sizeof(identity_out->why)];
 
     if (cert == NULL)
         return verify_nobody(keyring, role, identity_out);
     is_client = role == DKV_ROLE_HTTP_SERVER && !is_ourselves(keyring, role, cert);
-    if (!verify_chain(is_client ? keyring->clients : keyring->nodes,
-                      is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER, cert, others,
-                      NULL, why, sizeof(why))) {
-        *identity_out = (struct identity){.name = ""};
-        memcpy(identity_out->why, why, sizeof(why));
-        return false;
-    }
-    return verify_names(keyring, role, cert, wanted, identity_out);
+    return verify_chain(is_client ? keyring->clients : keyring->nodes,
+                        is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER, cert, others,
+                        NULL, identity_out) &&
+           verify_names(keyring, role, cert, wanted, identity_out);
 }
 
 int verify_in_handshake(X509_STORE_CTX *context, void *arg)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct conn *conn = conn_of(ssl);
-    X509 *cert = X509_STORE_CTX_get0_cert(context);
-    bool is_own = is_ourselves(conn->keyring, conn->role, cert);
     struct identity identity;
 
     (void)arg;
-    /* With the context of OpenSSL, so that the peer gets the alert that fits. */
-    if (!is_own && X509_verify_cert(context) != 1) {
-        explain_chain(context, conn->why, sizeof(conn->why));
-        return 0;
-    }
-    X509_STORE_CTX_set_error(context, X509_V_OK);
-    if (is_own ? verify_peer(conn->keyring, conn->role, cert,
-                             X509_STORE_CTX_get0_untrusted(context), conn->peer_name, &identity)
-               : verify_names(conn->keyring, conn->role, cert, conn->peer_name, &identity))
+    if (verify_peer(conn->keyring, conn->role, X509_STORE_CTX_get0_cert(context),
+                    X509_STORE_CTX_get0_untrusted(context), conn->peer_name, &identity))
         return 1;
     memcpy(conn->why, identity.why, sizeof(conn->why));
-    X509_STORE_CTX_set_error(context, X509_V_ERR_APPLICATION_VERIFICATION);
+    /* OpenSSL chooses by this which alert the peer gets. */
+    X509_STORE_CTX_set_error(context, identity.chain_error != 0
+                                          ? identity.chain_error
+                                          : X509_V_ERR_APPLICATION_VERIFICATION);
     return 0;
 }

@@ -16,9 +16,10 @@ bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X
                  const char *wanted, struct identity *identity_out);
 
 /* One purpose of a certificate, X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT, against one store.
- * *expires_out (may be NULL): when the first certificate from there up to the CA ends. */
+ * *expires_out (may be NULL): when the first certificate from there up to the CA ends.  False: *why_out has
+ * why and chain_error. */
 bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
-                  int64_t *expires_out, char *why_out, size_t size);
+                  int64_t *expires_out, struct identity *why_out);
 
 /* A new empty store with the rules that hold for all of them. */
 X509_STORE *verify_store_new(void);
