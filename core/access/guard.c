@@ -145,3 +145,9 @@ const struct access_token *access_guard_by_certificate(struct access_guard *guar
                ? NULL
                : look_up(guard, (struct dkv_slice){name, strlen(name)}, now_s, find_certificate);
 }
+
+uint64_t access_guard_revision_of(const struct access_guard *guard,
+                                  const struct access_token *token)
+{
+    return token == &first_token ? 0 : access_table_revision(guard->state.table);
+}

@@ -325,7 +325,8 @@ bool call_ask_write(struct call *call, void (*done)(struct request *request),
     struct api_backend *backend = call->api->backend;
 
     dkv_assert((call->rights & (kv_key_is_own(command->key) ? ACCESS_ADMIN : ACCESS_WRITE)) != 0);
-    call->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = done}};
+    call->write = (struct request_write){
+        .head = {.kind = REQUEST_WRITE, .tokens_revision = call->tokens_revision, .done = done}};
     call->write.command = kv_command_encode(command);
     if (call->write.command == NULL)
         return false;

@@ -51,6 +51,7 @@ struct call {
     /* rights.h: who asks, as of a version of the rules, and the rights that were checked. */
     const struct access_token *caller;
     uint64_t caller_version;
+    uint64_t tokens_revision; /* of the table in which the caller was found; 0: in none */
     unsigned rights;
     struct dkv_slice seen_keys; /* on which it has read or list: a key, or a prefix; borrowed */
     bool is_free;               /* nobody is asked who they are */

@@ -50,7 +50,8 @@ void members_ask(struct call *call, const struct request_members *wish, members_
     rights_audit(call, actions[wish->action],
                  wish->action == MEMBER_REPLACE ? wish->old : wish->name);
     *c = (struct change){.request = *wish, .call = call, .done = done};
-    c->request.head = (struct request){.kind = REQUEST_MEMBERS, .done = changed};
+    c->request.head = (struct request){
+        .kind = REQUEST_MEMBERS, .tokens_revision = call->tokens_revision, .done = changed};
     call->state = c;
     call->cleanup = free_change;
     call->api->backend->ops->ask(call->api->backend, &c->request.head);

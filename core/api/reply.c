@@ -232,27 +232,37 @@ static void reply_full(struct call *call, const struct node_view *view)
             where[0] != '\0' ? where : "the leader or on most nodes, see /readyz of each");
 }
 
+static void reply_no_leader(struct call *call)
+{
+    struct node_view view;
+
+    if (lacks_content(call, &view)) {
+        reply_no_content(call, &view);
+        return;
+    }
+    call->api->backend->ops->node_view(call->api->backend, &view);
+    if (view.is_disk_full)
+        reply_problem(call, &problem_no_leader,
+                      "no leader was found in time, and this node's disk is full: free space in "
+                      "node.data_dir");
+    else
+        reply_problem(call, &problem_no_leader,
+                      "no leader with a majority of the nodes was found in time; try again, and "
+                      "see GET /node on each node and the log for nodes that are down");
+}
+
 void reply_status(struct call *call, int status)
 {
     struct node_view view;
 
     switch (status) {
     case DKV_EUNAVAIL:
-        if (lacks_content(call, &view)) {
-            reply_no_content(call, &view);
-            break;
-        }
-        call->api->backend->ops->node_view(call->api->backend, &view);
-        if (view.is_disk_full) {
-            reply_problem(
-                call, &problem_no_leader,
-                "no leader was found in time, and this node's disk is full: free space in "
-                "node.data_dir");
-            break;
-        }
-        reply_problem(call, &problem_no_leader,
-                      "no leader with a majority of the nodes was found in time; try again, and "
-                      "see GET /node on each node and the log for nodes that are down");
+        reply_no_leader(call);
+        break;
+    case REQUEST_EOUTDATED:
+        reply_problem(call, &problem_no_tokens,
+                      "this node was behind, and the tokens have changed meanwhile; nothing was "
+                      "done, try again");
         break;
     case API_EAWAY:
         reply_away(call);

@@ -41,10 +41,10 @@ static const struct access_token *find_caller_at(const struct api *api,
                : access_guard_by_certificate(guard, http_request_identity(request), now_s);
 }
 
-static const struct access_token *find_caller(const struct api *api,
-                                              const struct http_request *request)
+static void find_caller(struct call *call)
 {
-    return find_caller_at(api, request, clock_wall_s());
+    call->caller = find_caller_at(call->api, call->request, clock_wall_s());
+    call->tokens_revision = access_guard_revision_of(call->api->backend->guard, call->caller);
 }
 
 static bool is_open(const struct api *api, enum needs needs)
@@ -163,13 +163,14 @@ bool rights_admit(struct call *call, enum needs needs)
 {
     call->rights = 0;
     call->caller = NULL;
+    call->tokens_revision = 0;
     call->caller_version = access_guard_refresh(call->api->backend->guard);
     call->is_free = is_open(call->api, needs);
     if (call->is_free) {
         call->rights = needs == NEEDS_NOTHING ? 0 : ACCESS_ALL & ~(unsigned)ACCESS_ADMIN;
         return true;
     }
-    call->caller = find_caller(call->api, call->request);
+    find_caller(call);
     if (needs == NEEDS_ADMIN_OF_ALL && call->caller != NULL)
         return MUTANT(411) || rights_on_all(call, ACCESS_ADMIN, (struct dkv_slice){"", 0});
     if (suffices(call->caller, needs)) {
@@ -189,7 +190,7 @@ static bool has_caller(struct call *call)
     uint64_t version = access_guard_version(call->api->backend->guard);
 
     if (version != call->caller_version) {
-        call->caller = find_caller(call->api, call->request);
+        find_caller(call);
         call->caller_version = version;
     }
     if (call->caller == NULL)

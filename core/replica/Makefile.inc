@@ -28,6 +28,7 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot_repair.c core/replica/snapshot_send.c \
     core/replica/start.c \
     core/replica/versions.c \
+    core/replica/tokens.c \
     core/replica/view.c \
     core/replica/vouch.c \
     core/replica/wire.h core/replica/wire.c \

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 
 enum { CHANGES_MAX = 64, FORCED = 1, STAYS_LEARNER = 2, HAS_BEGUN = 4, WAS_MEMBER = 8 };
 
@@ -180,12 +181,16 @@ void replica__answer_changes(struct replica *r)
     while (at != &r->changes) {
         struct request_members *q = container_of(at, struct request_members, head.link);
         int status = DKV_PENDING;
+        int by_tokens =
+            q->has_begun || MUTANT(423) ? DKV_OK : replica__judge_by_tokens(r, &q->head);
 
         at = at->next;
         if (replica__named(r, q->action == MEMBER_REPLACE ? q->old : q->name) != NULL)
             q->was_member = true;
         if (r->config.is_joining)
             status = refuse_as_joiner(q);
+        else if (by_tokens != DKV_OK)
+            status = by_tokens;
         else if (has_moved(r, q))
             status = DKV_OK;
         else if (r->role == RAFT_LEADER)

@@ -20,6 +20,9 @@ struct blob;
 
 enum request_kind { REQUEST_WRITE, REQUEST_BARRIER, REQUEST_CLUSTER, REQUEST_MEMBERS };
 
+/* A status beside those of the ABI. */
+enum { REQUEST_EOUTDATED = -2302 };
+
 /* The head of every request: what the threads on its way need of it.
  *
  * How it ended:
@@ -30,13 +33,15 @@ enum request_kind { REQUEST_WRITE, REQUEST_BARRIER, REQUEST_CLUSTER, REQUEST_MEM
  *   DKV_ENOSPC      the disk or the quota is full; certainly not done
  *   DKV_ENOTSUP     a member runs a dkvd that cannot read this; certainly not done
  *   DKV_ENOMEM      too much is waiting already; certainly not done
- *   DKV_ECANCELED   the node is stopping; certainly not done */
+ *   DKV_ECANCELED   the node is stopping; certainly not done
+ *   REQUEST_EOUTDATED  the tokens that let it in were old; certainly not done */
 struct request {
     struct list link; /* of the thread that has it */
     enum request_kind kind;
-    int status;                            /* out */
-    uint64_t deadline_us;                  /* the replica's */
-    struct request_origin *origin;         /* NULL: asked on the replica's own thread */
+    int status;                    /* out */
+    uint64_t tokens_revision;      /* in: of the table that has let a change in; 0: none has */
+    uint64_t deadline_us;          /* the replica's */
+    struct request_origin *origin; /* NULL: asked on the replica's own thread */
     void (*done)(struct request *request); /* on the thread that asked */
 };
 

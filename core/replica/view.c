@@ -403,7 +403,7 @@ static struct relay_node_info encode_info(struct replica *r)
                                    .is_stuck = cannot_apply(r),
                                    .lacks_content = replica__cannot_judge(r),
                                    .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
-                                   .tokens_revision = r->tokens_revision};
+                                   .tokens_revision = replica__tokens_revision_to_tell(r)};
 
     copy_text(info.http, sizeof(info.http), r->config.http_address);
     copy_text(info.storage, sizeof(info.storage), r->config.storage_name);
@@ -412,35 +412,26 @@ static struct relay_node_info encode_info(struct replica *r)
     return info;
 }
 
-void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
+uint64_t replica_leader_heard_us(const struct replica *replica)
 {
-    if (revision == replica->tokens_revision)
-        return;
-    replica->tokens_revision = revision;
-    replica->info_sent_to = 0; /* the leader hears it again */
-    replica->needs_turn = true;
-}
+    uint64_t age_us = contact_age_us(replica);
 
-uint64_t replica_newest_tokens_revision(const struct replica *replica)
-{
-    uint64_t newest = 0;
-
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        if (replica->peers[i].tokens_revision > newest)
-            newest = replica->peers[i].tokens_revision;
-    }
-    return newest;
+    if (replica->role == RAFT_LEADER)
+        return UINT64_MAX;
+    return age_us == UINT64_MAX ? 0 : replica->now_us - age_us;
 }
 
 static void tell_of_tokens(struct replica *r)
 {
+    uint64_t revision = replica__tokens_revision_to_tell(r);
+
     for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        if (peer->tokens_revision_sent == r->tokens_revision || peer->member.id == r->config.self ||
+        if (peer->tokens_revision_sent == revision || peer->member.id == r->config.self ||
             !r->config.ops->is_reachable(r->config.ctx, peer->member.id))
             continue;
         (void)encode_info(r);
         if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
-            peer->tokens_revision_sent = r->tokens_revision;
+            peer->tokens_revision_sent = revision;
     }
 }
 

@@ -166,6 +166,36 @@ done
 as "$gone" 1 GET /kv/app/a
 check "and not the one that was taken back" answers 401
 
+# --- a node that stood still while a token was taken back ---
+
+# The requests wait in its sockets, beside what the leader has sent.
+check "an admin's token is made" make_token rogue '{"rules": ["allow write app/", "allow admin *"]}'
+rogue=$token
+n1_leads() { as "$first" 1 POST /cluster/leader -d '{"name": "n1"}' && [ "$code" = 200 ]; }
+wait_for 60 n1_leads || give_up "node 1 leads"
+knows_rogue() { as "$rogue" 3 GET /access/tokens && [ "$code" = 200 ]; }
+wait_for 60 knows_rogue || give_up "node 3 knows the token"
+port=/dev/tcp/${http[3]%:*}/${http[3]##*:}
+exec {for_write}<>"$port" {for_change}<>"$port"
+knows_rogue # so it has accepted both
+kill -STOP "${pids[3]}"
+is_gone() { as "$first" 1 DELETE /access/tokens/rogue && [[ $code == 204 || $code == 404 ]]; }
+check "it is taken back while node 3 stands still" wait_for 60 is_gone
+sleep 1
+rest="HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer $rogue\r\nConnection: close\r\nContent-Length:"
+printf 'PUT /kv/app/late %b 1\r\n\r\nx' "$rest" >&"$for_write"
+printf 'POST /cluster/members/n2/demote %b 0\r\n\r\n' "$rest" >&"$for_change"
+kill -CONT "${pids[3]}"
+is_turned_down() { # on a slow machine it may have closed the connection
+    timeout "$lib_patience" cat <&"$1" >"$work/raw"
+    [ ! -s "$work/raw" ] || grep -qE '^HTTP/1.1 (401|408|503) ' "$work/raw"
+}
+check "a write that comes a second later is refused there" is_turned_down "$for_write"
+check "and so is a change of members" is_turned_down "$for_change"
+exec {for_write}>&- {for_change}>&-
+is_unwritten() { as "$first" 1 GET /kv/app/late && [ "$code" = 404 ]; }
+check "nothing was written" wait_for 30 is_unwritten
+
 # --- a node that cannot apply a revocation, and still forwards writes ---
 
 mood() { echo "$1" >"$work/mood.new" && mv "$work/mood.new" "$work/mood"; }
@@ -179,6 +209,7 @@ wait_for 60 all_ready || give_up "node 3 is back"
 check "a token for a thief is made" make_token thief '{"rules": ["allow write app/"]}'
 thief=$token
 check "node 3 knows it" wait_for 60 writes "$thief" 2
+wait_for 60 gets "$first" 3 200 || give_up "node 3 has applied that"
 mood away
 check "and takes it also while its storage is away" wait_for 60 writes "$thief" 2
 is_revoked() { as "$first" 1 DELETE /access/tokens/thief && [[ $code == 204 || $code == 404 ]]; }

@@ -95,6 +95,11 @@ tests_unit_replica_test_forward_SOURCES = tests/unit/replica/test_forward.c $(re
 tests_unit_replica_test_forward_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_forward_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_tokens
+tests_unit_replica_test_tokens_SOURCES = tests/unit/replica/test_tokens.c $(replica_world)
+tests_unit_replica_test_tokens_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_tokens_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_lost
 tests_unit_replica_test_lost_SOURCES = tests/unit/replica/test_lost.c $(replica_world)
 tests_unit_replica_test_lost_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
