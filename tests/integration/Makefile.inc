@@ -20,7 +20,7 @@ endif
 
 if PLUGIN_TRANSPORT_TLS
 dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh \
-    tests/integration/tls_ports.sh tests/integration/refusals.sh \
+    tests/integration/make_certs.sh tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c

@@ -12,20 +12,6 @@ certs=$work/certs
 printf '[transport "tls"]\nclient_certs = optional\ncert = %s\nkey = %s\nca = %s\n' \
     "$certs/n1.pem" "$certs/n1.key" "$certs/ca.pem" >>"$work/n1.conf"
 check "a good configuration is good" eval '"$DKVD" --config "$work/n1.conf" --check-config >"$work/out"'
-"$lib_srcdir/scripts/make-certs" "$certs" n2 >"$work/made"
-is "make-certs --if-needed leaves good certificates alone" '' \
-    "$("$lib_srcdir/scripts/make-certs" --if-needed "$certs" n1 n2)"
-cp "$certs/n2.pem" "$work/older.pem"
-"$lib_srcdir/scripts/make-certs" "$certs" n2 >"$work/made"
-"$lib_srcdir/scripts/make-certs" --revoke n2 --if-needed "$certs" n1 n2 >"$work/made"
-is "and makes a new one for one that was revoked" "$certs/n2.pem" "$(sed -n 's/: node .*//p' "$work/made")"
-
-is_revoked() {
-    ! openssl verify -crl_check -CRLfile "$certs/crl.pem" -CAfile "$certs/ca.pem" "$1" >"$work/out" 2>&1 &&
-        grep -q revoked "$work/out"
-}
-check "an older certificate of that name is revoked too" is_revoked "$work/older.pem"
-check "and the new one is not" eval '! is_revoked "$certs/n2.pem"'
 
 # --- the port for clients ---
 
