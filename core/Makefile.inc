@@ -3,6 +3,8 @@ noinst_LIBRARIES += libdkvcore.a
 libdkvcore_a_SOURCES =
 libdkvcore_a_CPPFLAGS = $(AM_CPPFLAGS) -DDKV_PLUGINS_DIR='"$(pluginsdir)"' -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
 libdkvcore_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS) $(JANSSON_CFLAGS) $(XXHASH_CFLAGS) $(CRYPTO_CFLAGS)
+# These have the folders of the installation in them, which another run of configure may change.
+core/conf/libdkvcore_a-cmdline.$(OBJEXT) core/conf/libdkvcore_a-conf.$(OBJEXT) core/plugin/libdkvcore_a-loader.$(OBJEXT): Makefile
 # What links the library needs these too.
 CORE_LIBS = libdkvcore.a $(LIBEVENT_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS)
 
