@@ -163,6 +163,9 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
+    json_object_set_new(
+        body, "access",
+        json_string(access_guard_is_on(call->api->backend->guard) ? "token" : "off"));
     add_certificate(body, call->api->backend);
     json_object_set_new(body, "refused", refused());
     reply_json(call, body);

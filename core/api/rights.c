@@ -103,8 +103,9 @@ static void refuse_caller(struct call *call)
         [SHOWN_NOTHING] = "send the header Authorization: Bearer TOKEN; docs/security.md says how "
                           "to make a token",
         [SHOWN_OTHER_HEADER] = "the header Authorization is not of the form: Bearer TOKEN",
-        [SHOWN_TOKEN] = "this token is not valid: it is mistyped, has expired or was taken back; "
-                        "an admin can make another (docs/security.md)",
+        [SHOWN_TOKEN] = "this token is not valid: it is mistyped, has expired or was taken back, "
+                        "or it is the access.token_file of another node; an admin can make another "
+                        "(docs/security.md)",
         [SHOWN_CERTIFICATE] = "no valid token is for the name in this certificate; an admin can "
                               "make one, or send the header Authorization: Bearer TOKEN",
     };

@@ -45,7 +45,7 @@ static int read_open(int fd, const char *path, struct access_hash *hash_out, str
         return dkv_error_set(
             err, DKV_EINVAL,
             "everybody on this machine may read or write %s; chmod 600 it, and make "
-            "a new token if somebody may have",
+            "a new token if somebody may have read it",
             path);
     got = read(fd, text, sizeof(text));
     if (got < 0)

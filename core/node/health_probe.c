@@ -130,6 +130,17 @@ static int ask(struct question *q, int fd, const char *node, struct dkv_error *e
     return q->used > 0 ? DKV_OK : judge_silence(q, err);
 }
 
+static int tell_check(const char *line, struct dkv_error *err)
+{
+    static const char more[] = "... (GET /readyz?verbose has all of it)";
+    size_t len = strcspn(line, "\r\n");
+
+    if (len < sizeof(err->text))
+        return dkv_error_set(err, DKV_EUNAVAIL, "%.*s", (int)len, line);
+    return dkv_error_set(err, DKV_EUNAVAIL, "%.*s%s", (int)(sizeof(err->text) - sizeof(more)), line,
+                         more);
+}
+
 static int judge(const char *answer, const char *address, struct dkv_error *err)
 {
     const char *failed = strstr(answer, "[-]");
@@ -137,8 +148,7 @@ static int judge(const char *answer, const char *address, struct dkv_error *err)
     if (strncmp(answer, "HTTP/1.1 200 ", 13) == 0)
         return DKV_OK;
     if (failed != NULL)
-        return dkv_error_set(err, DKV_EUNAVAIL, "%.*s", (int)strcspn(failed + 3, "\r\n"),
-                             failed + 3);
+        return tell_check(failed + 3, err);
     if (strncmp(answer, "HTTP/", 5) != 0)
         return dkv_error_set(
             err, DKV_EUNAVAIL,
@@ -160,6 +170,8 @@ int health_probe(struct conf *conf, struct dkv_error *err)
     struct transport *transport;
     int fd = -1, status = transport_open(conf, settings->http.transport, &transport, err);
 
+    if (status == DKV_EPERM && strstr(err->text, strerror(EACCES)) != NULL)
+        return dkv_error_wrap(err, "the node was not asked; run this as the user that runs dkvd");
     if (status != DKV_OK)
         return dkv_error_wrap(err,
                               "the node was not asked, because its files are wrong; it may run "

@@ -8,10 +8,20 @@
 #include "node/first_token.h"
 #include "node/node_private.h"
 
+static struct conf *conf_in_force(const struct node *n)
+{
+    return n->latest != NULL ? n->latest : n->conf;
+}
+
+static bool asks_for_tokens(const struct node *n)
+{
+    return conf_settings(conf_in_force(n))->access.mode == SETTINGS_ACCESS_TOKEN;
+}
+
 static bool asks_for_certificates(const struct node *n)
 {
     const struct conf_section *section =
-        conf_section(n->conf, "transport", n->settings->http.transport);
+        conf_section(conf_in_force(n), "transport", n->settings->http.transport);
     const struct conf_item *item = conf_section_get(section, "client_certs");
 
     return item != NULL && strcmp(item->text, "required") == 0;
@@ -24,24 +34,28 @@ static void tell_open(const struct node *n)
 
     while (i < listen->count && address_is_local_text(listen->items[i].host))
         i++;
-    if (i < listen->count && n->settings->access.mode == SETTINGS_ACCESS_OFF &&
-        !asks_for_certificates(n))
+    if (i < listen->count && !asks_for_tokens(n) && !asks_for_certificates(n))
         log_warn("access", "access.open",
                  "everybody who reaches http.listen may read and write everything: set "
                  "access.mode = token (docs/security.md), or let nobody but clients reach it",
                  LOG_STR("listen", listen->items[i].text), LOG_END);
 }
 
-/* Others may have made tokens, but nobody can make the first one. */
+/* Only a node that is as far as the cluster knows that there are no tokens. */
 static void tell_closed(const struct node *n)
 {
-    if (n->settings->access.mode == SETTINGS_ACCESS_TOKEN && !n->identity.dir.has_log &&
-        n->settings->access.token_file[0] == '\0')
-        log_warn(
-            "access", "access.no_first_token",
-            "access.token_file is not set, here or anywhere: then nobody can make a token; dkvd "
-            "--make-token FILE makes the first",
-            LOG_END);
+    if (asks_for_tokens(n) && conf_settings(conf_in_force(n))->access.token_file[0] == '\0' &&
+        n->access_is_whole && access_board_revision(n->access) == 0)
+        log_warn("access", "access.no_first_token",
+                 "this node refuses all clients, because there is no token yet and it has no "
+                 "access.token_file; dkvd --make-token FILE makes the first token",
+                 LOG_END);
+}
+
+void node__tell_access(const struct node *n)
+{
+    tell_open(n);
+    tell_closed(n);
 }
 
 /* In a later life the board has what was read last. */
@@ -59,7 +73,6 @@ int node__open_access(struct node *n, struct dkv_error *err)
     access_board_set_mode(n->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
                           has_first ? &hash : NULL);
     tell_open(n);
-    tell_closed(n);
     return DKV_OK;
 }
 
@@ -125,9 +138,11 @@ static void barrier_done(struct request *request)
         n->access_ask_us = clock_now_us() + ASK_AGAIN_US;
         return;
     }
-    if (!n->access_is_whole)
+    if (!n->access_is_whole) {
+        n->access_is_whole = true;
         access_board_set_whole(n->access, true);
-    n->access_is_whole = true;
+        tell_closed(n);
+    }
     look_for_silence(n);
     n->access_is_unsure = !n->access_barrier_counts;
     if (!n->access_is_unsure)

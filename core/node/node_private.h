@@ -157,7 +157,8 @@ void node__close_storage(struct node *n);
 
 /* node_access.c */
 int node__open_access(struct node *n, struct dkv_error *err);
-void node__watch_access(struct node *n); /* each turn of the loop */
+void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
+void node__watch_access(struct node *n);      /* each turn of the loop */
 /* As kv_machine_config.tokens; ctx is the board. */
 void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value);
 

@@ -158,6 +158,7 @@ static void reload_done(struct env_job *job)
         access_board_set_mode(n->access, conf_settings(conf)->access.mode == SETTINGS_ACCESS_TOKEN,
                               n->reload_has_first ? &n->reload_first : NULL);
         adopt(n, conf);
+        node__tell_access(n);
     }
     if (n->stop == NODE_RUNNING)
         notify_ready();

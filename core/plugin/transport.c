@@ -100,13 +100,20 @@ static const struct conf_origin *origin_of(const struct conf *conf, const char *
     return origin->layer == CONF_DEFAULT ? conf_origin(conf, "transport.plugin") : origin;
 }
 
-/* What the plugin has found wrong with its files is an error of the configuration. */
+/* What the plugin has found wrong with its files is an error of the configuration.  If its words begin with
+ * "KEY = ", it is that of this line. */
 static void report(struct conf *conf, const char *name, const struct dkv_error *err)
 {
     const struct conf_section *section = conf_section(conf, "transport", name);
+    const struct conf_origin *origin = section == NULL ? origin_of(conf, name) : &section->origin;
+    const char *end = strstr(err->text, " = ");
+    const struct conf_item *item;
+    char key[64];
 
-    conf_error_once(conf, section == NULL ? origin_of(conf, name) : &section->origin,
-                    "transport \"%s\": %s", name, err->text);
+    snprintf(key, sizeof(key), "%.*s", end == NULL ? 0 : (int)(end - err->text), err->text);
+    item = conf_section_get(section, key);
+    conf_error_once(conf, item != NULL ? &item->origin : origin, "transport \"%s\": %s", name,
+                    err->text);
 }
 
 static int fill_options(struct conf *conf, const struct conf_section *section,

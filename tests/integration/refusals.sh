@@ -80,6 +80,9 @@ config_fails() {
     return 1
 }
 options n1 >"$work/good"
+line=$(cat "$work/n1.conf" "$work/good" | grep -n '^key = ' | cut -d: -f1)
+check "an error in a file is shown at the line that names the file" \
+    config_fails "bad.conf:$line:" < <(sed 's/n1\.key/none.key/' "$work/good")
 check "another node's certificate" config_fails 'is for "n2", not for "n1"' < <(options n2)
 check "a key that does not fit the certificate" config_fails 'does not fit cert' < <(sed 's/n1.key/n2.key/' "$work/good")
 check "a file that is missing" config_fails 'No such file' < <(sed 's/ca.pem/gone-ca.pem/' "$work/good")

@@ -120,6 +120,8 @@ check "all nodes refuse a token within a second after it was taken back" test "$
 note "the last one $took ms after the answer"
 check "the log says who has done that" wait_for 60 \
     grep -q 'event=access.audit.* action=token.delete name=gone by=access.token_file from=127.0.0.1' "$work/n3.log"
+as "$first" 2 GET /node
+is "GET /node says that tokens are asked for" token "$(jq -r .access "$work/body")"
 check "and nobody is warned of open access" test -z "$(grep access.open "$work"/n?.log)"
 
 # --- a node that was away while a token was taken back ---
@@ -277,4 +279,16 @@ node_start 1
 check "without tokens a node that all can reach starts" wait_for 60 is_ready 1
 check "with one clear warning" wait_for 60 logged 1 access.open
 is "of one line" 1 "$(grep -c access.open "$work/n1.log")"
+ask 1 GET /node
+is "GET /node says so too" off "$(jq -r .access "$work/body")"
+printf '[access]\nmode = token\n' >>"$work/n1.conf"
+kill -HUP "${pids[1]}"
+check "a reload after which nobody gets in is warned of" wait_for 60 logged 1 access.no_first_token
+node_stop 1
+: >"$work/n1.log"
+node_start 1
+check "and so is such a start" wait_for 60 logged 1 access.no_first_token
+sed -i 's/^mode = token$/mode = off/' "$work/n1.conf"
+kill -HUP "${pids[1]}"
+check "and a reload after which everybody does" wait_for 60 logged 1 access.open
 finish

@@ -33,8 +33,9 @@ static int open_file(const char *option, const char *path, FILE **file_out, stru
         return DKV_OK;
     (void)tls_fail(err, errno == EACCES ? DKV_EPERM : DKV_EINVAL, "%s = %s: %s%s", option, path,
                    fd >= 0 && !is_file ? "this is no file" : strerror(errno),
-                   fd < 0 && errno == EACCES ? "; the user that runs dkvd has to be able to read it"
-                                             : "");
+                   fd < 0 && errno == EACCES
+                       ? "; the user that runs dkvd must be able to read it, and its folders"
+                       : "");
     if (fd >= 0)
         (void)close(fd);
     return err->status;

@@ -177,7 +177,8 @@ static int check_key(const struct keyring *keyring, const struct tls_options *o,
                      struct dkv_error *err)
 {
     if (X509_check_private_key(keyring->own, keyring->key) != 1)
-        return tls_fail(err, DKV_EINVAL, "key = %s does not fit cert = %s; which of them is old?",
+        return tls_fail(err, DKV_EINVAL,
+                        "key = %s does not fit cert = %s; is one of them old, or another file?",
                         o->key, o->cert);
     if (EVP_PKEY_get_security_bits(keyring->key) < SECURITY_BITS_MIN)
         return tls_fail(err, DKV_EINVAL,
