@@ -291,7 +291,14 @@ static void test_extensions_that_no_trusted_ca_has_signed_are_not_read(void **st
     transport = open_transport(&options);
     tls_make(&(struct recipe){.name = "costly", .is_ca = true, .is_costly = true});
     tls_make(&(struct recipe){.name = "below", .ca = "costly", .san = NODE("n2")});
+    tls_make(&(struct recipe){.name = "middle", .ca = "costly", .is_ca = true, .is_costly = true});
+    tls_copy("forged.pem", "middle.pem", NULL);
+    tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
+    tls_make(&(struct recipe){.name = "honest", .ca = "middle", .san = NODE("n2")});
     tls_allocations = 0;
+    expect_stranger_welcome(
+        transport, DKV_ROLE_PEER_SERVER,
+        &(struct stranger){.cert = "honest", .middle = "forged", .last = "middle"}, "", "n2");
     expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &alone, "but by \"costly\"");
     expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &alone, "but by \"costly\"");
     expect_stranger_refused(transport, DKV_ROLE_PEER_CLIENT, &server, "but by \"costly\"");

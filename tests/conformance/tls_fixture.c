@@ -106,14 +106,14 @@ static void add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
 }
 
 /* OpenSSL copies the name of the issuer for each place of a revocation list that is named relative to it. */
-static void make_costly(X509 *cert)
+static void make_costly(X509 *cert, bool is_its_issuer)
 {
     enum { PARTS = 300, PLACES = 300 };
     static const char place[] = "3004a002a100";
     char value[16 + PLACES * sizeof(place)];
     int len = snprintf(value, sizeof(value), "DER:3082%04x", PLACES * 6);
 
-    for (int i = 0; i < PARTS; i++)
+    for (int i = 0; i < PARTS && is_its_issuer; i++)
         MUST(X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "O", MBSTRING_ASC,
                                         (const unsigned char *)"o", -1, -1, 0) == 1);
     for (int i = 0; i < PLACES; i++)
@@ -153,7 +153,7 @@ void tls_make(const struct recipe *r)
     (void)X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC,
                                      (const unsigned char *)r->name, -1, -1, 0);
     if (r->is_costly)
-        make_costly(cert);
+        make_costly(cert, issuer == cert);
     (void)X509_set_issuer_name(cert, X509_get_subject_name(issuer));
     add_extension(cert, issuer, NID_basic_constraints, r->is_ca ? "critical,CA:TRUE" : "CA:FALSE");
     if (!r->is_ca)
@@ -297,6 +297,8 @@ static SSL_CTX *context_of(const struct stranger *s)
     }
     if (s->middle != NULL)
         MUST(SSL_CTX_add0_chain_cert(context, read_cert(s->middle)) == 1);
+    if (s->last != NULL)
+        MUST(SSL_CTX_add0_chain_cert(context, read_cert(s->last)) == 1);
     for (unsigned i = 0; i < s->copies; i++)
         MUST(SSL_CTX_add1_chain_cert(context, SSL_CTX_get0_certificate(context)) == 1);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, take_anybody);

@@ -13,8 +13,9 @@ struct recipe {
     const char *san;   /* as in openssl.cnf, or NULL */
     const char *usage; /* extendedKeyUsage; NULL: of a node */
     bool is_ca;
-    bool has_own_curve;   /* P-256, but with all its numbers in place of its name */
-    bool is_costly;       /* OpenSSL needs 300,000 allocations to read its extensions */
+    bool has_own_curve; /* P-256, but with all its numbers in place of its name */
+    bool
+        is_costly; /* OpenSSL needs 300,000 allocations to read its extensions, if its CA is so too */
     int rsa_bits;         /* 0: P-256 */
     const char *key_kind; /* "ED25519", ...; NULL: as rsa_bits says */
     long from_s, until_s; /* from now; 0: an hour ago, in an hour */
@@ -47,6 +48,7 @@ struct stranger {
     unsigned new_keys;     /* takes new ones so often as soon as it has some */
     unsigned tiny_records; /* sends so many then */
     const char *middle;    /* the NAME of a CA whose certificate it shows too, or NULL */
+    const char *last;      /* one more behind it, or NULL */
     unsigned copies;       /* shows its certificate so many times more */
     bool *got_ticket_out;  /* with which it could come back without a handshake; or NULL */
 };
