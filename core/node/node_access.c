@@ -97,58 +97,18 @@ enum { ASK_AGAIN_US = 100 * 1000 };
 /* Two changes may follow each other, and the second must still be in force within a second. */
 enum { BEHIND_MAX_US = 400 * 1000 };
 
-/* Who has not heard a leader for so long may have missed a revocation. */
-enum { SILENCE_MAX_US = 500 * 1000 };
-
-/* A node that was cut off, or whose process stood still, lets writes in by the tokens that it had.  They would
- * wait for a leader, and then be done.  So they also wait until this node is as far as the cluster.  What counts is
- * the time of the last look, because what the node has read since may have lain in its socket for long. */
-static void look_for_silence(struct node *n)
-{
-    uint64_t now_us = clock_now_us(), heard_us = replica_leader_heard_us(n->replica);
-
-    if (now_us > n->access_heard_us + SILENCE_MAX_US) {
-        n->access_is_unsure = true;
-        n->access_barrier_counts = false;
-        replica_set_tokens_floor(n->replica, REPLICA_TOKENS_UNSURE);
-    }
-    if (heard_us > n->access_heard_us)
-        n->access_heard_us = heard_us < now_us ? heard_us : now_us;
-}
-
-static void barrier_done(struct request *request);
-
-static void ask_barrier(struct node *n)
-{
-    n->access_is_asking = n->access_barrier_counts = true;
-    n->access_heard_us = clock_now_us(); /* the answer is newer than this */
-    n->access_barrier =
-        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = barrier_done}};
-    replica_ask(n->replica, &n->access_barrier.head);
-}
-
 static void barrier_done(struct request *request)
 {
     struct node *n = container_of(request, struct node, access_barrier.head);
-    uint64_t own = access_board_revision(n->access);
 
     n->access_is_asking = false;
+    n->access_ask_us = clock_now_us() + ASK_AGAIN_US;
     /* It may have heard of a change since it has asked, or be unable to read the newest table. */
-    if (request->status != DKV_OK || own < n->access_lacks) {
-        n->access_ask_us = clock_now_us() + ASK_AGAIN_US;
+    if (request->status != DKV_OK || access_board_revision(n->access) < n->access_lacks)
         return;
-    }
-    if (!n->access_is_whole) {
-        n->access_is_whole = true;
-        access_board_set_whole(n->access, true);
-        tell_closed(n);
-    }
-    look_for_silence(n);
-    n->access_is_unsure = !n->access_barrier_counts;
-    if (!n->access_is_unsure)
-        replica_set_tokens_floor(n->replica, own);
-    else if (own != 0)
-        ask_barrier(n);
+    n->access_is_whole = true;
+    access_board_set_whole(n->access, true);
+    tell_closed(n);
 }
 
 /* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for
@@ -176,12 +136,12 @@ static void compare_with_others(struct node *n)
 /* What the storage has at a start may be a week old, and tokens were taken back since. */
 void node__watch_access(struct node *n)
 {
-    bool is_needed;
-
     compare_with_others(n);
-    look_for_silence(n);
-    is_needed = (!n->access_is_whole && n->stop == NODE_RUNNING) ||
-                (n->access_is_unsure && access_board_revision(n->access) != 0);
-    if (is_needed && !n->access_is_asking && clock_now_us() >= n->access_ask_us)
-        ask_barrier(n);
+    if (n->access_is_whole || n->access_is_asking || n->stop != NODE_RUNNING ||
+        clock_now_us() < n->access_ask_us)
+        return;
+    n->access_is_asking = true;
+    n->access_barrier =
+        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = barrier_done}};
+    replica_ask(n->replica, &n->access_barrier.head);
 }

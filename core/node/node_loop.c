@@ -215,10 +215,8 @@ static void turn(struct node *n)
     node__watch_access(n);
     replica_turn(n->replica);
     /* Storage on this thread, or a cluster of one, often has the answer at once. */
-    for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++) {
-        node__watch_access(n);
+    for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++)
         replica_turn(n->replica);
-    }
     node__follow_members(n);
     node__publish(n);
     node__tell_role(n);

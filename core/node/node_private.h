@@ -60,12 +60,9 @@ struct node {
     struct request_barrier access_barrier;
     uint64_t access_ask_us;
     uint64_t access_lacks,
-        access_lacks_us;      /* a revision of another node's tokens, and since when */
-    uint64_t access_heard_us; /* when it last heard a leader, as far as it has looked */
+        access_lacks_us; /* a revision of another node's tokens, and since when */
     bool access_is_asking, access_is_whole;
-    bool access_is_unsure;      /* it was out of touch, and may have missed a change of tokens */
-    bool access_barrier_counts; /* it was not out of touch since it has asked */
-    struct rest *rest;          /* threads.workers = 0 */
+    struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;
     uint32_t connections_max; /* of clients, for each server */

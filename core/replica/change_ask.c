@@ -37,7 +37,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
     q->ticket = r->next_query++;
     q->asked = q->transfer_term = 0;
-    q->has_begun = q->was_member = false;
+    q->has_begun = q->was_member = q->is_admitted = false;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';
     list_push(&r->changes, &q->head.link);
@@ -60,6 +60,8 @@ static void ask(struct replica *r, struct request_members *q)
     buf_add_string(&r->frame, q->name);
     buf_add_string(&r->frame, q->peer);
     buf_add_string(&r->frame, q->old);
+    if (q->head.tokens_revision != 0)
+        buf_add_u64(&r->frame, q->head.tokens_revision);
     if (replica__send(r, r->leader, FRAME_MEMBERS, &r->frame)) {
         q->asked = r->leader;
         q->has_begun = true;
@@ -99,6 +101,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     (void)decoder_string(&d, q->name, sizeof(q->name));
     (void)decoder_string(&d, q->peer, sizeof(q->peer));
     (void)decoder_string(&d, q->old, sizeof(q->old));
+    q->head.tokens_revision = decoder_left(&d) > 0 ? decoder_u64(&d) : 0;
     if (d.failed || q->action < MEMBER_ADD || q->action > MEMBER_LEAD ||
         r->changes_count >= CHANGES_MAX) {
         r->frames_refused++;
@@ -174,6 +177,15 @@ static int refuse_as_joiner(struct request_members *q)
     return DKV_EINVAL;
 }
 
+/* Its tokens are looked at once, so that a change of several steps is not left in the middle. */
+static int change_as_leader(struct replica *r, struct request_members *q)
+{
+    if (!q->is_admitted && replica__is_outdated(r, &q->head) && !MUTANT(423))
+        return q->has_begun ? DKV_EUNCERTAIN : REQUEST_EOUTDATED;
+    q->is_admitted = true;
+    return replica__change(r, q);
+}
+
 void replica__answer_changes(struct replica *r)
 {
     struct list *at = r->changes.next;
@@ -181,20 +193,16 @@ void replica__answer_changes(struct replica *r)
     while (at != &r->changes) {
         struct request_members *q = container_of(at, struct request_members, head.link);
         int status = DKV_PENDING;
-        int by_tokens =
-            q->has_begun || MUTANT(423) ? DKV_OK : replica__judge_by_tokens(r, &q->head);
 
         at = at->next;
         if (replica__named(r, q->action == MEMBER_REPLACE ? q->old : q->name) != NULL)
             q->was_member = true;
         if (r->config.is_joining)
             status = refuse_as_joiner(q);
-        else if (by_tokens != DKV_OK)
-            status = by_tokens;
         else if (has_moved(r, q))
             status = DKV_OK;
         else if (r->role == RAFT_LEADER)
-            status = replica__change(r, q);
+            status = change_as_leader(r, q);
         else if (r->leader != 0 && q->asked != r->leader && q->head.deadline_us > r->now_us)
             ask(r, q);
         if (status == DKV_PENDING && q->head.deadline_us <= r->now_us)

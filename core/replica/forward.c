@@ -106,6 +106,7 @@ void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)
         *remote = (struct remote_write){.replica = r, .from = from, .ticket = relayed.ticket};
         list_init(&remote->write.head.link);
         remote->write.head.done = on_remote_done;
+        remote->write.head.tokens_revision = relayed.tokens_revision;
         remote->write.is_relayed = true;
         remote->write.command = command;
         if (command == NULL) {
@@ -137,7 +138,9 @@ static void relay(struct replica *r)
         list_remove(&write->head.link);
         write->ticket = r->next_ticket++;
         write->relayed_to = r->leader;
-        relay_write_encode(&r->frame, write->ticket, write->command->bytes, write->command->len);
+        relay_write_encode(&r->frame,
+                           &(struct relay_write){write->ticket, write->command->bytes,
+                                                 write->command->len, write->head.tokens_revision});
         list_push(&sent, &write->head.link);
     }
     if (replica__send(r, r->leader, FRAME_FORWARD, &r->frame)) {

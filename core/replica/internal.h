@@ -181,7 +181,11 @@ struct replica {
     struct snapshots *snapshots;
     uint64_t info_sent_us, info_sent_index;
     raft_id info_sent_to;
-    uint64_t tokens_revision, tokens_floor;
+    uint64_t tokens_revision;
+    uint64_t tokens_floor; /* what an older table has let in is refused */
+    struct tokens_news {
+        uint64_t revision, due_us; /* from when on it is the floor */
+    } tokens_newest, tokens_next;
     bool info_sent_space, info_sent_reserve, info_sent_stuck;
     uint64_t roles;            /* how often role, term or leader changed */
     uint64_t full_since_us;    /* this leader; 0: it is not */
@@ -411,15 +415,15 @@ void replica__send_info(struct replica *r);
 bool replica__cannot_judge(const struct replica *r); /* it has no content, or none to be trusted */
 void replica__tell_followers(struct replica *r);     /* whether this leader has content */
 void replica__repeat_info(struct replica *r, raft_id peer);
-
-/* tokens.c */
-uint64_t replica__tokens_revision_to_tell(const struct replica *r);
-/* DKV_OK: it may go on.  DKV_PENDING: it has to wait.  Else its answer. */
-int replica__judge_by_tokens(const struct replica *r, const struct request *request);
-bool replica__writes_pass_tokens(struct replica *r); /* false: the new writes have to wait */
 void replica__answer_queries(struct replica *r);
 void replica__cancel_queries(struct replica *r);
 void replica__tell_no_leader(struct replica *r);
 void replica__tell_what_recovery_needs(struct replica *r);
+
+/* tokens.c */
+uint64_t replica__tokens_revision_to_tell(const struct replica *r);
+void replica__watch_tokens(struct replica *r);
+bool replica__is_outdated(const struct replica *r, const struct request *request);
+void replica__refuse_outdated(struct replica *r); /* of the new writes */
 
 #endif

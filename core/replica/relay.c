@@ -2,19 +2,28 @@
 
 #include <string.h>
 
-void relay_write_encode(struct buf *to, uint64_t ticket, const void *command, uint32_t len)
+/* In the length.  A cluster that has tokens has no node that does not know it. */
+#define WRITE_HAS_TOKENS (UINT32_C(1) << 31)
+
+void relay_write_encode(struct buf *to, const struct relay_write *write)
 {
-    buf_add_u64(to, ticket);
-    buf_add_u32(to, len);
-    buf_add(to, command, len);
+    buf_add_u64(to, write->ticket);
+    buf_add_u32(to, write->command_len | (write->tokens_revision != 0 ? WRITE_HAS_TOKENS : 0));
+    if (write->tokens_revision != 0)
+        buf_add_u64(to, write->tokens_revision);
+    buf_add(to, write->command, write->command_len);
 }
 
 bool relay_write_next(struct decoder *d, struct relay_write *write_out)
 {
+    uint32_t len;
+
     if (decoder_left(d) == 0)
         return false;
     write_out->ticket = decoder_u64(d);
-    write_out->command_len = decoder_u32(d);
+    len = decoder_u32(d);
+    write_out->tokens_revision = (len & WRITE_HAS_TOKENS) != 0 ? decoder_u64(d) : 0;
+    write_out->command_len = len & ~WRITE_HAS_TOKENS;
     write_out->command = decoder_bytes(d, write_out->command_len);
     return !d->failed;
 }

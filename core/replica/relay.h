@@ -16,6 +16,7 @@ struct relay_write {
     uint64_t ticket; /* the sender's; comes back with the result */
     const uint8_t *command;
     uint32_t command_len;
+    uint64_t tokens_revision; /* as in struct request */
 };
 
 struct relay_result {
@@ -26,7 +27,7 @@ struct relay_result {
 };
 enum { RELAY_RESULT_BYTES = 24 };
 
-void relay_write_encode(struct buf *to, uint64_t ticket, const void *command, uint32_t len);
+void relay_write_encode(struct buf *to, const struct relay_write *write);
 /* The next one; false at the end or when the rest makes no sense (d->failed). */
 bool relay_write_next(struct decoder *d, struct relay_write *write_out);
 void relay_result_encode(struct buf *to, const struct relay_result *result);

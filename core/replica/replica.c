@@ -274,6 +274,7 @@ void replica_turn(struct replica *replica)
     replica__repair(r);
     replica__compare(r);
     tick(r);
+    replica__watch_tokens(r);
     replica__propose(r);
     replica__ask_reads(r);
     if (r->needs_poll) {

@@ -177,12 +177,6 @@ void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_ve
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision);
 /* The highest that another member has said; 0: none has. */
 uint64_t replica_newest_tokens_revision(const struct replica *replica);
-/* A write or a change of members that was let in by a table older than this is not sent on (REQUEST_EOUTDATED).
- * With REPLICA_TOKENS_UNSURE all that a table has let in waits, until its time is over.  At first it is 0. */
-#define REPLICA_TOKENS_UNSURE UINT64_MAX
-void replica_set_tokens_floor(struct replica *replica, uint64_t revision);
-/* When this node last heard a leader, or was one; 0: never; UINT64_MAX: it leads. */
-uint64_t replica_leader_heard_us(const struct replica *replica);
 
 /* What can change while it runs. */
 struct replica_limits {

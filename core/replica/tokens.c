@@ -1,8 +1,15 @@
 /* What a replica does so that a token which was taken back changes nothing any more.  It knows no tokens, only the
- * revisions of their table. */
+ * revisions of their table.
+ *
+ * A node that is cut off, stands still or hears late lets requests in by an old table, and cannot know that.  So
+ * each change says which table has let it in, and the leader compares. */
 #include "replica/internal.h"
 
 #include "base/mutant.h"
+
+/* For requests that are on their way when the table changes.  A second change may have to wait for the first, and
+ * must still be in force within a second. */
+enum { GRACE_US = 400 * 1000 };
 
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
 {
@@ -24,43 +31,48 @@ uint64_t replica_newest_tokens_revision(const struct replica *replica)
     return newest;
 }
 
-/* Followers hear only the leader, and the leader may be unable to apply too. */
-uint64_t replica__tokens_revision_to_tell(const struct replica *r)
+static uint64_t newest_known(const struct replica *r)
 {
-    uint64_t newest =
-        r->role == RAFT_LEADER && !MUTANT(420) ? replica_newest_tokens_revision(r) : 0;
+    uint64_t newest = replica_newest_tokens_revision(r);
 
     return newest > r->tokens_revision ? newest : r->tokens_revision;
 }
 
-void replica_set_tokens_floor(struct replica *replica, uint64_t revision)
+/* Followers hear only the leader, and the leader may be unable to apply too. */
+uint64_t replica__tokens_revision_to_tell(const struct replica *r)
 {
-    replica->needs_turn = replica->needs_turn || revision != replica->tokens_floor;
-    replica->tokens_floor = revision;
+    return r->role == RAFT_LEADER && !MUTANT(420) ? newest_known(r) : r->tokens_revision;
 }
 
-int replica__judge_by_tokens(const struct replica *r, const struct request *request)
+/* `next` keeps the floor rising while the table changes all the time. */
+void replica__watch_tokens(struct replica *r)
 {
-    if (request->tokens_revision == 0 || request->tokens_revision >= r->tokens_floor)
-        return DKV_OK;
-    return r->tokens_floor == REPLICA_TOKENS_UNSURE && !MUTANT(421) ? DKV_PENDING
-                                                                    : REQUEST_EOUTDATED;
+    uint64_t newest = newest_known(r);
+
+    if (newest > r->tokens_newest.revision)
+        r->tokens_newest = (struct tokens_news){newest, r->now_us + (MUTANT(421) ? 0 : GRACE_US)};
+    if (r->now_us >= r->tokens_next.due_us && !MUTANT(424)) {
+        r->tokens_floor = r->tokens_next.revision;
+        r->tokens_next = r->tokens_newest;
+    }
+    if (r->now_us >= r->tokens_newest.due_us)
+        r->tokens_floor = r->tokens_newest.revision;
 }
 
-/* All wait for one, so that they keep their order. */
-bool replica__writes_pass_tokens(struct replica *r)
+bool replica__is_outdated(const struct replica *r, const struct request *request)
+{
+    return request->tokens_revision != 0 && request->tokens_revision < r->tokens_floor;
+}
+
+void replica__refuse_outdated(struct replica *r)
 {
     struct list *at = r->writes_new.next;
 
     while (r->tokens_floor != 0 && at != &r->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
-        int status = replica__judge_by_tokens(r, &write->head);
 
         at = at->next;
-        if (status == DKV_PENDING)
-            return false;
-        if (status != DKV_OK && !MUTANT(422))
-            replica__fail_write(r, write, status);
+        if (replica__is_outdated(r, &write->head) && !MUTANT(422))
+            replica__fail_write(r, write, REQUEST_EOUTDATED);
     }
-    return true;
 }

@@ -412,15 +412,6 @@ static struct relay_node_info encode_info(struct replica *r)
     return info;
 }
 
-uint64_t replica_leader_heard_us(const struct replica *replica)
-{
-    uint64_t age_us = contact_age_us(replica);
-
-    if (replica->role == RAFT_LEADER)
-        return UINT64_MAX;
-    return age_us == UINT64_MAX ? 0 : replica->now_us - age_us;
-}
-
 static void tell_of_tokens(struct replica *r)
 {
     uint64_t revision = replica__tokens_revision_to_tell(r);

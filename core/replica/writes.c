@@ -136,7 +136,9 @@ static void propose_as_leader(struct replica *r)
 
 void replica__propose(struct replica *r)
 {
-    if (!replica__writes_pass_tokens(r) || list_is_empty(&r->writes_new))
+    if (r->role == RAFT_LEADER)
+        replica__refuse_outdated(r);
+    if (list_is_empty(&r->writes_new))
         return;
     if (r->role == RAFT_LEADER && !refuse_for_space(r))
         return;

@@ -214,6 +214,11 @@ check "node 3 knows it" wait_for 60 writes "$thief" 2
 wait_for 60 gets "$first" 3 200 || give_up "node 3 has applied that"
 mood away
 check "and takes it also while its storage is away" wait_for 60 writes "$thief" 2
+kill -STOP "${pids[3]}"
+sleep 0.6
+kill -CONT "${pids[3]}"
+check "also after it has stood still" wait_for 60 writes "$thief" 2
+: >"$work/n3.log"
 is_revoked() { as "$first" 1 DELETE /access/tokens/thief && [[ $code == 204 || $code == 404 ]]; }
 check "it is taken back" wait_for 60 is_revoked
 check "node 3 finds out that it is behind" wait_for 60 logged 3 access.behind

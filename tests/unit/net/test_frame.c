@@ -146,14 +146,14 @@ static void test_relayed_writes_come_out_in_order(void **state)
     struct decoder d;
 
     (void)state;
-    relay_write_encode(&b, 7, "one", 3);
-    relay_write_encode(&b, 8, "", 0);
+    relay_write_encode(&b, &(struct relay_write){7, (const uint8_t *)"one", 3, 0});
+    relay_write_encode(&b, &(struct relay_write){8, (const uint8_t *)"", 0, 5});
     decoder_init(&d, b.data, b.len);
     assert_true(relay_write_next(&d, &write));
-    assert_true(write.ticket == 7 && write.command_len == 3);
+    assert_true(write.ticket == 7 && write.command_len == 3 && write.tokens_revision == 0);
     assert_memory_equal(write.command, "one", 3);
     assert_true(relay_write_next(&d, &write));
-    assert_true(write.ticket == 8 && write.command_len == 0);
+    assert_true(write.ticket == 8 && write.command_len == 0 && write.tokens_revision == 5);
     assert_false(relay_write_next(&d, &write));
     assert_false(d.failed);
     decoder_init(&d, b.data, b.len - 1);

@@ -1,4 +1,4 @@
-/* What a token has let in is not done if this node may have missed that it was taken back. */
+/* What a token has let in is not done if the node has missed that the tokens have changed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,46 +15,51 @@ static void write_by_table(struct replicas *all, uint32_t n, struct client_write
     w->write.head.tokens_revision = revision;
 }
 
-static void expect_writes_to_wait_and_be_judged(struct replicas *all, uint32_t n)
-{
-    struct client_write old, fresh, without;
+enum { MS = 1000 };
 
-    replica_set_tokens_floor(all->nodes[n].replica, REPLICA_TOKENS_UNSURE);
-    write_by_table(all, n, &without, 0);
-    replicas_run(all, T_US / 4);
-    assert_answer(&without, DKV_OK);
-    write_by_table(all, n, &old, 6);
-    write_by_table(all, n, &fresh, 7);
-    write_by_table(all, n, &without, 0);
-    replicas_run(all, T_US / 4);
-    assert_int_equal(old.done + fresh.done + without.done, 0);
-    replica_set_tokens_floor(all->nodes[n].replica, 7);
-    replicas_run(all, T_US / 4);
-    assert_answer(&old, REQUEST_EOUTDATED);
-    assert_answer(&fresh, DKV_OK);
-    assert_answer(&without, DKV_OK);
-    assert_true(without.write.result.revision == fresh.write.result.revision + 1);
+static void set_revision(struct replicas *all, uint32_t n, uint64_t revision)
+{
+    replica_set_tokens_revision(all->nodes[n].replica, revision);
 }
 
-static void test_writes_wait_while_a_node_is_unsure(void **state)
+static void expect_write(struct replicas *all, uint32_t n, uint64_t revision, int status)
 {
-    struct replicas *all = *state;
-
-    expect_writes_to_wait_and_be_judged(all, (replicas_leader(all) + 1) % 3);
-    expect_writes_to_wait_and_be_judged(all, replicas_leader(all));
-}
-
-static void test_a_write_does_not_wait_for_ever(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t follower = (replicas_leader(all) + 1) % 3;
     struct client_write w;
 
-    replica_set_tokens_floor(all->nodes[follower].replica, REPLICA_TOKENS_UNSURE);
-    write_by_table(all, follower, &w, 6);
-    replicas_run(all, TIMEOUT_US + T_US);
-    assert_answer(&w, DKV_EUNAVAIL);
-    assert_int_equal(all->sent[FRAME_FORWARD], 0);
+    write_by_table(all, n, &w, revision);
+    replicas_run(all, 100 * MS);
+    assert_answer(&w, status);
+}
+
+static void test_the_leader_refuses_what_old_tokens_have_let_in(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    all->drops[FRAME_NODE_INFO] = true; /* so the follower does not know it */
+    set_revision(all, leader, 7);
+    expect_write(all, follower, 6, DKV_OK); /* it was on its way */
+    replicas_run(all, 400 * MS);
+    expect_write(all, follower, 6, REQUEST_EOUTDATED);
+    expect_write(all, leader, 6, REQUEST_EOUTDATED);
+    expect_write(all, follower, 7, DKV_OK);
+    expect_write(all, follower, 8, DKV_OK);
+    expect_write(all, follower, 0, DKV_OK);
+}
+
+static void test_changes_without_a_pause_keep_no_old_table_alive(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    for (uint64_t revision = 10; revision < 30; revision++) {
+        set_revision(all, leader, revision);
+        expect_write(all, follower, revision - 1, DKV_OK);
+        if (revision >= 15) /* it is a second old */
+            expect_write(all, follower, revision - 6, REQUEST_EOUTDATED);
+        else
+            replicas_run(all, 100 * MS);
+    }
 }
 
 static void answered(struct request *request)
@@ -62,24 +67,27 @@ static void answered(struct request *request)
     (void)request;
 }
 
-static void test_a_change_of_members_waits_too(void **state)
+static int hand_over_by_table(struct replicas *all, uint64_t revision)
+{
+    struct request_members change = {
+        .head = {.kind = REQUEST_MEMBERS, .tokens_revision = revision, .done = answered},
+        .action = MEMBER_LEAD};
+
+    replica_ask(all->nodes[(replicas_leader(all) + 1) % 3].replica, &change.head);
+    replicas_run(all, TIMEOUT_US + T_US);
+    return change.head.status;
+}
+
+static void test_a_change_of_members_is_judged_too(void **state)
 {
     struct replicas *all = *state;
-    struct replica *follower = all->nodes[(replicas_leader(all) + 1) % 3].replica;
-    struct request_members change = {.head = {.kind = REQUEST_MEMBERS,
-                                              .status = DKV_PENDING,
-                                              .tokens_revision = 6,
-                                              .done = answered},
-                                     .action = MEMBER_LEAD};
+    uint32_t leader = replicas_leader(all);
 
-    replica_set_tokens_floor(follower, REPLICA_TOKENS_UNSURE);
-    replica_ask(follower, &change.head);
-    replicas_run(all, T_US / 4);
-    assert_int_equal(change.head.status, DKV_PENDING);
-    replica_set_tokens_floor(follower, 7);
-    replicas_run(all, T_US / 4);
-    assert_int_equal(change.head.status, REQUEST_EOUTDATED);
-    assert_int_equal(all->sent[FRAME_MEMBERS], 0);
+    set_revision(all, leader, 7);
+    replicas_run(all, 500 * MS);
+    assert_int_equal(hand_over_by_table(all, 6), REQUEST_EOUTDATED);
+    assert_int_equal(replicas_leader(all), leader);
+    assert_int_equal(hand_over_by_table(all, 7), DKV_OK);
 }
 
 static void test_a_leader_passes_on_what_it_cannot_apply_itself(void **state)
@@ -100,9 +108,9 @@ static void test_a_leader_passes_on_what_it_cannot_apply_itself(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH(test_writes_wait_while_a_node_is_unsure),
-        WITH(test_a_write_does_not_wait_for_ever),
-        WITH(test_a_change_of_members_waits_too),
+        WITH(test_the_leader_refuses_what_old_tokens_have_let_in),
+        WITH(test_changes_without_a_pause_keep_no_old_table_alive),
+        WITH(test_a_change_of_members_is_judged_too),
         WITH(test_a_leader_passes_on_what_it_cannot_apply_itself),
     };
 

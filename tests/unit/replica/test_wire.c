@@ -220,7 +220,7 @@ static void test_the_longest_of_everything_fits_a_frame(void **state)
     wire_encode(&b, &append, entry_of, NULL);
     assert_in_range(b.len, put.value.len, longest);
     buf_reset(&b);
-    relay_write_encode(&b, 1, command->bytes, command->len);
+    relay_write_encode(&b, &(struct relay_write){1, command->bytes, command->len, 0});
     assert_in_range(b.len, put.value.len, longest);
     buf_reset(&b);
     relay_chunk_encode(&b, &chunk);
