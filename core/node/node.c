@@ -306,7 +306,7 @@ static int open_all(struct node *n)
     status = check_segment(n);
     if (status != DKV_OK)
         return status;
-    status = plugins_check(n->conf, &err);
+    status = n->plugins.http == NULL ? plugins_check(n->conf, &err) : DKV_OK;
     if (status != DKV_OK)
         return fail(n, status, &err);
     /* Before the data directory is made, which holds the members from then on; and two daemons of one
@@ -323,7 +323,7 @@ static int open_all(struct node *n)
     if (status != DKV_OK)
         return fail(n, status, &err);
     status = reserve_descriptors(n, &err);
-    if (status == DKV_OK)
+    if (status == DKV_OK && n->plugins.http == NULL)
         status = plugins_open(n->conf, &n->plugins, &err);
     if (status == DKV_OK)
         status = node__find_storage(n, &err);
@@ -390,7 +390,6 @@ static void close_all(struct node *n)
     node__close_storage(n);
     outlast_promise(n);
     replica_close(&n->replica);
-    plugins_close(&n->plugins);
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);
     node__close_loop(n);
@@ -431,6 +430,8 @@ struct life {
     struct conf *latest; /* adopted since the start */
     uint64_t damaged_us;
     struct access_board *access;
+    struct plugins
+        plugins; /* the transports, with the options and files that reloads have brought */
     bool is_first, is_anew, begins_again, was_gone, forgets_cluster;
     struct opener *opener; /* of a storage that came late, with the loop that it was opened for */
     struct event_base *storage_base;
@@ -445,6 +446,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
     n->source = source;
     n->settings = conf_settings(conf);
     n->access = life->access;
+    n->plugins = life->plugins;
     n->is_first = life->is_first;
     n->is_anew = life->is_anew;
     n->was_gone = life->was_gone;
@@ -484,6 +486,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
         n->latest = NULL;
     }
     close_all(n);
+    life->plugins = n->plugins;
     life->opener = n->opener;
     life->storage_base = n->opener == NULL ? NULL : n->storage_base;
     if (n->is_storage_stuck)
@@ -505,6 +508,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
     while (life.begins_again)
         exit_code = live(conf, source, &life);
+    plugins_close(&life.plugins);
     conf_free(&life.latest);
     access_board_free(&life.access);
     return exit_code;

@@ -7,7 +7,10 @@ set -u
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl
 
-cluster_new 1 memory '[transport]' 'plugin = tls'
+cluster_new 1 moody '[transport]' 'plugin = tls'
+mood() { echo "$1" >"$work/mood.new" && mv "$work/mood.new" "$work/mood"; }
+mood fine
+printf '[storage "moody"]\nwraps = memory\nmood = %s\n' "$work/mood" >>"$work/n1.conf"
 make_certs() { "$lib_srcdir/scripts/make-certs" "$@" >"$work/made" 2>&1 || give_up "make-certs: $(cat "$work/made")"; }
 make_certs "$work/old" n1
 make_certs --client alice "$work/clients"
@@ -78,6 +81,22 @@ check "with the file it is applied" reload 'transport.tls.client_certs'
 check "a client without a certificate is refused" eval '! https'
 check "one with a certificate of the clients' CA is not" https "${alice[@]}"
 check "and the node can still ask itself" wait_for 60 is_healthy
+
+# --- the node begins again in the same process, because its storage has lost its content ---
+
+: >"$work/n1.log"
+put "$work/n1.conf" n1.pem
+mood lost
+is_lost() {
+    curl -s -m 10 --cacert "$work/tls/ca.pem" "${alice[@]}" -o "$work/out" -X PUT -d x "https://${http[1]}/kv/a"
+    logged 1 storage.lost
+}
+wait_for 60 is_lost || give_up "the storage is lost"
+mood fine
+check "it begins again, although its certificate file is broken" \
+    eval 'wait_for 60 logged 1 node.started && wait_for 60 https "${alice[@]}"'
+check "and what a reload has brought is still in force" eval '! https'
+put "$work/old/n1.pem" n1.pem
 
 # --- another CA ---
 
