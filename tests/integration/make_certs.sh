@@ -38,6 +38,10 @@ make_certs "$prod" n1 anna n2 >"$work/made"
 is "all three are made" 3 "$(wc -l <"$work/made")"
 is "cluster, hosts and kind stay" "$before" "$(names n1 && names anna)"
 check "a new node is of the folder's cluster" eval 'names n2 | grep -q "URI:dkv://prod/node/n2"'
+make_certs --if-needed "$prod" n1=127.0.0.9,a.example n2=127.0.0.8 >"$work/made"
+is "--if-needed makes one that lacks a host, and no other" "$prod/n2.pem" "$(sed 's/: node .*//' "$work/made")"
+make_certs --if-needed --cluster next "$prod" n1 >"$work/made"
+check "and one of another cluster" grep -q 'node n1 of cluster next' "$work/made"
 
 # --- slips change nothing ---
 
@@ -53,6 +57,10 @@ check "a node as a client" refuses 'is of a node' --client n1 "$prod" n2
 check "a client as a node" refuses 'is of a client' "$prod" n2 anna=127.0.0.9
 check "a port" refuses 'leave out the port' "$work/none" n1=127.0.0.1:8300
 check "no address" refuses '127.0.0.300 is no address' "$work/none" n1=::2,127.0.0.300
+check "no IPv6 address" refuses '::zz is no address' "$work/none" n1=::zz
+check "two ports" refuses 'is no address' "$work/none" n1=127.0.0.1:80:90
+check "one name as node and client" refuses 'a node and a client' --client n7 "$work/none" n7
+check "to revoke a name that only looks like one" refuses 'has made no certificate for n.' --revoke n. "$prod"
 check "a URL" refuses 'without brackets or https://' "$work/none" n1=https://a.example
 check "a comma between nodes" refuses 'put a blank between' "$work/none" n1=127.0.0.1,n2=127.0.0.2
 check "to revoke in a folder without a CA" refuses 'there is no CA' --revoke n1 "$work/none"
