@@ -265,6 +265,26 @@ static void test_a_new_list_alone_leaves_clients_their_ca(void **state)
     transport->ops->close(transport);
 }
 
+/* While the CA is changed.  With it, the node would refuse all others. */
+static void test_a_file_without_the_list_of_the_nodes_own_ca_is_not_taken(void **state)
+{
+    struct tls_options options;
+    struct dkv_transport *transport;
+
+    (void)state;
+    tls_copy("both.pem", "ca.pem", "other-ca.pem");
+    tls_copy("now.crl", "ca.crl", "other-ca.crl");
+    options = options_of("n1");
+    options.ca = tls_path("both.pem");
+    options.crl = tls_path("now.crl");
+    transport = open_transport(&options);
+    tls_copy("now.crl", "other-ca.crl", NULL);
+    reload(transport, &options, "there is no revocation list of the CA");
+    expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "n2"}, "",
+                            "n2");
+    transport->ops->close(transport);
+}
+
 static void test_a_node_obeys_the_list_that_revokes_itself(void **state)
 {
     const struct stranger thief = {.cert = "n1"};
@@ -505,6 +525,7 @@ int main(void)
         cmocka_unit_test(test_who_has_shown_no_certificate_is_out_when_one_is_required),
         cmocka_unit_test(test_a_new_list_counts_although_another_file_is_broken),
         cmocka_unit_test(test_a_new_list_alone_leaves_clients_their_ca),
+        cmocka_unit_test(test_a_file_without_the_list_of_the_nodes_own_ca_is_not_taken),
         cmocka_unit_test(test_a_node_obeys_the_list_that_revokes_itself),
         cmocka_unit_test(test_extensions_that_no_trusted_ca_has_signed_are_not_read),
         cmocka_unit_test(test_a_first_list_stays_when_the_node_gets_its_new_certificate),

@@ -325,6 +325,19 @@ static void copy_trust(X509_STORE *to, X509_STORE *from)
     sk_X509_pop_free(all, X509_free);
 }
 
+/* Lists that revoke this node count.  But without a list of its CA it would refuse all other nodes. */
+static int check_own_list(const struct keyring *keyring, struct dkv_error *err)
+{
+    struct identity why;
+
+    if (!verify_chain(keyring->nodes, X509_PURPOSE_SSL_CLIENT, keyring->own, keyring->others, NULL,
+                      &why) &&
+        (why.chain_error == X509_V_ERR_UNABLE_TO_GET_CRL ||
+         why.chain_error == X509_V_ERR_CRL_SIGNATURE_FAILURE))
+        return tls_fail(err, DKV_EINVAL, "%s", why.why);
+    return DKV_OK;
+}
+
 int keyring_with_lists(const struct keyring *old, const struct tls_options *options,
                        struct keyring **keyring_out, struct dkv_error *err)
 {
@@ -342,6 +355,8 @@ int keyring_with_lists(const struct keyring *old, const struct tls_options *opti
     copy_trust(keyring->nodes, old->nodes);
     copy_trust(keyring->clients, old->clients);
     status = read_lists(keyring, options, err);
+    if (status == DKV_OK)
+        status = check_own_list(keyring, err);
     if (status == DKV_OK)
         status = make_contexts(keyring, options, err);
     return give(keyring, status, keyring_out);
