@@ -102,8 +102,8 @@ check "a reload takes over another time" reload 'applied=transport.tls.keepalive
 check "one more client" stay
 check "has the new time" test "$(probes | tail -n 1)" -gt 3600
 check "and the first one keeps the old one" test "$(probes | head -n 1)" -le 15
+: >"$work/n1.log" # first, because the node may find the new files by itself
 "$lib_srcdir/scripts/make-certs" "$certs" n1 >"$work/made"
-: >"$work/n1.log"
 check "a reload of the certificate" reload 'new connections use the certificate that was read again'
 check "and one more client" stay
 check "leave the options as they are" test "$(probes | sed -n 2p)" -gt 3600
@@ -121,7 +121,7 @@ for i in $(seq 16); do
     wait_for 60 grep -qs 'Verify return code' "$work/idle$i" || give_up "no handshake"
 done
 check "idle clients have all places, and eight who come at once are all served" \
-    ask --parallel --parallel-immediate --fail-early -o "$work/out#1" "https://${http[1]}/status?n=[1-8]"
+    ask --no-progress-meter --parallel --parallel-immediate --fail-early -o "$work/out#1" "https://${http[1]}/status?n=[1-8]"
 check "the log says who has made room" wait_for 60 grep -q 'closed an idle connection for a new one' "$work/n1.log"
 check "and it stops in good order again" node_stop 1
 finish
