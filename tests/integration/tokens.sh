@@ -183,7 +183,7 @@ knows_rogue # so it has accepted both
 kill -STOP "${pids[3]}"
 is_gone() { as "$first" 1 DELETE /access/tokens/rogue && [[ $code == 204 || $code == 404 ]]; }
 check "it is taken back while node 3 stands still" wait_for 60 is_gone
-sleep 1
+sleep 1 # the promise is about this time; a longer wait does no harm
 rest="HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer $rogue\r\nConnection: close\r\nContent-Length:"
 printf 'PUT /kv/app/late %b 1\r\n\r\nx' "$rest" >&"$for_write"
 printf 'POST /cluster/members/n2/demote %b 0\r\n\r\n' "$rest" >&"$for_change"
@@ -215,7 +215,7 @@ wait_for 60 gets "$first" 3 200 || give_up "node 3 has applied that"
 mood away
 check "and takes it also while its storage is away" wait_for 60 writes "$thief" 2
 kill -STOP "${pids[3]}"
-sleep 0.6
+sleep 0.6 # the length of the fault; a longer one does no harm
 kill -CONT "${pids[3]}"
 check "also after it has stood still" wait_for 60 writes "$thief" 2
 : >"$work/n3.log"

@@ -114,7 +114,7 @@ static void test_all_wrong_tokens_get_the_same_answer(void **state)
     free(token);
 }
 
-/* What a client can see itself is told apart: it helps who has made a mistake, and nobody else. */
+/* The answer names only mistakes that the client can see itself, so an attacker learns nothing. */
 static void test_a_401_says_what_to_do(void **state)
 {
     static const char *const crooked[] = {"Basic dXNlcjpwYXNz", FIRST, "Bearer"};
