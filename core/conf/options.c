@@ -255,19 +255,33 @@ static bool is_in_table(const struct dkv_option *table, const char *key)
     return false;
 }
 
+/* One typing mistake is the most likely.  After it comes the longest option that the word begins with,
+ * because other programs have longer names: "cacert" is nearer to "cert", and means "ca". */
+static const char *meant_option(const struct dkv_option *table, const char *word)
+{
+    struct suggest suggest = {.word = word};
+    const char *stem = "";
+
+    for (const struct dkv_option *option = table; option != NULL && option->name != NULL;
+         option++) {
+        size_t len = strlen(option->name);
+
+        suggest_offer(&suggest, option->name);
+        if (len > strlen(stem) && strncmp(word, option->name, len) == 0)
+            stem = option->name;
+    }
+    return stem[0] == '\0' || (suggest.best != NULL && suggest.distance <= 1) ? suggest.best : stem;
+}
+
 static void check_unknown(struct filling *f, const struct dkv_option *table)
 {
     for (size_t i = 0; i < f->section->count; i++) {
         const struct conf_entry *entry = &f->section->entries[i];
-        struct suggest suggest = {.word = entry->key};
 
         if (is_loaders(entry->key) || is_in_table(table, entry->key))
             continue;
-        for (const struct dkv_option *option = table; option != NULL && option->name != NULL;
-             option++)
-            suggest_offer(&suggest, option->name);
         fail(f, &entry->origin, "unknown option '%s'%s", entry->key,
-             conf__did_you_mean(f->conf, suggest.best));
+             conf__did_you_mean(f->conf, meant_option(table, entry->key)));
     }
 }
 

@@ -175,6 +175,29 @@ static void test_all_mistakes_are_reported_in_one_form(void **state)
         "dkvd: 8 errors, 0 warnings in 1 file\n");
 }
 
+/* Other programs say cacert, ca_file or key_file. */
+static void test_an_option_that_the_word_begins_with_is_suggested(void **state)
+{
+    static const struct dkv_option NAMES[] = {
+        {.name = "cert", .type = DKV_OPTION_STRING, AT(path)},
+        {.name = "ca", .type = DKV_OPTION_STRING, AT(password)},
+        {.name = "cert_name", .type = DKV_OPTION_STRING, AT(password)},
+        {.name = NULL},
+    };
+    struct fixture *f = *state;
+    struct opts into;
+
+    assert_int_equal(fill(f,
+                          "cacert = a\nca_file = a\ncert_nme = a\ncert_name_file = a\ncart = a\n",
+                          NAMES, &into, NULL),
+                     DKV_EINVAL);
+    assert_non_null(strstr(f->report, "'cacert' (did you mean 'ca'?)"));
+    assert_non_null(strstr(f->report, "'ca_file' (did you mean 'ca'?)"));
+    assert_non_null(strstr(f->report, "'cert_nme' (did you mean 'cert_name'?)"));
+    assert_non_null(strstr(f->report, "'cert_name_file' (did you mean 'cert_name'?)"));
+    assert_non_null(strstr(f->report, "'cart' (did you mean 'cert'?)"));
+}
+
 static void test_a_folder_is_a_whole_path(void **state)
 {
     expect_errors(
@@ -290,6 +313,7 @@ int main(void)
         TEST(test_every_storage_in_use_gets_a_folder_below_data_dir),
         TEST(test_values_of_the_section_are_filled_in),
         TEST(test_all_mistakes_are_reported_in_one_form),
+        TEST(test_an_option_that_the_word_begins_with_is_suggested),
         TEST(test_a_folder_is_a_whole_path),
         TEST(test_required_options_are_asked_for_with_their_help),
         TEST(test_secrets_stay_secret),
