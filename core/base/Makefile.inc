@@ -17,6 +17,7 @@ libdkvcore_a_SOURCES += \
     core/base/mem.h core/base/mem.c \
     core/base/notify.h core/base/notify.c \
     core/base/port_owner.h core/base/port_owner.c \
+    core/base/recent.h core/base/recent.c \
     core/base/refusals.h core/base/refusals.c \
     core/base/rng.h core/base/rng.c \
     core/base/siphash.h core/base/siphash.c \

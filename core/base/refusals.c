@@ -3,13 +3,12 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/recent.h"
 
-enum { REPORTED_MAX = 32, TEXT_SIZE = 400 };
-#define TELL_AGAIN_US UINT64_C(60000000)
+enum { TEXT_SIZE = 400 };
 
 const char *const refusal_names[REFUSALS] = {
     [REFUSED_PEER] = "peers",   [REFUSED_CLIENT] = "clients", [REFUSED_REQUEST] = "requests",
@@ -30,15 +29,8 @@ static struct log_site
 
 static _Atomic uint64_t sums[REFUSALS];
 
-/* What was logged last; a new one takes the place of the oldest. */
-static struct {
-    pthread_mutex_t lock;
-    unsigned next;
-    struct {
-        char text[TEXT_SIZE];
-        uint64_t at_us;
-    } items[REPORTED_MAX];
-} reported = {.lock = PTHREAD_MUTEX_INITIALIZER};
+static pthread_mutex_t logged_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct recent logged;
 
 void refusals_add(enum refusal what)
 {
@@ -52,22 +44,12 @@ uint64_t refusals_sum(enum refusal what)
 
 static bool is_news(const char *text)
 {
-    uint64_t now_us = clock_now_us();
-    unsigned i = 0;
-    bool is_old;
+    bool is_new;
 
-    pthread_mutex_lock(&reported.lock);
-    while (i < REPORTED_MAX && strcmp(reported.items[i].text, text) != 0)
-        i++;
-    is_old = i < REPORTED_MAX && now_us - reported.items[i].at_us < TELL_AGAIN_US;
-    if (i == REPORTED_MAX) {
-        i = reported.next++ % REPORTED_MAX;
-        memcpy(reported.items[i].text, text, strlen(text) + 1);
-    }
-    if (!is_old)
-        reported.items[i].at_us = now_us;
-    pthread_mutex_unlock(&reported.lock);
-    return !is_old;
+    pthread_mutex_lock(&logged_lock);
+    is_new = recent_is_news(&logged, text, clock_now_us());
+    pthread_mutex_unlock(&logged_lock);
+    return is_new;
 }
 
 void refusals_tell(enum refusal what, const char *who, const char *why)

@@ -14,6 +14,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/recent.h"
 #include "base/refusals.h"
 #include "net/frame.h"
 #include "net/proof.h"
@@ -21,9 +22,8 @@
 
 enum {
     RETRY_FIRST_MS = 20,
-    RETRY_MAX_MS = 1000,              /* a peer that comes back is found within a second */
-    NOTE_AGAIN_US = 60 * 1000 * 1000, /* a peer that stays away for the same reason */
-    AHEAD_BYTES = 128 << 10,          /* on their way to the socket, before more is added */
+    RETRY_MAX_MS = 1000,     /* a peer that comes back is found within a second */
+    AHEAD_BYTES = 128 << 10, /* on their way to the socket, before more is added */
     PART_BYTES = 64 << 10,
     ANSWER_BYTES_MAX = 16 << 10
 };
@@ -51,9 +51,8 @@ struct link {
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
     uint32_t retry_ms;
-    char noted[400]; /* why it was lost or did not come about; "" once it is ready */
-    char lost[300];  /* the same of the last attempt, for those who may not know addresses */
-    uint64_t noted_us;
+    struct recent noted; /* why it was lost or did not come about; empty once it is ready */
+    char lost[300];      /* the same of the last attempt, for those who may not know addresses */
 };
 
 static void retry_later(struct link *link)
@@ -73,11 +72,8 @@ static void note(struct link *link, const char *text)
 {
     uint64_t now_us = link->config.env->ops->now_us(link->config.env);
 
-    if (strcmp(link->noted, text) == 0 && now_us < link->noted_us + NOTE_AGAIN_US)
-        return;
-    snprintf(link->noted, sizeof(link->noted), "%s", text);
-    link->noted_us = now_us;
-    link->config.note(link->config.ctx, link->config.peer_id, text);
+    if (recent_is_news(&link->noted, text, now_us))
+        link->config.note(link->config.ctx, link->config.peer_id, text);
 }
 
 /* With the address, if it is not what is configured. */
@@ -131,7 +127,7 @@ static void change_address(struct link *link)
 static void drop(struct link *link, const char *why)
 {
     bool was_ready = link->state == LINK_READY;
-    char text[sizeof(link->noted)];
+    char text[400];
 
     if (link->bev != NULL) {
         bufferevent_free(link->bev);
@@ -187,7 +183,7 @@ static void on_answer(struct link *link, const struct net_hello_answer *answer)
     (void)event_del(link->timer);
     link->state = LINK_READY;
     link->retry_ms = RETRY_FIRST_MS;
-    link->noted[0] = '\0';
+    link->noted = (struct recent){0};
     link->lost[0] = '\0';
     link->tried[0] = '\0';
     memcpy(&link->last_good, link->at->ai_addr, link->at->ai_addrlen);

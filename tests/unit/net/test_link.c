@@ -153,6 +153,34 @@ static void test_the_note_says_what_came_of_each_address(void **state)
     link_free(&link);
 }
 
+static void wait_for_attempts(unsigned count)
+{
+    start_clock(DEADLINE_MS);
+    while (the->wrapped < count && turn())
+        ;
+    assert_true(the->wrapped >= count);
+}
+
+/* The two addresses give two texts, which take turns. */
+static void test_each_reason_is_noted_once_a_minute(void **state)
+{
+    uint16_t port = inbound_port(the->inbound);
+    char other[32];
+    struct link *link;
+
+    (void)state;
+    inbound_close(&the->inbound);
+    link = link_to("127.0.0.1", port);
+    snprintf(other, sizeof(other), "127.0.0.2:%u", port);
+    link_move(link, other);
+    wait_for_attempts(5);
+    assert_int_equal(lost, 2);
+    env.now_us += 60 * 1000 * 1000;
+    wait_for_attempts(9);
+    assert_int_equal(lost, 4);
+    link_free(&link);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +189,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_every_address_of_a_name_is_tried, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_note_says_what_came_of_each_address, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_each_reason_is_noted_once_a_minute, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
