@@ -118,7 +118,6 @@ static void compare_with_others(struct node *n)
     uint64_t own = access_board_revision(n->access),
              newest = replica_newest_tokens_revision(n->replica);
 
-    replica_set_tokens_revision(n->replica, own);
     if (own >= n->access_lacks) {
         n->access_lacks = newest;
         n->access_lacks_us = newest > own ? clock_now_us() : 0;

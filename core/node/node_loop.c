@@ -205,6 +205,13 @@ static void arm_timer(struct node *n, uint64_t deadline_us)
     (void)event_add(n->timer, &tv);
 }
 
+/* The mail that was taken last may have brought a new table of tokens. */
+static void turn_replica(struct node *n)
+{
+    replica_set_tokens_revision(n->replica, access_board_revision(n->access));
+    replica_turn(n->replica);
+}
+
 static void turn(struct node *n)
 {
     uint64_t deadline_us;
@@ -213,10 +220,10 @@ static void turn(struct node *n)
     (void)take_mail(n);
     node__watch_storage(n);
     node__watch_access(n);
-    replica_turn(n->replica);
+    turn_replica(n);
     /* Storage on this thread, or a cluster of one, often has the answer at once. */
     for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++)
-        replica_turn(n->replica);
+        turn_replica(n);
     node__follow_members(n);
     node__publish(n);
     node__tell_role(n);

@@ -145,7 +145,7 @@ static int propose(struct replica *r, struct request_members *q, const struct ra
         status = replica__propose_change(r, changes, count);
     switch (status) {
     case DKV_OK:
-        q->has_begun = true;
+        q->has_begun = q->is_admitted = true;
         return DKV_PENDING;
     case RAFT_EBUSY:
     case RAFT_ENOTLEADER:
@@ -443,7 +443,7 @@ static int lead(struct replica *r, struct request_members *q)
     event.transfer.target = peer == NULL ? 0 : peer->member.id;
     status = replica__step(r, &event);
     if (status == DKV_OK) {
-        q->has_begun = true;
+        q->has_begun = q->is_admitted = true;
         q->transfer_term = r->term;
     }
     if (status == DKV_EINVAL && peer == NULL)

@@ -116,7 +116,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     q->was_member = (flags & WAS_MEMBER) != 0;
 }
 
-void replica__on_change_answer(struct replica *r, const struct blob *payload)
+void replica__on_change_answer(struct replica *r, raft_id from, const struct blob *payload)
 {
     char why[sizeof(((struct request_members *)NULL)->why)];
     struct decoder d;
@@ -136,6 +136,9 @@ void replica__on_change_answer(struct replica *r, const struct blob *payload)
 
         if (q->ticket != ticket)
             continue;
+        /* An earlier leader cannot say that it was not done, because a later one has it too. */
+        if (status != DKV_OK && (from != q->asked || q->is_admitted) && !MUTANT(429))
+            return;
         memcpy(q->why, why, sizeof(why));
         /* A leader that stops has not done it; the next one may. */
         if (status == DKV_ECANCELED)
@@ -177,12 +180,14 @@ static int refuse_as_joiner(struct request_members *q)
     return DKV_EINVAL;
 }
 
-/* Its tokens are looked at once, so that a change of several steps is not left in the middle. */
+/* Its tokens are looked at until the first step, so that a change of several steps is not left in the middle. */
 static int change_as_leader(struct replica *r, struct request_members *q)
 {
     if (!q->is_admitted && replica__is_outdated(r, &q->head) && !MUTANT(423))
         return q->has_begun ? DKV_EUNCERTAIN : REQUEST_EOUTDATED;
-    q->is_admitted = true;
+    if (!q->is_admitted && replica__must_wait_for_tokens(r, &q->head))
+        return DKV_PENDING;
+    q->is_admitted = q->is_admitted || MUTANT(428);
     return replica__change(r, q);
 }
 

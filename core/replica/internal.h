@@ -182,7 +182,8 @@ struct replica {
     uint64_t info_sent_us, info_sent_index;
     raft_id info_sent_to;
     uint64_t tokens_revision;
-    uint64_t tokens_floor; /* what an older table has let in is refused */
+    uint64_t tokens_floor;           /* what an older table has let in is refused */
+    raft_index tokens_unknown_index; /* a new leader waits until this is applied; 0: it is */
     struct tokens_news {
         uint64_t revision, due_us; /* from when on it is the floor */
     } tokens_newest, tokens_next;
@@ -393,7 +394,7 @@ void replica__answer_changes(struct replica *r);
 void replica__cancel_changes(struct replica *r);
 void replica__changes_lost(struct replica *r, raft_id peer); /* the connection to it */
 void replica__on_change(struct replica *r, raft_id from, const struct blob *payload);
-void replica__on_change_answer(struct replica *r, const struct blob *payload);
+void replica__on_change_answer(struct replica *r, raft_id from, const struct blob *payload);
 
 /* promote.c */
 void replica__promote(struct replica *r); /* learners that have caught up */
@@ -422,7 +423,11 @@ void replica__tell_what_recovery_needs(struct replica *r);
 
 /* tokens.c */
 uint64_t replica__tokens_revision_to_tell(const struct replica *r);
+void replica__begin_judging(struct replica *r); /* it has become the leader */
 void replica__watch_tokens(struct replica *r);
+bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request);
+bool replica__writes_wait_for_tokens(
+    const struct replica *r); /* the new ones, if one of them must */
 bool replica__is_outdated(const struct replica *r, const struct request *request);
 void replica__refuse_outdated(struct replica *r); /* of the new writes */
 

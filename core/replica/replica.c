@@ -118,8 +118,10 @@ static void take_role(struct replica *r, const struct raft_output *out)
     r->role = out->role;
     r->term = out->term;
     r->leader = out->leader;
-    if (r->role == RAFT_LEADER)
+    if (r->role == RAFT_LEADER) {
         site_pass("election.won");
+        replica__begin_judging(r);
+    }
     r->members_changed = true;
     if (r->leader != old_leader) {
         r->leader_since_us = r->now_us;
@@ -452,7 +454,7 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
         replica__on_change(replica, from, payload);
         break;
     case FRAME_MEMBERS_ANSWER:
-        replica__on_change_answer(replica, payload);
+        replica__on_change_answer(replica, from, payload);
         break;
     case FRAME_ENTRY_WANTED:
         replica__on_entry_wanted(replica, from, payload);

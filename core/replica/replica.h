@@ -173,7 +173,8 @@ void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
 
 /* A node that cannot apply its log, or does not get it, still forwards writes.  It must learn in another way that
- * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other. */
+ * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other.
+ * At each turn the table must be at least as new as the entries that are applied. */
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision);
 /* The highest that another member has said; 0: none has. */
 uint64_t replica_newest_tokens_revision(const struct replica *replica);

@@ -205,7 +205,7 @@ struct request_members {
     uint64_t transfer_term; /* LEAD: in which this node has begun to hand over; 0: it has not */
     bool has_begun;         /* something of it may have happened */
     bool was_member;        /* who is to leave was seen among the members since the request came */
-    bool is_admitted;       /* this node, as leader, has found its tokens new enough */
+    bool is_admitted;       /* this node, as leader, has taken a step of it */
     int if_late;            /* how it ends when its time is over; DKV_PENDING: has_begun says it */
 };
 

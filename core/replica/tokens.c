@@ -2,7 +2,8 @@
  * revisions of their table.
  *
  * A node that is cut off, stands still or hears late lets requests in by an old table, and cannot know that.  So
- * each change says which table has let it in, and the leader compares. */
+ * each change says which table has let it in, and the leader compares.  A new leader may have a revocation in its log
+ * that it has not applied yet.  It compares when it knows what its log has made of the table. */
 #include "replica/internal.h"
 
 #include "base/mutant.h"
@@ -44,6 +45,24 @@ uint64_t replica__tokens_revision_to_tell(const struct replica *r)
     return r->role == RAFT_LEADER && !MUTANT(420) ? newest_known(r) : r->tokens_revision;
 }
 
+void replica__begin_judging(struct replica *r)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    r->tokens_unknown_index = MUTANT(425) ? 0 : status.last;
+}
+
+/* A follower says its table together with what it has applied, so it can stand in for a leader that cannot apply. */
+static bool has_anybody_applied(const struct replica *r, raft_index index)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].applied_index >= index && !MUTANT(426))
+            return true;
+    }
+    return r->state.index >= index;
+}
+
 /* `next` keeps the floor rising while the table changes all the time. */
 void replica__watch_tokens(struct replica *r)
 {
@@ -51,12 +70,34 @@ void replica__watch_tokens(struct replica *r)
 
     if (newest > r->tokens_newest.revision)
         r->tokens_newest = (struct tokens_news){newest, r->now_us + (MUTANT(421) ? 0 : GRACE_US)};
+    if (r->tokens_unknown_index != 0 && has_anybody_applied(r, r->tokens_unknown_index)) {
+        r->tokens_unknown_index = 0;
+        /* No grace, because nobody knows how long ago an earlier leader made this table. */
+        if (!MUTANT(427))
+            r->tokens_next.due_us = r->tokens_newest.due_us = 0;
+    }
     if (r->now_us >= r->tokens_next.due_us && !MUTANT(424)) {
         r->tokens_floor = r->tokens_next.revision;
         r->tokens_next = r->tokens_newest;
     }
     if (r->now_us >= r->tokens_newest.due_us)
         r->tokens_floor = r->tokens_newest.revision;
+}
+
+bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request)
+{
+    return request->tokens_revision != 0 && r->tokens_unknown_index != 0;
+}
+
+bool replica__writes_wait_for_tokens(const struct replica *r)
+{
+    const struct list *at = r->writes_new.next;
+
+    for (; r->tokens_unknown_index != 0 && at != &r->writes_new; at = at->next) {
+        if (replica__must_wait_for_tokens(r, container_of(at, struct request, link)))
+            return true;
+    }
+    return false;
 }
 
 bool replica__is_outdated(const struct replica *r, const struct request *request)

@@ -144,6 +144,8 @@ void replica__propose(struct replica *r)
         return;
     if (r->role == RAFT_LEADER && replica__cannot_judge(r))
         return; /* it cannot judge them, and hands over */
+    if (r->role == RAFT_LEADER && replica__writes_wait_for_tokens(r))
+        return;
     if (r->role == RAFT_LEADER && r->refuses_values != NULL)
         refuse_values(r);
     if (r->role == RAFT_LEADER) {
@@ -245,7 +247,10 @@ static int held_for(const struct replica *r)
 {
     if (r->role != RAFT_LEADER || replica__cannot_judge(r))
         return DKV_EUNAVAIL;
-    return r->storage_is_full ? DKV_ENOSPC : DKV_ENOMEM; /* too much is not committed yet */
+    if (r->storage_is_full)
+        return DKV_ENOSPC;
+    /* DKV_ENOMEM: too much is not committed yet. */
+    return replica__writes_wait_for_tokens(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
 }
 
 void replica__expire_writes(struct replica *r)

@@ -2,9 +2,11 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
+#include "base/blob.h"
 #include "replicas.h"
 
 /* The replica looks at it in its next turn. */
@@ -103,6 +105,117 @@ static void test_a_leader_passes_on_what_it_cannot_apply_itself(void **state)
     assert_int_equal(replica_newest_tokens_revision(all->nodes[(leader + 2) % 3].replica), 7);
 }
 
+/* Only the leader applies the entry that stands for table 7, and dies.  Answers who leads then. */
+static uint32_t elect_one_that_is_behind(struct replicas *all, uint32_t *other_out)
+{
+    uint32_t old = replicas_leader(all), leader;
+
+    replicas_run(all, T_US);
+    for (uint32_t n = 0; n < 3; n++) {
+        set_revision(all, n, 6);
+        all->nodes[n].is_storage_away = n != old;
+    }
+    expect_write(all, old, 6, DKV_OK);
+    replicas_kill(all, old);
+    leader = replicas_leader(all);
+    *other_out = 3 - old - leader;
+    return leader;
+}
+
+static void catch_up(struct replicas *all, uint32_t n)
+{
+    set_revision(all, n, 7);
+    all->nodes[n].is_storage_away = false;
+    replicas_run(all, 300 * MS);
+}
+
+static void judge_when_one_has_caught_up(struct replicas *all, bool is_leader)
+{
+    uint32_t other, leader = elect_one_that_is_behind(all, &other);
+    struct request_members change = {
+        .head = {.kind = REQUEST_MEMBERS, .tokens_revision = 6, .done = answered},
+        .action = MEMBER_LEAD};
+    struct client_write old, new;
+
+    write_by_table(all, other, &old, 6);
+    write_by_table(all, other, &new, 7);
+    replica_ask(all->nodes[other].replica, &change.head);
+    replicas_run(all, 200 * MS);
+    catch_up(all, is_leader ? leader : other);
+    assert_answer(&old, REQUEST_EOUTDATED);
+    assert_int_equal(change.head.status, REQUEST_EOUTDATED);
+    catch_up(all, leader);
+    assert_answer(&new, DKV_OK);
+}
+
+static void test_a_new_leader_judges_when_it_has_applied_its_log(void **state)
+{
+    judge_when_one_has_caught_up(*state, true);
+}
+
+static void test_a_new_leader_judges_when_a_follower_has_applied_its_log(void **state)
+{
+    judge_when_one_has_caught_up(*state, false);
+}
+
+static void test_a_write_that_nobody_could_judge_is_certainly_not_done(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t other, leader = elect_one_that_is_behind(all, &other);
+    struct client_write w;
+
+    write_by_table(all, leader, &w, 6);
+    replicas_run(all, TIMEOUT_US + T_US);
+    assert_answer(&w, DKV_EUNAVAIL);
+}
+
+static void test_a_change_that_waits_for_a_joiner_is_judged_again(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct request_members change = {
+        .head = {.kind = REQUEST_MEMBERS, .tokens_revision = 6, .done = answered},
+        .action = MEMBER_ADD,
+        .name = "n4"};
+
+    replica_ask(all->nodes[leader].replica, &change.head);
+    replicas_run(all, 100 * MS);
+    set_revision(all, leader, 7);
+    replicas_run(all, 500 * MS);
+    assert_int_equal(change.head.status, REQUEST_EOUTDATED);
+}
+
+static void hear_refusal(struct replicas *all, uint32_t n, uint32_t from, uint64_t ticket)
+{
+    struct buf frame = {0};
+    struct blob *payload;
+
+    buf_add_u64(&frame, ticket);
+    buf_add_u32(&frame, (uint32_t)REQUEST_EOUTDATED);
+    buf_add_string(&frame, "");
+    payload = blob_try((uint32_t)frame.len);
+    memcpy(payload->bytes, frame.data, frame.len);
+    replica_frame(all->nodes[n].replica, all->members[from].id, FRAME_MEMBERS_ANSWER, payload);
+    blob_unref(payload);
+    buf_fini(&frame);
+}
+
+/* The leader that was asked after it may do what the earlier one has refused. */
+static void test_only_who_was_asked_last_can_refuse_a_change(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+    struct request_members change = {
+        .head = {.kind = REQUEST_MEMBERS, .done = answered}, .action = MEMBER_ADD, .name = "n4"};
+
+    replica_ask(all->nodes[follower].replica, &change.head);
+    replicas_run(all, 100 * MS);
+    hear_refusal(all, follower, (leader + 2) % 3, change.ticket);
+    assert_int_not_equal(change.head.status, REQUEST_EOUTDATED);
+    hear_refusal(all, follower, leader, change.ticket);
+    assert_int_equal(change.head.status, REQUEST_EOUTDATED);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
@@ -112,6 +225,11 @@ int main(void)
         WITH(test_changes_without_a_pause_keep_no_old_table_alive),
         WITH(test_a_change_of_members_is_judged_too),
         WITH(test_a_leader_passes_on_what_it_cannot_apply_itself),
+        WITH(test_a_new_leader_judges_when_it_has_applied_its_log),
+        WITH(test_a_new_leader_judges_when_a_follower_has_applied_its_log),
+        WITH(test_a_write_that_nobody_could_judge_is_certainly_not_done),
+        WITH(test_a_change_that_waits_for_a_joiner_is_judged_again),
+        WITH(test_only_who_was_asked_last_can_refuse_a_change),
     };
 
     return cmocka_run_group_tests_name("tokens", tests, NULL, NULL);
