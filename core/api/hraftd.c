@@ -135,7 +135,10 @@ static void post_next(struct call *call)
     command.key = (struct dkv_slice){key, strlen(key)};
     command.value = (struct dkv_slice){json_string_value(value), json_string_length(value)};
     p->at = json_object_iter_next(p->pairs, p->at);
-    propose(call, &command, post_done);
+    if (rights_may_write_now(call, command.key))
+        propose(call, &command, post_done);
+    else
+        reply_empty(call, 500, 0);
 }
 
 /* All of them, before any is written. */

@@ -255,6 +255,16 @@ bool rights_are_left(struct call *call)
     return false;
 }
 
+bool rights_may_write_now(struct call *call, struct dkv_slice key)
+{
+    if (call->is_free)
+        return true;
+    call->caller_version = access_guard_refresh(call->api->backend->guard);
+    find_caller(call);
+    return call->caller != NULL &&
+           access_rules_allow(call->caller->rules, call->caller->rules_count, ACCESS_WRITE, key);
+}
+
 bool rights_may_manage(const struct call *call, const struct access_token *token)
 {
     const struct access_token *caller = call->caller;

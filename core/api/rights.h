@@ -32,6 +32,10 @@ bool rights_on_all(struct call *call, enum access_right right, struct dkv_slice 
  * request came; and so is one whose rules do not allow the read any more.  If so, it answers. */
 bool rights_are_left(struct call *call);
 
+/* For each write of a request that has several: by the newest tokens, which the write then names to the leader.
+ * It does not answer, because a refusal would say that nothing was done. */
+bool rights_may_write_now(struct call *call, struct dkv_slice key);
+
 /* Whether a token is about nothing but keys on which the caller has the right admin.  To tokens without rules every
  * admin may attend. */
 bool rights_may_manage(const struct call *call, const struct access_token *token);

@@ -300,8 +300,8 @@ static void between_changes(struct ask *ask)
 }
 
 /* The token has the rules `before` when it asks, and `after` when the cluster has answered. */
-static int ask_across_a_change(struct world *w, const char *what, const char *before,
-                               const char *after)
+static int send_across_a_change(struct world *w, const char *what, const char *content,
+                                const char *before, const char *after)
 {
     char *token = make(w, "a", after), body[300];
     int status;
@@ -310,10 +310,16 @@ static int ask_across_a_change(struct world *w, const char *what, const char *be
     snprintf(body, sizeof(body), "{\"rules\":[%s],\"keep_secret\":true}", before);
     assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, body), 200);
     w->ask.between = between_changes;
-    status = ask(w, what, token, NULL);
+    status = ask(w, what, token, content);
     assert_int_equal(next_table.len, 0); /* it has waited */
     free(token);
     return status;
+}
+
+static int ask_across_a_change(struct world *w, const char *what, const char *before,
+                               const char *after)
+{
+    return send_across_a_change(w, what, NULL, before, after);
 }
 
 #define LIST_ALL "\"allow list *\",\"allow read *\""
@@ -341,6 +347,19 @@ static void test_an_admin_that_waited_must_still_be_one(void **state)
     assert_int_equal(ask_across_a_change(w, "DELETE /access/tokens/nobody", admin, admin), 204);
 }
 
+/* The leader refuses a pair that names an old table.  A refusal would say that nothing was written. */
+static void test_each_pair_of_a_post_is_judged_by_the_newest_tokens(void **state)
+{
+    static const char pairs[] = "{\"a\":\"first\",\"b\":\"second\"}", all[] = "\"allow write *\"";
+    struct world *w = *state;
+
+    assert_int_equal(send_across_a_change(w, "POST /key", pairs, all, "\"allow write a\""), 500);
+    assert_int_equal(send_across_a_change(w, "POST /key", pairs, all, ""), 500);
+    assert_null(memmem(w->others.data, w->others.len, "second", 6));
+    assert_int_equal(send_across_a_change(w, "POST /key", pairs, all, all), 200);
+    assert_int_equal(w->let_in_by, w->revision);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -358,6 +377,7 @@ int main(void)
         WITH(test_a_read_that_waited_is_refused_if_the_token_is_gone),
         WITH(test_a_list_that_waited_is_judged_as_a_whole),
         WITH(test_an_admin_that_waited_must_still_be_one),
+        WITH(test_each_pair_of_a_post_is_judged_by_the_newest_tokens),
     };
 
     return cmocka_run_group_tests_name("rights", tests, NULL, NULL);

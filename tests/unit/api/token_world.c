@@ -25,6 +25,7 @@ static void carry_out(struct world *w, struct request_write *write)
 
     assert_int_equal(kv_command_decode(write->command->bytes, write->command->len, &command),
                      DKV_OK);
+    w->let_in_by = write->head.tokens_revision;
     buf_add(&w->others, write->command->bytes, write->command->len);
     if (!kv_key_is_own(command.key)) {
         write->result = (struct kv_result){KV_OUTCOME_CREATED, 99};

@@ -22,6 +22,7 @@
 struct world {
     struct ask ask;
     uint64_t revision;        /* of the last write */
+    uint64_t let_in_by;       /* the revision of the tokens that the last write has named */
     unsigned conflicts;       /* so many more writes meet one of somebody else */
     struct buf table, others; /* all that was written to the log, for the canary */
     char answer[8192];
