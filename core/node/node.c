@@ -433,6 +433,7 @@ struct life {
     struct plugins
         plugins; /* the transports, with the options and files that reloads have brought */
     bool is_first, is_anew, begins_again, was_gone, forgets_cluster;
+    bool wants_reload;     /* a SIGHUP came, and the life ended before the reload did */
     struct opener *opener; /* of a storage that came late, with the loop that it was opened for */
     struct event_base *storage_base;
 };
@@ -472,6 +473,9 @@ static int live(struct conf *conf, const struct node_source *source, struct life
         n->addresses_job = (struct env_job){.work = look_at_addresses, .done = addresses_done};
         daemon_env_base(n->env)->ops->submit(daemon_env_base(n->env), ENV_QUEUE_NAMES,
                                              &n->addresses_job);
+        if (life->wants_reload)
+            node__reload(n);
+        life->wants_reload = false;
         node__run_loop(n);
     }
     exit_code = n->exit_code;
@@ -486,6 +490,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
         n->latest = NULL;
     }
     close_all(n);
+    life->wants_reload = life->wants_reload || n->reload_is_wanted || n->reload_is_busy;
     life->plugins = n->plugins;
     life->opener = n->opener;
     life->storage_base = n->opener == NULL ? NULL : n->storage_base;

@@ -79,4 +79,6 @@ void node__watch_keys(struct node *n)
     n->keys.timer = event_new(n->base, -1, EV_PERSIST, on_time, n);
     dkv_assert(n->keys.timer != NULL);
     (void)event_add(n->keys.timer, &(struct timeval){.tv_sec = LOOK_EVERY_S});
+    if (!n->is_first) /* each life may be shorter than that time */
+        on_time(-1, EV_TIMEOUT, n);
 }

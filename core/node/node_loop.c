@@ -321,8 +321,13 @@ void node__watch_mail(struct node *n)
 
 void node__close_loop(struct node *n)
 {
+    sigset_t pending;
+
     if (n->begins_again)
         mask_signals(SIG_BLOCK);
+    /* The end of its event lets SIGHUP be ignored again, and that drops one that waits. */
+    if (conf_has_file(n->conf) && sigpending(&pending) == 0 && sigismember(&pending, SIGHUP))
+        n->reload_is_wanted = true;
     for (size_t i = 0; i < sizeof(n->mail_events) / sizeof(n->mail_events[0]); i++) {
         if (n->mail_events[i] != NULL)
             event_free(n->mail_events[i]);

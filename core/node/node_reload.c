@@ -170,9 +170,9 @@ void node__reload(struct node *n)
 {
     struct env *env = daemon_env_base(n->env);
 
-    n->reload_is_wanted = n->reload_is_busy;
-    if (n->reload_is_busy || n->stop != NODE_RUNNING)
-        return;
+    n->reload_is_wanted = n->reload_is_busy || n->stop != NODE_RUNNING;
+    if (n->reload_is_wanted)
+        return; /* after this one, or in the next life */
     n->reload_is_busy = true;
     n->reload_job = (struct env_job){.work = reload_work, .done = reload_done};
     notify_reloading();

@@ -87,8 +87,9 @@ check "and the node can still ask itself" wait_for 60 is_healthy
 : >"$work/n1.log"
 put "$work/n1.conf" n1.pem
 mood lost
+writes() { curl -s -f -m 10 --cacert "$work/tls/ca.pem" "${alice[@]}" -o "$work/out" -X PUT -d x "https://${http[1]}/kv/a"; }
 is_lost() {
-    curl -s -m 10 --cacert "$work/tls/ca.pem" "${alice[@]}" -o "$work/out" -X PUT -d x "https://${http[1]}/kv/a"
+    writes
     logged 1 storage.lost
 }
 wait_for 60 is_lost || give_up "the storage is lost"
@@ -97,6 +98,30 @@ check "it begins again, although its certificate file is broken" \
     eval 'wait_for 60 logged 1 node.started && wait_for 60 https "${alice[@]}"'
 check "and what a reload has brought is still in force" eval '! https'
 put "$work/old/n1.pem" n1.pem
+
+# live_again [COMMAND...]: the command runs while the old life ends
+live_again() {
+    : >"$work/n1.log"
+    mood lost
+    wait_for 60 is_lost || give_up "the storage is lost again"
+    "$@"
+    mood fine
+    wait_for 60 logged 1 node.started || give_up "the node begins again"
+}
+make_certs "$work/old" n1
+put "$work/old/n1.key" n1.key && put "$work/old/n1.pem" n1.pem
+check "a node whose lives are short takes over a new certificate" \
+    wait_for 60 eval 'live_again && shows "$work/old/n1.pem"'
+
+wait_for 60 writes || give_up "the node takes writes again"
+# A request whose body does not come keeps the old life for some seconds.
+curl -s -v -m 60 --cacert "$work/tls/ca.pem" "${alice[@]}" -T - "https://${http[1]}/kv/slow" \
+    <&"$lib_silence" >"$work/slow" 2>&1 &
+slow=$!
+lib_tests_pids+=("$slow")
+wait_for 60 grep -q '100 Continue' "$work/slow" || give_up "a request is under way"
+live_again eval 'kill -HUP "${pids[1]}"; kill "$slow"'
+check "a SIGHUP between two lives is not lost" wait_for 60 logged 1 conf.reloaded
 
 # --- another CA ---
 
