@@ -58,9 +58,15 @@ check "a client as a node" refuses 'is of a client' "$prod" n2 anna=127.0.0.9
 check "a port" refuses 'leave out the port' "$work/none" n1=127.0.0.1:8300
 check "no address" refuses '127.0.0.300 is no address' "$work/none" n1=::2,127.0.0.300
 check "no IPv6 address" refuses '::zz is no address' "$work/none" n1=::zz
+check "two gaps in an address" refuses '1::2::3 is no address' "$work/none" n1=1::2::3
+check "too many parts" refuses 'is no address' "$work/none" n1=1:2:3:4:5:6:7:8:9
+check "a part that is too long" refuses 'is no address' "$work/none" n1=::12345
+check "a wrong IPv4 address inside" refuses 'is no address' "$work/none" n1=::ffff:127.0.0.300
+check "a good one is taken" eval 'make_certs "$work/six" n1=::ffff:127.0.0.2,1:2:3:4:5:6:7:8,fd00:: >"$work/made"'
 check "two ports" refuses 'is no address' "$work/none" n1=127.0.0.1:80:90
 check "one name as node and client" refuses 'a node and a client' --client n7 "$work/none" n7
 check "to revoke a name that only looks like one" refuses 'has made no certificate for n.' --revoke n. "$prod"
+check "to revoke a good name and a wrong one" refuses 'has made no certificate for typo' --revoke n1 --revoke typo "$prod"
 check "a URL" refuses 'without brackets or https://' "$work/none" n1=https://a.example
 check "a comma between nodes" refuses 'put a blank between' "$work/none" n1=127.0.0.1,n2=127.0.0.2
 check "to revoke in a folder without a CA" refuses 'there is no CA' --revoke n1 "$work/none"
