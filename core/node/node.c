@@ -433,6 +433,7 @@ struct life {
     struct plugins
         plugins; /* the transports, with the options and files that reloads have brought */
     bool is_first, is_anew, begins_again, was_gone, forgets_cluster;
+    struct node_keys_trouble keys_trouble[2];
     bool wants_reload;     /* a SIGHUP came, and the life ended before the reload did */
     struct opener *opener; /* of a storage that came late, with the loop that it was opened for */
     struct event_base *storage_base;
@@ -448,6 +449,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
     n->settings = conf_settings(conf);
     n->access = life->access;
     n->plugins = life->plugins;
+    memcpy(n->keys.trouble, life->keys_trouble, sizeof(n->keys.trouble));
     n->is_first = life->is_first;
     n->is_anew = life->is_anew;
     n->was_gone = life->was_gone;
@@ -492,6 +494,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
     close_all(n);
     life->wants_reload = life->wants_reload || n->reload_is_wanted || n->reload_is_busy;
     life->plugins = n->plugins;
+    memcpy(life->keys_trouble, n->keys.trouble, sizeof(life->keys_trouble));
     life->opener = n->opener;
     life->storage_base = n->opener == NULL ? NULL : n->storage_base;
     if (n->is_storage_stuck)

@@ -13,22 +13,22 @@ enum { LOOK_EVERY_S = 10 };
 
 /* Certificate and key may be exchanged one after the other, so who looks by himself complains only about what is
  * still wrong at the next look, and once. */
-static void tell(struct node_keys *keys, size_t i, const struct dkv_error *err, bool is_asked)
+static void tell(struct node_keys_trouble *trouble, const struct dkv_error *err, bool is_asked)
 {
-    bool is_old = strcmp(keys->trouble[i], err->text) == 0;
+    bool is_old = strcmp(trouble->text, err->text) == 0;
 
-    if ((is_asked || (is_old && !keys->is_reported[i])) && err->text[0] != '\0') {
+    if ((is_asked || (is_old && !trouble->is_reported)) && err->text[0] != '\0') {
         if (!is_asked) /* else the whole configuration is refused, and counted */
             refusals_add(REFUSED_FILE);
         log_error("net", "net.reload_failed",
                   "what a transport was to take over is wrong; the old certificate and options "
                   "stay in use",
                   LOG_STR("err", err->text), LOG_END);
-        keys->is_reported[i] = true;
+        trouble->is_reported = true;
     }
     if (!is_old)
-        keys->is_reported[i] = is_asked;
-    snprintf(keys->trouble[i], sizeof(keys->trouble[i]), "%s", err->text);
+        trouble->is_reported = is_asked;
+    snprintf(trouble->text, sizeof(trouble->text), "%s", err->text);
 }
 
 void node__read_keys(struct node *n, struct conf *conf)
@@ -41,7 +41,7 @@ void node__read_keys(struct node *n, struct conf *conf)
         if (transports[i] == NULL)
             continue;
         (void)transport_reload(transports[i], conf, &err);
-        tell(&n->keys, i, &err, conf != NULL);
+        tell(&n->keys.trouble[i], &err, conf != NULL);
         if (conf != NULL && conf_failed(conf))
             return;
     }

@@ -91,8 +91,10 @@ struct node {
         struct env_job job;
         struct event *timer;
         bool is_busy;
-        bool is_reported[2];
-        char trouble[2][512]; /* of the transport for clients, and of the one for peers */
+        struct node_keys_trouble {
+            bool is_reported;
+            char text[512];
+        } trouble[2]; /* of the transport for clients, and of the one for peers */
     } keys;
 
     /* Where the content of the storage is damaged or gone, or the storage comes late, the node closes

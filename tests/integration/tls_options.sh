@@ -7,7 +7,7 @@ set -u
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl
 
-cluster_new 1 moody '[transport]' 'plugin = tls'
+cluster_new 1 moody '[http]' 'transport = tls'
 mood() { echo "$1" >"$work/mood.new" && mv "$work/mood.new" "$work/mood"; }
 mood fine
 printf '[storage "moody"]\nwraps = memory\nmood = %s\n' "$work/mood" >>"$work/n1.conf"
@@ -108,9 +108,15 @@ live_again() {
     mood fine
     wait_for 60 logged 1 node.started || give_up "the node begins again"
 }
+refused_files() { https "${alice[@]}" && jq -e .refused.files "$work/out"; }
+has_refused_more() { [ "$(refused_files || echo 0)" -gt "$before" ]; }
+before=$(wait_for 60 refused_files)
+put "$work/n1.conf" n1.key
+check "a node whose lives are short says that a file is broken" \
+    wait_for 60 eval 'live_again && has_refused_more'
 make_certs "$work/old" n1
 put "$work/old/n1.key" n1.key && put "$work/old/n1.pem" n1.pem
-check "a node whose lives are short takes over a new certificate" \
+check "and takes over a new certificate" \
     wait_for 60 eval 'live_again && shows "$work/old/n1.pem"'
 
 wait_for 60 writes || give_up "the node takes writes again"
