@@ -29,8 +29,19 @@ struct change {
 static void changed(struct request *request)
 {
     const struct change *c = container_of(request, struct change, request.head);
+    struct call *call = c->call;
 
-    c->done(c->call, &c->request);
+    /* It may wait for a joiner for seconds, and a change of another token must not end it. */
+    if (request->status == REQUEST_EOUTDATED) {
+        if (!rights_admit(call, NEEDS_ADMIN_OF_ALL))
+            return;
+        if (call->tokens_revision > request->tokens_revision) {
+            request->tokens_revision = call->tokens_revision;
+            call->api->backend->ops->ask(call->api->backend, request);
+            return;
+        }
+    }
+    c->done(call, &c->request);
 }
 
 static void free_change(struct call *call)

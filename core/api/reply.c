@@ -261,7 +261,7 @@ void reply_status(struct call *call, int status)
         break;
     case REQUEST_EOUTDATED:
         reply_problem(call, &problem_no_tokens,
-                      "this node was behind, and the tokens have changed meanwhile; nothing was "
+                      "the tokens have changed since this node let the request in; nothing was "
                       "done, try again");
         break;
     case API_EAWAY:

@@ -347,6 +347,20 @@ static void test_an_admin_that_waited_must_still_be_one(void **state)
     assert_int_equal(ask_across_a_change(w, "DELETE /access/tokens/nobody", admin, admin), 204);
 }
 
+static void test_a_change_of_members_goes_on_under_new_tokens_that_allow_it(void **state)
+{
+    static const char admin[] = "\"allow admin *\"", what[] = "DELETE /cluster/members/n3";
+    struct world *w = *state;
+    char *token;
+
+    assert_int_equal(ask_across_a_change(w, what, admin, admin), 200);
+    assert_int_equal(ask_across_a_change(w, what, admin, "\"allow admin a\""), 403);
+    token = make(w, "b", admin);
+    w->revision++; /* and this node does not get that table */
+    assert_int_equal(ask(w, what, token, NULL), 503);
+    free(token);
+}
+
 /* The leader refuses a pair that names an old table.  A refusal would say that nothing was written. */
 static void test_each_pair_of_a_post_is_judged_by_the_newest_tokens(void **state)
 {
@@ -377,6 +391,7 @@ int main(void)
         WITH(test_a_read_that_waited_is_refused_if_the_token_is_gone),
         WITH(test_a_list_that_waited_is_judged_as_a_whole),
         WITH(test_an_admin_that_waited_must_still_be_one),
+        WITH(test_a_change_of_members_goes_on_under_new_tokens_that_allow_it),
         WITH(test_each_pair_of_a_post_is_judged_by_the_newest_tokens),
     };
 
