@@ -145,7 +145,8 @@ static int propose(struct replica *r, struct request_members *q, const struct ra
         status = replica__propose_change(r, changes, count);
     switch (status) {
     case DKV_OK:
-        q->has_begun = q->is_admitted = true;
+        q->has_begun = true;
+        q->step_term = r->term;
         return DKV_PENDING;
     case RAFT_EBUSY:
     case RAFT_ENOTLEADER:
@@ -443,8 +444,8 @@ static int lead(struct replica *r, struct request_members *q)
     event.transfer.target = peer == NULL ? 0 : peer->member.id;
     status = replica__step(r, &event);
     if (status == DKV_OK) {
-        q->has_begun = q->is_admitted = true;
-        q->transfer_term = r->term;
+        q->has_begun = true;
+        q->transfer_term = q->step_term = r->term;
     }
     if (status == DKV_EINVAL && peer == NULL)
         return refuse(q, status, "no other node can lead: none votes and can be reached");
@@ -462,7 +463,6 @@ int replica__change(struct replica *r, struct request_members *request)
     int status;
 
     dkv_assert(request->action >= MEMBER_ADD && request->action <= MEMBER_LEAD);
-    request->if_late = DKV_PENDING;
     status = steps[request->action](r, request);
     /* What is so already may not be committed yet. */
     return status == DKV_OK && !replica_members_are_settled(r, &index) && !MUTANT(91) ? DKV_PENDING

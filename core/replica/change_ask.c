@@ -36,8 +36,8 @@ void replica__ask_members(struct replica *r, struct request_members *request)
     if (q->head.deadline_us == 0)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
     q->ticket = r->next_query++;
-    q->asked = q->transfer_term = 0;
-    q->has_begun = q->was_member = q->is_admitted = false;
+    q->asked = q->transfer_term = q->step_term = 0;
+    q->has_begun = q->was_member = false;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';
     list_push(&r->changes, &q->head.link);
@@ -137,7 +137,7 @@ void replica__on_change_answer(struct replica *r, raft_id from, const struct blo
         if (q->ticket != ticket)
             continue;
         /* An earlier leader cannot say that it was not done, because a later one has it too. */
-        if (status != DKV_OK && (from != q->asked || q->is_admitted) && !MUTANT(429))
+        if (status != DKV_OK && from != q->asked && !MUTANT(429))
             return;
         memcpy(q->why, why, sizeof(why));
         /* A leader that stops has not done it; the next one may. */
@@ -180,15 +180,29 @@ static int refuse_as_joiner(struct request_members *q)
     return DKV_EINVAL;
 }
 
-/* Its tokens are looked at until the first step, so that a change of several steps is not left in the middle. */
+/* Its tokens are looked at until the first step, so that a change of several steps is not left in the middle.
+ * A step of an earlier term does not count, because it may be lost. */
 static int change_as_leader(struct replica *r, struct request_members *q)
 {
-    if (!q->is_admitted && replica__is_outdated(r, &q->head) && !MUTANT(423))
+    bool is_admitted = q->step_term == r->term || (q->step_term != 0 && MUTANT(430));
+
+    q->asked = 0;
+    if (!is_admitted && replica__is_outdated(r, &q->head) && !MUTANT(423))
         return q->has_begun ? DKV_EUNCERTAIN : REQUEST_EOUTDATED;
-    if (!q->is_admitted && replica__must_wait_for_tokens(r, &q->head))
+    if (!is_admitted && replica__must_wait_for_tokens(r, &q->head))
         return DKV_PENDING;
-    q->is_admitted = q->is_admitted || MUTANT(428);
+    if (MUTANT(428))
+        q->step_term = r->term;
     return replica__change(r, q);
+}
+
+/* What it waited for holds only in the turn in which this node, as leader, has found that. */
+static void forget_wait(struct request_members *q)
+{
+    if (q->if_late == DKV_PENDING || MUTANT(431))
+        return;
+    q->if_late = DKV_PENDING;
+    q->why[0] = '\0';
 }
 
 void replica__answer_changes(struct replica *r)
@@ -200,6 +214,7 @@ void replica__answer_changes(struct replica *r)
         int status = DKV_PENDING;
 
         at = at->next;
+        forget_wait(q);
         if (replica__named(r, q->action == MEMBER_REPLACE ? q->old : q->name) != NULL)
             q->was_member = true;
         if (r->config.is_joining)

@@ -38,10 +38,10 @@ enum { REQUEST_EOUTDATED = -2302 };
 struct request {
     struct list link; /* of the thread that has it */
     enum request_kind kind;
-    int status;                    /* out */
-    uint64_t tokens_revision;      /* in: of the table that has let a change in; 0: none has */
-    uint64_t deadline_us;          /* the replica's */
-    struct request_origin *origin; /* NULL: asked on the replica's own thread */
+    int status;               /* out */
+    uint64_t tokens_revision; /* in: of the table that has let a change in; 0: none has */
+    uint64_t deadline_us;     /* the replica's; a change of members that is asked again keeps it */
+    struct request_origin *origin;         /* NULL: asked on the replica's own thread */
     void (*done)(struct request *request); /* on the thread that asked */
 };
 
@@ -203,10 +203,10 @@ struct request_members {
     uint64_t ticket;
     uint64_t asked;         /* the node that was asked to do it; 0: none */
     uint64_t transfer_term; /* LEAD: in which this node has begun to hand over; 0: it has not */
-    bool has_begun;         /* something of it may have happened */
-    bool was_member;        /* who is to leave was seen among the members since the request came */
-    bool is_admitted;       /* this node, as leader, has taken a step of it */
-    int if_late;            /* how it ends when its time is over; DKV_PENDING: has_begun says it */
+    uint64_t step_term; /* in which this node, as leader, has last taken a step of it; 0: never */
+    bool has_begun;     /* something of it may have happened */
+    bool was_member;    /* who is to leave was seen among the members since the request came */
+    int if_late;        /* how it ends when its time is over; DKV_PENDING: has_begun says it */
 };
 
 #endif

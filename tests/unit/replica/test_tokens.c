@@ -185,6 +185,60 @@ static void test_a_change_that_waits_for_a_joiner_is_judged_again(void **state)
     assert_int_equal(change.head.status, REQUEST_EOUTDATED);
 }
 
+static void hand_over(struct replicas *all, uint32_t from, uint32_t to)
+{
+    struct request_members change = {.head = {.kind = REQUEST_MEMBERS, .done = answered},
+                                     .action = MEMBER_LEAD};
+
+    strcpy(change.name, all->members[to].name);
+    replica_ask(all->nodes[from].replica, &change.head);
+    replicas_run(all, T_US / 2);
+    assert_int_equal(change.head.status, DKV_OK);
+}
+
+static void test_a_step_that_was_lost_admits_nothing_in_a_later_term(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t first = replicas_leader(all), second = (first + 1) % 3, third = (first + 2) % 3;
+    struct request_members change = {.head = {.kind = REQUEST_MEMBERS,
+                                              .tokens_revision = 6,
+                                              .deadline_us = all->now_us + 100 * T_US,
+                                              .done = answered},
+                                     .action = MEMBER_REMOVE,
+                                     .is_forced = true};
+
+    replicas_run(all, T_US);
+    all->drops[FRAME_MEMBERS] = true;
+    replicas_cut(all, first, true);
+    strcpy(change.name, all->members[third].name);
+    replica_ask(all->nodes[first].replica, &change.head);
+    replicas_run(all, 10 * T_US);
+    set_revision(all, second, 7);
+    replicas_cut(all, first, false);
+    replicas_run(all, 4 * T_US);
+    hand_over(all, replicas_leader(all), first);
+    replicas_run(all, T_US);
+    assert_int_equal(change.head.status, DKV_EUNCERTAIN);
+    assert_non_null(replica_member(all->nodes[first].replica, all->members[third].id));
+}
+
+/* The next leader may have met the joiner that this one has waited for. */
+static void test_a_change_that_was_passed_on_does_not_end_with_an_old_refusal(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct request_members change = {
+        .head = {.kind = REQUEST_MEMBERS, .done = answered}, .action = MEMBER_ADD, .name = "n4"};
+
+    replicas_run(all, T_US);
+    all->drops[FRAME_MEMBERS_ANSWER] = true;
+    replica_ask(all->nodes[leader].replica, &change.head);
+    hand_over(all, leader, (leader + 1) % 3);
+    replicas_run(all, TIMEOUT_US);
+    assert_int_equal(change.head.status, DKV_EUNCERTAIN);
+    assert_string_equal(change.why, "");
+}
+
 static void hear_refusal(struct replicas *all, uint32_t n, uint32_t from, uint64_t ticket)
 {
     struct buf frame = {0};
@@ -229,6 +283,8 @@ int main(void)
         WITH(test_a_new_leader_judges_when_a_follower_has_applied_its_log),
         WITH(test_a_write_that_nobody_could_judge_is_certainly_not_done),
         WITH(test_a_change_that_waits_for_a_joiner_is_judged_again),
+        WITH(test_a_step_that_was_lost_admits_nothing_in_a_later_term),
+        WITH(test_a_change_that_was_passed_on_does_not_end_with_an_old_refusal),
         WITH(test_only_who_was_asked_last_can_refuse_a_change),
     };
 
