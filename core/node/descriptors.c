@@ -1,6 +1,8 @@
 #include "node/descriptors.h"
 
+#include <fcntl.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/error.h"
 
@@ -8,8 +10,24 @@ enum {
     OWN = 64,        /* log, storage, snapshots, event loops, listeners, standard streams */
     PER_MEMBER = 12, /* connections each way, old ones that are about to close, transfers */
     PER_WORKER = 10, /* its loop, its mailboxes, its listeners */
-    CLIENTS_MIN = 16
+    CLIENTS_MIN = 16,
+    TABLE_PLACES_MAX = 1 << 17 /* at the start; that is a megabyte of the kernel */
 };
+
+/* Linux doubles the table of descriptors when it is full.  In a process with threads, accept() then waits for a
+ * grace period of RCU, which takes 5 to 50 ms.  The table never gets smaller, and a place costs eight bytes. */
+static void grow_table(uint64_t places)
+{
+    int fd = open("/dev/null", O_RDONLY | O_CLOEXEC), last;
+
+    if (fd < 0)
+        return;
+    last = fcntl(fd, F_DUPFD_CLOEXEC,
+                 (places < TABLE_PLACES_MAX ? (int)places : TABLE_PLACES_MAX) - 1);
+    if (last >= 0)
+        (void)close(last);
+    (void)close(fd);
+}
 
 int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
                         uint64_t *connections_out, struct dkv_error *err)
@@ -26,8 +44,10 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
         if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
             limit = raised;
     }
-    if (limit.rlim_cur == RLIM_INFINITY || limit.rlim_cur >= own + wanted)
+    if (limit.rlim_cur == RLIM_INFINITY || limit.rlim_cur >= own + wanted) {
+        grow_table(own + wanted);
         return DKV_OK;
+    }
     if (limit.rlim_cur < own + CLIENTS_MIN)
         return dkv_error_set(err, DKV_ENOMEM,
                              "this process may open %llu files, dkvd needs %llu at least; raise "
@@ -35,5 +55,6 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
                              (unsigned long long)limit.rlim_cur,
                              (unsigned long long)(own + CLIENTS_MIN));
     *connections_out = limit.rlim_cur - own;
+    grow_table(limit.rlim_cur);
     return DKV_OK;
 }

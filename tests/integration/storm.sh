@@ -43,8 +43,12 @@ storm() {
 }
 # A machine that is busy with other things may stand still for seconds, but not each time.
 storms() { storm 2 || storm 10 || storm 30; }
+# The kernel stops a thread for many milliseconds when it makes this table larger.
+descriptor_tables() { for i in 1 2 3; do grep FDSize "/proc/${pids[i]}/status"; done; }
+tables=$(descriptor_tables)
 check "$CLIENTS clients at once are served, and the leader stays in its place" storms
 check "$CLIENTS handshakes that wait for their turn are all answered" \
     "$lib_builddir/tests/bench/slow_clients" --tls --burst "$CLIENTS" "${http[1]##*:}"
+check "the table of descriptors had room for them from the start" [ "$(descriptor_tables)" = "${tables:-none}" ]
 for i in 1 2 3; do node_stop "$i" || not_ok "node $i stops in good order"; done
 finish
