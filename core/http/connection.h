@@ -125,7 +125,6 @@ void http__conn_tell_failed(struct http_conn *conn); /* the handshake */
 
 /* sweep.c */
 void http__conn_drain(struct http_conn *conn);
-void http__conn_sweep(struct http_conn *conn, uint64_t now_us);
 
 /* exchange.c */
 struct exchange *http__exchange_new(struct http_conn *conn);

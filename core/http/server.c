@@ -174,45 +174,14 @@ void http__server_end_turn(struct http_server *server)
 
 /* ---- Time ---- */
 
-/* To end an encrypted connection takes some 20 us, and those of a crowd are over at the same moment. */
-enum { ENDS_PER_TURN = 32 };
-
-bool http__server_sweep(struct http_server *server)
-{
-    uint64_t now_us = http__now(server);
-    uint32_t ended = 0;
-
-    if (server->sweep_left == 0) {
-        http__server_set_date(server);
-        server->sweep_left = server->stats.connections;
-    }
-    /* Whatever a connection's end sets in motion, the list is never walked over a removed node. */
-    for (; server->sweep_left > 0 && ended < ENDS_PER_TURN && !list_is_empty(&server->open);
-         server->sweep_left--) {
-        struct http_conn *conn = container_of(server->open.next, struct http_conn, link);
-        uint64_t timeouts = server->stats.timeouts;
-
-        list_remove(&conn->link);
-        list_push(&server->open, &conn->link);
-        http__conn_sweep(conn, now_us);
-        ended += conn->is_dead || server->stats.timeouts != timeouts;
-    }
-    ended += http__arrivals_sweep(server, ENDS_PER_TURN - ended);
-    http__listeners_resume(server);
-    if (ended == ENDS_PER_TURN)
-        return false;
-    server->sweep_left = 0;
-    return true;
-}
-
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
 {
-    static const struct timeval pause = {0, HTTP_SWEEP_MS * 1000}, none = {0, 0};
+    static const struct timeval pause = {0, HTTP_SWEEP_MS * 1000}, short_pause = {0, 1000};
     struct http_server *server = arg;
 
     (void)fd;
     (void)what;
-    event_add(server->sweep, http__server_sweep(server) ? &pause : &none);
+    event_add(server->sweep, http__server_sweep(server) ? &pause : &short_pause);
 }
 
 /* ---- Life ---- */

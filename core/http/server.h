@@ -41,7 +41,9 @@ struct http_server {
     void *per_ip; /* struct http_source: a tree of tsearch(3) */
     struct event *sweep, *flush;
     bool flush_is_due, is_flushing;
-    uint32_t sweep_left; /* connections that this sweep has not looked at */
+    uint32_t sweep_left;  /* connections that this sweep has not looked at */
+    uint64_t sweep_crowd; /* the most connections and arrivals during it; 0 between two sweeps */
+    uint64_t swept_us;    /* when its last step was */
 
     struct list listeners;
     char address[ADDRESS_TEXT_SIZE];
@@ -65,10 +67,11 @@ uint64_t http__now(struct http_server *server); /* reads the clock, keeps it in 
 void http__server_mark(struct http_server *server, struct http_conn *conn);
 /* Ends the turn of the loop if it has lasted long enough. */
 void http__server_end_turn(struct http_server *server);
-/* Looks for connections whose time is over.  False: there are more, for the next turn. */
-bool http__server_sweep(struct http_server *server);
 void http__server_set_date(struct http_server *server);
 void http__server_warn(struct http_server *server, const char *text);
+
+/* sweep.c: one step of the search for connections whose time is over.  False: more steps must follow. */
+bool http__server_sweep(struct http_server *server);
 
 /* admit.c */
 /* Takes a connection that was accepted, or refuses it; owns fd. */

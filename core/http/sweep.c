@@ -1,4 +1,4 @@
-/* Time-outs of a connection: one look at the clock for all of them, four times a second. */
+/* Time-outs of connections: a sweep looks at all of them, about four times a second. */
 #include "http/connection.h"
 
 #include <event2/buffer.h>
@@ -69,7 +69,7 @@ static uint32_t idle_timeout_ms(const struct http_conn *conn)
     return conn->is_old && most > HTTP_OLD_IDLE_MS ? HTTP_OLD_IDLE_MS : most;
 }
 
-void http__conn_sweep(struct http_conn *conn, uint64_t now_us)
+static void sweep_one(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_config *config = &conn->server->config;
 
@@ -115,5 +115,65 @@ void http__conn_drain(struct http_conn *conn)
 {
     if (conn->reading == NULL && !list_is_empty(&conn->pipeline))
         conn->state = CONN_NOTHING;
-    http__conn_sweep(conn, conn->server->now_us);
+    sweep_one(conn, conn->server->now_us);
+}
+
+/* ---- All connections ---- */
+
+/* The time of a crowd is over at the same moment.  To end a connection takes some 30 us, and its client may come
+ * back at once with a handshake.  To check a certificate takes ten times as long.  So a sweep goes in small steps with
+ * pauses, and spreads such work for all connections over one second.  Other clients then wait for one step at most. */
+#define SPREAD_US UINT64_C(1000000)
+enum { STEP_WORK_MAX = 32, LOOKS_PER_WORK = 32 };
+
+/* How many connections this step may end or check. */
+static uint32_t step_work(const struct http_server *server, uint64_t now_us)
+{
+    uint64_t share = server->sweep_crowd * (now_us - server->swept_us) / SPREAD_US;
+
+    if (server->is_draining || share > STEP_WORK_MAX)
+        return STEP_WORK_MAX;
+    return share > 0 ? (uint32_t)share : 1;
+}
+
+static void sweep_some(struct http_server *server, uint32_t work, uint64_t now_us)
+{
+    int looks = (int)work * LOOKS_PER_WORK;
+
+    /* Whatever a connection's end sets in motion, the list is never walked over a removed node. */
+    for (; server->sweep_left > 0 && looks > 0 && !list_is_empty(&server->open);
+         server->sweep_left--) {
+        struct http_conn *conn = container_of(server->open.next, struct http_conn, link);
+        uint64_t timeouts = server->stats.timeouts, proved_us = conn->proved_us;
+
+        list_remove(&conn->link);
+        list_push(&server->open, &conn->link);
+        sweep_one(conn, now_us);
+        if (conn->is_dead || server->stats.timeouts != timeouts || conn->proved_us != proved_us)
+            looks -= LOOKS_PER_WORK;
+        else
+            looks--;
+    }
+    if (list_is_empty(&server->open))
+        server->sweep_left = 0;
+}
+
+bool http__server_sweep(struct http_server *server)
+{
+    uint64_t now_us = http__now(server), crowd = server->stats.connections + server->arrivals_count;
+    uint32_t work = step_work(server, now_us);
+    bool is_done;
+
+    if (server->sweep_left == 0)
+        server->sweep_left = server->stats.connections;
+    http__server_set_date(server);
+    sweep_some(server, work, now_us);
+    is_done = http__arrivals_sweep(server, work) < work && server->sweep_left == 0;
+    http__listeners_resume(server);
+    if (crowd > server->sweep_crowd)
+        server->sweep_crowd = crowd;
+    if (is_done)
+        server->sweep_crowd = 0;
+    server->swept_us = now_us;
+    return is_done;
 }

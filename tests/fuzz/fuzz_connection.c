@@ -250,7 +250,8 @@ static void play(struct world *w, const uint8_t *data, size_t size)
             w->mode = arg;
         } else if (op % 8 == 5) {
             w->now_us += arg * SECOND / 4;
-            http__server_sweep(w->server);
+            while (!http__server_sweep(w->server))
+                continue;
         } else if (op % 8 == 6 && arg % 4 == 0) {
             (void)shutdown(*fd, SHUT_WR);
         } else if (op % 8 == 6) {
@@ -281,7 +282,8 @@ static void end(struct world *w)
         event_base_loop(w->base, EVLOOP_NONBLOCK);
     }
     w->now_us += 100 * SECOND;
-    http__server_sweep(server);
+    while (!http__server_sweep(server))
+        continue;
     http_server_flush(server);
     answer_all(w);
     dkv_assert(http_server_stats(server)->connections == 0 && server->arrivals_count == 0);

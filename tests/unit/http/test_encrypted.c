@@ -11,7 +11,7 @@ enum { CLIENTS = 60 };
 
 static struct {
     struct bufferevent *bevs[CLIENTS];
-    unsigned wrapped, ended;
+    unsigned wrapped, ended, identified;
     const char *name; /* in the client's certificate */
     bool is_revoked;
     int status; /* of a failure */
@@ -36,6 +36,7 @@ static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDEN
 {
     (void)ctx;
     (void)bev;
+    tls.identified++;
     snprintf(name_out, HTTP_IDENTITY_MAX, "%s", tls.name);
     return !tls.is_revoked;
 }
@@ -159,14 +160,42 @@ static void test_a_crowd_whose_time_is_over_ends_bit_by_bit(void **state)
             client_send(fds[i], "x");
     }
     await(tls.wrapped == CLIENTS / 2);
+    pass_time(0); /* no sweep is under way */
     the->now_us += the->config.header_timeout_ms * 1000;
     assert_false(http__server_sweep(the->server));
-    assert_in_range(stats->timeouts, 1, CLIENTS - 1);
+    assert_int_equal(stats->timeouts, 2); /* one that is silent, and one that has begun */
+    /* In a tenth of a second a tenth of all, also when there are fewer by then. */
+    for (uint64_t tenths = 1; tenths <= 2; tenths++) {
+        the->now_us += SECOND / 10;
+        assert_false(http__server_sweep(the->server));
+        assert_int_equal(stats->timeouts, 2 + tenths * 2 * CLIENTS / 10);
+    }
     await(stats->timeouts == CLIENTS);
     for (int i = 0; i < CLIENTS; i++) {
         expect_end(fds[i]);
         close(fds[i]);
     }
+}
+
+static void test_the_certificates_of_a_crowd_are_checked_bit_by_bit(void **state)
+{
+    int fds[CLIENTS];
+
+    (void)state;
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        fds[i] = client_new();
+        client_send(fds[i], "x");
+        await(tls.wrapped == i + 1);
+        say(i, BEV_EVENT_CONNECTED);
+    }
+    await(tls.identified == CLIENTS);
+    pass_time(0);
+    the->now_us += 30 * SECOND;
+    assert_false(http__server_sweep(the->server));
+    assert_int_equal(tls.identified, CLIENTS + 1);
+    await(tls.identified == 2 * CLIENTS);
+    for (int i = 0; i < CLIENTS; i++)
+        close(fds[i]);
 }
 
 static void test_who_says_nothing_makes_room(void **state)
@@ -447,6 +476,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_who_says_nothing_or_never_ends_the_handshake_is_closed,
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_crowd_whose_time_is_over_ends_bit_by_bit,
+                                        encrypted_setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_certificates_of_a_crowd_are_checked_bit_by_bit,
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_says_nothing_makes_room, encrypted_setup,
                                         teardown),
