@@ -1,5 +1,6 @@
 /* Who may connect: so many clients in all and so many from one address.  A connection on which nothing
  * is under way never keeps a new one out. */
+#include <poll.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
@@ -98,11 +99,13 @@ void http__conn_wakes(struct http_conn *conn)
     list_remove(&conn->idle_of_source);
 }
 
+/* A transport may leave bytes in the socket until more have come (SO_RCVLOWAT).  poll() does not count them. */
 bool http__is_silent(evutil_socket_t fd)
 {
+    struct pollfd input = {.fd = fd, .events = POLLIN};
     char byte;
 
-    return recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+    return poll(&input, 1, 0) == 0 || recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
 }
 
 /* Of this source, or of any if it is NULL.  A request that has arrived, but not been read yet, is not lost. */

@@ -87,7 +87,7 @@ void http__server_turn_away(struct http_server *server, evutil_socket_t fd, cons
 void http__server_conn_gone(struct http_server *server, struct http_conn *conn);
 /* Gives a place back.  source is NULL where the connections of an address are not counted. */
 void http__source_leave(struct http_server *server, struct http_source *source);
-/* False if bytes have come that were not read yet. */
+/* False if bytes have come that are about to be read. */
 bool http__is_silent(evutil_socket_t fd);
 
 /* arrivals.c: owns fd and its place until the client has said something. */

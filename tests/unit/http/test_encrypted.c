@@ -290,6 +290,29 @@ static void test_who_waits_for_his_handshake_keeps_his_place(void **state)
     close(second);
 }
 
+static void test_bytes_that_the_transport_leaves_for_later_keep_no_place(void **state)
+{
+    int first, second, more = 10;
+
+    (void)state;
+    the->config.connections_max = 1;
+    restart();
+    assert_int_equal(http_server_listen(the->server, "127.0.0.1:0", &(struct dkv_error){0}),
+                     DKV_OK);
+    first = client_connect();
+    client_send(first, "x");
+    await(tls.wrapped == 1);
+    setsockopt(bufferevent_getfd(tls.bevs[0]), SOL_SOCKET, SO_RCVLOWAT, &more, sizeof(more));
+    client_send(first, "y");
+    await(recv(bufferevent_getfd(tls.bevs[0]), &more, 1, MSG_PEEK) == 1);
+    second = client_new();
+    assert_int_equal(http_server_stats(the->server)->refused, 0);
+    client_send(second, "x");
+    await(tls.wrapped == 2);
+    close(first);
+    close(second);
+}
+
 static void test_a_silent_crowd_from_one_address_ends_only_its_own(void **state)
 {
     int other, crowd[10];
@@ -488,6 +511,9 @@ int main(void)
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_waits_for_his_handshake_keeps_his_place,
                                         encrypted_setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_bytes_that_the_transport_leaves_for_later_keep_no_place, encrypted_setup,
+            teardown),
         cmocka_unit_test_setup_teardown(test_a_silent_crowd_from_one_address_ends_only_its_own,
                                         encrypted_setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_says_why_a_handshake_failed, encrypted_setup,
