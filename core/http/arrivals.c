@@ -1,6 +1,6 @@
 /* Encrypted connections from which nothing has come yet.
  *
- * A handshake costs a millisecond of the thread, and a thousand clients may come back at the same moment, after
+ * A handshake may cost a millisecond of the thread, and a thousand clients may come back at the same moment, after
  * a break of the network for example.  So a handshake begins when the client's first bytes are here, and a
  * turn of the loop has a few of them only: heartbeats are on time meanwhile.  Who sends nothing costs no more
  * than a socket, and makes room for others. */

@@ -9,7 +9,7 @@
 enum {
     OWN = 64,        /* log, storage, snapshots, event loops, listeners, standard streams */
     PER_MEMBER = 12, /* connections each way, old ones that are about to close, transfers */
-    PER_WORKER = 10, /* its loop, its mailboxes, its listeners */
+    PER_WORKER = 10, /* its loop, its mailboxes, its listeners, two of its transport */
     CLIENTS_MIN = 16,
     TABLE_PLACES_MAX = 1 << 17 /* at the start; that is a megabyte of the kernel */
 };

@@ -61,7 +61,8 @@ struct dkv_transport_args {
  *
  * What the daemon's side may rely on with every bufferevent:
  *   - when it is freed nothing is called back any more, and its socket is closed in the next turn of
- *     the loop, also while output is waiting or a connect is under way;
+ *     the loop, also while output is waiting or a connect is under way; a thread of the plugin may
+ *     keep one socket open for some milliseconds more, while it finishes a step of its work;
  *   - what was written is sent in order, once, or the connection fails with BEV_EVENT_ERROR;
  *   - the peer's orderly end is BEV_EVENT_EOF | BEV_EVENT_READING, after all that it sent, and does
  *     not stop what is still to be written here;

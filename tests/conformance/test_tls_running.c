@@ -96,7 +96,7 @@ static unsigned count_answered(const int fds[CROWD])
 }
 
 /* The first byte of each hello comes earlier, so that the step that costs is not the first one. */
-static void meet_crowd(int role)
+static void test_a_crowd_is_greeted_in_several_turns(void **state)
 {
     static struct meeting all[CROWD];
     struct tls_options options = options_of("rsa");
@@ -106,8 +106,9 @@ static void meet_crowd(int role)
     size_t len = stranger_hello(false, hello);
     int fds[CROWD];
 
+    (void)state;
     for (int i = 0; i < CROWD; i++) {
-        fds[i] = begin_meeting(&all[i], transport, role, base);
+        fds[i] = begin_meeting(&all[i], transport, DKV_ROLE_PEER_SERVER, base);
         assert_int_equal(write(fds[i], hello, 1), 1);
     }
     (void)event_base_loop(base, EVLOOP_NONBLOCK);
@@ -124,13 +125,6 @@ static void meet_crowd(int role)
     (void)event_base_loop(base, EVLOOP_NONBLOCK);
     event_base_free(base);
     transport->ops->close(transport);
-}
-
-static void test_a_crowd_is_greeted_in_several_turns(void **state)
-{
-    (void)state;
-    meet_crowd(DKV_ROLE_HTTP_SERVER);
-    meet_crowd(DKV_ROLE_PEER_SERVER);
 }
 
 /* --- what changes --- */
@@ -316,6 +310,7 @@ static void test_extensions_that_no_trusted_ca_has_signed_are_not_read(void **st
     tls_make(&(struct recipe){.name = "middle", .ca = "ca", .is_ca = true});
     tls_make(&(struct recipe){.name = "honest", .ca = "middle", .san = NODE("n2")});
     tls_allocations = 0;
+    tls_allocations_elsewhere = 0;
     expect_stranger_welcome(
         transport, DKV_ROLE_PEER_SERVER,
         &(struct stranger){.cert = "honest", .middle = "forged", .last = "middle"}, "", "n2");
@@ -324,7 +319,7 @@ static void test_extensions_that_no_trusted_ca_has_signed_are_not_read(void **st
     expect_stranger_refused(transport, DKV_ROLE_PEER_CLIENT, &server, "but by \"costly\"");
     expect_stranger_refused(transport, DKV_ROLE_PEER_SERVER, &above, "but by \"costly\"");
     expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &beside, "", "n2");
-    assert_in_range(tls_allocations, 1000, 250000);
+    assert_in_range(tls_allocations + tls_allocations_elsewhere, 1000, 250000);
     transport->ops->close(transport);
 }
 

@@ -234,7 +234,8 @@ void tls_copy(const char *to, const char *first, const char *second)
 /* --- the work of OpenSSL --- */
 
 size_t tls_allocations;
-static _Thread_local bool is_counted;
+_Atomic size_t tls_allocations_elsewhere;
+static _Thread_local bool is_counted, is_main_thread;
 
 static void *counted_malloc(size_t size, const char *file, int line)
 {
@@ -242,6 +243,8 @@ static void *counted_malloc(size_t size, const char *file, int line)
     (void)line;
     if (is_counted)
         tls_allocations++;
+    else if (!is_main_thread)
+        tls_allocations_elsewhere++;
     return malloc(size);
 }
 
@@ -261,6 +264,7 @@ static void plain_free(void *old, const char *file, int line)
 
 void tls_count_allocations(void)
 {
+    is_main_thread = true;
     MUST(CRYPTO_set_mem_functions(counted_malloc, plain_realloc, plain_free) == 1);
 }
 

@@ -59,9 +59,10 @@ bool stranger_greets(const struct stranger *stranger, int fd, struct event_base 
                      const bool *is_over);
 
 /* From now on, counts how often OpenSSL allocates memory in the loop of stranger_greets().  That is a measure of work
- * which does not depend on the machine.  Called before anything else of OpenSSL. */
+ * which does not depend on the machine.  The second count is of other threads.  Called before anything else of OpenSSL. */
 void tls_count_allocations(void);
 extern size_t tls_allocations;
+extern _Atomic size_t tls_allocations_elsewhere;
 
 /* The first bytes of a client, which may announce early data.  Answers how many they are. */
 enum { HELLO_MAX = 4096 };

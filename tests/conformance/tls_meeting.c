@@ -137,20 +137,27 @@ static void on_read(struct bufferevent *bev, void *arg)
     (void)evbuffer_drain(bufferevent_get_input(bev), len);
 }
 
-int begin_meeting(struct meeting *m, struct dkv_transport *transport, int role,
-                  struct event_base *base)
+void begin_meeting_on(struct meeting *m, struct dkv_transport *transport, int role,
+                      struct event_base *base, int fd)
 {
     bool is_client = role == DKV_ROLE_PEER_CLIENT || role == DKV_ROLE_HTTP_CLIENT;
     struct dkv_error err = {0};
-    int fds[2];
 
     *m = (struct meeting){.transport = transport, .base = base};
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
-    assert_int_equal(transport->ops->wrap(transport, m->base, fds[0], role, is_client ? "n2" : NULL,
-                                          &m->bev, &err),
-                     DKV_PENDING);
+    assert_int_equal(
+        transport->ops->wrap(transport, m->base, fd, role, is_client ? "n2" : NULL, &m->bev, &err),
+        DKV_PENDING);
     bufferevent_setcb(m->bev, on_read, NULL, on_event, m);
     (void)bufferevent_enable(m->bev, EV_READ);
+}
+
+int begin_meeting(struct meeting *m, struct dkv_transport *transport, int role,
+                  struct event_base *base)
+{
+    int fds[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    begin_meeting_on(m, transport, role, base, fds[0]);
     return fds[1];
 }
 

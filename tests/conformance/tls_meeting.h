@@ -38,6 +38,9 @@ void meet(struct meeting *m, struct dkv_transport *transport, int role,
 /* The same up to the first byte of the handshake.  Answers the socket of the other end. */
 int begin_meeting(struct meeting *m, struct dkv_transport *transport, int role,
                   struct event_base *base);
+/* The same for a socket of the caller, which the meeting takes. */
+void begin_meeting_on(struct meeting *m, struct dkv_transport *transport, int role,
+                      struct event_base *base, int fd);
 void part(struct meeting *m);
 void expect_stranger_refused(struct dkv_transport *transport, int role,
                              const struct stranger *stranger, const char *wanted);

@@ -1,9 +1,12 @@
 tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
+    plugins/transport/tls/conn.c plugins/transport/tls/conn.h \
     plugins/transport/tls/explain.c plugins/transport/tls/explain.h \
     plugins/transport/tls/files.c plugins/transport/tls/files.h \
+    plugins/transport/tls/hello.c plugins/transport/tls/hello.h \
     plugins/transport/tls/identity.c plugins/transport/tls/identity.h \
     plugins/transport/tls/keyring.c plugins/transport/tls/keyring.h \
     plugins/transport/tls/pace.c plugins/transport/tls/pace.h \
+    plugins/transport/tls/pool.c plugins/transport/tls/pool.h \
     plugins/transport/tls/screen.c plugins/transport/tls/screen.h \
     plugins/transport/tls/signed.c plugins/transport/tls/signed.h \
     plugins/transport/tls/stream.c plugins/transport/tls/stream.h \
@@ -32,5 +35,9 @@ tests_conformance_test_tls_LDADD = $(tls_libs) $(CMOCKA_LIBS)
 tests_conformance_test_tls_running_SOURCES = tests/conformance/test_tls_running.c $(tls_test_sources)
 tests_conformance_test_tls_running_CPPFLAGS = $(tls_test_cppflags)
 tests_conformance_test_tls_running_LDADD = $(tls_libs) $(CMOCKA_LIBS)
+check_PROGRAMS += tests/conformance/test_tls_pool
+tests_conformance_test_tls_pool_SOURCES = tests/conformance/test_tls_pool.c $(tls_test_sources)
+tests_conformance_test_tls_pool_CPPFLAGS = $(tls_test_cppflags)
+tests_conformance_test_tls_pool_LDADD = $(tls_libs) $(CMOCKA_LIBS)
 endif
 endif

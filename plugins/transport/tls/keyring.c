@@ -82,8 +82,9 @@ static void set_sessions(SSL_CTX *context, int mode)
     /* Who comes back with a ticket shows no certificate, and would get past a revocation. */
     if (mode != SSL_VERIFY_NONE) {
         (void)SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
-        (void)SSL_CTX_set_num_tickets(context, 0);
     }
+    /* OpenSSL would make two tickets.  One is enough, because ours can be used more than once. */
+    (void)SSL_CTX_set_num_tickets(context, mode == SSL_VERIFY_NONE ? 1 : 0);
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
 }
 

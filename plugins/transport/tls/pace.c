@@ -12,7 +12,7 @@ enum {
 /* When all work so far, and its pauses, would be over. */
 static _Thread_local uint64_t free_at_us[PACE_KINDS];
 
-static uint64_t now_us(void)
+uint64_t pace_now_us(void)
 {
     struct timespec now;
 
@@ -22,13 +22,13 @@ static uint64_t now_us(void)
 
 bool pace_allows(enum pace_kind kind, bool is_likely, uint64_t *began_us_out)
 {
-    *began_us_out = now_us();
+    *began_us_out = pace_now_us();
     return *began_us_out + (is_likely ? PAUSE_OWED_US : PAUSE_OWED_MAX_US) >= free_at_us[kind];
 }
 
 void pace_charge(enum pace_kind kind, uint64_t began_us)
 {
-    uint64_t took_us = now_us() - began_us;
+    uint64_t took_us = pace_now_us() - began_us;
 
     if (free_at_us[kind] < began_us)
         free_at_us[kind] = began_us;

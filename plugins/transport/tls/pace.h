@@ -12,11 +12,13 @@
 /* One kind never waits for another. */
 enum pace_kind {
     PACE_NODE_HANDSHAKES,
-    PACE_CLIENT_HANDSHAKES,
-    PACE_CLIENT_RECORDS, /* that have next to no data, or bring new keys */
+    PACE_CLIENT_HANDSHAKES, /* for which pool.h has no thread */
+    PACE_CLIENT_RECORDS,    /* that have next to no data, or bring new keys */
     PACE_KINDS
 };
 
+/* Of a clock that never goes back. */
+uint64_t pace_now_us(void);
 /* False if such work has to wait.  Else *began_us_out is for pace_charge.  What is not likely to be such work waits
  * only if very much of it has come at once: good clients do not pay for a bad one that is known. */
 bool pace_allows(enum pace_kind kind, bool is_likely, uint64_t *began_us_out);

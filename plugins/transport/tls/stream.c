@@ -3,12 +3,10 @@
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
-#include <event2/bufferevent_ssl.h>
 #include <event2/bufferevent_struct.h>
 #include <event2/event_struct.h>
 #include <openssl/err.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -24,44 +22,6 @@ enum {
     RECORD_BYTES_USUAL = 256,
     ASIDES_MAX = 100 /* in one turn; new keys take two or three, and are needed once in gigabytes */
 };
-
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static int conn_index =
-    -1; /* where an SSL keeps its struct conn; one for the process, like OpenSSL */
-
-/* --- what belongs to whom --- */
-
-static void on_ssl_free(void *parent, void *data, CRYPTO_EX_DATA *all, int index, long argl,
-                        void *argp)
-{
-    struct conn *conn = data;
-
-    (void)parent;
-    (void)all;
-    (void)index;
-    (void)argl;
-    (void)argp;
-    if (conn == NULL)
-        return;
-    keyring_unref(conn->keyring);
-    free(conn->peer_name);
-    free(conn);
-}
-
-static void make_index(void)
-{
-    conn_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, on_ssl_free);
-}
-
-struct conn *conn_of(const SSL *ssl)
-{
-    return ssl == NULL ? NULL : SSL_get_ex_data(ssl, conn_index);
-}
-
-struct conn *conn_of_bev(struct bufferevent *bev)
-{
-    return conn_of(bufferevent_openssl_get_ssl(bev));
-}
 
 /* --- events --- */
 
@@ -158,6 +118,9 @@ static void on_message(int is_sent, int version, int type, const void *bytes, si
 
     (void)version;
     (void)ssl;
+    if (is_sent && type == SSL3_RT_HANDSHAKE && len > 0 &&
+        (message[0] == SSL3_MT_FINISHED || message[0] == SSL3_MT_SERVER_DONE))
+        conn->has_answered = true;
     if (is_sent)
         return;
     if (type == SSL3_RT_HEADER)
@@ -193,26 +156,25 @@ static bool is_accepted(int role)
     return role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
 }
 
-/* The caller decides which step of a handshake is the one that costs, so each step is paced. */
-static void greet(struct conn *conn)
+/* On any thread.  errno and the errors of OpenSSL are those of that thread, so they are noted here. */
+static void do_step(struct pool_job *job)
 {
-    enum pace_kind kind =
-        conn->role == DKV_ROLE_PEER_SERVER ? PACE_NODE_HANDSHAKES : PACE_CLIENT_HANDSHAKES;
-    uint64_t began_us = 0;
-    int result;
+    struct conn *conn = (struct conn *)job;
 
-    if (is_accepted(conn->role) && !pace_allows(kind, true, &began_us))
-        return;
     begin_turn(conn);
     errno = 0;
-    result = SSL_do_handshake(conn->ssl);
-    if (is_accepted(conn->role))
-        pace_charge(kind, began_us);
-    if (result == 1 && conn->why[0] == '\0') {
-        open_stream(conn);
-    } else if (result == 1 || note_failure(conn, result)) {
+    conn->step_result = SSL_do_handshake(conn->ssl);
+    conn->has_step_failed =
+        conn->step_result == 1 ? conn->why[0] != '\0' : note_failure(conn, conn->step_result);
+}
+
+static void after_step(struct conn *conn)
+{
+    if (conn->has_step_failed) {
         drop_input(conn);
         tell_failure(conn, BEV_EVENT_READING);
+    } else if (conn->step_result == 1) {
+        open_stream(conn);
     } else if (conn->ssl_error == SSL_ERROR_WANT_WRITE) {
         (void)event_del(&conn->bev->ev_read);
         await_room(conn->bev);
@@ -220,6 +182,55 @@ static void greet(struct conn *conn)
         (void)event_del(&conn->bev->ev_write);
         await_input(conn->bev);
     }
+}
+
+/* When a handshake is over, the daemon checks the certificate once more. */
+static bool on_step_done(struct pool_job *job)
+{
+    struct conn *conn = (struct conn *)job;
+    struct bufferevent *bev = conn->bev;
+    bool is_costly = conn->step_result == 1 && SSL_get0_peer_certificate(conn->ssl) != NULL;
+
+    conn->is_lent = false;
+    if (conn_is_freed(conn))
+        return false;
+    bufferevent_incref(bev); /* its owner may free it in a callback */
+    after_step(conn);
+    (void)bufferevent_decref(bev);
+    return is_costly;
+}
+
+/* The owner may enable the events again while the pool has the connection. */
+static void lend(struct conn *conn)
+{
+    (void)event_del(&conn->bev->ev_read);
+    (void)event_del(&conn->bev->ev_write);
+    if (conn->is_lent)
+        return;
+    conn->is_lent = true;
+    pool_submit(&conn->job, conn->has_answered ? POOL_ENDING : POOL_BEGINNING);
+}
+
+/* The caller decides which step of a handshake is the one that costs, so each step is lent or paced. */
+static void greet(struct conn *conn)
+{
+    enum pace_kind kind =
+        conn->role == DKV_ROLE_PEER_SERVER ? PACE_NODE_HANDSHAKES : PACE_CLIENT_HANDSHAKES;
+    bool is_server = is_accepted(conn->role);
+    uint64_t began_us = 0;
+
+    if (is_server && !hello_has_come(&conn->hello, event_get_fd(&conn->bev->ev_read)))
+        return;
+    if (conn->job.loop != NULL) {
+        lend(conn);
+        return;
+    }
+    if (is_server && !pace_allows(kind, true, &began_us))
+        return;
+    do_step(&conn->job);
+    if (is_server)
+        pace_charge(kind, began_us);
+    after_step(conn);
 }
 
 /* --- reading --- */
@@ -469,47 +480,27 @@ static void on_info(const SSL *ssl, int where, int result)
 
 /* --- the transport's calls --- */
 
-static SSL *make_ssl(struct keyring *keyring, int role, const char *peer_name)
-{
-    SSL *ssl = SSL_new(keyring->contexts[role - 1]);
-    struct conn *conn = ssl == NULL ? NULL : calloc(1, sizeof(*conn));
-
-    (void)pthread_once(&once, make_index);
-    if (conn != NULL && peer_name != NULL)
-        conn->peer_name = strdup(peer_name);
-    if (conn == NULL || (peer_name != NULL && conn->peer_name == NULL) ||
-        SSL_set_ex_data(ssl, conn_index, conn) != 1) {
-        if (conn != NULL)
-            free(conn->peer_name);
-        free(conn);
-        SSL_free(ssl);
-        return NULL;
-    }
-    conn->ssl = ssl;
-    conn->keyring = keyring_ref(keyring);
-    conn->role = role;
-    SSL_set_info_callback(ssl, on_info);
-    SSL_set_msg_callback(ssl, on_message);
-    (void)SSL_set_msg_callback_arg(ssl, conn);
-    return ssl;
-}
-
-struct conn *conn_new(struct keyring *keyring, struct event_base *base, evutil_socket_t fd,
-                      int role, const char *peer_name)
+/* Nodes do not use the pool, so that they never wait behind a crowd of clients. */
+struct conn *conn_new(struct keyring *keyring, struct pool *pool, struct event_base *base,
+                      evutil_socket_t fd, int role, const char *peer_name)
 {
     bool is_server = is_accepted(role);
-    SSL *ssl = make_ssl(keyring, role, peer_name);
-    struct conn *conn;
+    struct conn *conn = conn_alloc(keyring, role, peer_name);
     struct bufferevent *bev;
 
-    if (ssl == NULL)
+    if (conn == NULL)
         return NULL;
-    conn = conn_of(ssl);
-    bev = bufferevent_openssl_socket_new(
-        base, fd, ssl, is_server ? BUFFEREVENT_SSL_ACCEPTING : BUFFEREVENT_SSL_CONNECTING,
-        BEV_OPT_CLOSE_ON_FREE);
+    SSL_set_info_callback(conn->ssl, on_info);
+    SSL_set_msg_callback(conn->ssl, on_message);
+    (void)SSL_set_msg_callback_arg(conn->ssl, conn);
+    conn->job.work = do_step;
+    conn->job.done = on_step_done;
+    if (role == DKV_ROLE_HTTP_SERVER && fd >= 0 && pool_attach(pool, base, &conn->job))
+        bev = conn_own_with_job(conn, base, fd);
+    else
+        bev = conn_own(conn, base, fd, is_server);
     if (bev == NULL)
-        return NULL; /* libevent has freed what it was given */
+        return NULL;
     conn->bev = bev;
     (void)evbuffer_add_cb(bufferevent_get_output(bev), on_output, conn);
     if (fd >= 0)

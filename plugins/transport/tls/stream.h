@@ -7,40 +7,12 @@
 #ifndef TLS_STREAM_H
 #define TLS_STREAM_H
 
-#include <openssl/ssl.h>
+#include "conn.h"
 
-#include "keyring.h"
-
-enum conn_state { CONN_GREETING, CONN_OPEN, CONN_BROKEN };
-
-struct conn {
-    struct bufferevent *bev;
-    SSL *ssl; /* owns this struct */
-    struct keyring *keyring;
-    int role;
-    char *peer_name; /* whom a client expects, or NULL */
-    enum conn_state state;
-    bool is_ours;     /* the events of the bufferevent call us */
-    bool must_write;  /* somebody has flushed before the handshake was over */
-    bool was_charged; /* for its records; see pace.h */
-    bool read_waits;  /* reading goes on when something can be written */
-
-    /* Since the socket was last found readable. */
-    unsigned asides; /* steps of TLS itself: new keys, alerts */
-    unsigned records;
-
-    /* Of the failure, for explain(). */
-    char why[200]; /* what is wrong with the peer's certificate, or with what it does */
-    int ssl_error, system_error;
-    unsigned long code;
-};
-
-/* Gives a connection with the bufferevent that owns it, or NULL without memory; fd may be -1. */
-struct conn *conn_new(struct keyring *keyring, struct event_base *base, evutil_socket_t fd,
-                      int role, const char *peer_name);
-/* NULL if this is none of ours. */
-struct conn *conn_of(const SSL *ssl);
-struct conn *conn_of_bev(struct bufferevent *bev);
+/* Gives a connection with the bufferevent that owns it, or NULL without memory; fd may be -1.  `pool` does the
+ * handshakes of clients of the REST API. */
+struct conn *conn_new(struct keyring *keyring, struct pool *pool, struct event_base *base,
+                      evutil_socket_t fd, int role, const char *peer_name);
 
 /* flush() and end() of the transport. */
 int conn_flush(struct conn *conn);

@@ -14,6 +14,7 @@
 
 #include "explain.h"
 #include "files.h"
+#include "stream.h"
 #include "verify.h"
 
 enum { DAY_SECONDS = 24 * 60 * 60, WARNING_DAYS = 14 };
@@ -146,13 +147,16 @@ static int tls_open(const struct dkv_transport_args *args, struct dkv_transport 
     struct tls_transport *t = calloc(1, sizeof(*t));
     int status;
 
-    if (t == NULL)
+    if (t == NULL || (t->pool = pool_new()) == NULL) {
+        free(t);
         return tls_fail(err, DKV_ENOMEM, "out of memory");
+    }
     /* Before the files are read: one that changes meanwhile is read again. */
     t->stamp = stamp_of(args->options);
     t->lists_stamp = stamp_of_lists(args->options);
     status = read_keyring(args, &t->keyring, err);
     if (status != DKV_OK) {
+        pool_close(t->pool);
         free(t->stamp);
         free(t->lists_stamp);
         free(t);
@@ -171,6 +175,7 @@ static void tls_close(struct dkv_transport *base)
 {
     struct tls_transport *t = transport_of(base);
 
+    pool_close(t->pool);
     keyring_unref(t->keyring);
     free(t->stamp);
     free(t->lists_stamp);
@@ -292,7 +297,7 @@ static int tls_wrap(struct dkv_transport *base, struct event_base *loop, evutil_
         return tls_fail(err, DKV_EINVAL, "socket %d: %s", (int)fd, strerror(errno));
     keyring = keyring_now(t);
     look_at_the_date(t, keyring);
-    conn = conn_new(keyring, loop, fd, role, peer_name);
+    conn = conn_new(keyring, t->pool, loop, fd, role, peer_name);
     keyring_unref(keyring);
     ERR_clear_error();
     if (conn == NULL)

@@ -18,10 +18,12 @@ struct tls_options {
 };
 
 struct keyring;
+struct pool;
 
 struct tls_transport {
     struct dkv_transport base;
     const struct dkv_host *host;
+    struct pool *pool;
     pthread_mutex_t
         lock; /* of `keyring`: held to take a reference or to exchange it, never longer */
     struct keyring *keyring;

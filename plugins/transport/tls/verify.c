@@ -6,9 +6,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "conn.h"
 #include "files.h"
 #include "signed.h"
-#include "stream.h"
 
 enum { SECURITY_LEVEL = 2 };
 
