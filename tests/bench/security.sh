@@ -9,19 +9,18 @@ usage() {
     cat <<'TEXT'
 usage: tests/bench/security.sh [--rounds N] [--seconds S]
 
-Prints three tables for this machine, medians over the rounds:
+Prints for this machine, medians over the rounds:
 
 - what remains of the throughput of three nodes when they talk TLS, when their clients do, and when each
   request has a token. Each figure is the ratio to the plain cluster, measured right before or after it, with
   64 connections that stay open, on loopback;
-- how much longer a good client waits while others only take the server's time;
 - whether 500 clients that connect over TLS at the same moment delay the leader's heartbeats; also if each
   has sent one byte before.
 
-  --rounds N    15; 7 for the second table, and 5 for the third, if that is less
+  --rounds N    15; for the 500 clients 5, if that is less
   --seconds S   for each measurement (2)
 
-It needs a build (make check TESTS=).
+It needs a build (make check TESTS=). slow.sh measures what slow clients cost.
 TEXT
 }
 
@@ -106,44 +105,6 @@ for ((round = 1; round <= rounds; round++)); do
     done
 done
 
-# --- what others leave for a good client ---
-
-# wait_99 NAME: microseconds within which 99 of 100 reads of one connection are answered, at 500 each second.
-wait_99() {
-    # shellcheck disable=SC2086
-    "$LOAD" --json -d "$seconds" --warmup 0.3 --keys 10000 -p 0 -c 1 --rate 500 ${options[$1]} ${servers[$1]%% *} |
-        jq -e 'if .failed > 0 then error("requests failed") else .get.latency_us.p99 end' || give_up "$1: a good client is served"
-}
-
-# among_slow FIGURE NAME OPTION...: with such clients and without them, one after the other.
-among_slow() {
-    local figure=$1 name=$2 port alone among slow
-    shift 2
-    port=${servers[$name]%% *}
-    port=${port##*:}
-    alone=$(wait_99 "$name")
-    "$lib_builddir/tests/bench/slow_clients" "$@" "$port" >"$root/slow" &
-    slow=$!
-    lib_tests_pids+=("$slow")
-    wait_for 60 grep -q ready "$root/slow" || give_up "$figure: the slow clients are there"
-    among=$(wait_99 "$name")
-    kill -0 "$slow" || give_up "$figure: the slow clients are still there"
-    kill "$slow"
-    wait "$slow" 2>/dev/null
-    awk -v a="$among" -v b="$alone" 'BEGIN { print a / b }' >>"$root/slow.$figure"
-    echo "$figure: 99 of 100 within $alone us alone, $among us among them" >&2
-}
-
-for ((round = 1; round <= (rounds < 7 ? rounds : 7); round++)); do
-    among_slow idle plain --idle 1000
-    among_slow headers plain --headers 1000
-    among_slow body plain --body 1000
-    among_slow idle-tls clients --tls --idle 1000
-    among_slow headers-tls clients --tls --headers 1000
-    among_slow body-tls clients --tls --body 1000
-    among_slow handshake-tls clients --tls --handshake 1000
-done
-
 # --- 500 clients at once ---
 
 # The nodes wait for a heartbeat for 100 ms here, and not for half a second as usual.
@@ -176,13 +137,5 @@ row peers 'TLS between nodes'
 row clients 'HTTPS for clients'
 row tokens 'a token with each request'
 
-echo
-echo '| 1000 clients that | how much longer 99 of 100 reads of a good client take: HTTP | HTTPS |'
-echo '|---|---|---|'
-longer() { printf '| %s | %s | %.2f |\n' "$2" "$([ ! -e "$root/slow.$1" ] || printf %.2f "$(median "$root/slow.$1")")" "$(median "$root/slow.$1-tls")"; }
-longer idle 'are idle'
-longer headers 'send a byte of the headers each second'
-longer body 'send a byte of the body each second'
-longer handshake 'send a byte of the handshake each second'
 echo
 echo "500 clients connected at the same moment $storms times, and the leader's heartbeats were more than 100 ms late $elections times."

@@ -1,5 +1,5 @@
 /* Clients that only take a server's time: idle ones, and ones that send a byte a second.  They stay until
- * they are killed; whom the server ends comes back at once.  tests/bench/security.sh measures what is left
+ * they are killed; whom the server ends comes back at once.  tests/bench/slow.sh measures what is left
  * for a good client. */
 #include <errno.h>
 #include <poll.h>
@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <arpa/inet.h>
@@ -16,16 +17,18 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "bench/load/engine.h"
 #include "bench/load/wire.h"
 
-enum { TICK_MS = 10, TICKS_PER_BYTE = 100, HELLO_MAX = 4096 };
+enum { SECOND_NS = 1000000000, HELLO_MAX = 4096 };
 
 enum kind { IDLE, HEADERS, BODY, HANDSHAKE, BURST, KINDS };
 
 static const char *const usage =
     "usage: slow_clients [--tls] [--idle N] [--headers N] [--body N] [--handshake N] PORT\n"
     "       slow_clients --tls --burst N PORT\n"
-    "  on loopback; prints \"ready\" when each has begun\n"
+    "  on loopback; prints \"ready\" when each has begun, and after SIGTERM how often a client\n"
+    "  had its turn in each second, and how often one came back\n"
     "  --burst: all send one byte of the handshake, then all the rest of its first message; ends "
     "when\n"
     "  all have an answer\n";
@@ -46,6 +49,13 @@ struct client {
 static struct sockaddr_in server = {.sin_family = AF_INET};
 static char hello[HELLO_MAX];
 static size_t hello_len;
+static volatile sig_atomic_t is_stopped;
+
+static void stop(int signal_number)
+{
+    (void)signal_number;
+    is_stopped = true;
+}
 
 static void die(const char *what)
 {
@@ -133,6 +143,34 @@ static void start_all(struct client *clients, size_t count)
     fflush(stdout);
 }
 
+/* The clients know nothing of each other, so their bytes are spread over the second.  The clock decides: the time
+ * that this program needs for its handshakes does not make them send less. */
+static int drip(struct client *clients, size_t count)
+{
+    uint64_t start_ns = engine_now_ns(), turn = 0, returns = 0;
+    double seconds;
+
+    (void)signal(SIGTERM, stop);
+    for (; !is_stopped; turn++) {
+        uint64_t due_ns = start_ns + turn * SECOND_NS / count;
+        struct timespec due = {(time_t)(due_ns / SECOND_NS), (long)(due_ns % SECOND_NS)};
+        struct client *client = &clients[turn % count];
+
+        (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL);
+        if (!send_more(client)) {
+            wire_close(&client->wire);
+            begin(client);
+            returns++;
+        }
+    }
+    seconds = (double)(engine_now_ns() - start_ns) / SECOND_NS;
+    printf("%.0f %.0f\n", (double)turn / seconds, (double)returns / seconds);
+    for (size_t i = 0; i < count; i++)
+        wire_close(&clients[i].wire);
+    free(clients);
+    return 0;
+}
+
 /* Who only counts new connections does not see this work coming. */
 static int burst(struct client *clients, size_t count)
 {
@@ -197,12 +235,5 @@ int main(int argc, char **argv)
     if (counts[BURST] > 0)
         return burst(clients, count);
     start_all(clients, count);
-    for (size_t tick = 0;; tick++) {
-        (void)poll(NULL, 0, TICK_MS);
-        for (size_t i = tick % TICKS_PER_BYTE; i < count; i += TICKS_PER_BYTE)
-            if (!send_more(&clients[i])) {
-                wire_close(&clients[i].wire);
-                begin(&clients[i]);
-            }
-    }
+    return drip(clients, count);
 }
