@@ -11,6 +11,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -196,6 +197,31 @@ static void test_the_loop_does_not_compute_the_handshake_of_a_client(void **stat
     expect_stranger_welcome(transport, DKV_ROLE_PEER_SERVER, &(struct stranger){.cert = "n2"}, "",
                             "n2");
     assert_int_equal(tls_allocations_elsewhere, 0);
+    transport->ops->close(transport);
+}
+
+static void test_the_loop_computes_it_if_the_pool_gets_no_descriptor(void **state)
+{
+    struct tls_options options = options_of("n1");
+    struct dkv_transport *transport = open_transport(&options);
+    struct event_base *base = event_base_new();
+    struct rlimit limit;
+    struct meeting m;
+    int fds[2], next;
+
+    (void)state;
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    next = dup(fds[0]);
+    (void)close(next);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)next, limit.rlim_max}), 0);
+    begin_meeting_on(&m, transport, DKV_ROLE_HTTP_SERVER, base, fds[0]);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    tls_allocations = 0;
+    (void)stranger_greets(&(struct stranger){0}, fds[1], base, &m.is_over);
+    assert_true(m.is_connected);
+    assert_in_range(tls_allocations, 100, 100000);
+    part(&m);
     transport->ops->close(transport);
 }
 
@@ -401,6 +427,7 @@ int main(void)
         cmocka_unit_test(test_no_queue_waits_for_the_crowd_in_the_other),
         cmocka_unit_test(test_two_loops_get_two_threads),
         cmocka_unit_test(test_the_loop_does_not_compute_the_handshake_of_a_client),
+        cmocka_unit_test(test_the_loop_computes_it_if_the_pool_gets_no_descriptor),
         cmocka_unit_test(test_a_crowd_can_be_freed_in_the_middle_of_its_handshakes),
         cmocka_unit_test(test_who_has_been_answered_does_not_wait_behind_a_crowd_again),
         cmocka_unit_test(test_a_step_may_end_in_the_turn_in_which_its_connection_is_freed),

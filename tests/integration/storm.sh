@@ -2,8 +2,8 @@
 # After a break of the network many clients may come back at the same moment. The leader serves 500 new ones over
 # HTTPS, and its heartbeats are on time meanwhile: it still leads in the same term.
 #
-# On a busy machine only a long time-out of elections is safe, so this test does not show that handshakes are paced.
-# tests/conformance/test_tls_running.c shows that without a clock, and tests/bench/security.sh with 100 ms.
+# On a busy machine only a long time-out of elections is safe, so this test does not show that the loop stays free.
+# tests/conformance/test_tls_pool.c shows that without a clock, and tests/bench/security.sh with 100 ms.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

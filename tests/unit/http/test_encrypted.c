@@ -148,6 +148,13 @@ static void test_who_says_nothing_or_never_ends_the_handshake_is_closed(void **s
     close(slow);
 }
 
+/* No turn of the loop follows, because the timer could begin the next sweep in it. */
+static void end_sweep(void)
+{
+    while (!http__server_sweep(the->server))
+        continue;
+}
+
 static void test_a_crowd_whose_time_is_over_ends_bit_by_bit(void **state)
 {
     const struct http_stats *stats = http_server_stats(the->server);
@@ -160,7 +167,7 @@ static void test_a_crowd_whose_time_is_over_ends_bit_by_bit(void **state)
             client_send(fds[i], "x");
     }
     await(tls.wrapped == CLIENTS / 2);
-    pass_time(0); /* no sweep is under way */
+    end_sweep();
     the->now_us += the->config.header_timeout_ms * 1000;
     assert_false(http__server_sweep(the->server));
     assert_int_equal(stats->timeouts, 2); /* one that is silent, and one that has begun */
@@ -189,7 +196,7 @@ static void test_the_certificates_of_a_crowd_are_checked_bit_by_bit(void **state
         say(i, BEV_EVENT_CONNECTED);
     }
     await(tls.identified == CLIENTS);
-    pass_time(0);
+    end_sweep();
     the->now_us += 30 * SECOND;
     assert_false(http__server_sweep(the->server));
     assert_int_equal(tls.identified, CLIENTS + 1);
