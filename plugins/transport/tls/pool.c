@@ -34,7 +34,8 @@ struct pool {
         lock; /* of all that is below, of `done`, and of the first members of each job */
     pthread_cond_t has_work;
     struct pool_link waiting[POOL_QUEUES], loops;
-    int64_t lead_us; /* how much more time POOL_BEGINNING has had, since both queues have jobs */
+    int64_t
+        lead_us; /* how much more time POOL_BEGINNING has had, while both queues have had jobs */
     size_t loops_count, threads_count;
     pthread_t threads[THREADS_MAX];
     bool is_closing, is_closed;

@@ -1,4 +1,5 @@
-/* One connection: handshake, then bytes both ways.  On the thread of its event base.
+/* One connection: handshake, then bytes both ways.  On the thread of its event base, except the steps of a
+ * client's handshake (pool.h).
  *
  * The bufferevent is libevent's (bufferevent_openssl_socket_new), which connects, keeps time-outs and
  * frees.  What happens when the socket is readable or writable is ours: libevent's own handlers cost two
