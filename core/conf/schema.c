@@ -65,6 +65,8 @@ const struct conf_key conf_schema[] = {
     {KEY("cluster", "join", PEER_LIST), .sample = "n1=10.0.0.1:8300, n2=10.0.0.2:8300",
      FIELD(cluster.join),
      .help = "Nodes to ask, by one that joins their cluster and never begins one. Default: none."},
+    {KEY("cluster", "bootstrap", BOOL), .fallback = "yes", FIELD(cluster.bootstrap),
+     .help = "May a node with an empty data directory found a cluster? Set no once it exists."},
     {KEY("cluster", "auto_join", BOOL), .fallback = "no", .flags = RELOADABLE,
      FIELD(cluster.auto_join),
      .help =

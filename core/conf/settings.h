@@ -54,6 +54,7 @@ struct settings_cluster {
     struct conf_peer_list peers;
     struct conf_peer_list join; /* if any, this node never begins a cluster */
     size_t self; /* this node's index in peers; peers.count: it is not there, and joins */
+    bool bootstrap;
     bool auto_join;
     uint64_t key_max, value_max;
 };
