@@ -35,9 +35,43 @@ int found_data_read(struct fs *fs, const char *data_dir, const struct datadir_id
     return status;
 }
 
+static int note_name(void *ctx, const char *name)
+{
+    (void)name;
+    *(bool *)ctx = true;
+    return 0;
+}
+
+/* A durable storage needs no snapshot, and may lie outside the data directory.  So only a damaged
+ * snapshot with no storage beside it shows that something is missing. */
+static int judge_without_snapshot(struct fs *fs, unsigned long long base, bool has_damaged_snapshot,
+                                  struct buf *report)
+{
+    bool has_store = false;
+
+    (void)fs->ops->list(fs, "store", note_name, &has_store);
+    if (has_damaged_snapshot && !has_store) {
+        buf_addf(report,
+                 "verdict     a start would fail unless the storage has everything up to entry "
+                 "%llu: the log begins\n            after it, and no intact snapshot holds it.  "
+                 "Keep the data directory, and put\n            the snapshot back or see RECOVERY "
+                 "in dkvd(8)\n",
+                 base);
+        return EXIT_CODE_DAMAGE;
+    }
+    buf_addf(report,
+             "verdict     a start would succeed with the storage of this log; only that has the "
+             "entries up to %llu\n",
+             base);
+    if (!has_store)
+        buf_add_text(report, "            CAREFUL: this directory holds no storage.  Unless it is "
+                             "kept elsewhere, the start fails.\n");
+    return EXIT_CODE_OK;
+}
+
 /* Which storage the node has, and what is in it, only its configuration and its plugin know. */
-static int judge(const struct wal_recovery *log, const struct snapshot_found *found, bool is_alone,
-                 struct buf *report)
+static int judge(struct fs *fs, const struct wal_recovery *log, const struct snapshot_found *found,
+                 bool is_alone, struct buf *report)
 {
     unsigned long long base = log->base_index, newest = found->newest.index;
 
@@ -58,12 +92,7 @@ static int judge(const struct wal_recovery *log, const struct snapshot_found *fo
                  base);
         return EXIT_CODE_OK;
     }
-    buf_addf(report,
-             "verdict     a start would fail, but for a storage that has everything up to entry "
-             "%llu: the log begins\n            after it, and no intact snapshot holds it.  Put "
-             "the snapshot back, or set the node up anew\n",
-             base);
-    return EXIT_CODE_DAMAGE;
+    return judge_without_snapshot(fs, base, found->damaged[0] != '\0', report);
 }
 
 static int check_files(struct fs *fs, const char *data_dir, const struct datadir_identity *dir,
@@ -80,8 +109,9 @@ static int check_files(struct fs *fs, const char *data_dir, const struct datadir
     }
     found = xcalloc(1, sizeof(*found));
     status = found_data_read(fs, data_dir, dir, found, report);
-    code = status == DKV_OK ? judge(&found->log, &found->snapshots, is_alone(&found->who), report)
-                            : exit_code_of(status);
+    code = status == DKV_OK
+               ? judge(fs, &found->log, &found->snapshots, is_alone(&found->who), report)
+               : exit_code_of(status);
     wal_recovery_fini(&found->log);
     free(found);
     if (status != DKV_OK)

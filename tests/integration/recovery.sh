@@ -82,8 +82,8 @@ check "while a dkvd runs: exit 69" says 69 "is used by a dkvd that runs"
 node_kill 1
 before=$(sum)
 cp "$work/n1/FORMAT" "$work/n1/NODE" "$work"
-echo 'dkv data 2' >"$work/n1/FORMAT"
-check "a newer format: exit 65" says 65 'has format "dkv data 2"'
+echo 'dkv data 9' >"$work/n1/FORMAT"
+check "a newer format: exit 65" says 65 'has format "dkv data 9"'
 cp "$work/FORMAT" "$work/n1/FORMAT"
 echo nonsense >"$work/n1/NODE"
 check "a damaged NODE: exit 70" says 70 "file NODE"
@@ -191,6 +191,25 @@ check "a start says which one could have helped" refuses 70 "snap/$(basename "$n
 "$lib_builddir/tests/integration/newer_snapshot" "$newest"
 check "one of a newer format: exit 65" says 65 "snapshot format 9, this daemon reads 1; it was written by a newer dkvd"
 check "a start says the same" refuses 65 "snapshot format 9, this daemon reads 1; it was written by a newer dkvd"
+
+# --- a durable storage needs no snapshot when the log is compacted ---
+
+cluster_new 1 lmdb '[wal]' 'segment_size = 128KiB' '[cluster]' 'value_max = 16KiB' \
+    '[snapshot]' 'log_size = 64KiB' 'keep_size = 0'
+rm -rf "$work/n1" && mkdir -m 700 "$work/n1"
+node_start 1
+wait_for 20 all_ready || give_up "a node on lmdb is ready"
+is_compacted() { put_settled 1 long "@$work/value" && logs_begin_after 20; }
+pids[2]='' pids[3]=''
+wait_for 30 is_compacted || give_up "its log is compacted"
+node_stop 1 || give_up "it stops"
+check "a healthy node with a compacted log: exit 0" says 0 "would succeed with the storage of this log"
+check "and no warning" test "$(grep -c CAREFUL "$work/verdict")" = 0
+mv "$work/n1/store/lmdb" "$work/elsewhere"
+check "with its storage elsewhere: exit 0, and a warning" says 0 "this directory holds no storage"
+DKV_STORAGE_LMDB_PATH=$work/elsewhere node_start 1
+check "and the start succeeds" wait_for 20 all_ready
+node_kill 1
 
 # --- a sync that fails: what was not acknowledged may be gone, and nothing is tried again ---
 
