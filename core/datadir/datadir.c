@@ -19,7 +19,9 @@
 #include "datadir/internal.h"
 #include "datadir/ownership.h"
 
-#define FORMAT_TEXT "dkv data 1\n"
+/* A new directory has format 1, and gets format 2 when the cluster identity is stored in it. */
+#define FORMAT_TEXT   "dkv data 1\n"
+#define FORMATS_KNOWN "\"dkv data 1\" and \"dkv data 2\""
 #ifndef CIFS_SUPER_MAGIC
 #define CIFS_SUPER_MAGIC 0xff534d42
 #endif
@@ -206,19 +208,24 @@ static int sync_parent_of_new(const struct datadir *dir)
     return status;
 }
 
+static bool is_known_format(const char *format)
+{
+    return strcmp(format, FORMAT_TEXT) == 0 || strcmp(format, "dkv data 2\n") == 0;
+}
+
 int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *identity,
                      struct dkv_error *err)
 {
     char format[64];
     int status = datadir__read_text(fs, "FORMAT", format, sizeof(format));
 
-    if (status == DKV_OK && strcmp(format, FORMAT_TEXT) == 0)
+    if (status == DKV_OK && is_known_format(format))
         return check_identity(fs, path, identity, err);
     if (status == DKV_OK) {
         format[strcspn(format, "\n")] = '\0';
         return dkv_error_set(
             err, DKV_ENOTSUP,
-            "data directory %s has format \"%.40s\", this dkvd reads \"dkv data 1\"; "
+            "data directory %s has format \"%.40s\", this dkvd reads " FORMATS_KNOWN "; "
             "use the dkvd that wrote it, or a newer one",
             path, format);
     }
@@ -267,10 +274,10 @@ int datadir_inspect(const char *path, struct fs *fs, struct datadir_identity *id
     if (is_locked(path))
         return dkv_error_set(err, DKV_EUNAVAIL,
                              "data directory %s is used by a dkvd that runs; stop it first", path);
-    if (status == DKV_ENOENT || (status == DKV_OK && strcmp(format, FORMAT_TEXT) != 0)) {
+    if (status == DKV_ENOENT || (status == DKV_OK && !is_known_format(format))) {
         format[strcspn(format, "\n")] = '\0';
         return dkv_error_set(err, DKV_ENOTSUP,
-                             "data directory %s has %s%.40s%s, this dkvd reads \"dkv data 1\"",
+                             "data directory %s has %s%.40s%s, this dkvd reads " FORMATS_KNOWN,
                              path, status == DKV_OK ? "format \"" : "no file FORMAT", format,
                              status == DKV_OK ? "\"" : "");
     }

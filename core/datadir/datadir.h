@@ -1,6 +1,6 @@
 /* The data directory: who it belongs to, and that nobody else uses it.
  *
- *   FORMAT   "dkv data 1": the newest layout this directory needs
+ *   FORMAT   "dkv data 1" or 2: the newest layout this directory needs
  *   NODE     name, incarnation, cluster, members, whether there is a log: "key = value" lines
  *   PEERS    the other members, a line for each: id, incarnation, limits, what it had acknowledged
  *   LOCK     held while a daemon runs

@@ -178,7 +178,7 @@ static void check_peers(const uint8_t *data, size_t size)
 
 static void check_format(const uint8_t *data, size_t size)
 {
-    static const char known[] = "dkv data 1\n";
+    static const char known[] = "dkv data 1\n", with_identity[] = "dkv data 2\n";
     struct fs *fs = make_file("FORMAT", data, size);
     struct datadir_identity found;
     struct dkv_error err = {0};
@@ -188,7 +188,8 @@ static void check_format(const uint8_t *data, size_t size)
     dkv_assert(status != DKV_OK && err.text[0] != '\0');
     dkv_assert((status == DKV_ECORRUPT) ==
                (size >= 63 || memchr(data, 0, size) != NULL ||
-                (size == strlen(known) && memcmp(data, known, size) == 0)));
+                (size == strlen(known) &&
+                 (memcmp(data, known, size) == 0 || memcmp(data, with_identity, size) == 0))));
     fs->ops->free(fs);
 }
 

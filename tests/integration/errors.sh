@@ -257,8 +257,8 @@ rm -r "$work/outside"
 check "with --dev nothing is kept: once" run_once --dev
 check "and twice" run_once --dev
 cp "$work/n1/FORMAT" "$work/FORMAT"
-echo 'dkv data 2' >"$work/n1/FORMAT"
-check "of a newer format" start_fails 65 'has format \"dkv data 2\"' "${other[@]}"
+echo 'dkv data 9' >"$work/n1/FORMAT"
+check "of a newer format" start_fails 65 'has format \"dkv data 9\"' "${other[@]}"
 rm "$work/n1/FORMAT"
 check "one that has files but is not dkv's" start_fails 65 "so it is not dkv's" "${other[@]}"
 cp "$work/FORMAT" "$work/n1/FORMAT"
