@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -176,6 +177,30 @@ static int check_fits(const char *path, const char *name, uint32_t kind, const s
     return DKV_OK;
 }
 
+/* Release 0.1 also called its ABI 1.0, but laid out requests differently.  Only its shorter tables
+ * of functions tell its plugins apart.  These sizes are those of release 0.2.0 and never change. */
+#define STORAGE_TABLE_BYTES_MIN (offsetof(struct dkv_storage_ops, stats) + sizeof(void (*)(void)))
+#define TRANSPORT_TABLE_BYTES_MIN                                                                  \
+    (offsetof(struct dkv_transport_ops, expires) + sizeof(void (*)(void)))
+
+static int check_table_size(const char *path, const struct dkv_plugin *p, struct dkv_error *err)
+{
+    bool is_storage = p->kind == DKV_PLUGIN_STORAGE;
+    uint32_t size = is_storage ? p->ops.storage->size : p->ops.transport->size;
+
+    if (size == 0)
+        return dkv_error_set(
+            err, DKV_EINVAL,
+            "%s: its table of functions has no size; set .size = sizeof(struct dkv_%s_ops)", path,
+            kind_name(p->kind));
+    if (size < (is_storage ? STORAGE_TABLE_BYTES_MIN : TRANSPORT_TABLE_BYTES_MIN))
+        return dkv_error_set(err, DKV_EINVAL,
+                             "%s: built for dkv 0.1, whose plugin ABI is incompatible; rebuild it "
+                             "with the headers of this version",
+                             path);
+    return DKV_OK;
+}
+
 /* Copies the part of a table that its plugin knew; the rest stays NULL. */
 static void copy_table(void *to, size_t to_size, const void *from)
 {
@@ -275,6 +300,8 @@ int plugin_load(const char *folder, const char *name, uint32_t kind, struct plug
         status = dkv_error_set(err, DKV_EINVAL, "%s: not a dkv plugin: no symbol dkv_plugin", path);
     if (status == DKV_OK)
         status = check_fits(path, name, kind, plugin->descriptor, err);
+    if (status == DKV_OK)
+        status = check_table_size(path, plugin->descriptor, err);
     if (status == DKV_OK)
         status = check_slots(path, plugin, err);
     if (status != DKV_OK)

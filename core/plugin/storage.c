@@ -121,6 +121,23 @@ static int load_inner(struct conf *conf, const struct conf_section *section, uns
     return load_link(conf, wraps->text, &wraps->origin, depth + 1, &s->inner, err);
 }
 
+static int check_options(struct conf *conf, const struct conf_origin *origin,
+                         const struct storage *s, struct dkv_error *err)
+{
+    struct dkv_error said = {0};
+    int status;
+
+    if (s->plugin->storage.check == NULL)
+        return DKV_OK;
+    status = s->plugin->storage.check(s->options, &said);
+    if (status == DKV_OK)
+        return DKV_OK;
+    (void)dkv_error_set(err, DKV_EINVAL, "%.*s", (int)sizeof(said.text) - 1,
+                        said.text[0] != '\0' ? said.text : status_text(status));
+    conf_error_once(conf, origin, "storage \"%s\": %s", s->name, err->text);
+    return DKV_EINVAL;
+}
+
 /* origin: where the name stands. */
 static int load_link(struct conf *conf, const char *name, const struct conf_origin *origin,
                      unsigned depth, struct storage **storage_out, struct dkv_error *err)
@@ -142,6 +159,8 @@ static int load_link(struct conf *conf, const char *name, const struct conf_orig
         /* Whatever came of that: all mistakes are reported at once. */
         filled = options_fill(conf, section, descriptor->options, s->options,
                               descriptor->options_size, err);
+        if (filled == DKV_OK)
+            filled = check_options(conf, &section->origin, s, err);
         status = filled == DKV_OK ? status : filled;
     } else {
         conf_error_once(conf, file == NULL ? origin : &file->origin, "storage \"%s\": %s", name,

@@ -27,10 +27,11 @@
  * and one that it does not offer are the same to the daemon: NULL.  In the other direction, test
  * `size` before you use a member of *_args or dkv_host that is newer than 1.0.
  *
- * 1.0  first version
+ * 1.0  dkv 0.2.0.  Plugins built for dkv 0.1 carry the same number, and are refused.
+ * 1.1  dkv 0.3.0: dkv_storage_ops.check, DKV_EINVAL from explain(), dkv_transport_args.uses
  */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    0u
+#define DKV_ABI_MINOR    1u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2 };

@@ -272,7 +272,8 @@ struct dkv_storage_ops {
     /* Optional; home thread.  Why calls are answered with DKV_EUNAVAIL or DKV_EUNCERTAIN now, or nothing:
      * then why_out, which the caller has zeroed, stays as it is.  The daemon asks about once a second,
      * says it in the log and in GET /readyz, and sends clients to other nodes.  With why_out->status
-     * DKV_ELOST the store says that it has lost content: the daemon closes it and opens it again. */
+     * DKV_ELOST the store says that it has lost content: the daemon closes it and opens it again.
+     * With DKV_EINVAL (since 1.1) it says that the configuration must change: the node exits with 78. */
     void (*explain)(struct dkv_store *store, struct dkv_error *why_out);
     /* Optional; needed for DKV_CAP_SUMMARY.  Of the content at one moment, which is chosen as get()
      * does. */
@@ -282,6 +283,11 @@ struct dkv_storage_ops {
      * 32 in all.  GET /node shows them. */
     void (*stats)(struct dkv_store *store,
                   void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
+
+    /* Optional; since 1.1; any thread.  Validates the options for --check-config and before open(),
+     * without side effects or network access.  An error names the option, never a secret value.  An
+     * older daemon does not call it, so open() must still refuse what it cannot use. */
+    int (*check)(const void *options, struct dkv_error *err);
 };
 
 #endif

@@ -37,6 +37,8 @@ EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/i
     tests/integration/bad_disk.c tests/integration/clients/clients.sh tests/integration/clients/client.go \
     tests/integration/clients/client.mjs tests/integration/clients/client.py \
     tests/integration/clients/Client.java
+dist_check_SCRIPTS += tests/integration/plugin_abi.sh
+EXTRA_DIST += tests/plugins/abi-1.0
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
     tests/plugins/outside/Makefile

@@ -11,4 +11,4 @@ dist_check_SCRIPTS += \
     tests/lint/check_style.sh \
     tests/lint/check_symbols.sh \
     tests/lint/selftest.sh
-EXTRA_DIST += tests/lint/abi.c tests/lint/abi-1.0.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format
+EXTRA_DIST += tests/lint/abi.c tests/lint/abi.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format

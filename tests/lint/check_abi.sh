@@ -1,9 +1,9 @@
 #!/bin/sh
-# The headers of include/dkv describe the ABI that tests/lint/abi-1.0.xml has, so none changes by accident.
+# The headers of include/dkv describe the ABI that tests/lint/abi.xml has, so none changes by accident.
 # A change on purpose: tests/lint/check_abi.sh --accept, with the reason in docs/decisions.
 . "$(dirname "$0")/lib.sh"
 
-known=tests/lint/abi-1.0.xml
+known=tests/lint/abi.xml
 [ "$(uname -m)" = x86_64 ] || lint_skip "the ABI is recorded for x86_64"
 command -v abidw >"$scratch/which" || lint_skip "abidw (abigail-tools) is not installed"
 # shellcheck disable=SC2046
@@ -16,7 +16,7 @@ if [ "${1-}" = --accept ]; then
     exec cp "$scratch/abi.xml" "$known"
 fi
 abidiff --no-show-locs "$known" "$scratch/abi.xml" >"$scratch/changes" 2>&1 || cat "$scratch/changes" >>"$findings"
-lint_result "include/dkv is ABI 1.0 as recorded"
+lint_result "include/dkv is the ABI as recorded"
 
 # The check finds a member more in a struct that plugins embed.
 mkdir "$scratch/changed"
