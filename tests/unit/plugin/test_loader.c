@@ -72,7 +72,7 @@ static void a_plugin_that_does_not_fit_is_refused_with_both_sides(void **state)
     refused(folder, "bad_newer_minor", 0, DKV_EINVAL,
             "built for plugin ABI 1.2, this daemon has 1.1; rebuild the plugin");
     refused(folder, "bad_newer_major", 0, DKV_EINVAL,
-            "built for plugin ABI 2.0, this daemon has 1.1; rebuild the plugin");
+            "built for plugin ABI 2.1, this daemon has 1.1; rebuild the plugin");
     refused(folder, "bad_libevent", 0, DKV_EINVAL, "rebuild the plugin");
     refused(folder, "bad_libevent", 0, DKV_EINVAL, "built with libevent 0x");
     refused(folder, "bad_transport", 0, DKV_EINVAL, "transport plugin lacks close()");
