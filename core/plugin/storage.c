@@ -222,6 +222,21 @@ int storage_load(struct conf *conf, const char *name, struct storage **storage_o
     return load_link(conf, name, conf_origin(conf, "storage.plugin"), 0, storage_out, err);
 }
 
+int storage_check_limits(const struct storage *storage, const struct storage_config *config,
+                         struct dkv_error *err)
+{
+    for (const struct storage *s = storage; s != NULL; s = s->inner) {
+        struct dkv_store declared = {0};
+
+        if (s->plugin->storage.limits == NULL)
+            continue;
+        s->plugin->storage.limits(s->options, &declared.key_max, &declared.value_max);
+        if (check_limits(config, &declared, err) != DKV_OK)
+            return dkv_error_wrap(err, "storage \"%s\"", s->name);
+    }
+    return DKV_OK;
+}
+
 int storage_open(struct storage *storage, const struct storage_config *config,
                  struct dkv_error *err)
 {

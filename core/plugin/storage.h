@@ -32,4 +32,9 @@ int storage_open(struct storage *storage, const struct storage_config *config,
 struct dkv_store *storage_store(const struct storage *storage);
 void storage_close(struct storage **storage);
 
+/* Refuses a loaded storage whose limits are below key_max or value_max of the config, without
+ * opening it.  A plugin without limits() passes, and is checked when it is opened. */
+int storage_check_limits(const struct storage *storage, const struct storage_config *config,
+                         struct dkv_error *err);
+
 #endif

@@ -288,6 +288,9 @@ struct dkv_storage_ops {
      * without side effects or network access.  An error names the option, never a secret value.  An
      * older daemon does not call it, so open() must still refuse what it cannot use. */
     int (*check)(const void *options, struct dkv_error *err);
+    /* Optional; since 1.1; any thread.  For --check-config: the key_max and value_max that open() would
+     * declare with options that check() has accepted.  Both are 0 (no limit) on entry. */
+    void (*limits)(const void *options, uint32_t *key_max_out, uint64_t *value_max_out);
 };
 
 #endif

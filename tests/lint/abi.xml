@@ -321,7 +321,7 @@
         <var-decl name='end' type-id='type-id-1' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_storage_ops' size-in-bits='1408' is-struct='yes' visibility='default' id='type-id-58'>
+    <class-decl name='dkv_storage_ops' size-in-bits='1472' is-struct='yes' visibility='default' id='type-id-58'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-31' visibility='default'/>
       </data-member>
@@ -391,13 +391,16 @@
       <data-member access='public' layout-offset-in-bits='1344'>
         <var-decl name='check' type-id='type-id-78' visibility='default'/>
       </data-member>
+      <data-member access='public' layout-offset-in-bits='1408'>
+        <var-decl name='limits' type-id='type-id-79' visibility='default'/>
+      </data-member>
     </class-decl>
-    <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-79'>
+    <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-80'>
       <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='ops' type-id='type-id-80' visibility='default'/>
+        <var-decl name='ops' type-id='type-id-81' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='host' type-id='type-id-81' visibility='default'/>
+        <var-decl name='host' type-id='type-id-82' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='caps' type-id='type-id-31' visibility='default'/>
@@ -412,7 +415,7 @@
         <var-decl name='reserved' type-id='type-id-49' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_store_args' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-82'>
+    <class-decl name='dkv_store_args' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-83'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-31' visibility='default'/>
       </data-member>
@@ -420,7 +423,7 @@
         <var-decl name='flags' type-id='type-id-31' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='host' type-id='type-id-81' visibility='default'/>
+        <var-decl name='host' type-id='type-id-82' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='options' type-id='type-id-32' visibility='default'/>
@@ -429,7 +432,7 @@
         <var-decl name='inner' type-id='type-id-52' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='256'>
-        <var-decl name='home' type-id='type-id-83' visibility='default'/>
+        <var-decl name='home' type-id='type-id-84' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
         <var-decl name='cluster' type-id='type-id-41' visibility='default'/>
@@ -438,7 +441,7 @@
         <var-decl name='node' type-id='type-id-41' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_summary' size-in-bits='576' is-struct='yes' visibility='default' id='type-id-84'>
+    <class-decl name='dkv_summary' size-in-bits='576' is-struct='yes' visibility='default' id='type-id-85'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='op' type-id='type-id-21' visibility='default'/>
       </data-member>
@@ -452,12 +455,12 @@
         <var-decl name='revision' type-id='type-id-22' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-85'>
+    <class-decl name='dkv_transport' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-86'>
       <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='ops' type-id='type-id-86' visibility='default'/>
+        <var-decl name='ops' type-id='type-id-87' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='host' type-id='type-id-81' visibility='default'/>
+        <var-decl name='host' type-id='type-id-82' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='caps' type-id='type-id-31' visibility='default'/>
@@ -469,7 +472,7 @@
         <var-decl name='reserved' type-id='type-id-49' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport_args' size-in-bits='320' is-struct='yes' visibility='default' id='type-id-87'>
+    <class-decl name='dkv_transport_args' size-in-bits='320' is-struct='yes' visibility='default' id='type-id-88'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-31' visibility='default'/>
       </data-member>
@@ -477,7 +480,7 @@
         <var-decl name='reserved' type-id='type-id-31' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='host' type-id='type-id-81' visibility='default'/>
+        <var-decl name='host' type-id='type-id-82' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='options' type-id='type-id-32' visibility='default'/>
@@ -489,7 +492,7 @@
         <var-decl name='node' type-id='type-id-41' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport_ops' size-in-bits='640' is-struct='yes' visibility='default' id='type-id-88'>
+    <class-decl name='dkv_transport_ops' size-in-bits='640' is-struct='yes' visibility='default' id='type-id-89'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-31' visibility='default'/>
       </data-member>
@@ -497,147 +500,150 @@
         <var-decl name='reserved' type-id='type-id-31' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='open' type-id='type-id-89' visibility='default'/>
+        <var-decl name='open' type-id='type-id-90' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
-        <var-decl name='close' type-id='type-id-90' visibility='default'/>
+        <var-decl name='close' type-id='type-id-91' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='192'>
-        <var-decl name='wrap' type-id='type-id-91' visibility='default'/>
+        <var-decl name='wrap' type-id='type-id-92' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='256'>
-        <var-decl name='peer' type-id='type-id-92' visibility='default'/>
+        <var-decl name='peer' type-id='type-id-93' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
-        <var-decl name='explain' type-id='type-id-93' visibility='default'/>
+        <var-decl name='explain' type-id='type-id-94' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='384'>
-        <var-decl name='reload' type-id='type-id-94' visibility='default'/>
+        <var-decl name='reload' type-id='type-id-95' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='448'>
-        <var-decl name='flush' type-id='type-id-95' visibility='default'/>
+        <var-decl name='flush' type-id='type-id-96' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='512'>
-        <var-decl name='end' type-id='type-id-95' visibility='default'/>
+        <var-decl name='end' type-id='type-id-96' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='576'>
-        <var-decl name='expires' type-id='type-id-96' visibility='default'/>
+        <var-decl name='expires' type-id='type-id-97' visibility='default'/>
       </data-member>
     </class-decl>
-    <typedef-decl name='__int32_t' type-id='type-id-18' id='type-id-97'/>
-    <typedef-decl name='__int64_t' type-id='type-id-19' id='type-id-98'/>
-    <typedef-decl name='__uint16_t' type-id='type-id-99' id='type-id-100'/>
-    <typedef-decl name='__uint32_t' type-id='type-id-101' id='type-id-102'/>
-    <typedef-decl name='__uint64_t' type-id='type-id-4' id='type-id-103'/>
-    <typedef-decl name='int32_t' type-id='type-id-97' id='type-id-26'/>
-    <typedef-decl name='int64_t' type-id='type-id-98' id='type-id-42'/>
+    <typedef-decl name='__int32_t' type-id='type-id-18' id='type-id-98'/>
+    <typedef-decl name='__int64_t' type-id='type-id-19' id='type-id-99'/>
+    <typedef-decl name='__uint16_t' type-id='type-id-100' id='type-id-101'/>
+    <typedef-decl name='__uint32_t' type-id='type-id-102' id='type-id-103'/>
+    <typedef-decl name='__uint64_t' type-id='type-id-4' id='type-id-104'/>
+    <typedef-decl name='int32_t' type-id='type-id-98' id='type-id-26'/>
+    <typedef-decl name='int64_t' type-id='type-id-99' id='type-id-42'/>
     <typedef-decl name='size_t' type-id='type-id-4' id='type-id-24'/>
-    <typedef-decl name='uint16_t' type-id='type-id-100' id='type-id-46'/>
-    <typedef-decl name='uint32_t' type-id='type-id-102' id='type-id-31'/>
-    <typedef-decl name='uint64_t' type-id='type-id-103' id='type-id-22'/>
+    <typedef-decl name='uint16_t' type-id='type-id-101' id='type-id-46'/>
+    <typedef-decl name='uint32_t' type-id='type-id-103' id='type-id-31'/>
+    <typedef-decl name='uint64_t' type-id='type-id-104' id='type-id-22'/>
     <union-decl name='__anonymous_union__' size-in-bits='64' is-anonymous='yes' visibility='default' id='type-id-48'>
       <data-member access='public'>
-        <var-decl name='storage' type-id='type-id-80' visibility='default'/>
+        <var-decl name='storage' type-id='type-id-81' visibility='default'/>
       </data-member>
       <data-member access='public'>
-        <var-decl name='transport' type-id='type-id-86' visibility='default'/>
+        <var-decl name='transport' type-id='type-id-87' visibility='default'/>
       </data-member>
     </union-decl>
     <type-decl name='unnamed-enum-underlying-type-32' is-anonymous='yes' size-in-bits='32' alignment-in-bits='32' id='type-id-11'/>
-    <type-decl name='unsigned int' size-in-bits='32' id='type-id-101'/>
+    <type-decl name='unsigned int' size-in-bits='32' id='type-id-102'/>
     <type-decl name='unsigned long int' size-in-bits='64' id='type-id-4'/>
-    <type-decl name='unsigned short int' size-in-bits='16' id='type-id-99'/>
+    <type-decl name='unsigned short int' size-in-bits='16' id='type-id-100'/>
     <array-type-def dimensions='1' type-id='type-id-32' size-in-bits='128' id='type-id-39'>
-      <subrange length='2' type-id='type-id-4' id='type-id-104'/>
+      <subrange length='2' type-id='type-id-4' id='type-id-105'/>
     </array-type-def>
     <array-type-def dimensions='1' type-id='type-id-32' size-in-bits='256' id='type-id-49'>
-      <subrange length='4' type-id='type-id-4' id='type-id-105'/>
+      <subrange length='4' type-id='type-id-4' id='type-id-106'/>
     </array-type-def>
-    <pointer-type-def type-id='type-id-106' size-in-bits='64' id='type-id-35'/>
-    <pointer-type-def type-id='type-id-107' size-in-bits='64' id='type-id-108'/>
+    <pointer-type-def type-id='type-id-107' size-in-bits='64' id='type-id-35'/>
     <pointer-type-def type-id='type-id-108' size-in-bits='64' id='type-id-109'/>
-    <qualified-type-def type-id='type-id-2' const='yes' id='type-id-110'/>
-    <pointer-type-def type-id='type-id-110' size-in-bits='64' id='type-id-41'/>
-    <pointer-type-def type-id='type-id-111' size-in-bits='64' id='type-id-74'/>
-    <qualified-type-def type-id='type-id-41' const='yes' id='type-id-112'/>
-    <pointer-type-def type-id='type-id-112' size-in-bits='64' id='type-id-43'/>
-    <qualified-type-def type-id='type-id-30' const='yes' id='type-id-113'/>
-    <pointer-type-def type-id='type-id-113' size-in-bits='64' id='type-id-81'/>
-    <qualified-type-def type-id='type-id-37' const='yes' id='type-id-114'/>
-    <pointer-type-def type-id='type-id-114' size-in-bits='64' id='type-id-23'/>
-    <qualified-type-def type-id='type-id-40' const='yes' id='type-id-115'/>
-    <pointer-type-def type-id='type-id-115' size-in-bits='64' id='type-id-47'/>
-    <qualified-type-def type-id='type-id-45' const='yes' id='type-id-116'/>
-    <pointer-type-def type-id='type-id-116' size-in-bits='64' id='type-id-117'/>
-    <qualified-type-def type-id='type-id-58' const='yes' id='type-id-118'/>
-    <pointer-type-def type-id='type-id-118' size-in-bits='64' id='type-id-80'/>
-    <qualified-type-def type-id='type-id-82' const='yes' id='type-id-119'/>
-    <pointer-type-def type-id='type-id-119' size-in-bits='64' id='type-id-120'/>
-    <qualified-type-def type-id='type-id-87' const='yes' id='type-id-121'/>
-    <pointer-type-def type-id='type-id-121' size-in-bits='64' id='type-id-122'/>
-    <qualified-type-def type-id='type-id-88' const='yes' id='type-id-123'/>
-    <pointer-type-def type-id='type-id-123' size-in-bits='64' id='type-id-86'/>
-    <pointer-type-def type-id='type-id-20' size-in-bits='64' id='type-id-124'/>
-    <pointer-type-def type-id='type-id-25' size-in-bits='64' id='type-id-125'/>
-    <pointer-type-def type-id='type-id-27' size-in-bits='64' id='type-id-126'/>
-    <pointer-type-def type-id='type-id-36' size-in-bits='64' id='type-id-127'/>
-    <pointer-type-def type-id='type-id-21' size-in-bits='64' id='type-id-128'/>
-    <pointer-type-def type-id='type-id-44' size-in-bits='64' id='type-id-129'/>
-    <pointer-type-def type-id='type-id-28' size-in-bits='64' id='type-id-130'/>
-    <pointer-type-def type-id='type-id-51' size-in-bits='64' id='type-id-131'/>
-    <pointer-type-def type-id='type-id-131' size-in-bits='64' id='type-id-132'/>
-    <pointer-type-def type-id='type-id-53' size-in-bits='64' id='type-id-133'/>
-    <pointer-type-def type-id='type-id-133' size-in-bits='64' id='type-id-134'/>
-    <pointer-type-def type-id='type-id-54' size-in-bits='64' id='type-id-135'/>
-    <pointer-type-def type-id='type-id-55' size-in-bits='64' id='type-id-136'/>
-    <pointer-type-def type-id='type-id-56' size-in-bits='64' id='type-id-137'/>
-    <pointer-type-def type-id='type-id-137' size-in-bits='64' id='type-id-138'/>
-    <pointer-type-def type-id='type-id-57' size-in-bits='64' id='type-id-139'/>
-    <pointer-type-def type-id='type-id-79' size-in-bits='64' id='type-id-52'/>
-    <pointer-type-def type-id='type-id-52' size-in-bits='64' id='type-id-140'/>
-    <pointer-type-def type-id='type-id-84' size-in-bits='64' id='type-id-141'/>
+    <pointer-type-def type-id='type-id-109' size-in-bits='64' id='type-id-110'/>
+    <qualified-type-def type-id='type-id-2' const='yes' id='type-id-111'/>
+    <pointer-type-def type-id='type-id-111' size-in-bits='64' id='type-id-41'/>
+    <pointer-type-def type-id='type-id-112' size-in-bits='64' id='type-id-74'/>
+    <qualified-type-def type-id='type-id-41' const='yes' id='type-id-113'/>
+    <pointer-type-def type-id='type-id-113' size-in-bits='64' id='type-id-43'/>
+    <qualified-type-def type-id='type-id-30' const='yes' id='type-id-114'/>
+    <pointer-type-def type-id='type-id-114' size-in-bits='64' id='type-id-82'/>
+    <qualified-type-def type-id='type-id-37' const='yes' id='type-id-115'/>
+    <pointer-type-def type-id='type-id-115' size-in-bits='64' id='type-id-23'/>
+    <qualified-type-def type-id='type-id-40' const='yes' id='type-id-116'/>
+    <pointer-type-def type-id='type-id-116' size-in-bits='64' id='type-id-47'/>
+    <qualified-type-def type-id='type-id-45' const='yes' id='type-id-117'/>
+    <pointer-type-def type-id='type-id-117' size-in-bits='64' id='type-id-118'/>
+    <qualified-type-def type-id='type-id-58' const='yes' id='type-id-119'/>
+    <pointer-type-def type-id='type-id-119' size-in-bits='64' id='type-id-81'/>
+    <qualified-type-def type-id='type-id-83' const='yes' id='type-id-120'/>
+    <pointer-type-def type-id='type-id-120' size-in-bits='64' id='type-id-121'/>
+    <qualified-type-def type-id='type-id-88' const='yes' id='type-id-122'/>
+    <pointer-type-def type-id='type-id-122' size-in-bits='64' id='type-id-123'/>
+    <qualified-type-def type-id='type-id-89' const='yes' id='type-id-124'/>
+    <pointer-type-def type-id='type-id-124' size-in-bits='64' id='type-id-87'/>
+    <pointer-type-def type-id='type-id-20' size-in-bits='64' id='type-id-125'/>
+    <pointer-type-def type-id='type-id-25' size-in-bits='64' id='type-id-126'/>
+    <pointer-type-def type-id='type-id-27' size-in-bits='64' id='type-id-127'/>
+    <pointer-type-def type-id='type-id-36' size-in-bits='64' id='type-id-128'/>
+    <pointer-type-def type-id='type-id-21' size-in-bits='64' id='type-id-129'/>
+    <pointer-type-def type-id='type-id-44' size-in-bits='64' id='type-id-130'/>
+    <pointer-type-def type-id='type-id-28' size-in-bits='64' id='type-id-131'/>
+    <pointer-type-def type-id='type-id-51' size-in-bits='64' id='type-id-132'/>
+    <pointer-type-def type-id='type-id-132' size-in-bits='64' id='type-id-133'/>
+    <pointer-type-def type-id='type-id-53' size-in-bits='64' id='type-id-134'/>
+    <pointer-type-def type-id='type-id-134' size-in-bits='64' id='type-id-135'/>
+    <pointer-type-def type-id='type-id-54' size-in-bits='64' id='type-id-136'/>
+    <pointer-type-def type-id='type-id-55' size-in-bits='64' id='type-id-137'/>
+    <pointer-type-def type-id='type-id-56' size-in-bits='64' id='type-id-138'/>
+    <pointer-type-def type-id='type-id-138' size-in-bits='64' id='type-id-139'/>
+    <pointer-type-def type-id='type-id-57' size-in-bits='64' id='type-id-140'/>
+    <pointer-type-def type-id='type-id-80' size-in-bits='64' id='type-id-52'/>
+    <pointer-type-def type-id='type-id-52' size-in-bits='64' id='type-id-141'/>
     <pointer-type-def type-id='type-id-85' size-in-bits='64' id='type-id-142'/>
-    <pointer-type-def type-id='type-id-142' size-in-bits='64' id='type-id-143'/>
-    <pointer-type-def type-id='type-id-144' size-in-bits='64' id='type-id-83'/>
-    <pointer-type-def type-id='type-id-145' size-in-bits='64' id='type-id-59'/>
-    <pointer-type-def type-id='type-id-146' size-in-bits='64' id='type-id-89'/>
-    <pointer-type-def type-id='type-id-147' size-in-bits='64' id='type-id-50'/>
-    <pointer-type-def type-id='type-id-148' size-in-bits='64' id='type-id-63'/>
-    <pointer-type-def type-id='type-id-149' size-in-bits='64' id='type-id-64'/>
-    <pointer-type-def type-id='type-id-150' size-in-bits='64' id='type-id-76'/>
-    <pointer-type-def type-id='type-id-151' size-in-bits='64' id='type-id-72'/>
-    <pointer-type-def type-id='type-id-152' size-in-bits='64' id='type-id-71'/>
-    <pointer-type-def type-id='type-id-153' size-in-bits='64' id='type-id-68'/>
-    <pointer-type-def type-id='type-id-154' size-in-bits='64' id='type-id-65'/>
-    <pointer-type-def type-id='type-id-155' size-in-bits='64' id='type-id-66'/>
-    <pointer-type-def type-id='type-id-156' size-in-bits='64' id='type-id-67'/>
-    <pointer-type-def type-id='type-id-157' size-in-bits='64' id='type-id-61'/>
-    <pointer-type-def type-id='type-id-158' size-in-bits='64' id='type-id-70'/>
-    <pointer-type-def type-id='type-id-159' size-in-bits='64' id='type-id-95'/>
-    <pointer-type-def type-id='type-id-160' size-in-bits='64' id='type-id-92'/>
-    <pointer-type-def type-id='type-id-161' size-in-bits='64' id='type-id-94'/>
-    <pointer-type-def type-id='type-id-162' size-in-bits='64' id='type-id-91'/>
-    <pointer-type-def type-id='type-id-163' size-in-bits='64' id='type-id-78'/>
-    <pointer-type-def type-id='type-id-164' size-in-bits='64' id='type-id-96'/>
-    <pointer-type-def type-id='type-id-165' size-in-bits='64' id='type-id-34'/>
-    <pointer-type-def type-id='type-id-166' size-in-bits='64' id='type-id-38'/>
-    <pointer-type-def type-id='type-id-167' size-in-bits='64' id='type-id-62'/>
-    <pointer-type-def type-id='type-id-168' size-in-bits='64' id='type-id-73'/>
-    <pointer-type-def type-id='type-id-169' size-in-bits='64' id='type-id-69'/>
-    <pointer-type-def type-id='type-id-170' size-in-bits='64' id='type-id-60'/>
-    <pointer-type-def type-id='type-id-171' size-in-bits='64' id='type-id-75'/>
-    <pointer-type-def type-id='type-id-172' size-in-bits='64' id='type-id-77'/>
-    <pointer-type-def type-id='type-id-173' size-in-bits='64' id='type-id-90'/>
-    <pointer-type-def type-id='type-id-174' size-in-bits='64' id='type-id-93'/>
-    <pointer-type-def type-id='type-id-175' size-in-bits='64' id='type-id-176'/>
-    <pointer-type-def type-id='type-id-177' size-in-bits='64' id='type-id-33'/>
-    <pointer-type-def type-id='type-id-178' size-in-bits='64' id='type-id-32'/>
-    <class-decl name='bufferevent' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-107'/>
-    <class-decl name='event_base' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-144'/>
-    <type-decl name='variadic parameter type' id='type-id-179'/>
-    <type-decl name='void' id='type-id-178'/>
+    <pointer-type-def type-id='type-id-86' size-in-bits='64' id='type-id-143'/>
+    <pointer-type-def type-id='type-id-143' size-in-bits='64' id='type-id-144'/>
+    <pointer-type-def type-id='type-id-145' size-in-bits='64' id='type-id-84'/>
+    <pointer-type-def type-id='type-id-146' size-in-bits='64' id='type-id-59'/>
+    <pointer-type-def type-id='type-id-147' size-in-bits='64' id='type-id-90'/>
+    <pointer-type-def type-id='type-id-148' size-in-bits='64' id='type-id-50'/>
+    <pointer-type-def type-id='type-id-149' size-in-bits='64' id='type-id-63'/>
+    <pointer-type-def type-id='type-id-150' size-in-bits='64' id='type-id-64'/>
+    <pointer-type-def type-id='type-id-151' size-in-bits='64' id='type-id-76'/>
+    <pointer-type-def type-id='type-id-152' size-in-bits='64' id='type-id-72'/>
+    <pointer-type-def type-id='type-id-153' size-in-bits='64' id='type-id-71'/>
+    <pointer-type-def type-id='type-id-154' size-in-bits='64' id='type-id-68'/>
+    <pointer-type-def type-id='type-id-155' size-in-bits='64' id='type-id-65'/>
+    <pointer-type-def type-id='type-id-156' size-in-bits='64' id='type-id-66'/>
+    <pointer-type-def type-id='type-id-157' size-in-bits='64' id='type-id-67'/>
+    <pointer-type-def type-id='type-id-158' size-in-bits='64' id='type-id-61'/>
+    <pointer-type-def type-id='type-id-159' size-in-bits='64' id='type-id-70'/>
+    <pointer-type-def type-id='type-id-160' size-in-bits='64' id='type-id-96'/>
+    <pointer-type-def type-id='type-id-161' size-in-bits='64' id='type-id-93'/>
+    <pointer-type-def type-id='type-id-162' size-in-bits='64' id='type-id-95'/>
+    <pointer-type-def type-id='type-id-163' size-in-bits='64' id='type-id-92'/>
+    <pointer-type-def type-id='type-id-164' size-in-bits='64' id='type-id-78'/>
+    <pointer-type-def type-id='type-id-165' size-in-bits='64' id='type-id-97'/>
+    <pointer-type-def type-id='type-id-166' size-in-bits='64' id='type-id-34'/>
+    <pointer-type-def type-id='type-id-31' size-in-bits='64' id='type-id-167'/>
+    <pointer-type-def type-id='type-id-22' size-in-bits='64' id='type-id-168'/>
+    <pointer-type-def type-id='type-id-169' size-in-bits='64' id='type-id-38'/>
+    <pointer-type-def type-id='type-id-170' size-in-bits='64' id='type-id-62'/>
+    <pointer-type-def type-id='type-id-171' size-in-bits='64' id='type-id-73'/>
+    <pointer-type-def type-id='type-id-172' size-in-bits='64' id='type-id-69'/>
+    <pointer-type-def type-id='type-id-173' size-in-bits='64' id='type-id-60'/>
+    <pointer-type-def type-id='type-id-174' size-in-bits='64' id='type-id-75'/>
+    <pointer-type-def type-id='type-id-175' size-in-bits='64' id='type-id-77'/>
+    <pointer-type-def type-id='type-id-176' size-in-bits='64' id='type-id-91'/>
+    <pointer-type-def type-id='type-id-177' size-in-bits='64' id='type-id-94'/>
+    <pointer-type-def type-id='type-id-178' size-in-bits='64' id='type-id-179'/>
+    <pointer-type-def type-id='type-id-180' size-in-bits='64' id='type-id-33'/>
+    <pointer-type-def type-id='type-id-181' size-in-bits='64' id='type-id-79'/>
+    <pointer-type-def type-id='type-id-182' size-in-bits='64' id='type-id-32'/>
+    <class-decl name='bufferevent' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-108'/>
+    <class-decl name='event_base' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-145'/>
+    <type-decl name='variadic parameter type' id='type-id-183'/>
+    <type-decl name='void' id='type-id-182'/>
     <function-decl name='dkv_abi' mangled-name='dkv_abi' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='dkv_abi'>
-      <parameter type-id='type-id-117' name='plugin'/>
+      <parameter type-id='type-id-118' name='plugin'/>
       <parameter type-id='type-id-10' name='numbers'/>
       <parameter type-id='type-id-17' name='status'/>
       <parameter type-id='type-id-15' name='kind'/>
@@ -647,184 +653,190 @@
       <parameter type-id='type-id-16' name='role'/>
       <return type-id='type-id-18'/>
     </function-decl>
-    <function-type size-in-bits='64' id='type-id-106'>
+    <function-type size-in-bits='64' id='type-id-107'>
       <parameter type-id='type-id-32'/>
       <return type-id='type-id-1'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-111'>
+    <function-type size-in-bits='64' id='type-id-112'>
       <parameter type-id='type-id-52'/>
       <return type-id='type-id-41'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-145'>
-      <parameter type-id='type-id-120'/>
-      <parameter type-id='type-id-140'/>
-      <parameter type-id='type-id-125'/>
-      <return type-id='type-id-18'/>
-    </function-type>
     <function-type size-in-bits='64' id='type-id-146'>
-      <parameter type-id='type-id-122'/>
-      <parameter type-id='type-id-143'/>
-      <parameter type-id='type-id-125'/>
+      <parameter type-id='type-id-121'/>
+      <parameter type-id='type-id-141'/>
+      <parameter type-id='type-id-126'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-147'>
-      <parameter type-id='type-id-130'/>
-      <parameter type-id='type-id-29'/>
-      <parameter type-id='type-id-29'/>
+      <parameter type-id='type-id-123'/>
+      <parameter type-id='type-id-144'/>
+      <parameter type-id='type-id-126'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-148'>
       <parameter type-id='type-id-131'/>
-      <parameter type-id='type-id-126'/>
+      <parameter type-id='type-id-29'/>
+      <parameter type-id='type-id-29'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-149'>
-      <parameter type-id='type-id-131'/>
-      <parameter type-id='type-id-136'/>
+      <parameter type-id='type-id-132'/>
+      <parameter type-id='type-id-127'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-150'>
-      <parameter type-id='type-id-131'/>
-      <parameter type-id='type-id-141'/>
+      <parameter type-id='type-id-132'/>
+      <parameter type-id='type-id-137'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-151'>
-      <parameter type-id='type-id-133'/>
-      <parameter type-id='type-id-128'/>
+      <parameter type-id='type-id-132'/>
+      <parameter type-id='type-id-142'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-152'>
-      <parameter type-id='type-id-133'/>
-      <parameter type-id='type-id-135'/>
+      <parameter type-id='type-id-134'/>
+      <parameter type-id='type-id-129'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-153'>
-      <parameter type-id='type-id-137'/>
-      <parameter type-id='type-id-139'/>
+      <parameter type-id='type-id-134'/>
+      <parameter type-id='type-id-136'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-154'>
-      <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-124'/>
+      <parameter type-id='type-id-138'/>
+      <parameter type-id='type-id-140'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-155'>
       <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-127'/>
+      <parameter type-id='type-id-125'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-156'>
       <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-138'/>
+      <parameter type-id='type-id-128'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-157'>
       <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-83'/>
-      <parameter type-id='type-id-132'/>
-      <parameter type-id='type-id-125'/>
+      <parameter type-id='type-id-139'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-158'>
       <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-22'/>
-      <parameter type-id='type-id-134'/>
+      <parameter type-id='type-id-84'/>
+      <parameter type-id='type-id-133'/>
+      <parameter type-id='type-id-126'/>
       <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-164'>
-      <parameter type-id='type-id-142'/>
-      <return type-id='type-id-42'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-159'>
-      <parameter type-id='type-id-142'/>
-      <parameter type-id='type-id-108'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-160'>
-      <parameter type-id='type-id-142'/>
-      <parameter type-id='type-id-108'/>
-      <parameter type-id='type-id-129'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-161'>
-      <parameter type-id='type-id-142'/>
-      <parameter type-id='type-id-122'/>
-      <parameter type-id='type-id-125'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-162'>
-      <parameter type-id='type-id-142'/>
-      <parameter type-id='type-id-83'/>
-      <parameter type-id='type-id-18'/>
-      <parameter type-id='type-id-18'/>
-      <parameter type-id='type-id-41'/>
-      <parameter type-id='type-id-109'/>
-      <parameter type-id='type-id-125'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-163'>
-      <parameter type-id='type-id-32'/>
-      <parameter type-id='type-id-125'/>
+      <parameter type-id='type-id-52'/>
+      <parameter type-id='type-id-22'/>
+      <parameter type-id='type-id-135'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-165'>
+      <parameter type-id='type-id-143'/>
+      <return type-id='type-id-42'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-160'>
+      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-109'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-161'>
+      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-109'/>
+      <parameter type-id='type-id-130'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-162'>
+      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-123'/>
+      <parameter type-id='type-id-126'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-163'>
+      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-84'/>
+      <parameter type-id='type-id-18'/>
+      <parameter type-id='type-id-18'/>
+      <parameter type-id='type-id-41'/>
+      <parameter type-id='type-id-110'/>
+      <parameter type-id='type-id-126'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-164'>
+      <parameter type-id='type-id-32'/>
+      <parameter type-id='type-id-126'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-166'>
       <parameter type-id='type-id-32'/>
       <return type-id='type-id-22'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-166'>
-      <parameter type-id='type-id-128'/>
-      <parameter type-id='type-id-18'/>
-      <return type-id='type-id-178'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-167'>
-      <parameter type-id='type-id-131'/>
-      <return type-id='type-id-178'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-168'>
-      <parameter type-id='type-id-133'/>
-      <return type-id='type-id-178'/>
-    </function-type>
     <function-type size-in-bits='64' id='type-id-169'>
-      <parameter type-id='type-id-137'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-129'/>
+      <parameter type-id='type-id-18'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-170'>
-      <parameter type-id='type-id-52'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-132'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-171'>
-      <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-125'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-134'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-172'>
-      <parameter type-id='type-id-52'/>
-      <parameter type-id='type-id-176'/>
-      <parameter type-id='type-id-32'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-138'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-173'>
-      <parameter type-id='type-id-142'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-52'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-174'>
-      <parameter type-id='type-id-142'/>
-      <parameter type-id='type-id-108'/>
-      <parameter type-id='type-id-125'/>
-      <return type-id='type-id-178'/>
+      <parameter type-id='type-id-52'/>
+      <parameter type-id='type-id-126'/>
+      <return type-id='type-id-182'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-175'>
+      <parameter type-id='type-id-52'/>
+      <parameter type-id='type-id-179'/>
+      <parameter type-id='type-id-32'/>
+      <return type-id='type-id-182'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-176'>
+      <parameter type-id='type-id-143'/>
+      <return type-id='type-id-182'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-177'>
+      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-109'/>
+      <parameter type-id='type-id-126'/>
+      <return type-id='type-id-182'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-178'>
       <parameter type-id='type-id-32'/>
       <parameter type-id='type-id-41'/>
       <parameter type-id='type-id-22'/>
-      <return type-id='type-id-178'/>
+      <return type-id='type-id-182'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-177'>
+    <function-type size-in-bits='64' id='type-id-180'>
       <parameter type-id='type-id-32'/>
       <parameter type-id='type-id-18'/>
       <parameter type-id='type-id-41'/>
       <parameter is-variadic='yes'/>
-      <return type-id='type-id-178'/>
+      <return type-id='type-id-182'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-181'>
+      <parameter type-id='type-id-32'/>
+      <parameter type-id='type-id-167'/>
+      <parameter type-id='type-id-168'/>
+      <return type-id='type-id-182'/>
     </function-type>
   </abi-instr>
 </abi-corpus>
