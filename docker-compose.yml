@@ -1,29 +1,6 @@
-# Four nodes on one machine: docker compose up --build, then
-#   curl -X PUT --data world http://127.0.0.1:8501/kv/hello
-#   curl http://127.0.0.1:8502/kv/hello
-# Four voters need three for a quorum, so one of them may be lost, as with three.
-#
-# A fifth node, on port 8505, which joins by itself:
-#   docker compose --profile n5 up -d
-# Any number of nodes, without TLS and without ports of their own:
-#   docker compose --profile more up -d --scale more=2
-# One that is taken away for good is removed from the cluster: docs/operations.md, "Members".
-#
-# With the data in Redis, in a server that all four share:
-#   export DKV_STORAGE_PLUGIN=redis DKV_STORAGE_REDIS_SERVER=redis:6379
-#   docker compose --profile redis up --build
-# Nodes that have data already are changed one after another: docs/storage.md.
-#
-# With TLS, for nodes and clients; the service certs makes the certificates:
-#   export DKV_TRANSPORT_PLUGIN=tls
-#   docker compose --profile tls up --build
-#   docker compose exec -T n1 cat /etc/dkv/ca.pem > ca.pem
-#   curl --cacert ca.pem -X PUT --data world https://127.0.0.1:8501/kv/hello
-# A node that is there before its certificate ends, and is started again. Later starts need no variable, until
-# "down -v" deletes the volumes. Keep the profile: certs makes new certificates before the old ones expire.
-# The fifth node has a certificate too:
-#   docker compose --profile tls --profile n5 up -d
-# The service more has none. For a sixth node, add an n6 wherever this file has n5, with another port.
+# Four dkv nodes on one machine, with clients on 127.0.0.1:8501 to 8504:
+#   docker compose up -d --build
+# docs/containers.md describes the profiles n5, more, tls and redis.
 
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
@@ -37,15 +14,13 @@ x-dkv: &dkv
 x-environment: &environment
   DKV_CLUSTER_PEERS: "n1=n1-peer:8300, n2=n2-peer:8300, n3=n3-peer:8300, n4=n4-peer:8300"
   DKV_STORAGE_PLUGIN: "${DKV_STORAGE_PLUGIN:-lmdb}"
-  DKV_STORAGE_REDIS_SERVER: # as it is set outside, if it is
+  DKV_STORAGE_REDIS_SERVER: # passed through if set
   DKV_TRANSPORT_PLUGIN: # likewise
-  # All of the container's addresses, for the one on the inner network can change when a container is
-  # taken off it and back. The others' traffic goes over the inner network, which their names are of;
-  # the port is published nowhere, but who is on the clients' network reaches it: put nobody else there.
+  # A container that is reconnected to a network can get a new address, so listen on all of them.
   DKV_PEER_LISTEN: "0.0.0.0:8300"
-  # Who is on the inner network may join, and so may a node that lost its volume.
+  # Any container on the network peers may join, including a node that lost its volume.
   DKV_CLUSTER_AUTO_JOIN: "yes"
-  # Without TLS the nodes need not prove who they are. With it they do, and this changes nothing.
+  # Allows peers without authentication. It has no effect with TLS.
   DKV_PEER_INSECURE: "yes"
 
 services:
@@ -98,7 +73,7 @@ services:
       peers:
         aliases: [n4-peer]
 
-  # It is not among the first members, so it says where the others reach it.
+  # Not in cluster.peers, so it advertises its own address.
   n5:
     <<: *dkv
     profiles: [n5]
@@ -114,16 +89,15 @@ services:
       peers:
         aliases: [n5-peer]
 
-  # Any number of them. Each has the name of its container, which its volume remembers, and by which the others
-  # find it. It must mean the inner network, so they are on no other.
-  # They cannot use TLS. All copies of a service get the same files, so each could speak as any other.
+  # Each replica takes its container's host name as node name and address. That name must resolve
+  # to the network peers, so they are on no other. They cannot use TLS: all would share one key.
   more:
     <<: *dkv
     profiles: [more]
     environment: *environment
     networks: [peers]
 
-  # It keeps nothing on disk: the nodes have the data in their logs and snapshots, and fill it again.
+  # No persistence: the nodes refill it from their snapshots and logs.
   redis:
     image: "redis:7"
     profiles: [redis]
@@ -133,8 +107,8 @@ services:
     security_opt: ["no-new-privileges:true"]
     networks: [peers]
 
-  # Makes a CA and the certificates, and new ones 30 days before they expire. A node gets its own key, and
-  # nothing but this service sees that of the CA.
+  # Creates a CA and certificates, and renews them 30 days before they expire. Each node gets only
+  # its own key, and no node gets the CA's.
   certs:
     <<: *dkv
     profiles: [tls]
@@ -146,7 +120,7 @@ services:
       DKV_TRANSPORT_PLUGIN:
     volumes: ["ca:/ca", "n1-tls:/nodes/n1", "n2-tls:/nodes/n2", "n3-tls:/nodes/n3", "n4-tls:/nodes/n4",
               "n5-tls:/nodes/n5"]
-    tmpfs: [/var/lib/dkv] # or it gets a volume without a name
+    tmpfs: [/var/lib/dkv] # avoids an anonymous volume
     entrypoint: ["sh", "-ec"]
     command:
       - |
@@ -177,10 +151,10 @@ volumes:
   ca: {}
 
 networks:
-  # The nodes talk to each other here, and here only: their peer names exist on no other network.
+  # Peer traffic: the names in cluster.peers resolve only here.
   peers:
     internal: true
-  # A published port needs a network with a way out; its containers can't reach one another.
+  # Published ports need a network that is not internal. Its containers cannot reach each other.
   clients:
     driver_opts:
       com.docker.network.bridge.enable_icc: "false"

@@ -1,4 +1,5 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-plugin-check.1
+EXTRA_DIST += docs/containers.md docs/glossary.md docs/log-events.md
 EXTRA_DIST += \
     docs/architecture.md docs/formats.md docs/http.md docs/rest.md docs/benchmarks.md docs/plugin-guide.md \
     docs/guarantees.md docs/operations.md docs/security.md docs/storage.md docs/testing.md \
