@@ -11,7 +11,7 @@ usage() {
     cat <<'TEXT'
 usage: tests/bench/backends.sh [--rounds N] [--seconds S] [--keys N] [PLUGIN...]
 
-Prints the table of docs/storage.md, for this machine: medians over the rounds. Three nodes serve 64
+Prints the table of docs/benchmarks.md, for this machine: medians over the rounds. Three nodes serve 64
 connections over HTTP on loopback, and storage_bench calls each plugin in its own process.
 
   --rounds N    3

@@ -4,7 +4,7 @@
  *
  * The first row is the policy of the cache plugin, its own code; the others are in cache_rivals.c.  All
  * keys cost the same, and there is room for 5 % of them.  Each trace has 4 reads for each key (1000000),
- * of which the first quarter only fills the cache.  The table is in the README of the plugin. */
+ * of which the first quarter only fills the cache.  The table is in docs/benchmarks.md. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
