@@ -16,8 +16,8 @@ EXTRA_DIST += \
     docs/decisions/0011-failed-snapshots.md \
     docs/decisions/0012-segments-stand-alone.md \
     docs/decisions/0013-messages-wait-inside.md \
-    docs/decisions/0014-http-limits.md docs/decisions/0015-storage-numbers.md \
-    docs/decisions/0016-repair-of-copies.md docs/decisions/0017-compose-peers.md \
+    docs/decisions/0014-http-limits.md \
+    docs/decisions/0016-repair-of-copies.md \
     docs/decisions/0018-heartbeats-first.md docs/decisions/0019-limits-of-the-cluster.md \
     docs/decisions/0020-names-and-browsers.md docs/decisions/0021-short-segments.md \
     docs/decisions/0022-peers-on-all-addresses.md \

@@ -86,16 +86,16 @@ grep -E '^(core|include)/.*\.h$' "$scratch/c" | xargs -r awk '
     END { check() }' >>"$findings"
 lint_result "header guards are named after their files"
 
-number=0
+# Code cites decisions by number, so the others keep theirs when one is deleted.
+previous=
 for file in docs/decisions/*.md; do
     [ -e "$file" ] || continue
-    number=$((number + 1))
-    case $file in
-    docs/decisions/"$(printf '%04d' "$number")"-*) ;;
-    *) echo "$file is decision $number" ;;
-    esac
-    grep -q "^# $(printf '%04d' "$number"): " "$file" || echo "$file has another number in its title"
+    number=${file##*/}
+    number=${number%%-*}
+    [ "$number" != "$previous" ] || echo "two decisions have the number $number"
+    previous=$number
+    grep -q "^# $number: " "$file" || echo "$file has another number in its title"
     grep -qF "$file" docs/Makefile.inc || echo "$file is not in docs/Makefile.inc, and so not in a release"
 done >>"$findings"
-lint_result "decisions are numbered without a gap, and released"
+lint_result "decisions have distinct numbers, and are released"
 lint_done

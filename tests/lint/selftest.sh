@@ -87,9 +87,10 @@ catches check_style.sh "a path of a workplace"
 sed 's/RAFT_GOOD_H/GOOD_H/' "$tree/core/raft/good.h" >"$tree/core/raft/other.h"
 catches check_style.sh "a wrong header guard"
 mkdir -p "$tree/docs/decisions"
-echo '    docs/decisions/0002-two.md' >"$tree/docs/Makefile.inc"
+echo '    docs/decisions/0002-two.md docs/decisions/0002-again.md' >"$tree/docs/Makefile.inc"
 echo '# 0002: Two' >"$tree/docs/decisions/0002-two.md"
-catches check_style.sh "a gap between decisions"
+echo '# 0002: Again' >"$tree/docs/decisions/0002-again.md"
+catches check_style.sh "two decisions with one number"
 
 if [ -f "$tree/.clang-format" ]; then
     passes check_format.sh
