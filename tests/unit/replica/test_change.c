@@ -329,6 +329,27 @@ static void test_r_m12_a_learner_that_is_behind_does_not_vote_or_hold_up(void **
     assert_false(named(all, leader, name)->is_learner);
 }
 
+static void test_a_learner_that_is_full_is_not_promoted(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), other = (leader + 1) % 3;
+    const char *name = all->members[other].name;
+    struct client_write w = {0};
+    struct asking a = {0};
+
+    assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, name), DKV_OK);
+    all->nodes[other].refuses_values = true;
+    replicas_write(all, leader, &w, "k", "v");
+    replicas_run(all, T_US);
+    (void)answer(all, leader, &a, MEMBER_PROMOTE, name);
+    assert_equal_states(all);
+    assert_true(named(all, leader, name)->is_learner);
+    all->nodes[other].refuses_values = false;
+    replicas_write(all, leader, &w, "k", "v");
+    replicas_run(all, 4 * T_US);
+    assert_false(named(all, leader, name)->is_learner);
+}
+
 /* It has not heard of its removal, and so it stands for election again and again. */
 static void test_r_m10_a_removed_node_disturbs_nobody(void **state)
 {
@@ -530,6 +551,7 @@ int main(void)
         REPLICAS_TEST(test_who_is_no_member_is_not_replaced, "", replicas_setup),
         REPLICAS_TEST(test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left, "",
                       replicas_setup),
+        REPLICAS_TEST(test_a_learner_that_is_full_is_not_promoted, "", replicas_setup),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
