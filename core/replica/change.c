@@ -135,12 +135,28 @@ int replica__propose_change(struct replica *r, const struct raft_change *changes
     return replica__step(r, &event);
 }
 
+/* This comes before every other obstacle and every wait, because nothing else would help. */
+static int check_versions(const struct replica *r, struct request_members *q)
+{
+    char names[200] = "";
+
+    if (replica__all_know_changes(r))
+        return DKV_OK;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].entry_version == 1)
+            add_name(names, sizeof(names), r->peers[i].member.name, "");
+    }
+    return refuse(q, DKV_ENOTSUP, "version 0.1 of dkvd stops when members change, and runs on %s",
+                  names);
+}
+
 static int propose(struct replica *r, struct request_members *q, const struct raft_change *changes,
                    uint32_t count)
 {
-    int status =
-        q->is_forced ? DKV_OK : replica__check_quorum(r, changes, count, q->why, sizeof(q->why));
+    int status = check_versions(r, q);
 
+    if (status == DKV_OK && !q->is_forced)
+        status = replica__check_quorum(r, changes, count, q->why, sizeof(q->why));
     if (status == DKV_OK)
         status = replica__propose_change(r, changes, count);
     switch (status) {
@@ -159,9 +175,6 @@ static int propose(struct replica *r, struct request_members *q, const struct ra
                       "a cluster has at most %d members, and fewer if their names and addresses "
                       "are very long: remove a member, or use shorter ones",
                       MEMBERS_MAX);
-    case DKV_ENOTSUP:
-        return refuse(q, status,
-                      "a member runs version 0.1 of dkvd, which stops when members change");
     default:
         return status;
     }
@@ -233,6 +246,8 @@ static int let_in(struct replica *r, struct request_members *q, raft_id replaces
     const struct joiner *joiner = replica__joiner(r, q->name);
     struct replica_member m;
 
+    if (check_versions(r, q) != DKV_OK)
+        return DKV_ENOTSUP;
     if (joiner == NULL) {
         q->if_late = refuse(q, DKV_ENOENT, "no node called %s has asked to join", q->name);
         return DKV_PENDING;
