@@ -23,6 +23,7 @@
 enum {
     RETRY_FIRST_MS = 20,
     RETRY_MAX_MS = 1000,     /* a peer that comes back is found within a second */
+    RETRY_JOIN_MS = 400,     /* a request that lets a node in waits until it asks again */
     AHEAD_BYTES = 128 << 10, /* on their way to the socket, before more is added */
     PART_BYTES = 64 << 10,
     ANSWER_BYTES_MAX = 16 << 10
@@ -175,7 +176,7 @@ static void limit_unsent(struct link *link)
 static void on_answer(struct link *link, const struct net_hello_answer *answer)
 {
     if (answer->verdict != NET_WELCOME) {
-        link->retry_ms = RETRY_MAX_MS;
+        link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_MAX_MS;
         link->config.refused(link->config.ctx, link->config.peer_id, answer);
         drop(link, answer->why);
         return;

@@ -243,15 +243,14 @@ static int unknown(struct request_members *q, const char *name)
 
 static int let_in(struct replica *r, struct request_members *q, raft_id replaces)
 {
-    const struct joiner *joiner = replica__joiner(r, q->name);
+    const struct joiner *joiner = NULL;
     struct replica_member m;
+    int status = check_versions(r, q);
 
-    if (check_versions(r, q) != DKV_OK)
-        return DKV_ENOTSUP;
-    if (joiner == NULL) {
-        q->if_late = refuse(q, DKV_ENOENT, "no node called %s has asked to join", q->name);
-        return DKV_PENDING;
-    }
+    if (status == DKV_OK)
+        status = replica__choose_joiner(r, q, &joiner);
+    if (status != DKV_OK)
+        return status;
     m = joiner->member;
     m.stays_learner = q->stays_learner;
     m.replaces = replaces;

@@ -37,6 +37,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
     if (q->head.deadline_us == 0)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
     q->ticket = r->next_query++;
+    q->since_us = r->now_us;
     q->asked = q->transfer_term = q->step_term = 0;
     q->has_begun = q->was_member = false;
     q->if_late = DKV_PENDING;

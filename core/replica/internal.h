@@ -46,7 +46,7 @@ struct replica_peer {
 /* Who asks to be a member. */
 struct joiner {
     struct replica_member member;
-    uint64_t seen_us;
+    uint64_t first_seen_us, seen_us;
     uint64_t again_us; /* until then a change for it may be under way, because of auto_join */
 };
 enum { JOINERS_MAX = 16 };
@@ -401,6 +401,10 @@ void replica__promote(struct replica *r); /* learners that have caught up */
 
 /* joiners.c */
 const struct joiner *replica__joiner(const struct replica *r, const char *name); /* NULL: nobody */
+bool replica__is_asking(const struct replica *r, const struct joiner *joiner);
+/* Whom the request lets in.  Else DKV_PENDING or DKV_EINVAL, and the request says why. */
+int replica__choose_joiner(const struct replica *r, struct request_members *q,
+                           const struct joiner **joiner_out);
 void replica__on_joiner(struct replica *r, const struct blob *payload);
 void replica__expire_joiners(struct replica *r);
 

@@ -4,14 +4,17 @@
  * somebody asks for that, or at once with cluster.auto_join. */
 #include "replica/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 
-enum { FORGET_US = 10 * 1000 * 1000 };
+/* A joiner asks at least once a second. */
+enum { SILENT_US = 2 * 1000 * 1000, FORGET_US = 10 * 1000 * 1000 };
 
 static struct joiner *find(struct replica *r, raft_id id)
 {
@@ -22,6 +25,11 @@ static struct joiner *find(struct replica *r, raft_id id)
     return NULL;
 }
 
+bool replica__is_asking(const struct replica *r, const struct joiner *joiner)
+{
+    return r->now_us < joiner->seen_us + SILENT_US;
+}
+
 /* A node that was emptied while it waited is in the list twice, and only the new one still asks. */
 const struct joiner *replica__joiner(const struct replica *r, const char *name)
 {
@@ -30,11 +38,78 @@ const struct joiner *replica__joiner(const struct replica *r, const char *name)
     for (size_t i = 0; i < r->joiners.count; i++) {
         const struct joiner *joiner = &r->joiners.at[i];
 
-        if (strcmp(joiner->member.name, name) == 0 &&
+        if (strcmp(joiner->member.name, name) == 0 && replica__is_asking(r, joiner) &&
             (found == NULL || joiner->seen_us > found->seen_us))
             found = joiner;
     }
     return found;
+}
+
+/* A request that has the address of one of several joiners means that one. */
+static bool is_meant(const struct replica *r, const struct request_members *q,
+                     const struct joiner *joiner)
+{
+    if (strcmp(joiner->member.name, q->name) != 0 || !replica__is_asking(r, joiner))
+        return false;
+    if (q->peer[0] == '\0' || strcmp(joiner->member.address, q->peer) == 0)
+        return true;
+    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+        if (strcmp(j->member.name, q->name) == 0 && strcmp(j->member.address, q->peer) == 0 &&
+            replica__is_asking(r, j))
+            return false;
+    }
+    return true;
+}
+
+/* A node that was emptied and started again comes back with another id. */
+static bool is_successor(const struct joiner *joiner, const struct joiner *of)
+{
+    return strcmp(joiner->member.address, of->member.address) == 0 &&
+           of->seen_us < joiner->first_seen_us;
+}
+
+/* Another joiner of the name either asks again, and then two nodes run, or falls silent. */
+static int check_rivals(const struct replica *r, struct request_members *q,
+                        const struct joiner *chosen)
+{
+    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+        if (j == chosen || !is_meant(r, q, j) || is_successor(chosen, j) || MUTANT(662))
+            continue;
+        snprintf(q->why, sizeof(q->why),
+                 "two nodes called %s ask to join, from %.100s and from %.100s: stop one, or give "
+                 "it another node.name",
+                 q->name, j->member.address, chosen->member.address);
+        q->if_late = DKV_EINVAL;
+        return j->seen_us >= q->since_us && j->seen_us >= chosen->first_seen_us ? DKV_EINVAL
+                                                                                : DKV_PENDING;
+    }
+    return DKV_OK;
+}
+
+/* Only a node that has asked since the request came is known to run. A dead one would stay an
+ * unreachable learner, and hold the name against the node that follows it. */
+int replica__choose_joiner(const struct replica *r, struct request_members *q,
+                           const struct joiner **joiner_out)
+{
+    const struct joiner *chosen = NULL;
+    bool has_asked = false;
+
+    dkv_assert(r->role == RAFT_LEADER);
+    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+        has_asked = has_asked || strcmp(j->member.name, q->name) == 0;
+        if (is_meant(r, q, j) && (j->seen_us >= q->since_us || MUTANT(661)) &&
+            (chosen == NULL || j->seen_us > chosen->seen_us))
+            chosen = j;
+    }
+    *joiner_out = chosen;
+    if (chosen != NULL)
+        return check_rivals(r, q, chosen);
+    if (has_asked)
+        snprintf(q->why, sizeof(q->why), "node %s has stopped asking to join", q->name);
+    else
+        snprintf(q->why, sizeof(q->why), "no node called %s has asked to join", q->name);
+    q->if_late = DKV_ENOENT;
+    return DKV_PENDING;
 }
 
 static void let_in_done(struct request *request)
@@ -75,6 +150,18 @@ static void tell_leader(struct replica *r, const struct replica_member *who)
     (void)replica__send(r, r->leader, FRAME_JOINER, &r->frame);
 }
 
+/* NULL if the list is full of nodes that still ask. */
+static struct joiner *make_room(struct replica *r)
+{
+    if (r->joiners.count < JOINERS_MAX)
+        return &r->joiners.at[r->joiners.count++];
+    for (size_t i = 0; i < JOINERS_MAX; i++) {
+        if (!replica__is_asking(r, &r->joiners.at[i]))
+            return &r->joiners.at[i];
+    }
+    return NULL;
+}
+
 void replica_wants_to_join(struct replica *replica, const struct replica_member *who)
 {
     struct replica *r = replica;
@@ -88,15 +175,17 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
     if (replica__peer(r, who->id) != NULL)
         return;
     if (joiner == NULL) {
-        if (r->joiners.count == JOINERS_MAX)
+        joiner = make_room(r);
+        if (joiner == NULL)
             return; /* it asks again */
-        joiner = &r->joiners.at[r->joiners.count++];
-        *joiner = (struct joiner){.member = *who};
+        *joiner = (struct joiner){.first_seen_us = r->now_us};
         log_info("raft", "members.asks_to_join", "a node asks to join the cluster",
                  LOG_STR("peer", who->name), LOG_STR("address", who->address),
                  LOG_STR("let_in", r->config.auto_join ? "at once" : "when an operator says so"),
                  LOG_END);
     }
+    /* It may have been restarted with a corrected address. */
+    joiner->member = *who;
     joiner->seen_us = r->now_us;
     r->needs_turn = true;
     if (r->config.auto_join || MUTANT(96))

@@ -183,7 +183,7 @@ enum member_action { /* append-only: on the wire */
  * knows.  It is a learner at first, and votes as soon as it has caught up.
  *
  * Besides what struct request says:
- *   DKV_ENOENT      no member has that name; of a new one: no node of that name has asked to join
+ *   DKV_ENOENT      no member has that name; of a new one: no node of that name asks to join
  *   DKV_EINVAL      it cannot be done, ever or as things are: `why` says the reason
  *   DKV_EPERM       too few voters that can be reached would be left: `why` says who is missing; forced, it is done
  *   DKV_ENOTSUP     a member runs a dkvd that does not know members that change
@@ -201,6 +201,7 @@ struct request_members {
     char why[400]; /* out, with an error: a sentence for people, or "" */
     /* The replica's own. */
     uint64_t ticket;
+    uint64_t since_us;      /* when it came to this node */
     uint64_t asked;         /* the node that was asked to do it; 0: none */
     uint64_t transfer_term; /* LEAD: in which this node has begun to hand over; 0: it has not */
     uint64_t step_term; /* in which this node, as leader, has last taken a step of it; 0: never */

@@ -173,8 +173,8 @@ static void add_joiners(const struct replica *r, struct cluster_view *view)
         const struct replica_member *joiner = &r->joiners.at[i].member;
         struct member_view *m = &view->members[view->members_count];
 
-        if (replica_member(r, joiner->id) != NULL)
-            continue; /* it is one already */
+        if (replica_member(r, joiner->id) != NULL || !replica__is_asking(r, &r->joiners.at[i]))
+            continue;
         view->members_count++;
         copy_text(m->name, sizeof(m->name), joiner->name);
         copy_text(m->peer, sizeof(m->peer), joiner->address);

@@ -17,6 +17,8 @@ struct change {
     uint32_t node;  /* the new one; NODES_MAX: nobody is new */
     uint32_t about; /* who is removed, demoted or promoted */
     uint32_t asked, tries;
+    raft_id dead_id;    /* of the new node before it was emptied; 0: it was not */
+    uint64_t starts_us; /* the new node does not run before */
     bool is_open, is_over;
 };
 
@@ -80,10 +82,11 @@ static void ask(struct world *w, struct change *c)
 
 /* --- who joins --- */
 
-static void want_to_join(struct world *w, uint32_t node)
+static void want_to_join(struct world *w, uint32_t node, raft_id id)
 {
     struct replica_member who = host_member(node);
 
+    who.id = id;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i == node || !reach(w, node, i))
             continue;
@@ -163,13 +166,16 @@ void members_look(struct world *w)
     for (uint32_t i = w->changes_count; i > 0; i--) {
         struct change *c = w->changes[i - 1];
 
+        if (c->dead_id != 0 && is_member(w, (uint32_t)c->dead_id - 1))
+            world_fail(w, c->node, "a node that has stopped asking to join is let in");
         if (!c->is_open && (c->is_over || w->is_healed || c->tries >= TRIES)) {
             free(c);
             w->changes[i - 1] = w->changes[--w->changes_count];
             continue;
         }
-        if (c->node != NODES_MAX && w->nodes[c->node]->members_count == 0)
-            want_to_join(w, c->node);
+        if (c->node != NODES_MAX && w->nodes[c->node]->members_count == 0 &&
+            w->now_us >= c->starts_us)
+            want_to_join(w, c->node, REPLICA_ID(c->node));
         if (!c->is_open)
             ask(w, c);
     }
@@ -217,6 +223,23 @@ static void add_change(struct world *w, enum member_action action, uint32_t abou
     w->members_are_watched = true;
 }
 
+/* The id that it had before belongs to a node that never runs. */
+static void add_emptied(struct world *w, uint64_t away_us)
+{
+    struct change *c;
+    uint32_t dead;
+
+    if (w->changes_count == CHANGES_MAX || w->count + 2 > NODES_MAX)
+        return;
+    dead = make_room(w);
+    w->nodes[dead]->has_left = true;
+    add_change(w, MEMBER_ADD, 0);
+    c = w->changes[w->changes_count - 1];
+    c->dead_id = REPLICA_ID(dead);
+    c->starts_us = w->now_us + away_us;
+    want_to_join(w, c->node, c->dead_id);
+}
+
 /* Also if all that was ever asked for is done. */
 static bool can_do_without(const struct world *w, uint32_t node)
 {
@@ -234,6 +257,8 @@ void members_change(struct world *w, const struct plan_item *item)
 
     if (item->verb == PLAN_ADD && size + w->changes_count < w->plan->settings.nodes_max)
         add_change(w, MEMBER_ADD, 0);
+    if (item->verb == PLAN_ADD_EMPTIED)
+        add_emptied(w, item->for_us);
     for (uint32_t i = 0; i < w->count && item->verb == PLAN_PROMOTE; i++) {
         if (w->nodes[i]->is_demoted && is_member(w, i))
             add_change(w, MEMBER_PROMOTE, i);

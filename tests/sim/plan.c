@@ -53,6 +53,7 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_REPLACE] = "replace",
     [PLAN_DEMOTE] = "demote",
     [PLAN_PROMOTE] = "promote",
+    [PLAN_ADD_EMPTIED] = "add-emptied",
     [PLAN_LEAD] = "lead",
     [PLAN_BURST] = "burst",
 };

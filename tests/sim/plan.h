@@ -75,8 +75,9 @@ enum plan_verb {
     PLAN_REPLACE,       /* node: a new one takes its place */
     PLAN_DEMOTE,        /* node: becomes a learner */
     PLAN_PROMOTE,       /* all learners vote again */
-    PLAN_LEAD,          /* node: takes the lead */
-    PLAN_BURST,         /* for: clients are busy */
+    PLAN_ADD_EMPTIED, /* for: a new node asks to join, is emptied, and asks again after that time */
+    PLAN_LEAD,        /* node: takes the lead */
+    PLAN_BURST,       /* for: clients are busy */
     PLAN_VERBS
 };
 
