@@ -25,6 +25,26 @@ static const char *const content_names[] = {
     [VIEW_CONTENT_LOST] = "rebuilding",
 };
 
+static const char *const health_names[] = {
+    [VIEW_HEALTH_OK] = "ok",
+    [VIEW_HEALTH_STORAGE_AWAY] = "storage_away",
+    [VIEW_HEALTH_DAMAGED] = "damaged",
+    [VIEW_HEALTH_NO_CONTENT] = "no_content",
+    [VIEW_HEALTH_RESTORING] = "restoring",
+    [VIEW_HEALTH_RECOVERING] = "recovering",
+    [VIEW_HEALTH_STARTING] = "starting",
+    [VIEW_HEALTH_DIVERGED] = "diverged",
+    [VIEW_HEALTH_FULL] = "full",
+    [VIEW_HEALTH_STOPPING] = "stopping",
+    [VIEW_HEALTH_OTHER] = "not_ready",
+};
+
+static const char *const access_names[] = {
+    [VIEW_ACCESS_UNKNOWN] = "",
+    [VIEW_ACCESS_OFF] = "off",
+    [VIEW_ACCESS_TOKEN] = "token",
+};
+
 static const char *const digest_names[] = {
     [VIEW_DIGEST_NONE] = "none",
     [VIEW_DIGEST_OK] = "ok",
@@ -158,6 +178,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "digest_check", json_string(digest_names[view.digest_check]));
     json_object_set_new(body, "agreed_index", number(view.agreed_index));
     json_object_set_new(body, "content", json_string(content_names[view.content]));
+    json_object_set_new(body, "state", json_string(health_names[view.health]));
     json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
     json_object_set_new(body, "only_learns", json_boolean(view.only_learns));
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
@@ -173,15 +194,15 @@ void route_node(struct call *call, struct dkv_slice rest)
 
 static const char *member_state(const struct member_view *m)
 {
-    if (m->is_leader || m->is_joining)
+    if (m->is_joining)
         return "ok";
-    if (!m->is_reachable)
+    if (!m->is_reachable && !m->is_leader)
         return "unreachable";
     if (m->is_recovering)
         return "recovering";
     if (m->is_sending_snapshot)
         return "snapshot";
-    return "ok";
+    return health_names[m->report.health];
 }
 
 static const char *member_role(const struct member_view *m)
@@ -209,6 +230,8 @@ static json_t *member(const struct member_view *m)
     json_object_set_new(object, "applied_index", number(m->applied_index));
     json_object_set_new(object, "lag", number(m->lag));
     json_object_set_new(object, "storage", name_or_null(m->storage));
+    json_object_set_new(object, "version", name_or_null(m->report.version));
+    json_object_set_new(object, "access", name_or_null(access_names[m->report.access]));
     return object;
 }
 

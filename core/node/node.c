@@ -160,6 +160,7 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .hold_us = n->is_held ? HOLD_US : 0,
                                  .http_address = s->http.advertise.text,
                                  .storage_name = s->storage.plugin,
+                                 .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
                                  .storage_is_durable = n->store->caps & DKV_CAP_DURABLE,
                                  .storage_is_away = n->is_storage_away,
                                  .storage_explains = n->store->ops->explain != NULL,

@@ -31,6 +31,8 @@ void node__adopt_limits(struct node *n)
     const struct settings *s = latest_settings(n);
     const struct rest_limits rest = node__rest_limits(n);
     const struct replica_limits replica = {.auto_join = s->cluster.auto_join,
+                                           .asks_for_tokens =
+                                               s->access.mode == SETTINGS_ACCESS_TOKEN,
                                            .request_timeout_us = s->http.request_timeout_us,
                                            .slow_request_us = s->log.slow_request_us,
                                            .log_bytes_max = s->snapshot.log_size,

@@ -11,6 +11,7 @@ libdkvcore_a_SOURCES += \
     core/replica/change.c core/replica/change_ask.c \
     core/replica/joiners.c \
     core/replica/members.c \
+    core/replica/node_info.c \
     core/replica/pending.h core/replica/pending.c \
     core/replica/phases.h core/replica/phases.c \
     core/replica/reads.c \

@@ -21,6 +21,7 @@ struct replica_peer {
     char http[MEMBER_ADDRESS_MAX];
     char storage[MEMBER_STORAGE_MAX];
     uint64_t applied_index;
+    struct member_report report;                    /* as it said last */
     uint64_t tokens_revision, tokens_revision_sent; /* what it has said, and what this leader has */
     bool has_space, is_full;                        /* as it said last; neither: it has not yet */
     bool is_exhausted;                              /* so full that it does not even take deletes */
@@ -98,8 +99,9 @@ struct replica {
     struct replica_peer peers[MEMBERS_MAX]; /* this node among them */
     size_t peers_count;
     size_t voters_count;
-    raft_index members_index; /* of the entry that says who they are */
-    bool members_are_joint;   /* a change is half done */
+    raft_index members_index;             /* of the entry that says who they are */
+    bool members_are_joint;               /* a change is half done */
+    struct replica_member removed_leader; /* the last one that left the list while it led */
     struct joiners joiners;
     struct vouched vouched[VOUCHED_MAX];
 
@@ -181,6 +183,7 @@ struct replica {
     struct snapshots *snapshots;
     uint64_t info_sent_us, info_sent_index;
     raft_id info_sent_to;
+    struct member_report info_sent_report;
     uint64_t tokens_revision;
     uint64_t tokens_floor;           /* what an older table has let in is refused */
     raft_index tokens_unknown_index; /* a new leader waits until this is applied; 0: it is */
@@ -415,15 +418,20 @@ void replica__on_vouch(struct replica *r, raft_id from, uint8_t type, const stru
 void replica__ask_cluster(struct replica *r, struct request_cluster *query);
 void replica__on_query(struct replica *r, raft_id from, const struct blob *payload);
 void replica__on_query_answer(struct replica *r, const struct blob *payload);
+void replica__answer_queries(struct replica *r);
+void replica__cancel_queries(struct replica *r);
+void replica__tell_no_leader(struct replica *r);
+void replica__tell_what_recovery_needs(struct replica *r);
+
+/* node_info.c */
+enum view_content replica__content(const struct replica *r);
+enum view_health replica__health(const struct replica *r);
+struct member_report replica__report(const struct replica *r);
 void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload);
 void replica__send_info(struct replica *r);
 bool replica__cannot_judge(const struct replica *r); /* it has no content, or none to be trusted */
 void replica__tell_followers(struct replica *r);     /* whether this leader has content */
 void replica__repeat_info(struct replica *r, raft_id peer);
-void replica__answer_queries(struct replica *r);
-void replica__cancel_queries(struct replica *r);
-void replica__tell_no_leader(struct replica *r);
-void replica__tell_what_recovery_needs(struct replica *r);
 
 /* tokens.c */
 uint64_t replica__tokens_revision_to_tell(const struct replica *r);

@@ -264,6 +264,8 @@ static bool update(struct replica_peer *peer, const struct raft_member *member)
 
 void replica__forget_peer(struct replica *r, struct replica_peer *peer)
 {
+    if (peer->member.id == r->leader)
+        r->removed_leader = peer->member;
     replica__stop_snapshot(r, peer->member.id);
     buf_fini(&peer->results);
 }

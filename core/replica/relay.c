@@ -55,6 +55,35 @@ enum {
     NODE_INFO_HAS_DAMAGE = 16
 };
 
+void relay_report_encode(struct buf *to, const struct member_report *report)
+{
+    buf_add_u8(to, (uint8_t)report->health);
+    buf_add_u8(to, (uint8_t)report->access);
+    buf_add_string(to, report->version);
+}
+
+void relay_report_decode(struct decoder *d, struct member_report *report_out)
+{
+    uint8_t health = decoder_u8(d);
+    uint8_t access = decoder_u8(d);
+
+    *report_out = (struct member_report){
+        .health = health < VIEW_HEALTH_OTHER ? (enum view_health)health : VIEW_HEALTH_OTHER,
+        .access = access <= VIEW_ACCESS_TOKEN ? (enum view_access)access : VIEW_ACCESS_UNKNOWN};
+    (void)decoder_string(d, report_out->version, sizeof(report_out->version));
+}
+
+static enum view_health health_by_flags(const struct relay_node_info *info)
+{
+    if (info->has_damage)
+        return VIEW_HEALTH_DAMAGED;
+    if (info->lacks_content)
+        return VIEW_HEALTH_NO_CONTENT;
+    if (!info->has_space)
+        return VIEW_HEALTH_FULL;
+    return info->is_stuck ? VIEW_HEALTH_STORAGE_AWAY : VIEW_HEALTH_OK;
+}
+
 void relay_node_info_encode(struct buf *to, const struct relay_node_info *info)
 {
     buf_add_u64(to, info->applied_index);
@@ -65,8 +94,8 @@ void relay_node_info_encode(struct buf *to, const struct relay_node_info *info)
                         (info->has_reserve ? (uint32_t)NODE_INFO_HAS_RESERVE : 0) |
                         (info->lacks_content ? (uint32_t)NODE_INFO_LACKS_CONTENT : 0) |
                         (info->has_damage ? (uint32_t)NODE_INFO_HAS_DAMAGE : 0));
-    if (info->tokens_revision != 0)
-        buf_add_u64(to, info->tokens_revision);
+    buf_add_u64(to, info->tokens_revision);
+    relay_report_encode(to, &info->report);
 }
 
 int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_info *info_out)
@@ -85,6 +114,10 @@ int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_in
     info_out->lacks_content = (flags & NODE_INFO_LACKS_CONTENT) != 0;
     info_out->has_damage = (flags & NODE_INFO_HAS_DAMAGE) != 0;
     info_out->tokens_revision = decoder_left(&d) > 0 ? decoder_u64(&d) : 0;
+    if (decoder_left(&d) > 0)
+        relay_report_decode(&d, &info_out->report);
+    else
+        info_out->report = (struct member_report){.health = health_by_flags(info_out)};
     return d.failed ? DKV_EINVAL : DKV_OK;
 }
 

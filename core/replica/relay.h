@@ -46,8 +46,12 @@ struct relay_node_info {
     bool has_damage; /* lacks_content, because what is stored is damaged */
     uint64_t
         tokens_revision; /* of the newest table of tokens that it has; 0: none, or it did not say */
+    struct member_report report; /* before 0.3, its health follows from the flags above */
 };
 
+/* u8 health | u8 access | version; also in the view of the cluster. */
+void relay_report_encode(struct buf *to, const struct member_report *report);
+void relay_report_decode(struct decoder *d, struct member_report *report_out);
 void relay_node_info_encode(struct buf *to, const struct relay_node_info *info);
 int relay_node_info_decode(const uint8_t *data, size_t len, struct relay_node_info *info_out);
 

@@ -495,6 +495,7 @@ void replica_peer_lost(struct replica *replica, raft_id peer)
 void replica_set_limits(struct replica *replica, const struct replica_limits *limits)
 {
     replica->config.auto_join = limits->auto_join;
+    replica->config.asks_for_tokens = limits->asks_for_tokens;
     replica->config.request_timeout_us = limits->request_timeout_us;
     replica->config.slow_request_us = limits->slow_request_us;
     replica->config.log_bytes_max = limits->log_bytes_max;

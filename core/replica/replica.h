@@ -73,6 +73,7 @@ struct replica_config {
     bool auto_join;  /* who asks to join is let in */
     const char *http_address; /* what this node tells the others */
     const char *storage_name;
+    bool asks_for_tokens; /* access.mode, which this node only reports */
     bool storage_is_durable;
     bool storage_is_away; /* it could not be opened yet: this life of the node goes on without it */
     bool storage_explains; /* it is asked from time to time whether it answers */
@@ -181,7 +182,7 @@ uint64_t replica_newest_tokens_revision(const struct replica *replica);
 
 /* What can change while it runs. */
 struct replica_limits {
-    bool auto_join;
+    bool auto_join, asks_for_tokens;
     uint64_t request_timeout_us, slow_request_us;
     uint64_t log_bytes_max, log_keep_bytes, log_catch_up_bytes, snapshot_interval_us;
     uint32_t key_max, value_max;

@@ -17,6 +17,7 @@ struct blob;
 #define MEMBER_NAME_MAX    64
 #define MEMBER_ADDRESS_MAX 262 /* host name, colon, port, NUL */
 #define MEMBER_STORAGE_MAX 32
+#define MEMBER_VERSION_MAX 32
 
 enum request_kind { REQUEST_WRITE, REQUEST_BARRIER, REQUEST_CLUSTER, REQUEST_MEMBERS };
 
@@ -109,6 +110,31 @@ struct storage_check_view {
     uint64_t age_us; /* since it ended */
 };
 
+/* Why a node that runs cannot serve.  Append-only: on the wire. */
+enum view_health {
+    VIEW_HEALTH_OK = 0,
+    VIEW_HEALTH_STORAGE_AWAY = 1,
+    VIEW_HEALTH_DAMAGED = 2,
+    VIEW_HEALTH_NO_CONTENT = 3,
+    VIEW_HEALTH_RESTORING = 4,
+    VIEW_HEALTH_RECOVERING = 5,
+    VIEW_HEALTH_STARTING = 6,
+    VIEW_HEALTH_DIVERGED = 7,
+    VIEW_HEALTH_FULL = 8,
+    VIEW_HEALTH_STOPPING = 9,
+    VIEW_HEALTH_OTHER /* a reason that only a later version knows */
+};
+
+/* Its access.mode.  Append-only: on the wire. */
+enum view_access { VIEW_ACCESS_UNKNOWN = 0, VIEW_ACCESS_OFF = 1, VIEW_ACCESS_TOKEN = 2 };
+
+/* What a member reports of itself. */
+struct member_report {
+    enum view_health health;
+    enum view_access access;
+    char version[MEMBER_VERSION_MAX]; /* "" before 0.3, and until the member has sent it */
+};
+
 struct member_view {
     char name[MEMBER_NAME_MAX];
     char peer[MEMBER_ADDRESS_MAX];
@@ -120,6 +146,7 @@ struct member_view {
     bool is_joining;     /* no member yet: it asks to be one */
     bool stays_learner;  /* it is not promoted when it has caught up */
     uint64_t match_index, applied_index, lag;
+    struct member_report report;
 };
 
 /* This node's own view, consistent in itself: the digest is that of the state at applied_index. */
@@ -136,6 +163,7 @@ struct node_view {
     enum view_digest digest_check;
     uint64_t agreed_index; /* the newest at which another voter had the same digest */
     enum view_content content;
+    enum view_health health;
     struct storage_check_view check;
     bool is_stopping, is_restoring, is_disk_full;
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */

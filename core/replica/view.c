@@ -1,5 +1,4 @@
-/* What this node tells: its own view, the leader's view of all members, and what members say about
- * themselves. */
+/* What this node tells: its own view, and the leader's view of all members. */
 #include "replica/snapshots.h"
 
 #include <stdio.h>
@@ -9,7 +8,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 
-enum { INFO_INTERVAL_US = 100 * 1000, ELECTIONS_LONG = 3 };
+enum { ELECTIONS_LONG = 3 };
 
 static void copy_text(char *to, size_t size, const char *from)
 {
@@ -21,11 +20,18 @@ static void copy_text(char *to, size_t size, const char *from)
     to[len] = '\0';
 }
 
+/* A removed node runs until its removal is committed, and leads until then if it did. */
 static const char *name_of(const struct replica *r, raft_id id)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id == id)
             return r->peers[i].member.name;
+    }
+    if (id == r->removed_leader.id)
+        return r->removed_leader.name;
+    for (size_t i = 0; i < r->config.members_count; i++) {
+        if (r->config.members[i].id == id)
+            return r->config.members[i].name;
     }
     return "";
 }
@@ -58,15 +64,6 @@ bool replica_is_new(const struct replica *replica)
     return status.last == 0 && (status.hard.cut_index == 0 || MUTANT(252));
 }
 
-/* Its empty storage does not mean that the cluster has no keys. */
-static bool is_new_to_cluster(const struct replica *r)
-{
-    const struct replica_member *self =
-        r->state.index == 0 ? replica_member(r, r->config.self) : NULL;
-
-    return r->config.is_joining || (self != NULL && self->is_learner);
-}
-
 static bool only_learns(const struct replica *r)
 {
     const struct replica_member *self = replica_member(r, r->config.self);
@@ -97,9 +94,8 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
-    view_out->content = r->lacks_content || r->is_damaged                      ? VIEW_CONTENT_LOST
-                        : replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
-                                                                               : VIEW_CONTENT_THERE;
+    view_out->content = replica__content(r);
+    view_out->health = replica__health(r);
     view_out->is_stopping = r->is_stopping;
     view_out->is_restoring = r->is_restoring;
     view_out->is_disk_full = replica__is_full(r);
@@ -135,6 +131,7 @@ void replica_members(const struct replica *replica, struct cluster_view *view_ou
         m->is_voter = !peer->member.is_learner;
         m->stays_learner = peer->member.stays_learner;
         m->applied_index = peer->applied_index;
+        m->report = peer->member.id == r->config.self ? replica__report(r) : peer->report;
     }
 }
 
@@ -216,6 +213,9 @@ static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_vi
         buf_add_u64(to, m->applied_index);
         buf_add_u64(to, m->lag);
     }
+    /* Nodes before 0.3 do not read this far. */
+    for (uint32_t i = 0; i < view->members_count; i++)
+        relay_report_encode(to, &view->members[i].report);
 }
 
 static void decode_member(struct decoder *d, struct member_view *m)
@@ -240,7 +240,20 @@ static void decode_member(struct decoder *d, struct member_view *m)
     m->lag = decoder_u64(d);
 }
 
-static bool decode_view(struct decoder *d, struct cluster_view *view_out)
+/* A leader before 0.3 sends no reports, but this node knows its own. */
+static void decode_reports(const struct replica *r, struct decoder *d, struct cluster_view *view)
+{
+    bool has_reports = decoder_left(d) > 0;
+
+    for (struct member_view *m = view->members; m < view->members + view->members_count; m++) {
+        if (has_reports)
+            relay_report_decode(d, &m->report);
+        else if (!m->is_joining && strcmp(m->name, name_of(r, r->config.self)) == 0)
+            m->report = replica__report(r);
+    }
+}
+
+static bool decode_view(const struct replica *r, struct decoder *d, struct cluster_view *view_out)
 {
     memset(view_out, 0, sizeof(*view_out));
     view_out->term = decoder_u64(d);
@@ -251,6 +264,7 @@ static bool decode_view(struct decoder *d, struct cluster_view *view_out)
         return false;
     for (uint32_t i = 0; i < view_out->members_count; i++)
         decode_member(d, &view_out->members[i]);
+    decode_reports(r, d, view_out);
     return !d->failed;
 }
 
@@ -331,126 +345,13 @@ void replica__on_query_answer(struct replica *r, const struct blob *payload)
 
         if (query->ticket != ticket)
             continue;
-        if (decode_view(&d, &query->view)) {
+        if (decode_view(r, &d, &query->view)) {
             memcpy(query->view.cluster_id, r->config.cluster_id, sizeof(query->view.cluster_id));
             complete(query, DKV_OK);
         } else {
             r->frames_refused++;
         }
         return;
-    }
-}
-
-/* --- what members say about themselves --- */
-
-void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload)
-{
-    struct replica_peer *peer = replica__peer(r, from);
-    struct relay_node_info info;
-
-    if (peer == NULL || relay_node_info_decode(payload->bytes, payload->len, &info) != DKV_OK) {
-        r->frames_refused++;
-        return;
-    }
-    peer->applied_index = info.applied_index;
-    peer->has_space = info.has_space;
-    peer->is_full = !info.has_space;
-    peer->is_exhausted = !info.has_reserve;
-    peer->is_stuck = info.is_stuck;
-    peer->lacks_content = info.lacks_content;
-    peer->has_damage = info.has_damage;
-    peer->tokens_revision = info.tokens_revision;
-    memcpy(peer->http, info.http, sizeof(peer->http));
-    memcpy(peer->storage, info.storage, sizeof(peer->storage));
-}
-
-/* What was sent may have been lost with the connection. */
-void replica__repeat_info(struct replica *r, raft_id peer)
-{
-    struct replica_peer *known = replica__peer(r, peer);
-
-    if (known != NULL)
-        known->tokens_revision_sent = 0;
-    if (r->info_sent_to == peer)
-        r->info_sent_to = 0;
-}
-
-bool replica__cannot_judge(const struct replica *r)
-{
-    return r->lacks_content || r->is_restoring || r->is_damaged;
-}
-
-static bool cannot_apply(const struct replica *r)
-{
-    return replica__cannot_judge(r) || replica__is_stuck(r);
-}
-
-/* That the disk is full the leader has to know at once: what it sends until then takes room that is
- * kept for elections. */
-static bool has_news(const struct replica *r)
-{
-    if (r->info_sent_to != r->leader || r->info_sent_space != replica__takes_values(r) ||
-        r->info_sent_reserve == wal_is_exhausted(r->wal) || r->info_sent_stuck != cannot_apply(r))
-        return true;
-    return r->info_sent_index != r->state.index && r->now_us >= r->info_sent_us + INFO_INTERVAL_US;
-}
-
-static struct relay_node_info encode_info(struct replica *r)
-{
-    struct relay_node_info info = {.applied_index = r->state.index,
-                                   .has_space = replica__takes_values(r),
-                                   .has_reserve = !wal_is_exhausted(r->wal),
-                                   .is_stuck = cannot_apply(r),
-                                   .lacks_content = replica__cannot_judge(r),
-                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
-                                   .tokens_revision = replica__tokens_revision_to_tell(r)};
-
-    copy_text(info.http, sizeof(info.http), r->config.http_address);
-    copy_text(info.storage, sizeof(info.storage), r->config.storage_name);
-    buf_reset(&r->frame);
-    relay_node_info_encode(&r->frame, &info);
-    return info;
-}
-
-static void tell_of_tokens(struct replica *r)
-{
-    uint64_t revision = replica__tokens_revision_to_tell(r);
-
-    for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        if (peer->tokens_revision_sent == revision || peer->member.id == r->config.self ||
-            !r->config.ops->is_reachable(r->config.ctx, peer->member.id))
-            continue;
-        (void)encode_info(r);
-        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
-            peer->tokens_revision_sent = revision;
-    }
-}
-
-void replica__send_info(struct replica *r)
-{
-    SCRATCH struct relay_node_info info;
-
-    if (r->role == RAFT_LEADER)
-        tell_of_tokens(r);
-    if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
-        return;
-    info = encode_info(r);
-    if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
-        r->info_sent_us = r->now_us;
-        r->info_sent_index = info.applied_index;
-        r->info_sent_space = info.has_space;
-        r->info_sent_reserve = info.has_reserve;
-        r->info_sent_stuck = info.is_stuck;
-        r->info_sent_to = r->leader;
-    }
-}
-
-void replica__tell_followers(struct replica *r)
-{
-    (void)encode_info(r);
-    for (size_t i = 0; i < r->peers_count && r->role == RAFT_LEADER; i++) {
-        if (r->peers[i].member.id != r->config.self)
-            (void)replica__send(r, r->peers[i].member.id, FRAME_NODE_INFO, &r->frame);
     }
 }
 

@@ -132,6 +132,23 @@ static void test_the_members_are_shown_with_those_who_ask_to_join(void **state)
     assert_says(w, "\"no_leader\"");
 }
 
+static void test_members_are_shown_as_they_report(void **state)
+{
+    struct world *w = *state;
+
+    w->view.members[0].report =
+        (struct member_report){VIEW_HEALTH_NO_CONTENT, VIEW_ACCESS_TOKEN, "9.8.7"};
+    w->view.members[1].report.health = VIEW_HEALTH_STORAGE_AWAY;
+    w->view.members[2].report.health = VIEW_HEALTH_FULL;
+    w->view.members[2].is_reachable = false;
+    assert_int_equal(ask(w, "GET /cluster", NULL), 200);
+    assert_says(w, "\"role\":\"leader\",\"state\":\"no_content\"");
+    assert_says(w, "\"version\":\"9.8.7\",\"access\":\"token\"}");
+    assert_says(w, "\"role\":\"voter\",\"state\":\"storage_away\"");
+    assert_says(w, "\"becomes_voter\":true,\"state\":\"unreachable\"");
+    assert_says(w, "\"version\":null,\"access\":null}");
+}
+
 static void test_each_path_asks_for_its_change(void **state)
 {
     static const struct {
@@ -405,6 +422,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_the_members_are_shown_with_those_who_ask_to_join),
+        WITH(test_members_are_shown_as_they_report),
         WITH(test_each_path_asks_for_its_change),
         WITH(test_what_makes_no_sense_is_refused_before_anybody_is_asked),
         WITH(test_a_body_that_is_too_long_is_refused),

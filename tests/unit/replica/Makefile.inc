@@ -11,6 +11,11 @@ tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c $(repl
 tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_change_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_view
+tests_unit_replica_test_view_SOURCES = tests/unit/replica/test_view.c $(replica_world)
+tests_unit_replica_test_view_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_view_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_snapshots
 tests_unit_replica_test_snapshots_SOURCES = tests/unit/replica/test_snapshots.c $(replica_world)
 tests_unit_replica_test_snapshots_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

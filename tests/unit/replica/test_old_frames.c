@@ -128,6 +128,8 @@ static void test_what_a_member_says_of_itself(void **state)
     assert_int_equal(relay_node_info_decode(old->bytes, old->len, &info), DKV_OK);
     assert_true(info.applied_index == 0x21 && info.has_space && info.has_reserve);
     assert_false(info.lacks_content || info.has_damage || info.is_stuck);
+    assert_true(info.report.health == VIEW_HEALTH_OK && info.report.access == VIEW_ACCESS_UNKNOWN);
+    assert_string_equal(info.report.version, "");
     info.has_reserve = false; /* a flag that is new */
     relay_node_info_encode(&b, &info);
     assert_begins_with(&b, info_bytes);

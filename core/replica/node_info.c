@@ -1,0 +1,177 @@
+/* What members report of themselves: to the leader whether they can serve, and to each other which
+ * tokens they have. */
+#include "replica/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mutant.h"
+
+enum { INFO_INTERVAL_US = 100 * 1000 };
+
+/* Its empty storage does not mean that the cluster has no keys. */
+static bool is_new_to_cluster(const struct replica *r)
+{
+    const struct replica_member *self =
+        r->state.index == 0 ? replica_member(r, r->config.self) : NULL;
+
+    return r->config.is_joining || (self != NULL && self->is_learner);
+}
+
+enum view_content replica__content(const struct replica *r)
+{
+    if (r->lacks_content || r->is_damaged)
+        return VIEW_CONTENT_LOST;
+    return replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
+                                                                : VIEW_CONTENT_THERE;
+}
+
+/* A cause comes before its effects: a node whose storage is away has no content either. */
+enum view_health replica__health(const struct replica *r)
+{
+    if (r->trouble[0] != '\0' || (replica__is_stuck(r) && !r->storage_is_full))
+        return VIEW_HEALTH_STORAGE_AWAY;
+    if (r->differs || r->compare.is_undecided)
+        return VIEW_HEALTH_DIVERGED;
+    if (r->is_restoring)
+        return VIEW_HEALTH_RESTORING;
+    if (r->is_damaged)
+        return VIEW_HEALTH_DAMAGED;
+    if (r->lacks_content)
+        return VIEW_HEALTH_NO_CONTENT;
+    if (r->is_stopping)
+        return VIEW_HEALTH_STOPPING;
+    if (r->is_recovering || wal_holes_count(r->wal) > 0)
+        return VIEW_HEALTH_RECOVERING;
+    if (!replica__takes_values(r))
+        return VIEW_HEALTH_FULL;
+    return replica__content(r) == VIEW_CONTENT_BEHIND ? VIEW_HEALTH_STARTING : VIEW_HEALTH_OK;
+}
+
+static enum view_access access_mode(const struct replica *r)
+{
+    return r->config.asks_for_tokens ? VIEW_ACCESS_TOKEN : VIEW_ACCESS_OFF;
+}
+
+struct member_report replica__report(const struct replica *r)
+{
+    return (struct member_report){
+        .health = replica__health(r), .access = access_mode(r), .version = PACKAGE_VERSION};
+}
+
+void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct replica_peer *peer = replica__peer(r, from);
+    struct relay_node_info info;
+
+    if (peer == NULL || relay_node_info_decode(payload->bytes, payload->len, &info) != DKV_OK) {
+        r->frames_refused++;
+        return;
+    }
+    peer->applied_index = info.applied_index;
+    peer->has_space = info.has_space;
+    peer->is_full = !info.has_space;
+    peer->is_exhausted = !info.has_reserve;
+    peer->is_stuck = info.is_stuck;
+    peer->lacks_content = info.lacks_content;
+    peer->has_damage = info.has_damage;
+    peer->tokens_revision = info.tokens_revision;
+    peer->report = info.report;
+    memcpy(peer->http, info.http, sizeof(peer->http));
+    memcpy(peer->storage, info.storage, sizeof(peer->storage));
+}
+
+/* What was sent may have been lost with the connection. */
+void replica__repeat_info(struct replica *r, raft_id peer)
+{
+    struct replica_peer *known = replica__peer(r, peer);
+
+    if (known != NULL)
+        known->tokens_revision_sent = 0;
+    if (r->info_sent_to == peer)
+        r->info_sent_to = 0;
+}
+
+bool replica__cannot_judge(const struct replica *r)
+{
+    return r->lacks_content || r->is_restoring || r->is_damaged;
+}
+
+static bool cannot_apply(const struct replica *r)
+{
+    return replica__cannot_judge(r) || replica__is_stuck(r);
+}
+
+/* That the disk is full the leader has to know at once: what it sends until then takes room that is
+ * kept for elections. */
+static bool has_news(const struct replica *r)
+{
+    if (r->info_sent_to != r->leader || r->info_sent_space != replica__takes_values(r) ||
+        r->info_sent_reserve == wal_is_exhausted(r->wal) || r->info_sent_stuck != cannot_apply(r))
+        return true;
+    if ((r->info_sent_report.health != replica__health(r) && !MUTANT(663)) ||
+        r->info_sent_report.access != access_mode(r))
+        return true;
+    return r->info_sent_index != r->state.index && r->now_us >= r->info_sent_us + INFO_INTERVAL_US;
+}
+
+static struct relay_node_info encode_info(struct replica *r)
+{
+    struct relay_node_info info = {.applied_index = r->state.index,
+                                   .has_space = replica__takes_values(r),
+                                   .has_reserve = !wal_is_exhausted(r->wal),
+                                   .is_stuck = cannot_apply(r),
+                                   .lacks_content = replica__cannot_judge(r),
+                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
+                                   .tokens_revision = replica__tokens_revision_to_tell(r),
+                                   .report = replica__report(r)};
+
+    snprintf(info.http, sizeof(info.http), "%s", r->config.http_address);
+    snprintf(info.storage, sizeof(info.storage), "%s", r->config.storage_name);
+    buf_reset(&r->frame);
+    relay_node_info_encode(&r->frame, &info);
+    return info;
+}
+
+static void tell_of_tokens(struct replica *r)
+{
+    uint64_t revision = replica__tokens_revision_to_tell(r);
+
+    for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
+        if (peer->tokens_revision_sent == revision || peer->member.id == r->config.self ||
+            !r->config.ops->is_reachable(r->config.ctx, peer->member.id))
+            continue;
+        (void)encode_info(r);
+        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame))
+            peer->tokens_revision_sent = revision;
+    }
+}
+
+void replica__send_info(struct replica *r)
+{
+    SCRATCH struct relay_node_info info;
+
+    if (r->role == RAFT_LEADER)
+        tell_of_tokens(r);
+    if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
+        return;
+    info = encode_info(r);
+    if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
+        r->info_sent_us = r->now_us;
+        r->info_sent_index = info.applied_index;
+        r->info_sent_space = info.has_space;
+        r->info_sent_reserve = info.has_reserve;
+        r->info_sent_stuck = info.is_stuck;
+        r->info_sent_report = info.report;
+        r->info_sent_to = r->leader;
+    }
+}
+
+void replica__tell_followers(struct replica *r)
+{
+    (void)encode_info(r);
+    for (size_t i = 0; i < r->peers_count && r->role == RAFT_LEADER; i++) {
+        if (r->peers[i].member.id != r->config.self)
+            (void)replica__send(r, r->peers[i].member.id, FRAME_NODE_INFO, &r->frame);
+    }
+}
