@@ -360,7 +360,7 @@ static void route_all(struct call *call)
             cluster_ask(call, show_members);
     } else if (method != HTTP_POST) {
         reply_method_not_allowed(call, "GET, HEAD, POST");
-    } else if (is_plain(call, HTTP_POST, nothing)) {
+    } else if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced)) {
         ask_change(call, &wish, fields, read_add);
     }
 }

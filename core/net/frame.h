@@ -40,7 +40,9 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_DIGEST = 21, /* what the sender has at an index; it asks for the same */
                   FRAME_DIGEST_ANSWER = 22,
                   FRAME_VOUCH_WANTED = 25, /* is this node a member? */
-                  FRAME_VOUCH = 26
+                  FRAME_VOUCH = 26,
+                  FRAME_PROBE = 30, /* does the sender answer at this address? */
+                  FRAME_PROBE_ANSWER = 31
 };
 
 struct frame_header {

@@ -27,6 +27,9 @@ struct links {
     struct event *check_names;
     struct peer peers[LINKS_MAX];
     uint32_t count;
+    struct link *probe; /* NULL: none runs */
+    bool probe_is_answered;
+    uint32_t probe_verdict;
 };
 
 static void on_link_note(void *ctx, uint64_t peer_id, const char *text)
@@ -121,31 +124,38 @@ void links_close(struct links **links)
     *links = NULL;
     for (uint32_t i = 0; i < c->count; i++)
         link_free(&c->peers[i].link);
+    link_free(&c->probe);
     event_free(c->check_names);
     inbound_close(&c->inbound);
     free(c);
 }
 
+static struct link_config configure_link(struct links *links, uint64_t peer_id, const char *name,
+                                         const char *address)
+{
+    return (struct link_config){.env = links->config.env,
+                                .base = links->config.base,
+                                .transport = links->config.transport,
+                                .hello = &links->config.hello,
+                                .peer_id = peer_id,
+                                .peer_name = name,
+                                .address = address,
+                                .is_joining = links->config.is_joining,
+                                .queue_bytes_max = links->config.queue_bytes_max,
+                                .connect_timeout_us = links->config.connect_timeout_us,
+                                .ctx = links,
+                                .ready = on_ready,
+                                .lost = on_lost,
+                                .refused = on_refused,
+                                .note = on_link_note};
+}
+
 void links_add(struct links *links, uint64_t peer_id, const char *name, const char *address,
                const char *other_address)
 {
-    struct link_config link = {.env = links->config.env,
-                               .base = links->config.base,
-                               .transport = links->config.transport,
-                               .hello = &links->config.hello,
-                               .peer_id = peer_id,
-                               .peer_name = name,
-                               .address = address,
-                               .other_address = other_address,
-                               .is_joining = links->config.is_joining,
-                               .queue_bytes_max = links->config.queue_bytes_max,
-                               .connect_timeout_us = links->config.connect_timeout_us,
-                               .ctx = links,
-                               .ready = on_ready,
-                               .lost = on_lost,
-                               .refused = on_refused,
-                               .note = on_link_note};
+    struct link_config link = configure_link(links, peer_id, name, address);
 
+    link.other_address = other_address;
     dkv_assert(links->count < LINKS_MAX);
     dkv_assert(find(links, peer_id) == NULL);
     links->peers[links->count++] = (struct peer){.id = peer_id, .link = link_new(&link)};
@@ -239,4 +249,51 @@ void links_flush(struct links *links)
 {
     for (uint32_t i = 0; i < links->count; i++)
         link_flush(links->peers[i].link);
+}
+
+/* --- the probe --- */
+
+static void on_probe_ready(void *ctx, uint64_t peer_id)
+{
+    struct links *links = ctx;
+
+    (void)peer_id;
+    links->probe_is_answered = true;
+    links->probe_verdict = NET_WELCOME;
+}
+
+static void on_probe_refused(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer)
+{
+    struct links *links = ctx;
+
+    on_probe_ready(ctx, peer_id);
+    links->probe_verdict = answer->verdict;
+}
+
+static void on_probe_lost(void *ctx, uint64_t peer_id)
+{
+    (void)ctx;
+    (void)peer_id;
+}
+
+bool links_probe(struct links *links, uint64_t peer_id, const char *name, const char *address,
+                 uint32_t *verdict_out, const char **why_out)
+{
+    if (links->probe == NULL) {
+        struct link_config link = configure_link(links, peer_id, name, address);
+
+        link.ready = on_probe_ready;
+        link.refused = on_probe_refused;
+        link.lost = on_probe_lost;
+        links->probe = link_new(&link);
+        links->probe_is_answered = false;
+    }
+    *verdict_out = links->probe_verdict;
+    *why_out = link_lost(links->probe);
+    return links->probe_is_answered;
+}
+
+void links_end_probe(struct links *links)
+{
+    link_free(&links->probe);
 }

@@ -58,6 +58,11 @@ bool links_is_ready(const struct links *links, uint64_t peer_id);
 /* False if the frame was dropped.  An urgent one may arrive before those that were sent earlier. */
 bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
                 const struct buf *payload, bool is_urgent);
+/* Greets a peer at this address on one more connection, which calls none of the callbacks but `note`.  Asked again
+ * with the same arguments until it is true: a node has answered.  *why_out is as link_lost() gives it. */
+bool links_probe(struct links *links, uint64_t peer_id, const char *name, const char *address,
+                 uint32_t *verdict_out, const char **why_out);
+void links_end_probe(struct links *links);
 /* Closes connections to and from nodes that no longer prove who they are; done by itself three times a minute. */
 void links_check_names(struct links *links);
 /* Once at the end of the loop's turn: at most one write for each peer. */

@@ -14,6 +14,7 @@ libdkvcore_a_SOURCES += \
     core/node/node_access.c \
     core/node/node_backend.c core/node/node_join.c core/node/node_keys.c core/node/node_limits.c core/node/node_loop.c \
     core/node/node_peers.c core/node/node_reload.c core/node/node_storage.c \
+    core/node/node_probe.c \
     core/node/opener.h core/node/opener.c \
     core/node/plugins.h core/node/plugins.c \
     core/node/recover_alone.h core/node/recover_alone.c \

@@ -133,6 +133,8 @@ static void remember(void *ctx, const struct replica_acknowledged *acknowledged)
 
 const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .is_reachable = is_reachable,
+                                              .probe = node__probe,
+                                              .end_probe = node__end_probe,
                                               .apply = post_apply,
                                               .remember = remember,
                                               .storage_damaged = storage_damaged,

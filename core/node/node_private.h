@@ -177,6 +177,10 @@ extern const struct replica_ops node__replica_ops;
 int node__open_peers(struct node *n, struct dkv_error *err);
 void node__follow_members(struct node *n); /* connects to who came, forgets who went */
 
+/* node_probe.c */
+int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);
+void node__end_probe(void *ctx);
+
 /* node_join.c */
 void node__ask_to_join(struct node *n); /* those that the configuration tells of */
 void node__greet_joiner(struct node *n, const struct net_hello *hello,

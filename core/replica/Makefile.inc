@@ -15,7 +15,7 @@ libdkvcore_a_SOURCES += \
     core/replica/pending.h core/replica/pending.c \
     core/replica/phases.h core/replica/phases.c \
     core/replica/reads.c \
-    core/replica/promote.c \
+    core/replica/probe.c core/replica/promote.c \
     core/replica/rebuild.c \
     core/replica/relay.h core/replica/relay.c \
     core/replica/repair.h core/replica/repair.c core/replica/repair_answer.c \

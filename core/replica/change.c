@@ -260,27 +260,52 @@ static int let_in(struct replica *r, struct request_members *q, raft_id replaces
 }
 
 /* Two nodes cannot be reached at one address. */
-static const struct replica_peer *whose_address(const struct replica *r, const char *address)
+static int check_address_is_free(const struct replica *r, struct request_members *q)
 {
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (strcmp(r->peers[i].logged_address, address) == 0)
-            return &r->peers[i];
+    for (const struct replica_peer *p = r->peers; p < r->peers + r->peers_count; p++) {
+        if (q->peer[0] != '\0' && strcmp(p->logged_address, q->peer) == 0 &&
+            strcmp(p->member.name, q->name) != 0)
+            return refuse(q, DKV_EINVAL, "%s is the address of node %s", q->peer, p->member.name);
     }
-    return NULL;
+    return DKV_OK;
+}
+
+/* A member that answers at the address of another one may have it: the two may have swapped. */
+static int check_new_address(struct replica *r, struct request_members *q,
+                             const struct replica_member *m)
+{
+    const char *why;
+    bool is_free;
+    int status = check_versions(r, q);
+
+    if (status != DKV_OK)
+        return status;
+    is_free = check_address_is_free(r, q) == DKV_OK;
+    if ((is_free && (m->is_learner || q->is_forced)) || MUTANT(664))
+        return DKV_OK;
+    status = replica__probe(r, q, m, &why);
+    if (status == DKV_OK || why == NULL) {
+        q->why[0] = '\0';
+        return status;
+    }
+    q->if_late = DKV_EINVAL;
+    if (!is_free)
+        return status;
+    return refuse(q, status,
+                  "node %s does not answer at %.100s (%s); check the address and start the node "
+                  "there first, or add ?force=yes",
+                  m->name, m->address, why);
 }
 
 static int add(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *peer = replica__named(r, q->name);
     const struct joiner *joiner = replica__joiner(r, q->name);
-    const struct replica_peer *other;
     struct replica_member m;
+    int status;
 
-    other = q->peer[0] == '\0' ? NULL : whose_address(r, q->peer);
-    if (other != NULL && strcmp(other->member.name, q->name) != 0)
-        return refuse(q, DKV_EINVAL, "%s is the address of node %s", q->peer, other->member.name);
     if (peer == NULL)
-        return let_in(r, q, 0);
+        return check_address_is_free(r, q) == DKV_OK ? let_in(r, q, 0) : DKV_EINVAL;
     if (joiner != NULL && joiner->member.id != peer->member.id)
         return refuse(q, DKV_EINVAL,
                       "a member is called %s already, and the node that asks to join has other "
@@ -292,10 +317,11 @@ static int add(struct replica *r, struct request_members *q)
     if (q->peer[0] != '\0')
         memcpy(m.address, q->peer, sizeof(m.address));
     m.stays_learner = m.stays_learner || q->stays_learner; /* a new address is no promotion */
-    if (strcmp(m.address, peer->logged_address) == 0 &&
-        m.stays_learner == peer->member.stays_learner)
-        return DKV_OK;
-    return put_new_address(r, q, &m, RAFT_CHANGE_INFO);
+    if (strcmp(m.address, peer->logged_address) == 0)
+        return m.stays_learner == peer->member.stays_learner ? DKV_OK
+                                                             : put(r, q, &m, RAFT_CHANGE_INFO);
+    status = check_new_address(r, q, &m);
+    return status == DKV_OK ? put_new_address(r, q, &m, RAFT_CHANGE_INFO) : status;
 }
 
 /* It votes as soon as it has caught up, promote.c: who asks hears of it if that is soon. */

@@ -25,6 +25,8 @@ static void complete(struct replica *r, struct request_members *q, int status)
 {
     if (status == DKV_OK)
         q->why[0] = '\0';
+    if (r->probe.owner == q)
+        replica__end_probe(r);
     list_remove(&q->head.link);
     r->changes_count--;
     request_answer(&q->head, status);
@@ -230,6 +232,7 @@ void replica__answer_changes(struct replica *r)
 {
     struct list *at = r->changes.next;
 
+    replica__poll_probe(r);
     while (at != &r->changes) {
         struct request_members *q = container_of(at, struct request_members, head.link);
         int status = DKV_PENDING;

@@ -56,6 +56,19 @@ struct joiners {
     size_t count;
 };
 
+/* Whether a member answers at a new address. */
+struct probe {
+    struct replica_member member;        /* with that address; id 0: there is no probe */
+    const struct request_members *owner; /* that waits for it on the leader; or else */
+    raft_id asker;                       /* the leader that wants its own address checked */
+    bool is_calling;                     /* this node, through ops->probe */
+    uint64_t awaited[MEMBERS_MAX];       /* the followers that call instead */
+    uint32_t awaited_count;
+    uint64_t until_us;
+    int status; /* as of ops->probe */
+    char why[160];
+};
+
 /* A member has said that this node is one too. */
 struct vouched {
     raft_id id;
@@ -104,6 +117,7 @@ struct replica {
     struct replica_member removed_leader; /* the last one that left the list while it led */
     struct joiners joiners;
     struct vouched vouched[VOUCHED_MAX];
+    struct probe probe;
 
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -398,6 +412,15 @@ void replica__cancel_changes(struct replica *r);
 void replica__changes_lost(struct replica *r, raft_id peer); /* the connection to it */
 void replica__on_change(struct replica *r, raft_id from, const struct blob *payload);
 void replica__on_change_answer(struct replica *r, raft_id from, const struct blob *payload);
+
+/* probe.c */
+/* Whether the member answers at its address: DKV_OK, DKV_PENDING or DKV_EINVAL.  *why_out is borrowed, and NULL
+ * while the probe of another request runs. */
+int replica__probe(struct replica *r, const struct request_members *owner,
+                   const struct replica_member *member, const char **why_out);
+void replica__end_probe(struct replica *r);
+void replica__poll_probe(struct replica *r); /* in each turn */
+void replica__on_probe(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
 
 /* promote.c */
 void replica__promote(struct replica *r); /* learners that have caught up */

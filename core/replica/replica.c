@@ -466,6 +466,10 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
     case FRAME_VOUCH:
         replica__on_vouch(replica, from, type, payload);
         break;
+    case FRAME_PROBE:
+    case FRAME_PROBE_ANSWER:
+        replica__on_probe(replica, from, type, payload);
+        break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);
         break;

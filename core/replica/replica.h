@@ -18,6 +18,7 @@
 #include "raft/types.h"
 
 struct replica;
+struct replica_member;
 
 /* What a member had on its disk, as it reported to the leader of `term`: its log, up to this entry. */
 struct replica_acknowledged {
@@ -30,6 +31,11 @@ struct replica_ops {
     /* False if the frame was dropped.  Borrows the payload. */
     bool (*send)(void *ctx, raft_id to, enum frame_type type, const struct buf *payload);
     bool (*is_reachable)(void *ctx, raft_id peer);
+    /* Calls a member at its address on a connection of its own, and never waits.  It is asked again as long as it
+     * answers DKV_PENDING; DKV_OK: that member has answered; DKV_EINVAL: it is not there.  Unless DKV_OK, `why`
+     * says what has happened so far.  One probe runs at a time, until end_probe. */
+    int (*probe)(void *ctx, const struct replica_member *member, char *why, size_t size);
+    void (*end_probe)(void *ctx);
     /* To the applier; job->done comes later, on this thread. */
     void (*apply)(void *ctx, struct apply_job *job);
     /* Blocking, at start only: syncs a durable storage.  Answers up to which index it is durable; 0 after an

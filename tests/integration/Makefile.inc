@@ -7,6 +7,8 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/malformed.sh tests/integration/options.sh tests/integration/members.sh \
     tests/integration/alone.sh
 
+dist_check_SCRIPTS += tests/integration/moves.sh
+
 noinst_PROGRAMS += tests/integration/newer_snapshot
 tests_integration_newer_snapshot_SOURCES = tests/integration/newer_snapshot.c
 tests_integration_newer_snapshot_LDADD = $(CORE_LIBS)

@@ -62,6 +62,8 @@ static void on_done(struct request *request)
         is_member(c->world, c->about))
         world_fail(c->world, c->about,
                    "D3-9: its removal is said to be done, and is not committed");
+    if (request->status == DKV_OK && c->request.peer[0] != '\0')
+        world_fail(c->world, c->about, "a voter gets an address where nobody listens");
     world_note(c->world, 0, "members: answered", (uint64_t)-request->status, c->request.action);
 }
 
@@ -199,7 +201,7 @@ static uint32_t make_room(struct world *w)
 
 static void add_change(struct world *w, enum member_action action, uint32_t about)
 {
-    bool is_new = action == MEMBER_ADD || action == MEMBER_REPLACE;
+    bool is_new = (action == MEMBER_ADD && about == NODES_MAX) || action == MEMBER_REPLACE;
     struct change *c;
 
     if (w->changes_count == CHANGES_MAX || (is_new && w->count == NODES_MAX))
@@ -208,6 +210,8 @@ static void add_change(struct world *w, enum member_action action, uint32_t abou
     *c = (struct change){.world = w, .about = about, .node = is_new ? make_room(w) : NODES_MAX};
     c->request.action = action;
     name_of(c->request.name, is_new ? c->node : about);
+    if (action == MEMBER_ADD && !is_new)
+        (void)snprintf(c->request.peer, sizeof(c->request.peer), "127.0.0.1:1");
     if (action == MEMBER_REPLACE) {
         name_of(c->request.old, about);
         w->nodes[c->node]->replaces = 1u << about;
@@ -233,7 +237,7 @@ static void add_emptied(struct world *w, uint64_t away_us)
         return;
     dead = make_room(w);
     w->nodes[dead]->has_left = true;
-    add_change(w, MEMBER_ADD, 0);
+    add_change(w, MEMBER_ADD, NODES_MAX);
     c = w->changes[w->changes_count - 1];
     c->dead_id = REPLICA_ID(dead);
     c->starts_us = w->now_us + away_us;
@@ -256,7 +260,7 @@ void members_change(struct world *w, const struct plan_item *item)
     uint32_t node = item->node - 1, size = (uint32_t)__builtin_popcount(past_members_now(w).all);
 
     if (item->verb == PLAN_ADD && size + w->changes_count < w->plan->settings.nodes_max)
-        add_change(w, MEMBER_ADD, 0);
+        add_change(w, MEMBER_ADD, NODES_MAX);
     if (item->verb == PLAN_ADD_EMPTIED)
         add_emptied(w, item->for_us);
     for (uint32_t i = 0; i < w->count && item->verb == PLAN_PROMOTE; i++) {
@@ -267,6 +271,8 @@ void members_change(struct world *w, const struct plan_item *item)
         return;
     if (item->verb == PLAN_REPLACE)
         add_change(w, MEMBER_REPLACE, node);
+    if (item->verb == PLAN_MISTYPE && (past_members_now(w).voters >> node & 1) != 0)
+        add_change(w, MEMBER_ADD, node);
     if (item->verb == PLAN_LEAD)
         add_change(w, MEMBER_LEAD, node);
     if ((item->verb == PLAN_REMOVE || item->verb == PLAN_DEMOTE) && can_do_without(w, node))

@@ -3,6 +3,7 @@
 #include "replica/internal.h"
 #include "world.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "raft/message.h"
@@ -121,8 +122,34 @@ static void begin_anew(void *ctx)
         node_look_later(n, 1000);
 }
 
+/* The port says who listens there.  Only that node itself reaches it at the host "self". */
+static int probe(void *ctx, const struct replica_member *member, char *why, size_t size)
+{
+    const struct node *n = node_of(ctx);
+    const char *port = strrchr(member->address, ':');
+
+    (void)snprintf(why, size, "connection refused");
+    for (uint32_t i = 0; i < n->world->count && port != NULL; i++) {
+        struct replica_member there = host_member(i);
+
+        if (strcmp(port, strrchr(there.address, ':')) != 0 || !node_is_up(n->world->nodes[i]) ||
+            is_cut(n->world, n->number, i) ||
+            (i != n->number && strncmp(member->address, "self:", strlen("self:")) == 0))
+            continue;
+        return there.id == member->id ? DKV_OK : DKV_EINVAL;
+    }
+    return DKV_PENDING;
+}
+
+static void end_probe(void *ctx)
+{
+    (void)ctx;
+}
+
 const struct replica_ops net_ops = {.send = send_frame,
                                     .is_reachable = is_reachable,
+                                    .probe = probe,
+                                    .end_probe = end_probe,
                                     .apply = host_apply,
                                     .remember = host_remember,
                                     .storage_damaged = storage_damaged,

@@ -54,6 +54,7 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_DEMOTE] = "demote",
     [PLAN_PROMOTE] = "promote",
     [PLAN_ADD_EMPTIED] = "add-emptied",
+    [PLAN_MISTYPE] = "mistype",
     [PLAN_LEAD] = "lead",
     [PLAN_BURST] = "burst",
 };

@@ -76,6 +76,7 @@ enum plan_verb {
     PLAN_DEMOTE,        /* node: becomes a learner */
     PLAN_PROMOTE,       /* all learners vote again */
     PLAN_ADD_EMPTIED, /* for: a new node asks to join, is emptied, and asks again after that time */
+    PLAN_MISTYPE,     /* node: a voter is to get an address where nobody listens */
     PLAN_LEAD,        /* node: takes the lead */
     PLAN_BURST,       /* for: clients are busy */
     PLAN_VERBS
