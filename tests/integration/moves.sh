@@ -56,4 +56,5 @@ cluster_new 1 memory '[cluster]' "peers = n1=$new"
 node_start 1
 wait_for 60 is_ready 1 || give_up "a node alone is ready"
 check "the only member calls itself" wait_for 60 is_moved 1 "localhost:${new#*:}"
+check "it stops" node_stop 1
 finish

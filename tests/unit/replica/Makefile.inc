@@ -7,7 +7,7 @@ tests_unit_replica_test_replica_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/
 tests_unit_replica_test_replica_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_change
-tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c $(replica_world)
+tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c tests/unit/replica/asking.h $(replica_world)
 tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_change_LDADD = $(UNIT_LIBS)
 
@@ -20,6 +20,11 @@ check_PROGRAMS += tests/unit/replica/test_addresses
 tests_unit_replica_test_addresses_SOURCES = tests/unit/replica/test_addresses.c $(replica_world)
 tests_unit_replica_test_addresses_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_addresses_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_joiners
+tests_unit_replica_test_joiners_SOURCES = tests/unit/replica/test_joiners.c tests/unit/replica/asking.h $(replica_world)
+tests_unit_replica_test_joiners_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_joiners_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_snapshots
 tests_unit_replica_test_snapshots_SOURCES = tests/unit/replica/test_snapshots.c $(replica_world)

@@ -7,41 +7,11 @@
 
 #include <cmocka.h>
 
+#include "asking.h"
 #include "base/mem.h"
 #include "kv/command.h"
 #include "replica/internal.h"
 #include "replicas.h"
-
-enum { NEW_ID = 77 }; /* of a node that does not run: to the leader it is away */
-
-struct asking {
-    struct request_members request;
-    unsigned done;
-};
-
-static void answered(struct request *request)
-{
-    container_of(request, struct asking, request.head)->done++;
-}
-
-static void ask(struct replicas *all, uint32_t n, struct asking *a, enum member_action action,
-                const char *name)
-{
-    a->done = 0;
-    a->request.head = (struct request){.kind = REQUEST_MEMBERS, .done = answered};
-    a->request.action = action;
-    snprintf(a->request.name, sizeof(a->request.name), "%s", name);
-    replica_ask(all->nodes[n].replica, &a->request.head);
-}
-
-static int answer(struct replicas *all, uint32_t n, struct asking *a, enum member_action action,
-                  const char *name)
-{
-    ask(all, n, a, action, name);
-    replicas_run(all, TIMEOUT_US + T_US);
-    assert_int_equal(a->done, 1);
-    return a->request.head.status;
-}
 
 static void want_to_join(struct replicas *all, uint32_t n, const char *name)
 {
@@ -51,13 +21,6 @@ static void want_to_join(struct replicas *all, uint32_t n, const char *name)
     snprintf(who.address, sizeof(who.address), "d:4");
     replica_wants_to_join(all->nodes[n].replica, &who);
     replicas_settle(all);
-}
-
-static const struct replica_member *named(const struct replicas *all, uint32_t n, const char *name)
-{
-    const struct replica_peer *peer = replica__named(all->nodes[n].replica, name);
-
-    return peer == NULL ? NULL : &peer->member;
 }
 
 static void test_who_did_not_ask_to_join_is_not_added(void **state)
@@ -395,128 +358,6 @@ static void test_a_stranger_is_believed_while_a_member_knows_it(void **state)
     assert_true(is_believed(all, away, NEW_ID, "n4"));
 }
 
-static void knock(struct replicas *all, uint32_t n, raft_id id, const char *name,
-                  const char *address)
-{
-    struct replica_member who = {.id = id};
-
-    snprintf(who.name, sizeof(who.name), "%s", name);
-    snprintf(who.address, sizeof(who.address), "%s", address);
-    replica_wants_to_join(all->nodes[n].replica, &who);
-    replicas_run(all, T_US / 4);
-}
-
-static void keep_asking(struct replicas *all, uint32_t n, raft_id id, const char *name, int seconds)
-{
-    for (int i = 0; i < 10 * seconds; i++)
-        knock(all, n, id, name, "d:4");
-}
-
-static void test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all), other = (leader + 1) % 3;
-    struct asking a = {0}, b = {0};
-
-    knock(all, leader, NEW_ID, "n4", "d:4");
-    ask(all, other, &a, MEMBER_ADD, "n4");
-    replicas_run(all, T_US);
-    knock(all, other, NEW_ID + 1, "n4", "d:4");
-    assert_true(a.done == 1 && a.request.head.status == DKV_OK);
-    assert_true(named(all, leader, "n4")->id == NEW_ID + 1);
-
-    /* A node at another address may still run, so the request waits until it is silent. */
-    knock(all, leader, NEW_ID + 2, "n5", "e:5");
-    ask(all, leader, &b, MEMBER_ADD, "n5");
-    keep_asking(all, leader, NEW_ID + 3, "n5", 3);
-    assert_true(b.done == 1 && b.request.head.status == DKV_OK);
-    assert_true(named(all, leader, "n5")->id == NEW_ID + 3);
-}
-
-static void test_a_joiner_that_has_died_is_not_let_in(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all), lost = (leader + 1) % 3;
-    struct asking a = {0};
-
-    knock(all, leader, NEW_ID, "n4", "d:4");
-    assert_int_equal(answer(all, leader, &a, MEMBER_ADD, "n4"), DKV_ENOENT);
-    assert_string_equal(a.request.why, "node n4 has stopped asking to join");
-    replicas_kill(all, lost);
-    memcpy(a.request.old, all->members[lost].name, sizeof(a.request.old));
-    knock(all, leader, NEW_ID, a.request.old, "d:4");
-    assert_int_equal(answer(all, leader, &a, MEMBER_REPLACE, all->members[lost].name), DKV_ENOENT);
-    assert_int_equal(all->nodes[leader].replica->peers_count, 3);
-}
-
-static void test_auto_join_skips_a_joiner_that_died_while_another_change_ran(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all), slow = (leader + 1) % 3;
-    struct asking a = {0};
-
-    all->nodes[leader].replica->config.auto_join = true;
-    replicas_run(all, T_US);
-    all->nodes[slow].is_disk_slow = true;
-    ask(all, leader, &a, MEMBER_DEMOTE, all->members[(leader + 2) % 3].name);
-    replicas_settle(all);
-    knock(all, leader, NEW_ID, "n4", "d:4");
-    replicas_run(all, 19 * T_US / 4);
-    all->nodes[slow].is_disk_slow = false;
-    replicas_run(all, TIMEOUT_US);
-    assert_null(named(all, leader, "n4"));
-}
-
-static void test_two_running_joiners_with_one_name_are_told_apart_by_address(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all);
-    struct asking a = {0};
-
-    for (int round = 0; round < 2; round++) {
-        knock(all, leader, NEW_ID, "n4", "d:4");
-        knock(all, leader, NEW_ID + 1, "n4", "e:5");
-        ask(all, leader, &a, MEMBER_ADD, "n4");
-        knock(all, leader, NEW_ID, "n4", "d:4");
-        knock(all, leader, NEW_ID + 1, "n4", "e:5");
-        assert_int_equal(a.done, 1);
-        assert_int_equal(a.request.head.status, round == 0 ? DKV_EINVAL : DKV_OK);
-        assert_true(round == 1 || strstr(a.request.why, "from d:4 and from e:5") != NULL);
-        snprintf(a.request.peer, sizeof(a.request.peer), "e:5");
-    }
-    assert_true(named(all, leader, "n4")->id == NEW_ID + 1);
-}
-
-static void test_a_joiner_gets_the_address_that_it_gave_last(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all);
-    struct asking a = {0};
-
-    knock(all, leader, NEW_ID, "n4", "typo:4");
-    ask(all, leader, &a, MEMBER_ADD, "n4");
-    knock(all, leader, NEW_ID, "n4", "d:4");
-    assert_true(a.done == 1 && a.request.head.status == DKV_OK);
-    assert_string_equal(named(all, leader, "n4")->address, "d:4");
-}
-
-static void test_a_replacement_that_loses_its_data_too_is_replaced(void **state)
-{
-    struct replicas *all = *state;
-    uint32_t leader = replicas_leader(all), lost = (leader + 1) % 3;
-    const char *name = all->members[lost].name;
-
-    all->nodes[leader].replica->config.auto_join = true;
-    replicas_kill(all, lost);
-    keep_asking(all, leader, NEW_ID, name, 1);
-    keep_asking(all, leader, NEW_ID + 1, name, 2);
-    assert_true(named(all, leader, name)->id == NEW_ID); /* it may still be starting */
-    keep_asking(all, leader, NEW_ID + 1, name, 10);
-    assert_null(replica_member(all->nodes[leader].replica, NEW_ID));
-    assert_true(named(all, leader, name)->id == NEW_ID + 1);
-    assert_true(named(all, leader, name)->replaces == REPLICA_ID(lost));
-}
-
 static void test_a_hand_over_outlives_the_leader_it_was_sent_to(void **state)
 {
     struct replicas *all = *state;
@@ -668,21 +509,12 @@ int main(void)
                       replicas_setup),
         REPLICAS_TEST(test_r_m10_a_removed_node_disturbs_nobody, "", replicas_setup),
         REPLICAS_TEST(test_a_stranger_is_believed_while_a_member_knows_it, "", replicas_setup),
-        REPLICAS_TEST(test_of_two_joiners_with_one_name_the_one_that_still_asks_is_let_in, "",
-                      replicas_setup),
-        REPLICAS_TEST(test_a_replacement_that_loses_its_data_too_is_replaced, "", replicas_setup),
         REPLICAS_TEST(test_who_is_no_member_is_not_replaced, "", replicas_setup),
         REPLICAS_TEST(test_a_new_leader_does_not_take_a_wrong_name_for_one_that_has_left, "",
                       replicas_setup),
         REPLICAS_TEST(test_a_learner_that_is_full_is_not_promoted, "", replicas_setup),
         REPLICAS_TEST(test_no_change_is_sent_to_a_leader_of_0_1, "", replicas_setup),
         REPLICAS_TEST(test_a_member_of_0_1_is_named_before_any_other_obstacle, "", replicas_setup),
-        REPLICAS_TEST(test_a_joiner_that_has_died_is_not_let_in, "", replicas_setup),
-        REPLICAS_TEST(test_auto_join_skips_a_joiner_that_died_while_another_change_ran, "",
-                      replicas_setup),
-        REPLICAS_TEST(test_two_running_joiners_with_one_name_are_told_apart_by_address, "",
-                      replicas_setup),
-        REPLICAS_TEST(test_a_joiner_gets_the_address_that_it_gave_last, "", replicas_setup),
     };
 
     return cmocka_run_group_tests_name("replica/change", tests, NULL, NULL);
