@@ -16,6 +16,7 @@ struct transport {
     struct dkv_host host;
     void *options;
     char *name;
+    uint32_t uses;        /* DKV_USE_* */
     char *cluster, *node; /* the configuration may be replaced while the transport lives */
 };
 
@@ -66,6 +67,7 @@ void transport_close(struct transport **transport)
 static struct dkv_transport_args args_of(const struct transport *t, const void *options)
 {
     return (struct dkv_transport_args){.size = sizeof(struct dkv_transport_args),
+                                       .uses = t->uses,
                                        .host = &t->host,
                                        .options = options,
                                        .cluster = t->cluster,
@@ -161,6 +163,21 @@ static void say_nothing(void *ctx, int level, const char *fmt, ...)
     (void)fmt;
 }
 
+static bool is_named(const char *setting, const char *name)
+{
+    return setting != NULL && strcmp(setting, name) == 0;
+}
+
+/* transport.plugin names a section for both uses, but a node without a peer port has no peers. */
+static uint32_t uses_of(const struct settings *s, const char *name)
+{
+    if (!is_named(s->http.transport, name))
+        return is_named(s->peer.transport, name) ? DKV_USE_PEERS : DKV_USE_HTTP | DKV_USE_PEERS;
+    if (is_named(s->peer.transport, name) && s->peer.listen.host != NULL)
+        return DKV_USE_HTTP | DKV_USE_PEERS;
+    return DKV_USE_HTTP;
+}
+
 static int load_and_open(struct conf *conf, const char *name, bool is_check,
                          struct transport **transport_out, struct dkv_error *err)
 {
@@ -169,6 +186,7 @@ static int load_and_open(struct conf *conf, const char *name, bool is_check,
     int status;
 
     t->name = xstrdup(name);
+    t->uses = uses_of(s, name);
     t->cluster = xstrdup(s->cluster.name == NULL ? "" : s->cluster.name);
     t->node = xstrdup(s->node.name == NULL ? "" : s->node.name);
     status = load(conf, t, err);

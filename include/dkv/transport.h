@@ -44,10 +44,14 @@ struct dkv_transport {
     void *reserved[4];
 };
 
+/* What an instance is used for.  The daemon asks wrap() for no other roles. */
+#define DKV_USE_HTTP  (1u << 0) /* DKV_ROLE_HTTP_SERVER and DKV_ROLE_HTTP_CLIENT */
+#define DKV_USE_PEERS (1u << 1) /* DKV_ROLE_PEER_SERVER and DKV_ROLE_PEER_CLIENT */
+
 /* Borrowed during open(); what the pointers lead to lives until close() has returned. */
 struct dkv_transport_args {
     uint32_t size; /* sizeof(struct dkv_transport_args) where the daemon was built */
-    uint32_t reserved;
+    uint32_t uses; /* DKV_USE_*, the same in each reload(); 0 means all, as in ABI 1.0 */
     const struct dkv_host *host;
     const void *options; /* the struct described by dkv_plugin.options */
     const char *cluster; /* cluster.name and node.name, for a proof that belongs to one cluster */
