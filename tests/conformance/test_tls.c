@@ -343,6 +343,32 @@ static void test_the_same_names_do_not_make_a_certificate_our_own(void **state)
     transport->ops->close(transport);
 }
 
+/* Its CA did not issue it for clients, so no token may be bound to its name. */
+static void test_an_https_certificate_passes_on_its_own_port_without_a_name(void **state)
+{
+    struct tls_options options = options_of("dns-server");
+    struct dkv_transport_args args = args_of(&options);
+    const struct dkv_transport_ops *ops = dkv_plugin.ops.transport;
+    struct dkv_transport *transport;
+    struct bufferevent *bev;
+    struct dkv_error err = {0};
+    struct meeting m;
+
+    (void)state;
+    args.uses = DKV_USE_HTTP;
+    options.client_certs = CLIENT_CERTS_REQUIRED;
+    assert_int_equal(ops->open(&args, &transport, &err), DKV_OK);
+    transport->ops = ops;
+    meet(&m, transport, DKV_ROLE_HTTP_SERVER, &(struct stranger){.cert = "dns-server"});
+    assert_true(m.is_connected);
+    assert_int_equal(ops->peer(transport, m.bev, &m.peer), DKV_OK);
+    assert_string_equal(m.peer.name, "");
+    assert_int_equal(ops->wrap(transport, m.base, -1, DKV_ROLE_PEER_CLIENT, "n2", &bev, &err),
+                     DKV_EINVAL);
+    part(&m);
+    ops->close(transport);
+}
+
 static void test_a_server_of_rest_must_have_the_name_of_its_host(void **state)
 {
     struct tls_options options = options_of("n1");
@@ -520,6 +546,7 @@ int main(void)
         cmocka_unit_test(test_a_name_that_is_nearly_right_proves_nothing),
         cmocka_unit_test(test_a_client_of_another_cluster_is_refused),
         cmocka_unit_test(test_the_same_names_do_not_make_a_certificate_our_own),
+        cmocka_unit_test(test_an_https_certificate_passes_on_its_own_port_without_a_name),
         cmocka_unit_test(test_a_server_of_rest_must_have_the_name_of_its_host),
         cmocka_unit_test(test_keys_are_of_the_usual_kinds),
         cmocka_unit_test(test_a_list_that_is_too_old_or_too_new_still_counts),

@@ -22,6 +22,7 @@ endif
 
 if PLUGIN_TRANSPORT_TLS
 dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh \
+    tests/integration/tls_certificates.sh \
     tests/integration/make_certs.sh tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
 noinst_PROGRAMS += tests/integration/impostor

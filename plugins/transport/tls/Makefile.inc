@@ -1,10 +1,12 @@
 tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
     plugins/transport/tls/conn.c plugins/transport/tls/conn.h \
+    plugins/transport/tls/context.c plugins/transport/tls/context.h \
     plugins/transport/tls/explain.c plugins/transport/tls/explain.h \
     plugins/transport/tls/files.c plugins/transport/tls/files.h \
     plugins/transport/tls/hello.c plugins/transport/tls/hello.h \
     plugins/transport/tls/identity.c plugins/transport/tls/identity.h \
     plugins/transport/tls/keyring.c plugins/transport/tls/keyring.h \
+    plugins/transport/tls/own.c plugins/transport/tls/own.h \
     plugins/transport/tls/pace.c plugins/transport/tls/pace.h \
     plugins/transport/tls/pool.c plugins/transport/tls/pool.h \
     plugins/transport/tls/screen.c plugins/transport/tls/screen.h \

@@ -1,5 +1,5 @@
-/* Reads certificates, keys and revocation lists, and says in a sentence what is wrong with a file.  May
- * block, as files do. */
+/* Reads certificates, keys and revocation lists in PEM or DER, and says in a sentence what is wrong
+ * with a file.  PEM blocks of other kinds are skipped.  May block, as files do. */
 #ifndef TLS_FILES_H
 #define TLS_FILES_H
 
@@ -10,10 +10,9 @@
 
 /* `option` is the name of the option that has the path, for the message. */
 
-/* Gives the certificate of the file that comes first; *others_out has those behind it, for the way up to
- * a CA.  Freed with X509_free and sk_X509_pop_free. */
-int files_cert(const char *option, const char *path, X509 **cert_out, STACK_OF(X509) * *others_out,
-               struct dkv_error *err);
+/* Gives all certificates of the file, one at least, in its order.  Freed with sk_X509_pop_free. */
+int files_certs(const char *option, const char *path, STACK_OF(X509) * *certs_out,
+                struct dkv_error *err);
 /* Refuses a file that others than owner and group can read. */
 int files_key(const char *option, const char *path, EVP_PKEY **key_out, struct dkv_error *err);
 /* Adds all certificates of the file to those that are trusted. */

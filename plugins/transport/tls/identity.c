@@ -14,6 +14,7 @@ struct names {
     unsigned all_uris;
     bool is_malformed;
     char first_dns[IDENTITY_NAME_SIZE], common[IDENTITY_NAME_SIZE];
+    bool has_wildcard;
     bool has_wanted; /* one of the DNS names is the one that was asked for */
 };
 
@@ -81,9 +82,13 @@ static void read_dns(struct names *names, const ASN1_STRING *value, const char *
 {
     char name[IDENTITY_NAME_SIZE];
 
-    /* A wildcard names many hosts, so it proves none. */
-    if (!copy_text(value, name, sizeof(name)) || strchr(name, '*') != NULL)
+    if (!copy_text(value, name, sizeof(name)))
         return;
+    /* A wildcard names many hosts, so it proves none. */
+    if (strchr(name, '*') != NULL) {
+        names->has_wildcard = true;
+        return;
+    }
     if (names->first_dns[0] == '\0')
         memcpy(names->first_dns, name, sizeof(name));
     if (wanted != NULL && strcmp(name, wanted) == 0)
@@ -117,7 +122,7 @@ static bool is_usable(const struct names *names, const char *cluster, struct ide
     if (names->uris > 1)
         return refuse(identity, "the certificate has %u dkv:// URIs, and must have one",
                       names->uris);
-    if (names->all_uris > 1)
+    if (names->uris == 1 && names->all_uris > 1)
         return refuse(identity, "the certificate has %u URIs, and may have one", names->all_uris);
     if (names->is_malformed)
         return refuse(identity, "the dkv:// URI of the certificate is not "
@@ -148,12 +153,15 @@ bool identity_of_node(const X509 *cert, const char *cluster, const char *wanted,
     name = names.uris == 1 ? names.name : names.has_wanted ? wanted : names.first_dns;
     if (name[0] == '\0')
         return refuse(identity_out,
-                      "the certificate names no node: it has neither a URI "
-                      "dkv://%.60s/node/NAME nor a DNS name",
-                      cluster);
+                      "the certificate names no node (%s does not count): it needs the URI "
+                      "dkv://%.40s/node/NAME, or node.name as a DNS name",
+                      names.has_wildcard ? "a wildcard" : "a CN or an IP address", cluster);
     if (is_asked && strcmp(name, wanted) != 0)
-        return refuse(identity_out, "the certificate is for \"%.80s\", not for \"%.80s\"", name,
-                      wanted);
+        return refuse(identity_out, "the certificate is for \"%.64s\", not for \"%.64s\"%s", name,
+                      wanted,
+                      names.uris == 1      ? ""
+                      : names.has_wildcard ? "; a wildcard does not count for a node"
+                                           : "; a DNS name must equal node.name");
     (void)snprintf(identity_out->name, sizeof(identity_out->name), "%s", name);
     return true;
 }

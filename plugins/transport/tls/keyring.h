@@ -10,20 +10,23 @@
 struct keyring {
     atomic_uint references;
     char *cluster, *node;
+    uint32_t uses;                /* DKV_USE_*, never 0 */
     struct socket_options socket; /* no file, but of the same moment */
-    SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1 */
+    SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1; NULL if it is not served */
     X509_STORE *nodes, *clients;  /* who signs them, and what was revoked */
     int64_t client_certs;         /* enum client_certs */
     X509 *own;
     STACK_OF(X509) * others; /* between it and the CA */
     EVP_PKEY *key;
+    bool is_signed_by_ca;
     int64_t expires;  /* seconds since 1970: the first certificate from our own up to the CA */
     int64_t crl_next; /* when the revocation list should be replaced, or 0 */
 };
 
-/* Reads the files and checks that this node could prove itself with them.  May block. */
-int keyring_open(const struct tls_options *options, const char *cluster, const char *node,
-                 struct keyring **keyring_out, struct dkv_error *err);
+/* Reads the files and checks that they work for the roles of args->uses.  May block. */
+int keyring_open(const struct dkv_transport_args *args, struct keyring **keyring_out,
+                 struct dkv_error *err);
+bool keyring_serves(const struct keyring *keyring, int role);
 /* Gives one that differs from `old` only by the revocation lists of the options.  They may revoke this node too.
  * May block. */
 int keyring_with_lists(const struct keyring *old, const struct tls_options *options,

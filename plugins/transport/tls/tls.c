@@ -14,6 +14,7 @@
 
 #include "explain.h"
 #include "files.h"
+#include "own.h"
 #include "stream.h"
 #include "verify.h"
 
@@ -138,7 +139,15 @@ static bool is_same(const char *stamp, const char *other)
 static int read_keyring(const struct dkv_transport_args *args, struct keyring **keyring_out,
                         struct dkv_error *err)
 {
-    return keyring_open(args->options, args->cluster, args->node, keyring_out, err);
+    const struct tls_options *options = args->options;
+    int status = keyring_open(args, keyring_out, err);
+
+    if (status == DKV_OK && own_lacks_intermediate(*keyring_out))
+        args->host->log(args->host->ctx, DKV_LOG_WARNING,
+                        "cert = %s lacks the certificate of its issuer; if that is an intermediate "
+                        "CA, append it (fullchain.pem), or clients will refuse this node",
+                        options->cert);
+    return status;
 }
 
 static int tls_open(const struct dkv_transport_args *args, struct dkv_transport **transport_out,
@@ -264,8 +273,11 @@ static int tls_reload(struct dkv_transport *base, const struct dkv_transport_arg
 {
     struct tls_transport *t = transport_of(base);
     struct tls_options options = *(const struct tls_options *)args->options;
-    struct dkv_transport_args in_force = {
-        .options = &options, .cluster = args->cluster, .node = args->node};
+    struct dkv_transport_args in_force = {.uses = t->keyring->uses,
+                                          .host = t->host,
+                                          .options = &options,
+                                          .cluster = args->cluster,
+                                          .node = args->node};
     bool is_new = args->options != t->options;
     int status;
 
@@ -296,6 +308,10 @@ static int tls_wrap(struct dkv_transport *base, struct event_base *loop, evutil_
     if (fd >= 0 && evutil_make_socket_nonblocking(fd) != 0)
         return tls_fail(err, DKV_EINVAL, "socket %d: %s", (int)fd, strerror(errno));
     keyring = keyring_now(t);
+    if (!keyring_serves(keyring, role)) {
+        keyring_unref(keyring);
+        return tls_fail(err, DKV_EINVAL, "this transport was not opened for role %d", role);
+    }
     look_at_the_date(t, keyring);
     conn = conn_new(keyring, t->pool, loop, fd, role, peer_name);
     keyring_unref(keyring);
@@ -364,15 +380,13 @@ static const char *const client_certs_choices[] = {"off", "optional", "required"
     }
 static const struct dkv_option option_table[] = {
     OPTION(cert, DKV_OPTION_STRING, .flags = DKV_OPTION_REQUIRED,
-           .help = "file with the certificate of this node, and of CAs between it and ca (PEM)"),
+           .help = "file with the certificate of this node and its intermediate CAs"),
     OPTION(key, DKV_OPTION_STRING, .flags = DKV_OPTION_REQUIRED,
-           .help = "file with its private key (PEM); only the daemon may read it"),
-    OPTION(ca, DKV_OPTION_STRING, .flags = DKV_OPTION_REQUIRED,
-           .help = "file with the CA that signs nodes (PEM)"),
-    OPTION(crl, DKV_OPTION_STRING,
-           .help = "file with the revocation lists of ca and client_ca (PEM)"),
+           .help = "file with its private key, unencrypted; only the daemon may read it"),
+    OPTION(ca, DKV_OPTION_STRING, .help = "file with the CA that signs nodes; required for peers"),
+    OPTION(crl, DKV_OPTION_STRING, .help = "file with the revocation lists of ca and client_ca"),
     OPTION(client_ca, DKV_OPTION_STRING,
-           .help = "file with the CA that signs clients of the REST API (PEM); default: ca"),
+           .help = "file with the CA that signs clients of the REST API; default: ca"),
     OPTION(client_certs, DKV_OPTION_CHOICE, .choices = client_certs_choices, .fallback = "off",
            .help = "whether clients of the REST API show a certificate; nodes always do"),
     SOCKET_OPTIONS(struct tls_options),

@@ -72,8 +72,9 @@ static void explain_chain(int error, const X509 *cert, int depth, struct identit
         break;
     case X509_V_ERR_INVALID_PURPOSE:
         (void)snprintf(why, size,
-                       "the certificate is not made for this (extendedKeyUsage of a node must have "
-                       "serverAuth and clientAuth, that of a client clientAuth)");
+                       "the certificate%s is not made for this (its extendedKeyUsage needs "
+                       "serverAuth for HTTPS, clientAuth for a client, both for a node%s)",
+                       whose, depth > 0 ? "" : "; its keyUsage digitalSignature");
         break;
     case X509_V_ERR_EE_KEY_TOO_SMALL:
     case X509_V_ERR_CA_KEY_TOO_SMALL:
@@ -190,6 +191,22 @@ bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * o
     return is_good;
 }
 
+bool verify_for_https(X509 *cert, int depth, struct identity *why_out)
+{
+    int error = X509_V_OK;
+
+    if (X509_cmp_current_time(X509_get0_notBefore(cert)) >= 0)
+        error = X509_V_ERR_CERT_NOT_YET_VALID;
+    else if (X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0)
+        error = X509_V_ERR_CERT_HAS_EXPIRED;
+    else if (X509_check_purpose(cert, X509_PURPOSE_SSL_SERVER, depth > 0) <= 0)
+        error = X509_V_ERR_INVALID_PURPOSE;
+    *why_out = (struct identity){.name = ""};
+    if (error != X509_V_OK)
+        explain_chain(error, cert, depth, why_out);
+    return error == X509_V_OK;
+}
+
 static bool is_host(X509 *cert, const char *host)
 {
     return X509_check_host(cert, host, 0, 0, NULL) == 1 || X509_check_ip_asc(cert, host, 0) == 1;
@@ -201,6 +218,28 @@ static bool is_ourselves(const struct keyring *keyring, int role, const X509 *ce
 {
     return (role == DKV_ROLE_HTTP_CLIENT || role == DKV_ROLE_HTTP_SERVER) &&
            signed_is_same(cert, keyring->own);
+}
+
+/* An HTTPS certificate need not be signed by `ca` or be valid for clientAuth.  It then passes without
+ * a client name, so that no token is bound to it. */
+static bool verify_ourselves(const struct keyring *keyring, int role, const char *wanted,
+                             struct identity *identity_out)
+{
+    X509 *own = keyring->own;
+    bool is_trusted = verify_chain(keyring->nodes, X509_PURPOSE_SSL_SERVER, own, keyring->others,
+                                   NULL, identity_out);
+
+    if (!is_trusted &&
+        (keyring->is_signed_by_ca || identity_out->chain_error == X509_V_ERR_CERT_REVOKED))
+        return false;
+    if (!verify_for_https(own, 0, identity_out))
+        return false;
+    if (role == DKV_ROLE_HTTP_CLIENT)
+        (void)snprintf(identity_out->name, sizeof(identity_out->name), "%s",
+                       wanted == NULL ? "" : wanted);
+    else if (is_trusted && (X509_get_extended_key_usage(own) & XKU_SSL_CLIENT) != 0)
+        (void)identity_of_client(own, keyring->cluster, identity_out);
+    return true;
 }
 
 /* A handshake asks for one purpose only.  A node has both, and with DNS names nothing else tells it from a client
@@ -225,7 +264,7 @@ static bool verify_names(const struct keyring *keyring, int role, X509 *cert, co
     if (role == DKV_ROLE_HTTP_SERVER)
         return identity_of_client(cert, keyring->cluster, identity_out);
     *identity_out = (struct identity){.name = ""};
-    if (wanted != NULL && !is_ourselves(keyring, role, cert) && !is_host(cert, wanted)) {
+    if (wanted != NULL && !is_host(cert, wanted)) {
         (void)snprintf(identity_out->why, sizeof(identity_out->why),
                        "the certificate is not for \"%.100s\"", wanted);
         return false;
@@ -247,12 +286,12 @@ bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X
                  const char *wanted, struct identity *identity_out)
 {
     bool is_server = role == DKV_ROLE_PEER_SERVER || role == DKV_ROLE_HTTP_SERVER;
-    bool is_client;
 
     if (cert == NULL)
         return verify_nobody(keyring, role, identity_out);
-    is_client = role == DKV_ROLE_HTTP_SERVER && !is_ourselves(keyring, role, cert);
-    return verify_chain(is_client ? keyring->clients : keyring->nodes,
+    if (is_ourselves(keyring, role, cert))
+        return verify_ourselves(keyring, role, wanted, identity_out);
+    return verify_chain(role == DKV_ROLE_HTTP_SERVER ? keyring->clients : keyring->nodes,
                         is_server ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER, cert, others,
                         NULL, identity_out) &&
            verify_names(keyring, role, cert, wanted, identity_out);

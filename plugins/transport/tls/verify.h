@@ -21,6 +21,10 @@ bool verify_peer(const struct keyring *keyring, int role, X509 *cert, STACK_OF(X
 bool verify_chain(X509_STORE *store, int purpose, X509 *cert, STACK_OF(X509) * others,
                   int64_t *expires_out, struct identity *why_out);
 
+/* Checks the dates and the purpose of one certificate of an HTTPS server's chain, without a trust store.
+ * The leaf has depth 0.  False: as verify_chain(). */
+bool verify_for_https(X509 *cert, int depth, struct identity *why_out);
+
 /* A new empty store with the rules that hold for all of them. */
 X509_STORE *verify_store_new(void);
 
