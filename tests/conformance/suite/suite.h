@@ -19,7 +19,7 @@
 #endif
 
 struct suite_case {
-    unsigned number; /* of the list in the design; the name of a case never changes its number */
+    unsigned number; /* A case keeps its number, because --only selects by it. */
     const char *sentence;
     void (*run)(void);
     uint32_t caps; /* what the store must offer for it to mean anything */
