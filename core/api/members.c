@@ -2,6 +2,7 @@
  * leads it.  The replica decides what is possible (replica/request.h); here it gets its words, and the next step. */
 #include "api/members.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -159,14 +160,16 @@ static void list_peers(const struct call *call, char *to, size_t size)
     free(known);
 }
 
-static bool is_member(const struct call *call, const char *name)
+static bool find_member(const struct call *call, const char *name, struct member_view *member_out)
 {
     struct cluster_view *known = xcalloc(1, sizeof(*known));
     bool is_found = false;
 
     call->api->backend->ops->members(call->api->backend, known);
-    for (uint32_t i = 0; i < known->members_count && !is_found; i++)
-        is_found = strcmp(known->members[i].name, name) == 0;
+    for (uint32_t i = 0; i < known->members_count && !is_found; i++) {
+        *member_out = known->members[i];
+        is_found = strcmp(member_out->name, name) == 0;
+    }
     free(known);
     return is_found;
 }
@@ -174,8 +177,9 @@ static bool is_member(const struct call *call, const char *name)
 /* A new node has to ask first: the next step is on that machine. */
 static void refuse_absent(struct call *call, const struct request_members *request)
 {
-    bool lacks_new_node = request->action == MEMBER_ADD ||
-                          (request->action == MEMBER_REPLACE && is_member(call, request->old));
+    struct member_view old;
+    bool lacks_new_node = request->action == MEMBER_ADD || (request->action == MEMBER_REPLACE &&
+                                                            find_member(call, request->old, &old));
     char why[100], peers[160];
 
     snprintf(why, sizeof(why), "there is no node %s", request->name);
@@ -283,15 +287,48 @@ static bool take_force(struct call *call, bool *is_forced_out)
     return false;
 }
 
+/* Names, addresses and roles never begin or end with white space.  data is NULL if it is no string. */
+static struct dkv_slice trimmed(const json_t *string)
+{
+    const char *text = json_string_value(string);
+    size_t len = json_string_length(string);
+
+    for (; len > 0 && isspace((unsigned char)text[0]); len--)
+        text++;
+    while (len > 0 && isspace((unsigned char)text[len - 1]))
+        len--;
+    return (struct dkv_slice){text, len};
+}
+
+static bool is_text(const json_t *string, const char *text)
+{
+    struct dkv_slice s = trimmed(string);
+
+    return s.data != NULL && s.len == strlen(text) && memcmp(s.data, text, s.len) == 0;
+}
+
+static const char *what_is_wrong_with_name(const json_t *name)
+{
+    if (name == NULL)
+        return "it is missing";
+    if (!json_is_string(name))
+        return "it is not a string";
+    if (strpbrk(json_string_value(name), ":=") != NULL)
+        return "it contains an address";
+    return "it is no name";
+}
+
 static bool take_name(struct call *call, const json_t *body, const char *field,
                       char to[MEMBER_NAME_MAX])
 {
-    if (members_set_name(to, body_text(json_object_get(body, field))))
+    const json_t *name = json_object_get(body, field);
+
+    if (members_set_name(to, trimmed(name)))
         return true;
     reply_problem(call, &problem_bad_body,
-                  "%s: write the name of a node, such as {\"%s\": \"n4\"}; it has 1 to %d letters, "
-                  "digits, dots, dashes or underscores",
-                  field, field, MEMBER_NAME_MAX - 1);
+                  "%s: write the name of a node, such as {\"%s\": \"n4\"}; %s. A name has 1 to %d "
+                  "letters, digits, dots, dashes or underscores",
+                  field, field, what_is_wrong_with_name(name), MEMBER_NAME_MAX - 1);
     return false;
 }
 
@@ -322,36 +359,75 @@ static bool read_peer(struct call *call, const json_t *peer, struct request_memb
                       "peer: write where the other nodes reach it, such as \"10.0.0.4:8300\"");
         return false;
     }
-    wrong = members_set_peer(wish->peer, body_text(peer));
+    wrong = members_set_peer(wish->peer, trimmed(peer));
     if (wrong != NULL)
         reply_problem(call, &problem_bad_body, "peer: \"%.100s\" %s", json_string_value(peer),
                       wrong);
     return wrong == NULL;
 }
 
-static bool read_role(struct call *call, const json_t *role, struct request_members *wish)
+static bool is_leader(const struct call *call, const char *name)
 {
-    const char *text = role == NULL ? "voter" : json_string_value(role);
+    struct node_view node;
 
-    wish->stays_learner = text != NULL && strcmp(text, "learner") == 0;
-    if (wish->stays_learner || (text != NULL && strcmp(text, "voter") == 0))
+    call->api->backend->ops->node_view(call->api->backend, &node);
+    return strcmp(node.leader, name) == 0;
+}
+
+/* Also as GET shows them: a learner that is catching up must not be made to stay one. */
+static bool read_role(struct call *call, const json_t *body, struct request_members *wish)
+{
+    const json_t *role = json_object_get(body, "role"),
+                 *becomes = json_object_get(body, "becomes_voter");
+    bool is_learner = is_text(role, "learner");
+
+    if (role != NULL && !is_learner && !is_text(role, "voter") && !is_text(role, "joining") &&
+        !(is_text(role, "leader") && is_leader(call, wish->name))) {
+        reply_problem(
+            call, &problem_bad_body,
+            "role: write \"voter\" (the default), which votes as soon as it has caught up, "
+            "or \"learner\", which never does%s",
+            is_text(role, "leader") ? "; POST /cluster/leader chooses the leader" : "");
+        return false;
+    }
+    if (becomes != NULL && !json_is_true(becomes) && !(json_is_false(becomes) && is_learner)) {
+        reply_problem(call, &problem_bad_body,
+                      "becomes_voter: write true, or false with the role \"learner\"");
+        return false;
+    }
+    wish->stays_learner = is_learner && !json_is_true(becomes);
+    wish->is_to_vote = (role != NULL || becomes != NULL) && !wish->stays_learner;
+    return true;
+}
+
+/* It is the one read-only field that looks as if it could be changed here. */
+static bool check_http(struct call *call, const json_t *http, const char *name)
+{
+    struct member_view known;
+
+    if (http == NULL || json_is_null(http) ||
+        (find_member(call, name, &known) && (known.http[0] == '\0' || is_text(http, known.http))))
         return true;
     reply_problem(call, &problem_bad_body,
-                  "role: write \"voter\" (the default), which votes as soon as it has caught up, "
-                  "or \"learner\", which never does");
+                  "http: it cannot be set here; set http.advertise on node %s. The address for "
+                  "other nodes is \"peer\"",
+                  name);
     return false;
 }
 
 static bool read_add(struct call *call, const json_t *body, struct request_members *wish)
 {
     return take_name(call, body, "name", wish->name) &&
-           read_peer(call, json_object_get(body, "peer"), wish) &&
-           read_role(call, json_object_get(body, "role"), wish);
+           read_peer(call, json_object_get(body, "peer"), wish) && read_role(call, body, wish) &&
+           check_http(call, json_object_get(body, "http"), wish->name);
 }
 
 static void route_all(struct call *call)
 {
-    static const char *const fields[] = {"name", "peer", "role", NULL};
+    /* All that GET shows of a member, so that a client can send it back. */
+    static const char *const fields[] = {
+        "name",        "peer",          "role", "http",    "becomes_voter", "state",  "only_learns",
+        "match_index", "applied_index", "lag",  "storage", "version",       "access", NULL};
     struct request_members wish = {.action = MEMBER_ADD};
     enum http_method method = call->request->method;
 

@@ -313,6 +313,9 @@ static int add(struct replica *r, struct request_members *q)
                       q->name);
     if (q->stays_learner && !peer->member.is_learner)
         return refuse(q, DKV_EINVAL, "node %s votes; demote it to make it a learner", q->name);
+    if (q->is_to_vote && peer->member.stays_learner)
+        return refuse(q, DKV_EINVAL, "node %s is a learner; promote it to make it a voter",
+                      q->name);
     m = as_logged(peer);
     if (q->peer[0] != '\0')
         memcpy(m.address, q->peer, sizeof(m.address));

@@ -11,7 +11,14 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 
-enum { CHANGES_MAX = 64, FORCED = 1, STAYS_LEARNER = 2, HAS_BEGUN = 4, WAS_MEMBER = 8 };
+enum {
+    CHANGES_MAX = 64,
+    FORCED = 1,
+    STAYS_LEARNER = 2,
+    HAS_BEGUN = 4,
+    WAS_MEMBER = 8,
+    IS_TO_VOTE = 16
+};
 
 /* Asked by another node. */
 struct foreign_change {
@@ -60,7 +67,8 @@ static void ask(struct replica *r, struct request_members *q)
     buf_add_u8(&r->frame, (uint8_t)q->action);
     buf_add_u8(&r->frame,
                (uint8_t)((q->is_forced ? FORCED : 0) | (q->stays_learner ? STAYS_LEARNER : 0) |
-                         (q->has_begun ? HAS_BEGUN : 0) | (q->was_member ? WAS_MEMBER : 0)));
+                         (q->has_begun ? HAS_BEGUN : 0) | (q->was_member ? WAS_MEMBER : 0) |
+                         (q->is_to_vote ? IS_TO_VOTE : 0)));
     buf_add_string(&r->frame, q->name);
     buf_add_string(&r->frame, q->peer);
     buf_add_string(&r->frame, q->old);
@@ -102,6 +110,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     flags = decoder_u8(&d);
     q->is_forced = (flags & FORCED) != 0;
     q->stays_learner = (flags & STAYS_LEARNER) != 0;
+    q->is_to_vote = (flags & IS_TO_VOTE) != 0;
     (void)decoder_string(&d, q->name, sizeof(q->name));
     (void)decoder_string(&d, q->peer, sizeof(q->peer));
     (void)decoder_string(&d, q->old, sizeof(q->old));

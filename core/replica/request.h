@@ -225,6 +225,7 @@ struct request_members {
     char peer[MEMBER_ADDRESS_MAX]; /* ADD: where the others reach it; "": where it says itself */
     char old[MEMBER_NAME_MAX];     /* REPLACE: who leaves when `name` votes; may be the same name */
     bool stays_learner;            /* ADD */
+    bool is_to_vote; /* ADD: the role of a voter was asked for, and is not just the default */
     bool is_forced;
     char why[400]; /* out, with an error: a sentence for people, or "" */
     /* The replica's own. */

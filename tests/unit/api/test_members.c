@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <jansson.h>
 
 #include "ask.h"
 #include "base/mem.h"
@@ -165,6 +166,12 @@ static void test_each_path_asks_for_its_change(void **state)
         {"POST /cluster/members?force=yes",
          "{\"name\":\"n1\",\"peer\":\"a:1\"}",
          {.action = MEMBER_ADD, .name = "n1", .peer = "a:1", .is_forced = true}},
+        {"POST /cluster/members",
+         "{\"name\":\" n4\\n\",\"peer\":\"\\ta:1 \",\"role\":\"learner \"}",
+         {.action = MEMBER_ADD, .name = "n4", .peer = "a:1", .stays_learner = true}},
+        {"POST /cluster/replace",
+         "{\"old\":\"n3 \",\"new\":\" n6\"}",
+         {.action = MEMBER_REPLACE, .name = "n6", .old = "n3"}},
         {"DELETE /cluster/members/n3", NULL, {.action = MEMBER_REMOVE, .name = "n3"}},
         {"DELETE /cluster/members/%6e3?force=yes",
          NULL,
@@ -205,58 +212,67 @@ static void test_each_path_asks_for_its_change(void **state)
     }
 }
 
+static const struct {
+    const char *what, *body;
+    int status;
+    const char *says;
+} bad_requests[] = {
+    {"POST /cluster/members", NULL, 400, "name: write the name of a node, such as"},
+    {"POST /cluster/members", "{\"name\":", 400, "the body is no JSON: line 1, column"},
+    {"POST /cluster/members", "[]", 400, "the body is no JSON object"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"name\":\"n5\"}", 400, "no JSON: line 1"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peers\":\"a:1\"}", 400,
+     "\\\"peers\\\" is not known here; there are name, peer, role"},
+    {"POST /cluster/members", "{\"name\":4}", 400, "name: write"},
+    {"POST /cluster/members", "{\"name\":\"n 4\"}", 400, "name: write"},
+    {"POST /cluster/members", "{\"name\":\"n4\\u0000\"}", 400, "no JSON"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":8300}", 400, "peer: write where"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"10.0.0.4\"}", 400,
+     "peer: \\\"10.0.0.4\\\" has no port; write HOST:PORT"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"8300\"}", 400, "can connect to"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"0.0.0.0:1\"}", 400, "can connect to"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"a:0\"}", 400, "has port 0"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"role\":\"leader\"}", 400, "role: write"},
+    {"POST /cluster/members?force=1", "{\"name\":\"n4\"}", 400, "force takes yes or no"},
+    {"POST /cluster/members", "{\"name\":[\"n4\"]}", 400, "it is not a string"},
+    {"POST /cluster/members", "{\"name\":\"n4=a:1\"}", 400, "it contains an address"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"http://a:1/\"}", 400, "is a URL"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"role\":true}", 400, "role: write"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"becomes_voter\":false}", 400,
+     "becomes_voter: write"},
+    {"POST /cluster/members", "{\"name\":\"n4\",\"role\":\"learner\",\"becomes_voter\":\"true\"}",
+     400, "becomes_voter: write"},
+    {"POST /cluster/leader", "{\"name\":\" \"}", 400, "it is no name"},
+    {"PUT /cluster/members", "{}", 405, "Allow: GET, HEAD, POST\r\n"},
+    {"DELETE /cluster/members/", NULL, 404, "no member has such a name"},
+    {"DELETE /cluster/members/%", NULL, 404, "no member has such a name"},
+    {"DELETE /cluster/members/a%2fpromote", NULL, 404, "no member has such a name"},
+    {"DELETE /cluster/members/n3?force=maybe", NULL, 400, "force takes yes or no"},
+    {"DELETE /cluster/members/n3", "{\"force\":true}", 400, "is not known here; there is none"},
+    {"GET /cluster/members/n3", NULL, 405, "Allow: DELETE\r\n"},
+    {"DELETE /cluster/members/n3/promote", NULL, 405, "Allow: POST\r\n"},
+    {"POST /cluster/members/n3/vote", NULL, 404, "a member has /promote and /demote"},
+    {"POST /cluster/members/n3/promote/", NULL, 404, "\"no_route\""},
+    {"POST /cluster/members/n3/promote?force=yes", NULL, 400, "takes no parameter"},
+    {"POST /cluster/replace", "{\"new\":\"n3\"}", 400, "old: write"},
+    {"POST /cluster/replace", "{\"old\":\"n3\",\"new\":\"\"}", 400, "new: write"},
+    {"GET /cluster/replace", NULL, 405, "Allow: POST\r\n"},
+    {"POST /cluster/leader", "{\"leader\":\"n3\"}", 400, "there is name"},
+    {"POST /cluster/leader", "{\"name\":null}", 400, "name: write"},
+    {"GET /cluster/leader", NULL, 405, "Allow: POST\r\n"},
+};
+
 static void test_what_makes_no_sense_is_refused_before_anybody_is_asked(void **state)
 {
-    static const struct {
-        const char *what, *body;
-        int status;
-        const char *says;
-    } cases[] = {
-        {"POST /cluster/members", NULL, 400, "name: write the name of a node, such as"},
-        {"POST /cluster/members", "{\"name\":", 400, "the body is no JSON: line 1, column"},
-        {"POST /cluster/members", "[]", 400, "the body is no JSON object"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"name\":\"n5\"}", 400, "no JSON: line 1"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peers\":\"a:1\"}", 400,
-         "\\\"peers\\\" is not known here; there are name, peer and role"},
-        {"POST /cluster/members", "{\"name\":4}", 400, "name: write"},
-        {"POST /cluster/members", "{\"name\":\"n 4\"}", 400, "name: write"},
-        {"POST /cluster/members", "{\"name\":\"n4\\u0000\"}", 400, "no JSON"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":8300}", 400, "peer: write where"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"10.0.0.4\"}", 400,
-         "peer: \\\"10.0.0.4\\\" has no port; write HOST:PORT"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"8300\"}", 400, "can connect to"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"0.0.0.0:1\"}", 400,
-         "can connect to"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"peer\":\"a:0\"}", 400, "has port 0"},
-        {"POST /cluster/members", "{\"name\":\"n4\",\"role\":\"leader\"}", 400, "role: write"},
-        {"POST /cluster/members?force=1", "{\"name\":\"n4\"}", 400, "force takes yes or no"},
-        {"PUT /cluster/members", "{}", 405, "Allow: GET, HEAD, POST\r\n"},
-        {"DELETE /cluster/members/", NULL, 404, "no member has such a name"},
-        {"DELETE /cluster/members/%", NULL, 404, "no member has such a name"},
-        {"DELETE /cluster/members/a%2fpromote", NULL, 404, "no member has such a name"},
-        {"DELETE /cluster/members/n3?force=maybe", NULL, 400, "force takes yes or no"},
-        {"DELETE /cluster/members/n3", "{\"force\":true}", 400, "is not known here; there is none"},
-        {"GET /cluster/members/n3", NULL, 405, "Allow: DELETE\r\n"},
-        {"DELETE /cluster/members/n3/promote", NULL, 405, "Allow: POST\r\n"},
-        {"POST /cluster/members/n3/vote", NULL, 404, "a member has /promote and /demote"},
-        {"POST /cluster/members/n3/promote/", NULL, 404, "\"no_route\""},
-        {"POST /cluster/members/n3/promote?force=yes", NULL, 400, "takes no parameter"},
-        {"POST /cluster/replace", "{\"new\":\"n3\"}", 400, "old: write"},
-        {"POST /cluster/replace", "{\"old\":\"n3\",\"new\":\"\"}", 400, "new: write"},
-        {"GET /cluster/replace", NULL, 405, "Allow: POST\r\n"},
-        {"POST /cluster/leader", "{\"leader\":\"n3\"}", 400, "there is name"},
-        {"POST /cluster/leader", "{\"name\":null}", 400, "name: write"},
-        {"GET /cluster/leader", NULL, 405, "Allow: POST\r\n"},
-    };
     struct world *w = *state;
     char what[200];
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        int status = ask(w, cases[i].what, cases[i].body);
+    for (size_t i = 0; i < sizeof(bad_requests) / sizeof(bad_requests[0]); i++) {
+        int status = ask(w, bad_requests[i].what, bad_requests[i].body);
 
-        if (status != cases[i].status)
-            fail_msg("%s %s: %s", cases[i].what, cases[i].body, w->answer);
-        assert_says(w, cases[i].says);
+        if (status != bad_requests[i].status)
+            fail_msg("%s %s: %s", bad_requests[i].what, bad_requests[i].body, w->answer);
+        assert_says(w, bad_requests[i].says);
         assert_says(w, "\"outcome\":\"none\"");
     }
     snprintf(what, sizeof(what), "DELETE /cluster/members/%064d", 1);
@@ -269,6 +285,34 @@ static void test_what_makes_no_sense_is_refused_before_anybody_is_asked(void **s
     snprintf(what, sizeof(what), "DELETE /cluster/members/%063d", 1);
     assert_int_equal(ask(w, what, NULL), 200);
     assert_int_equal(w->changes, 1);
+}
+
+static void test_a_member_can_be_sent_back_as_it_was_shown(void **state)
+{
+    struct world *w = *state;
+
+    snprintf(w->ask.view.leader, sizeof(w->ask.view.leader), "n1");
+    snprintf(w->view.members[1].http, sizeof(w->view.members[1].http), "h:8500");
+    for (int stays = 0; stays < 2; stays++) {
+        json_t *shown;
+
+        w->view.members[2].stays_learner = stays;
+        assert_int_equal(ask(w, "GET /cluster/members", NULL), 200);
+        shown = json_loads(strstr(w->answer, "\r\n\r\n"), 0, NULL);
+        for (uint32_t i = 0; i < w->view.members_count; i++) {
+            char *body = json_dumps(json_array_get(json_object_get(shown, "members"), i), 0);
+
+            assert_int_equal(ask(w, "POST /cluster/members", body), 200);
+            assert_string_equal(w->last.name, w->view.members[i].name);
+            assert_string_equal(w->last.peer, w->view.members[i].peer);
+            assert_int_equal(w->last.stays_learner, w->view.members[i].stays_learner);
+            assert_int_equal(w->last.is_to_vote, !w->last.stays_learner);
+            free(body);
+        }
+        json_decref(shown);
+    }
+    assert_int_equal(ask(w, "POST /cluster/members", "{\"name\":\"n2\",\"http\":\"h:1\"}"), 400);
+    assert_says(w, "set http.advertise on node n2");
 }
 
 static void test_a_body_that_is_too_long_is_refused(void **state)
@@ -428,6 +472,7 @@ int main(void)
         WITH(test_members_are_shown_as_they_report),
         WITH(test_each_path_asks_for_its_change),
         WITH(test_what_makes_no_sense_is_refused_before_anybody_is_asked),
+        WITH(test_a_member_can_be_sent_back_as_it_was_shown),
         WITH(test_a_body_that_is_too_long_is_refused),
         WITH(test_what_cannot_be_done_is_told_with_the_next_step),
         WITH(test_the_longest_reason_leaves_room_for_the_next_step),

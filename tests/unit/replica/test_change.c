@@ -151,6 +151,9 @@ static void test_a_voter_becomes_a_learner_and_votes_again(void **state)
     assert_int_equal(answer(all, leader, &a, MEMBER_DEMOTE, name), DKV_OK);
     assert_true(named(all, leader, name)->is_learner);
     assert_true(named(all, leader, name)->stays_learner);
+    a.request = (struct request_members){.is_to_vote = true};
+    assert_int_equal(answer(all, other, &a, MEMBER_ADD, name), DKV_EINVAL);
+    assert_non_null(strstr(a.request.why, "promote"));
     assert_int_equal(answer(all, leader, &a, MEMBER_LEAD, name), DKV_EINVAL);
     assert_int_equal(answer(all, leader, &a, MEMBER_PROMOTE, name), DKV_OK);
     assert_false(named(all, leader, name)->is_learner);
