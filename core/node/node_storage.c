@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/exit_codes.h"
 #include "base/log.h"
 #include "kv/command.h"
 #include "kv/record.h"
@@ -105,8 +106,9 @@ int node__open_storage(struct node *n, struct dkv_error *err)
         n->state.index != 0)
         return dkv_error_set(
             err, DKV_ECORRUPT,
-            "the storage is damaged, and its plugin cannot begin anew: remove what it "
-            "has stored, and start the node again");
+            "the storage is damaged, and its plugin cannot set the content aside.  It may be the "
+            "only "
+            "copy: move it to another place, and start the node again; see RECOVERY in dkvd(8)");
     return status;
 }
 
@@ -134,8 +136,16 @@ int node__restore(void *ctx, const char *path, struct kv_state *state_out, struc
 static void look_whether_it_is_there(struct node *n)
 {
     struct dkv_error err = {0};
+    int status = opener_status(n->opener, &err);
 
-    if (opener_status(n->opener, &err) != DKV_OK) {
+    if (status != DKV_OK && status != DKV_PENDING) {
+        log_fatal("storage", "storage.misconfigured",
+                  "the storage cannot be opened with this configuration", LOG_STR("err", err.text),
+                  LOG_END);
+        node__stop(n, exit_code_of(status));
+        return;
+    }
+    if (status != DKV_OK) {
         replica_storage_trouble(n->replica,
                                 err.text[0] == '\0' ? "it takes long to open" : err.text);
         return;
