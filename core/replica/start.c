@@ -122,6 +122,24 @@ static bool knows_members(const struct replica *r, const struct wal_recovery *re
            r->state.term == wal_recovery_term(recovery, recovery->last_index);
 }
 
+/* Redis outlives the data directory, so it is ahead when an older copy of that is put back.  With no leader to
+ * ask, it is the most that is left. */
+static bool continues_from_storage(const struct replica *r)
+{
+    return r->begins_alone || (replica__is_alone(&r->config) && !r->config.storage_is_durable);
+}
+
+/* The vote is written first, because a log that is ahead of it counts as damaged. */
+static int take_term_of_storage(struct replica *r, struct wal_recovery *recovery,
+                                struct dkv_error *err)
+{
+    if (!continues_from_storage(r) || r->state.term <= recovery->hard.term)
+        return DKV_OK;
+    recovery->hard.term = r->state.term;
+    recovery->hard.vote = r->config.self;
+    return wal_write_vote(r->wal, &recovery->hard, err);
+}
+
 /* What is committed is applied before the own disk has it, so after a crash the storage may have more
  * than the log, or a later leader's entry in place of one that was never committed.  All that it has is
  * committed, and the log can begin after it.  Not in a cluster of one, whose own disk commits. */
@@ -130,8 +148,10 @@ static bool is_storage_ahead(const struct replica *r, const struct wal_recovery 
     raft_index last = recovery->last_index;
     raft_term term = wal_recovery_term(recovery, r->state.index < last ? r->state.index : last);
 
-    if ((replica__is_alone(&r->config) && !r->begins_alone) || !knows_members(r, recovery) ||
-        r->state.term > recovery->hard.term || r->state.index <= recovery->base_index)
+    if (!continues_from_storage(r) &&
+        (replica__is_alone(&r->config) || !knows_members(r, recovery)))
+        return false;
+    if (r->state.term > recovery->hard.term || r->state.index <= recovery->base_index)
         return false;
     return r->state.index > last ? r->state.term >= term : r->state.term > term;
 }
@@ -175,13 +195,17 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
         return DKV_OK;
     }
     if (is_storage_ahead(r, recovery)) {
-        if (!make_storage_durable(r) && !r->begins_alone)
+        if (!make_storage_durable(r) && !continues_from_storage(r))
             do_without_storage(r, "it cannot be synced");
         return DKV_OK;
     }
     if (!replica__is_alone(&r->config) && !knows_members(r, recovery) &&
         r->state.term > wal_recovery_term(recovery, recovery->last_index)) {
         do_without_storage(r, "the members may have changed");
+        return DKV_OK;
+    }
+    if (has_company(r) && r->state.term > recovery->hard.term) {
+        do_without_storage(r, "the data directory is an older copy");
         return DKV_OK;
     }
     if (r->state.index <= recovery->last_index) {
@@ -198,8 +222,8 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
     return dkv_error_set(
         err, DKV_ECORRUPT,
         "the storage has everything up to entry %llu, but the log ends at %llu: the log "
-        "was lost, or the storage belongs to another log.  Put back the log that belongs "
-        "to this storage",
+        "was lost, or the storage belongs to another log.  Keep both, and put back the log and "
+        "the storage of one backup; see RECOVERY in dkvd(8)",
         (unsigned long long)r->state.index, (unsigned long long)recovery->last_index);
 }
 
@@ -351,6 +375,8 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         status = find_forced_members(r, &recovery, &forced, err);
     if (status == DKV_OK)
         status = restore_best(r, &recovery, restore, err);
+    if (status == DKV_OK)
+        status = take_term_of_storage(r, &recovery, err);
     if (status == DKV_OK)
         status = check_storage(r, &recovery, err);
     note_shown(r, &recovery);

@@ -315,6 +315,19 @@ void wal_submit(struct wal *wal, const struct wal_batch *batch)
     wal__start_jobs(wal);
 }
 
+int wal_write_vote(struct wal *wal, const struct raft_hard_state *hard, struct dkv_error *err)
+{
+    int status;
+
+    if (wal->config.is_volatile)
+        return DKV_OK;
+    dkv_assert(hard->term >= wal->vote.hard.term);
+    status = wal__vote_write(&wal->vote, &wal->config.identity, hard);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "write " WAL__VOTE_PATH ": %s", status_text(status));
+    return DKV_OK;
+}
+
 void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const void *base_data,
                       uint32_t base_data_len)
 {

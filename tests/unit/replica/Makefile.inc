@@ -105,6 +105,11 @@ tests_unit_replica_test_alone_SOURCES = tests/unit/replica/test_alone.c $(replic
 tests_unit_replica_test_alone_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_alone_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_old_copy
+tests_unit_replica_test_old_copy_SOURCES = tests/unit/replica/test_old_copy.c $(replica_world)
+tests_unit_replica_test_old_copy_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_old_copy_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_forward
 tests_unit_replica_test_forward_SOURCES = tests/unit/replica/test_forward.c $(replica_world)
 tests_unit_replica_test_forward_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
