@@ -56,7 +56,7 @@ static int explain(int status, struct dkv_error *err)
         return dkv_error_set(err, DKV_ECORRUPT,
                              WAL__BASE_PATH
                              ": %s; it says where the log begins. Keep the data directory, and "
-                             "put this file back or set the node up anew",
+                             "put this file back or see RECOVERY in dkvd(8)",
                              status == DKV_ENOENT ? "missing" : "both copies are damaged");
     if (status == DKV_ENOTSUP)
         return dkv_error_set(err, STATUS_EFOREIGN,

@@ -227,7 +227,7 @@ static int open_vote(struct scan *s, bool may_write, struct dkv_error *err)
                          WAL__VOTE_PATH
                          ": missing, but this node has run before; without it, it could vote twice "
                          "and forget what it has acknowledged. Put the folder " WAL__DIR
-                         " back as it was, or set the node up anew");
+                         " back as it was, or keep the data directory and see RECOVERY in dkvd(8)");
 }
 
 static int judge_vote(struct scan *s, struct dkv_error *err)
@@ -240,12 +240,14 @@ static int judge_vote(struct scan *s, struct dkv_error *err)
         return dkv_error_set(err, DKV_ECORRUPT,
                              WAL__VOTE_PATH
                              ": older than the log says it was; this node could vote "
-                             "twice. Put the newest one back, or set the node up anew");
+                             "twice. Put the newest one back, or keep the data directory and see "
+                             "RECOVERY in dkvd(8)");
     if (vote->hard.term < term && s->w->config.is_alone)
         return dkv_error_set(err, DKV_ECORRUPT,
                              WAL__VOTE_PATH
                              ": term %llu, but the log has an entry of term %llu; this node "
-                             "could vote twice. Put the newest file back, or set the node up anew",
+                             "could vote twice. Put the newest file back, or keep the data "
+                             "directory and see RECOVERY in dkvd(8)",
                              (unsigned long long)vote->hard.term, (unsigned long long)term);
     if (!s->out->has_lost_vote && !is_older && vote->hard.term >= term)
         return DKV_OK;
