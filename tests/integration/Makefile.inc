@@ -5,7 +5,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/addresses.sh tests/integration/damage.sh tests/integration/storage_away.sh tests/integration/backends.sh \
     tests/integration/lost.sh tests/integration/upgrade.sh tests/integration/tokens.sh tests/integration/operator.sh \
     tests/integration/malformed.sh tests/integration/options.sh tests/integration/members.sh \
-    tests/integration/alone.sh
+    tests/integration/alone.sh tests/integration/recovery_manual.sh
 
 dist_check_SCRIPTS += tests/integration/moves.sh
 
@@ -36,6 +36,7 @@ check_PROGRAMS += tests/integration/test_notify
 tests_integration_test_notify_SOURCES = tests/integration/test_notify.c
 tests_integration_test_notify_LDADD = $(UNIT_LIBS)
 endif
+EXTRA_DIST += tests/integration/manual.sh
 EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/integration/packages.sh tests/integration/containers.sh \
     tests/integration/bad_disk.c tests/integration/clients/clients.sh tests/integration/clients/client.go \
     tests/integration/clients/client.mjs tests/integration/clients/client.py \

@@ -1,82 +1,135 @@
 #!/bin/bash
-# An operator with curl: a node that began alone becomes three, one of them loses its disk, and one leaves.
+# Every procedure of docs/operations.md, with the commands and the configuration of that page.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
 [ -e "$DKV_PLUGIN_PATH/lmdb.so" ] || skip_all "the storage plugin lmdb is not built"
+# shellcheck source=tests/integration/manual.sh
+. "$(dirname "$0")/manual.sh"
+ask_plainly=1
+manual_read docs/operations.md
 
-# members: "n1:leader n2:joining", in the order of their names
-members() {
-    ask 1 GET /cluster/members && answers 200 || return 1
-    jq -r '[.members[] | "\(.name):\(.role)"] | sort | join(" ")' "$work/body"
+THREE='n1:voter n2:voter n3:voter'
+export DKV_WAL_SEGMENT_SIZE=8MiB DKV_HTTP_REQUEST_TIMEOUT=2s
+
+has_event() { grep -q "\"event\":\"$2\".*${3:-}" "$work/n$1.log"; }
+expect_members() { wait_for 60 members_are 1 "$2" || give_up "$1: $look_body" && ok "$1"; }
+configure_first() { : >"$work/n$1.conf" && manual_configure "$1" three-nodes $'= n1\n' "= n$1"$'\n'; }
+exits_cleanly() {
+    local pid=${pids[$1]}
+    pids[$1]=
+    wait "$pid"
 }
-members_are() { [ "$(members 2>/dev/null)" = "$1" ]; }
-# voters NAME...: nobody else is there, and one of them leads
-voters() { [ "$(members 2>/dev/null | sed 's/:leader/:voter/')" = "$(printf '%s:voter ' "$@" | sed 's/ $//')" ]; }
-has_key() { ask "$1" GET /kv/a && [ "$code $(cat "$work/body")" = "200 one" ]; }
-says_done() { [ "$(jq -r .outcome "$work/body")" = "done" ]; }
 
-cluster_new 3 lmdb '[http]' 'request_timeout = 2s'
+# Five nodes give the addresses; the fifth is where n3 moves to.
+cluster_new 5 lmdb
+peer[13]=${peer[5]}
+nodes=3
 
-# --- one becomes three ---
+# --- first start ---
 
-sed -i.full '/^peers = /d' "$work/n1.conf"
-node_start 1
-wait_for 20 is_ready 1 || give_up "a node that is alone is ready"
-ask 1 PUT /kv/a --data-binary one
-check "a node that is alone takes a key" answers 201
-node_stop 1
-mv "$work/n1.conf.full" "$work/n1.conf"
-node_start 1
-wait_for 20 is_ready 1
-ask 1 POST /cluster/members -d '{"name":"n2"}'
-check "a node that has not asked to join is refused" refused 404 not_found none 'node.name = n2'
-node_start 2
-node_start 3
-check "nodes that are started with the same line ask to join" \
-    wait_for 30 members_are "n1:leader n2:joining n3:joining"
-ask 1 POST /cluster/members -d '{"name":"n2"}'
-check "one is let in" answers 200
-check "and the answer says that it is done" says_done
-wait_for 30 members_are "n1:leader n2:voter n3:joining"
-ask 2 POST /join -d "{\"id\":\"n3\",\"addr\":\"${peer[3]}\"}"
-check "the other joins as hraftd's nodes do" answers 200
-is "with an empty answer" "" "$(cat "$work/body")"
-check "all three vote by themselves" wait_for 30 voters n1 n2 n3
-check "and have the key" wait_for 30 has_key 3
+for i in 1 2 3; do
+    configure_first "$i"
+    on "$i" first-start
+done
+expect_members "three nodes form a cluster" "$THREE"
+on 1 members
+check "the members are listed" printed $'^n[123]\tleader\tok\t'
+put_settled 1 a one || give_up "a write"
 
-# --- who leads ---
+# --- monitoring, logs and configuration ---
 
-for node in 2 1; do
-    ask 3 POST /cluster/leader -d "{\"name\":\"n$node\"}"
-    check "leadership goes to n$node" answers 200
-    is "and the answer comes when it leads" "n$node" "$(jq -r .leader "$work/body")"
+on 2 monitor
+check "a node is healthy" printed '"content":"ok"'
+wait_for 30 has_event 1 node.started
+on 1 logs
+check "the log is shown as text" printed '^[0-9:]{8}  info  node.started  '
+printf '[log]\nlevel = debug\n' >>"$work/n1.conf"
+on 1 reload
+check "a reload applies a key" wait_for 30 has_event 1 conf.reloaded '"applied":"log.level"'
+
+# --- a rolling restart, which turns lease reads on ---
+
+for i in 1 2 3; do
+    manual_configure "$i" no-bootstrap
+    manual_configure "$i" lease-reads
+    on "$i" rolling-restart
+    check "n$i serves after its restart" is_stored "$i" a one
 done
 
-# --- a disk is lost ---
+# --- leadership transfer and failover ---
+
+for i in 2 1; do
+    on 3 transfer n1 "n$i"
+    check "leadership goes to n$i" printed "^n$i\$"
+done
+node_kill 1
+check "the others take writes when the leader is killed" put_settled 2 b two
+ask_settled 2 DELETE /cluster/members/n3
+check "a node that the quorum needs is not removed" refused 409 majority_at_risk none force=yes
+on 1 rolling-restart
+
+# --- members ---
+
+: >"$work/n4.conf"
+manual_configure 4 new-node
+on 4 first-start
+expect_members "a new node asks to join" "$THREE n4:joining"
+on 1 add
+expect_members "it is added, and votes" "$THREE n4:voter"
+check "it has the keys" is_stored 4 a one
+on 1 demote
+expect_members "it is demoted" "$THREE n4:learner"
+on 1 promote
+expect_members "it is promoted" "$THREE n4:voter"
+on 1 remove
+expect_members "it is removed" "$THREE"
+check "and exits" exits_cleanly 4
+
+node_stop 3 || give_up "n3 stops"
+sed -i "s/n3=${peer[3]}/n3=${peer[13]}/" "$work/n3.conf"
+old_address=${peer[3]} peer[3]=${peer[13]}
+on 3 first-start
+on 1 change-address
+check "a member gets another address" printed '^n3'
+put_settled 1 c three || give_up "a write"
+check "and is reached there" is_stored 3 c three
+sed -i "s/n3=$old_address/n3=${peer[13]}/" "$work"/n[12].conf
 
 node_kill 3
-ask 1 DELETE /cluster/members/n2
-check "a node that the others need is not removed" refused 409 majority_at_risk none force=yes
-find "$work/n3" -mindepth 1 -delete
-node_start 3
-check "a node with an empty disk asks to join" wait_for 30 members_are "n1:leader n2:voter n3:joining n3:voter"
-ask 1 POST /cluster/replace -d '{"old":"n3"}'
-check "it replaces itself" answers 200
-check "and votes" wait_for 30 voters n1 n2 n3
-check "with all keys" wait_for 30 has_key 3
-is "no log says that the configuration is wrong" "" "$(grep -h 'correct cluster.peers' "$work"/n?.log)"
+rm -r "$work/n4" && mkdir -m 700 "$work/n4"
+on 4 first-start
+expect_members "a spare node asks to join" "$THREE n4:joining"
+on 1 replace
+expect_members "it replaces a dead one" "n1:voter n2:voter n4:voter"
+check "with the keys" is_stored 4 c three
 
-# --- one leaves ---
+# --- one node grows to three ---
 
-ask 1 DELETE /cluster/members/n3
-check "a member is removed" answers 200
-check "the others are left" voters n1 n2
-rc=0
-wait "${pids[3]}" || rc=$?
-pids[3]=
-is "and it ends" 0 "$rc"
-check "the others go on" has_key 2
-finish
+for i in 1 2 3 4; do
+    node_kill "$i"
+    rm -r "$work/n$i" && mkdir -m 700 "$work/n$i"
+done
+configure_first 1
+sed -i '/^peers/d; /^insecure/d' "$work/n1.conf"
+node_start 1
+on 1 members
+put_settled 1 a alone || give_up "a single node takes a key"
+configure_first 1
+on 1 rolling-restart
+ask_settled 1 POST /cluster/members -d '{"name":"n2"}'
+check "a node that does not ask to join is refused" refused 404 not_found none 'node.name = n2'
+for i in 2 3; do
+    configure_first "$i"
+    on "$i" first-start
+done
+expect_members "nodes with the same peers line ask to join" "n1:voter n2:joining n3:joining"
+on 1 add n4 n2
+expect_members "one is added" "n1:voter n2:voter n3:joining"
+ask_settled 2 POST /join -d "{\"id\":\"n3\",\"addr\":\"${peer[3]}\"}"
+is "the other joins as in hraftd, with an empty answer" "200 " "$code $(cat "$work/body")"
+expect_members "all three vote" "$THREE"
+check "and have the key" is_stored 3 a alone
+manual_finish
