@@ -333,7 +333,10 @@ void route_hraftd_status(struct call *call, struct dkv_slice rest)
     }
     buf_add_text(&text, "]}");
     /* Other methods get 405 and the body all the same, as there. */
-    reply_text(call, call->request->method == HTTP_GET ? 200 : 405, sniffed, text.data, text.len);
+    if (call->request->method == HTTP_GET)
+        reply_text(call, 200, "application/json", text.data, text.len);
+    else
+        reply_text(call, 405, sniffed, text.data, text.len);
     buf_fini(&text);
     free(members);
 }
