@@ -89,6 +89,24 @@ static void test_an_admin_of_a_part_stays_in_it(void **state)
     free(token);
 }
 
+/* A rule on app/ also covers app/x/, which a deny rule takes from this admin. */
+static void test_a_deny_rule_below_a_prefix_protects_the_tokens_about_that_prefix(void **state)
+{
+    struct world *w = *state;
+    char *token = make(w, "chief", "\"allow admin app/\",\"deny admin app/x/\"");
+    char *wide = make(w, "wide", "\"allow read app/\"");
+
+    assert_int_equal(ask(w, "GET /access/tokens/wide", token, NULL), 403);
+    assert_int_equal(ask(w, "PUT /access/tokens/wide", token, "{\"rules\":[]}"), 403);
+    assert_int_equal(ask(w, "DELETE /access/tokens/wide", token, NULL), 403);
+    assert_int_equal(ask(w, "GET /access/tokens", token, NULL), 200);
+    assert_null(strstr(w->answer, "wide"));
+    assert_int_equal(ask(w, "GET /access/tokens/wide", FIRST, NULL), 200);
+    assert_says(w, "allow read app/");
+    free(wide);
+    free(token);
+}
+
 /* The certificate is another's, and whose it is nobody learns who may not manage that token. */
 static void test_a_certificate_in_use_names_only_tokens_that_the_caller_may_see(void **state)
 {
@@ -147,6 +165,7 @@ int main(void)
         WITH(test_a_token_can_change_and_keep_its_secret),
         WITH(test_two_admins_at_once_both_get_their_token),
         WITH(test_an_admin_of_a_part_stays_in_it),
+        WITH(test_a_deny_rule_below_a_prefix_protects_the_tokens_about_that_prefix),
         WITH(test_a_certificate_in_use_names_only_tokens_that_the_caller_may_see),
         WITH(test_what_makes_no_sense_is_refused_with_the_reason),
     };
