@@ -36,10 +36,8 @@ static uint32_t *find_slot(const struct texts *texts, const char *text, size_t s
     }
 }
 
-static void grow(struct texts *texts)
+static void resize(struct texts *texts, uint32_t room)
 {
-    uint32_t room = texts->slots_count == 0 ? 64 : texts->slots_count * 2;
-
     free(texts->slots);
     texts->slots = xcalloc(room, sizeof(*texts->slots));
     texts->slots_count = room;
@@ -54,7 +52,7 @@ uint32_t texts_number(struct texts *texts, const char *text, size_t size)
     uint32_t *slot;
 
     if (texts->count * 2 >= texts->slots_count)
-        grow(texts);
+        resize(texts, texts->slots_count == 0 ? 64 : texts->slots_count * 2);
     slot = find_slot(texts, text, size);
     if (*slot == 0) {
         texts->names[texts->count] = xmalloc(size + 1);
@@ -64,6 +62,24 @@ uint32_t texts_number(struct texts *texts, const char *text, size_t size)
         *slot = ++texts->count;
     }
     return *slot - 1;
+}
+
+void texts_truncate(struct texts *texts, uint32_t count)
+{
+    uint32_t room = texts->slots_count;
+
+    /* The newest text goes first, so no probe sequence of an older one gets a gap. */
+    while (texts->count > count) {
+        uint32_t last = texts->count - 1;
+
+        *find_slot(texts, texts->names[last], texts->sizes[last]) = 0;
+        free(texts->names[last]);
+        texts->count = last;
+    }
+    while (room > 64 && room / 8 > count)
+        room /= 2;
+    if (room != texts->slots_count)
+        resize(texts, room);
 }
 
 void history_init(struct history *history)

@@ -47,6 +47,7 @@ enum format { FORMAT_DKV, FORMAT_JEPSEN, FORMAT_KV };
 void texts_init(struct texts *texts); /* number 0 is the empty text */
 void texts_fini(struct texts *texts);
 uint32_t texts_number(struct texts *texts, const char *text, size_t size);
+void texts_truncate(struct texts *texts, uint32_t count); /* keeps the first `count` */
 
 void history_init(struct history *history);
 void history_fini(struct history *history);

@@ -56,11 +56,13 @@ static size_t length_of_key(const struct history *history, size_t at)
     return end - at;
 }
 
-static void show(struct linear_search *search, struct history *history, size_t at, size_t count)
+static void show(struct linear_search *search, struct history *history,
+                 const struct linear_key *key)
 {
+    size_t count = key->count;
     struct operation *operations = xcalloc(count, sizeof(*operations));
 
-    memcpy(operations, &history->operations[at], count * sizeof(*operations));
+    memcpy(operations, key->operations, count * sizeof(*operations));
     count = linear_window(search, operations, count, &history->values);
     printf("key %s, %zu operations:\n", history->keys.names[operations[0].key], count);
     for (size_t i = 0; i < count; i++)
@@ -70,18 +72,23 @@ static void show(struct linear_search *search, struct history *history, size_t a
 
 static enum linear check_keys(struct linear_search *search, struct history *history)
 {
+    struct linear_key *keys = xcalloc(history->keys.count, sizeof(*keys));
     enum linear worst = LINEAR_YES;
+    size_t count = 0;
 
-    for (size_t at = 0, count; at < history->count; at += count) {
-        enum linear result;
-
-        count = length_of_key(history, at);
-        result = linear_check(search, &history->operations[at], count, &history->values);
-        if (result == LINEAR_NO)
-            show(search, history, at, count);
-        if (result == LINEAR_NO || worst == LINEAR_YES)
-            worst = result;
+    for (size_t at = 0; at < history->count; at += keys[count++].count)
+        keys[count] = (struct linear_key){.operations = &history->operations[at],
+                                          .count = length_of_key(history, at)};
+    linear_check_keys(search, keys, count, &history->values);
+    for (size_t i = 0; i < count; i++) {
+        if (keys[i].result == LINEAR_NO)
+            show(search, history, &keys[i]);
+        else if (keys[i].result == LINEAR_UNKNOWN)
+            printf("key %s: a limit was reached\n", history->keys.names[keys[i].operations->key]);
+        if (keys[i].result == LINEAR_NO || worst == LINEAR_YES)
+            worst = keys[i].result;
     }
+    free(keys);
     return worst;
 }
 
@@ -124,11 +131,12 @@ static bool make_stale(const struct operation *operations, size_t count, struct 
 static enum linear find_planted(struct linear_search *search, struct history *history,
                                 uint64_t wanted)
 {
-    size_t stride = history->count / (wanted * 4) + 1, planted = 0, noticed = 0;
+    size_t stride = history->count / (wanted * 4) + 1, planted = 0, noticed = 0, unknown = 0;
 
     for (size_t i = history->count; i-- > 0 && planted < wanted;) {
         struct operation *read = &history->operations[i], saved = *read;
         size_t first = i, count;
+        enum linear result;
 
         if (i % stride != 0 || read->change != KEEP || read->condition != IS)
             continue;
@@ -138,12 +146,15 @@ static enum linear find_planted(struct linear_search *search, struct history *hi
         if (!make_stale(&history->operations[first], count, read))
             continue;
         planted++;
-        if (linear_check(search, &history->operations[first], count, &history->values) == LINEAR_NO)
-            noticed++;
+        result = linear_check(search, &history->operations[first], count, &history->values);
+        noticed += result == LINEAR_NO;
+        unknown += result == LINEAR_UNKNOWN;
         *read = saved;
     }
     printf("%zu stale reads planted, %zu noticed\n", planted, noticed);
-    return planted > 0 && noticed == planted ? LINEAR_YES : LINEAR_NO;
+    if (planted == 0 || noticed + unknown < planted)
+        return LINEAR_NO;
+    return unknown > 0 ? LINEAR_UNKNOWN : LINEAR_YES;
 }
 
 static int check_file(const char *name, const struct options *options)

@@ -14,6 +14,9 @@
 /* The ends of a list, and of a search for the next operation. */
 enum { HEAD = 0, CHECK_CLOCK_EVERY = 4096 };
 
+/* A text also costs the header of its allocation, and up to four slots in each array of texts. */
+enum { TEXT_OVERHEAD_BYTES = 32 + 4 * 20 };
+
 /* The starts and the ends of operations, in the order of time. */
 struct event {
     const struct operation *operation;
@@ -45,7 +48,8 @@ struct work {
     uint32_t
         longest; /* where there are only appends: the longest value that was found; else NO_VALUE */
     uint64_t (*seen)[2];
-    size_t seen_count, seen_room, seen_max;
+    size_t seen_count, seen_room;
+    size_t appended_bytes; /* The texts that appends have made in this search cost this much. */
 };
 
 static uint64_t mix(uint64_t x)
@@ -56,22 +60,24 @@ static uint64_t mix(uint64_t x)
     return x ^ (x >> 31);
 }
 
-static uint32_t append(struct texts *texts, uint32_t value, uint32_t more)
+static uint32_t append(struct work *work, uint32_t value, uint32_t more)
 {
+    struct texts *texts = work->texts;
     size_t first = texts->sizes[value], second = texts->sizes[more];
     char *text = xmalloc(first + second + 1);
-    uint32_t number;
+    uint32_t count = texts->count, number;
 
     memcpy(text, texts->names[value], first);
     memcpy(text + first, texts->names[more], second);
     number = texts_number(texts, text, first + second);
+    if (texts->count > count)
+        work->appended_bytes += first + second + TEXT_OVERHEAD_BYTES;
     free(text);
     return number;
 }
 
 /* True if the operation can take effect now; *value_out is what it leaves. */
-static bool step(const struct operation *op, uint32_t value, struct texts *texts,
-                 uint32_t *value_out)
+static bool step(const struct operation *op, uint32_t value, struct work *work, uint32_t *value_out)
 {
     if (value != ANY_VALUE && ((op->condition == IS && value != op->wanted) ||
                                (op->condition == IS_NOT && value == op->wanted)))
@@ -79,7 +85,7 @@ static bool step(const struct operation *op, uint32_t value, struct texts *texts
     if (op->change == SET)
         *value_out = op->value;
     else if (op->change == APPEND && value != ANY_VALUE)
-        *value_out = append(texts, value, op->value);
+        *value_out = append(work, value, op->value);
     else if (op->condition == IS)
         *value_out = op->wanted;
     else
@@ -183,8 +189,7 @@ static void take_what_is_free(struct work *work)
         const struct operation *op = work->events[at].operation;
         uint32_t prev = work->events[at].prev;
 
-        if (op->change == KEEP && step(op, work->value, work->texts, &value) &&
-            value == work->value) {
+        if (op->change == KEEP && step(op, work->value, work, &value) && value == work->value) {
             take(work, at, value, true);
             at = prev; /* its end is gone too, and may have been the next event */
         }
@@ -207,13 +212,13 @@ static bool can_take(struct work *work, const struct operation *op, uint32_t *va
 
     if (!op->answered && !makes_possible(work, op))
         return false;
-    if (!step(op, work->value, work->texts, value_out))
+    if (!step(op, work->value, work, value_out))
         return false;
     if (*value_out == work->value)
         return op->answered;
     if (loses_value(work, op, *value_out))
         return false;
-    return work->before == NO_VALUE || !step(op, work->before, work->texts, &without) ||
+    return work->before == NO_VALUE || !step(op, work->before, work, &without) ||
            without != *value_out;
 }
 
@@ -279,12 +284,20 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
+/* While the table of configurations grows, the old one and the new one exist together. */
+static size_t memory_needed(const struct work *work)
+{
+    bool must_grow = work->seen_count * 4 >= work->seen_room * 3;
+
+    return work->seen_room * (must_grow ? 3 : 1) * sizeof(*work->seen) + work->appended_bytes;
+}
+
 static bool is_over_limit(const struct linear_search *search, const struct work *work)
 {
     if (search->configurations % CHECK_CLOCK_EVERY == 0 && now_ns() > search->limits->end_ns)
         return true;
-    return work->seen_count * 4 >= work->seen_room * 3 &&
-           work->seen_room * 2 * sizeof(*work->seen) > search->limits->memory;
+    return (search->budget_end != 0 && search->configurations >= search->budget_end) ||
+           memory_needed(work) > search->limits->memory;
 }
 
 static enum linear run(struct linear_search *search, struct work *work)
@@ -382,6 +395,7 @@ enum linear linear_check(struct linear_search *search, const struct operation *o
                          size_t count, struct texts *values)
 {
     struct work work = {.texts = values, .before = NO_VALUE};
+    uint32_t values_count = values->count;
     enum linear result;
 
     dkv_assert(count < UINT32_MAX / 4);
@@ -396,5 +410,32 @@ enum linear linear_check(struct linear_search *search, const struct operation *o
     free(work.stack);
     free(work.uses);
     free(work.seen);
+    texts_truncate(values, values_count);
     return result;
+}
+
+/* Searches in rounds with a growing budget, so that a hard key cannot use up the others' time.  A
+ * search starts over in each round, which costs little because the budget grows geometrically. */
+void linear_check_keys(struct linear_search *search, struct linear_key *keys, size_t count,
+                       struct texts *values)
+{
+    bool *is_settled = xcalloc(count + 1, sizeof(*is_settled));
+    size_t pending = count;
+
+    for (uint64_t per_operation = 4; pending > 0; per_operation *= 8) {
+        for (size_t i = 0; i < count; i++) {
+            struct linear_key *key = &keys[i];
+
+            if (is_settled[i])
+                continue;
+            search->budget_end =
+                pending == 1 ? 0 : search->configurations + per_operation * (key->count + 1);
+            key->result = linear_check(search, key->operations, key->count, values);
+            is_settled[i] = key->result != LINEAR_UNKNOWN || search->budget_end == 0 ||
+                            search->configurations < search->budget_end;
+            pending -= is_settled[i];
+        }
+    }
+    search->budget_end = 0;
+    free(is_settled);
 }

@@ -241,12 +241,86 @@ static void reads_its_own_format(void **state)
     }
 }
 
+enum { APPENDS = 14, HARD_KEY = APPENDS + 2 };
+
+/* A write, concurrent appends, and a read that none of their 14! orders explains. */
+static void make_hard_key(struct operation ops[HARD_KEY], struct texts *values)
+{
+    ops[0] = (struct operation){.answered = true,
+                                .change = SET,
+                                .value = texts_number(values, "a", 1),
+                                .start = 1,
+                                .end = 2};
+    for (int i = 1; i <= APPENDS; i++) {
+        char text[200];
+
+        memset(text, 'a' + i, sizeof(text));
+        ops[i] = (struct operation){.answered = true,
+                                    .change = APPEND,
+                                    .value = texts_number(values, text, sizeof(text)),
+                                    .start = 3,
+                                    .end = 4};
+    }
+    ops[APPENDS + 1] = (struct operation){.answered = true,
+                                          .condition = IS,
+                                          .wanted = texts_number(values, "never", 5),
+                                          .start = 5,
+                                          .end = 6};
+}
+
+static void appended_values_count_towards_the_memory_limit(void **state)
+{
+    const struct linear_limits limits = {.end_ns = UINT64_MAX, .memory = 1 << 20};
+    struct linear_search search = {.limits = &limits};
+    struct operation ops[HARD_KEY];
+    struct texts values;
+    uint32_t count;
+
+    (void)state;
+    texts_init(&values);
+    make_hard_key(ops, &values);
+    count = values.count;
+    assert_int_equal(linear_check(&search, ops, HARD_KEY, &values), LINEAR_UNKNOWN);
+    /* Each configuration has a value of its own, of 200 bytes or more. */
+    assert_in_range(search.configurations, 100, limits.memory / 200);
+    assert_int_equal(values.count, count);
+    assert_int_equal(texts_number(&values, "never", 5), ops[APPENDS + 1].wanted);
+    texts_fini(&values);
+}
+
+static void a_hard_key_does_not_starve_the_others(void **state)
+{
+    const struct linear_limits limits = {.end_ns = UINT64_MAX, .memory = 16 << 20};
+    struct linear_search alone = {.limits = &limits}, search = {.limits = &limits};
+    struct operation hard[HARD_KEY];
+    struct linear_key keys[] = {{.operations = hard, .count = HARD_KEY},
+                                {.operations = &hard[APPENDS + 1], .count = 1},
+                                {.operations = hard, .count = 1}};
+    struct texts values;
+
+    (void)state;
+    texts_init(&values);
+    make_hard_key(hard, &values);
+    assert_int_equal(linear_check(&alone, hard, HARD_KEY, &values), LINEAR_UNKNOWN);
+    /* The time is over, but the clock is read only after fewer steps than the hard key takes. */
+    assert_true(alone.configurations > 4096);
+    search.limits = &(struct linear_limits){.end_ns = 0, .memory = limits.memory};
+    search.configurations = 1;
+    linear_check_keys(&search, keys, 3, &values);
+    assert_int_equal(keys[0].result, LINEAR_UNKNOWN);
+    assert_int_equal(keys[1].result, LINEAR_NO);
+    assert_int_equal(keys[2].result, LINEAR_YES);
+    texts_fini(&values);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(agrees_with_all_orders),
         cmocka_unit_test(finds_one_stale_read_in_a_long_history),
         cmocka_unit_test(says_when_it_does_not_know),
+        cmocka_unit_test(appended_values_count_towards_the_memory_limit),
+        cmocka_unit_test(a_hard_key_does_not_starve_the_others),
         cmocka_unit_test(reads_its_own_format),
     };
 
