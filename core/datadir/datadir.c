@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "datadir/fs_kind.h"
@@ -71,10 +72,13 @@ static int check_directory(const char *path, struct stat *st_out, struct dkv_err
         return dkv_error_set(err, DKV_EPERM,
                              "data directory %s: %s; give it to the user that runs dkvd", path,
                              strerror(errno));
+    if (ownership_is_volume(st_out))
+        return ownership_check_volume(path, st_out, err);
     if ((st_out->st_mode & 077) != 0 && geteuid() != 0 && geteuid() != st_out->st_uid)
         return dkv_error_set(err, DKV_EPERM,
                              "data directory %s can be used by others, and belongs to one of them; "
-                             "give it to the user that runs dkvd",
+                             "give it to the user that runs dkvd, or for a new node set "
+                             "node.data_dir to a subdirectory of it",
                              path);
     return DKV_OK;
 }
@@ -87,11 +91,52 @@ static int make_directory(const char *path, struct dkv_error *err)
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
         return tell_not_made(path, errno, err);
     status = check_directory(path, &st, err);
-    if (status == DKV_OK && (st.st_mode & 077) != 0 && chmod(path, 0700) != 0)
+    if (status != DKV_OK)
+        return status;
+    if (ownership_is_volume(&st)) {
+        if ((st.st_mode & S_IWOTH) != 0)
+            log_warn("node", "node.data_dir_shared",
+                     "every user can write to the data directory; that is safe only where no other "
+                     "user can reach it, as in a volume of a pod",
+                     LOG_STR("path", path), LOG_END);
+        return DKV_OK;
+    }
+    if ((st.st_mode & 077) != 0 && chmod(path, 0700) != 0)
         return dkv_error_set(
             err, DKV_EPERM,
             "data directory %s can be read by others, and that cannot be changed: %s", path,
             strerror(errno));
+    return DKV_OK;
+}
+
+static int is_other_file(void *ctx, const char *name)
+{
+    (void)ctx;
+    return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 &&
+           (strcmp(name, "NODE") != 0 || MUTANT(133)) && strcmp(name, "NODE.tmp") != 0 &&
+           strcmp(name, "FORMAT.tmp") != 0;
+}
+
+static int tell_not_empty(const char *path, struct dkv_error *err)
+{
+    return dkv_error_set(err, STATUS_EFOREIGN,
+                         "data directory %s is not empty and has no file FORMAT, so it is not "
+                         "dkv's; choose an empty directory",
+                         path);
+}
+
+static int check_empty_or_ours(const char *path, struct dkv_error *err)
+{
+    char format[64];
+    struct fs *fs;
+    int status = fs_posix_open(path, &fs, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (datadir__read_text(fs, "FORMAT", format, sizeof(format)) == DKV_ENOENT &&
+        fs->ops->list(fs, ".", is_other_file, NULL) == 1)
+        status = tell_not_empty(path, err);
+    fs->ops->free(fs);
     return status;
 }
 
@@ -109,6 +154,8 @@ int datadir_check(const char *path, bool allow_any_fs, struct dkv_error *err)
         status = tell_not_made(path, errno, err);
     if (status == DKV_OK)
         status = check_fs(is_there ? path : parent, allow_any_fs, err);
+    if (status == DKV_OK && is_there)
+        status = check_empty_or_ours(path, err);
     free(copy);
     return status;
 }
@@ -180,14 +227,6 @@ static int check_identity(struct fs *fs, const char *path, struct datadir_identi
     return DKV_OK;
 }
 
-static int is_other_file(void *ctx, const char *name)
-{
-    (void)ctx;
-    return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 &&
-           (strcmp(name, "NODE") != 0 || MUTANT(133)) && strcmp(name, "NODE.tmp") != 0 &&
-           strcmp(name, "FORMAT.tmp") != 0;
-}
-
 /* Before the directory counts as used.  A parent that this user may not read was prepared by somebody else,
  * the directory with it. */
 static int sync_parent_of_new(const struct datadir *dir)
@@ -203,7 +242,9 @@ static int sync_parent_of_new(const struct datadir *dir)
     free(parent);
     if (fd < 0)
         return errno == EACCES ? DKV_OK : status_from_errno(errno);
-    status = fsync(fd) == 0 ? DKV_OK : status_from_errno(errno);
+    /* The parent of a mounted volume may be a read-only image, which has nothing to sync. */
+    status =
+        fsync(fd) == 0 || errno == EROFS || errno == EINVAL ? DKV_OK : status_from_errno(errno);
     close(fd);
     return status;
 }
@@ -232,11 +273,7 @@ int datadir_identify(struct fs *fs, const char *path, struct datadir_identity *i
     if (status == DKV_ENOENT) {
         status = fs->ops->list(fs, ".", is_other_file, NULL);
         if (status == 1)
-            return dkv_error_set(
-                err, STATUS_EFOREIGN,
-                "data directory %s is not empty and has no file FORMAT, so it is not "
-                "dkv's; choose an empty directory",
-                path);
+            return tell_not_empty(path, err);
         if (status == DKV_OK)
             status = datadir_write_identity(fs, identity);
         /* FORMAT comes last: a directory without it was never used. */

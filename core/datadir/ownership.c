@@ -1,6 +1,7 @@
 #include "datadir/ownership.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pwd.h>
@@ -12,23 +13,69 @@
 
 enum { DEPTH_MAX = 3 }; /* store/PLUGIN/FILE */
 
+/* A volume belongs to root whoever uses it, so there the files tell whose data it is. */
+static uid_t owner_of_data(const char *data_dir, const struct stat *st)
+{
+    char path[PATH_MAX];
+    struct stat format;
+
+    if (st->st_uid != 0 || (st->st_mode & (S_IWGRP | S_IWOTH)) == 0)
+        return st->st_uid;
+    snprintf(path, sizeof(path), "%s/FORMAT", data_dir);
+    return lstat(path, &format) == 0 ? format.st_uid : 0;
+}
+
 bool ownership_allows(const char *data_dir, const struct stat *st, struct dkv_error *err)
 {
+    uid_t owner = owner_of_data(data_dir, st);
     const struct passwd *user;
     char name[64];
 
-    if (geteuid() != 0 || st->st_uid == 0)
+    if (geteuid() != 0 || owner == 0)
         return true;
-    user = getpwuid(st->st_uid);
+    user = getpwuid(owner);
     if (user != NULL)
         snprintf(name, sizeof(name), "%s", user->pw_name);
     else
-        snprintf(name, sizeof(name), "'#%u'", (unsigned)st->st_uid);
+        snprintf(name, sizeof(name), "'#%u'", (unsigned)owner);
     (void)dkv_error_set(err, DKV_EPERM,
                         "data directory %s belongs to user %s, who could not use what root writes "
                         "there; run: sudo -u %s dkvd",
                         data_dir, name, name);
     return false;
+}
+
+bool ownership_is_volume(const struct stat *st)
+{
+    return st->st_uid == 0 && geteuid() != 0;
+}
+
+int ownership_check_volume(const char *data_dir, const struct stat *st, struct dkv_error *err)
+{
+    const struct dirent *entry;
+    int status = DKV_OK;
+    DIR *dir;
+
+    if ((st->st_mode & S_IWOTH) == 0)
+        return DKV_OK;
+    dir = opendir(data_dir);
+    if (dir == NULL)
+        return dkv_error_set(err, status_from_errno(errno), "data directory %s: %s", data_dir,
+                             strerror(errno));
+    while (status == DKV_OK && (entry = readdir(dir)) != NULL) {
+        struct stat file;
+
+        if (strcmp(entry->d_name, "..") == 0 ||
+            fstatat(dirfd(dir), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) != 0 ||
+            file.st_uid == 0 || file.st_uid == geteuid())
+            continue;
+        status = dkv_error_set(err, DKV_EPERM,
+                               "data directory %s is writable by every user, and holds a file of "
+                               "user %u; if you trust it, run: chown -R %u %s",
+                               data_dir, (unsigned)file.st_uid, (unsigned)geteuid(), data_dir);
+    }
+    closedir(dir);
+    return status;
 }
 
 static bool is_closed(const char *path, const struct stat *st)

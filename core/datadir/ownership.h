@@ -11,6 +11,12 @@
 /* False, and DKV_EPERM in err, for root in a directory that belongs to somebody else. */
 bool ownership_allows(const char *data_dir, const struct stat *st, struct dkv_error *err);
 
+/* Whether root owns the directory and another user runs dkvd, as with a Kubernetes volume.  dkvd
+ * cannot change the mode of such a directory; what it creates inside is private all the same. */
+bool ownership_is_volume(const struct stat *st);
+/* DKV_EPERM if every user can write to the volume and a third user has a file in it. */
+int ownership_check_volume(const char *data_dir, const struct stat *st, struct dkv_error *err);
+
 /* If err is DKV_EPERM and another user's file explains it, err says which, whose and what to do. */
 void ownership_explain(const char *data_dir, struct dkv_error *err);
 
