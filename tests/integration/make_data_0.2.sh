@@ -1,0 +1,89 @@
+#!/bin/bash
+# Makes data_0.2.tar.xz: data directories of release 0.2.0, the dump of its Redis server, and what
+# that release answered about their content.
+#
+# usage: make_data_0.2.sh PREFIX    where release 0.2.0 is installed
+# shellcheck disable=SC2317
+set -u
+DKVD=${1:?usage: make_data_0.2.sh PREFIX}/sbin/dkvd
+export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
+# shellcheck source=tests/integration/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/integration/data_0.2.sh
+. "$(dirname "$0")/data_0.2.sh"
+need_tool curl jq tar xz
+[ "$("$DKVD" --version)" = "dkvd 0.2.0" ] || give_up "$DKVD is release 0.2.0"
+
+# must NODE METHOD PATH [CURL-OPTION...]
+must() {
+    as first "$@"
+    [[ $code = 20? ]] || give_up "$2 $3: $code $(cat "$work/body")"
+}
+
+make_token() {
+    must 2 PUT "/access/tokens/$1" -d "$2"
+    jq -r .token "$work/body" >"$work/$1.token"
+}
+
+voters_are() {
+    [ "$(members 2 | grep -c true)" = "$1" ]
+}
+
+# Enough for every node to take snapshots and compact its log.
+fill_log() {
+    local round
+    for round in $(seq 80); do must 2 PUT /kv/new/filler -d "$(printf '%08000d' "$round")"; done
+}
+
+make_work
+# shellcheck disable=SC2119
+redis_start
+"$DKVD" --make-token "$work/first.token"
+configure_nodes
+for i in 1 2 6; do node_start "$i"; done
+wait_for 60 is_ready 2 || give_up "the cluster is founded"
+
+for k in $(seq 50); do must 2 PUT "/kv/old/key$k" -d "value $k"; done
+must 2 PUT /kv/old/key7 -d replaced
+must 2 DELETE /kv/old/key50
+must 2 PUT /kv/old/empty -d ''
+must 2 PUT /kv/old/a%2Fb%20%C3%A4%FF -d 'a key that is not UTF-8'
+must 2 PUT "/kv/old/$(printf '%0496d' 0)" -d 'the longest key'
+must 2 PUT /kv/old/largest -d "$(printf '%016384d' 1)"
+printf '%b' "$(printf '\\x%02x' {0..255})" >"$work/bytes"
+must 2 PUT /kv/old/bytes --data-binary "@$work/bytes"
+make_token reader '{"rules":["allow read old/","deny read old/key2"],"expires":"2200-01-01T00:00:00Z"}'
+make_token revoked '{"rules":["allow read *"]}'
+must 2 PUT /access/tokens/web -d '{"rules":["allow read old/","allow list old/"],"certificate":"web1"}'
+
+for i in 3 4 5; do node_start "$i"; done
+must 2 POST /cluster/members -d '{"name":"n3"}'
+must 2 POST /cluster/members -d '{"name":"n4"}'
+wait_for 60 voters_are 5 || give_up "n3 and n4 vote"
+must 2 POST /cluster/members -d '{"name":"n5","role":"learner"}'
+wait_for 60 all_ready || give_up "five nodes are ready"
+fill_log
+
+# What follows is in the logs only, and n1 has none of it.
+wait_for 60 nodes_agree 1 2 3 4 5 || give_up "all nodes have caught up"
+node_stop 1
+must 2 DELETE /cluster/members/n6
+make_token writer '{"rules":["allow read new/","allow write new/"]}'
+must 2 DELETE /access/tokens/revoked
+for k in 1 2 3; do must 2 PUT "/kv/new/key$k" -d "value $k"; done
+must 2 DELETE /kv/new/key2
+wait_for 60 nodes_agree 2 3 4 5 || give_up "the running nodes have caught up"
+
+content 2 >"$work/content"
+content 2 old/ >"$work/content_old"
+tokens 2 >"$work/tokens"
+members 2 >"$work/members"
+show 2 /node .digest >"$work/digest"
+node_stop 5
+for i in 2 3 4 6; do node_kill "$i"; done
+redis-cli -s "$redis_socket" save >/dev/null
+cp "$redis_folder/dump.rdb" "$work"
+(cd "$work" && tar -cJ --sort=name --owner=0 --group=0 --numeric-owner n[1-5] dump.rdb ./*.token \
+    content content_old tokens members digest) >"$(dirname "$0")/data_0.2.tar.xz"
+ok "data_0.2.tar.xz is made"
+finish

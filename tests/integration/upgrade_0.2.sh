@@ -1,0 +1,79 @@
+#!/bin/bash
+# This version opens the data directories that release 0.2.0 has left, with every storage, tokens,
+# changed members and compacted logs. n1 and n5 were stopped, the others killed; n1 lags behind.
+# shellcheck disable=SC2317
+set -u
+# shellcheck source=tests/integration/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/integration/data_0.2.sh
+. "$(dirname "$0")/data_0.2.sh"
+need_tool curl jq tar xz
+for name in lmdb memory trie redis cache; do
+    [ -e "${DKV_PLUGIN_PATH:-}/$name.so" ] || skip_all "missing: the $name plugin is not built"
+done
+
+# same FILE COMMAND...: the command prints what it did on release 0.2.0.
+same() {
+    "${@:2}" >"$work/got" && [ -s "$work/got" ] && cmp -s "$work/$1" "$work/got"
+}
+
+check_same() {
+    check "$1" wait_for 60 same "${@:2}"
+    diff "$work/$2" "$work/got" | cut -c1-200 | head -n 10 | sed 's/^/# /'
+}
+
+status_with() {
+    as "$@"
+    echo "$code"
+}
+
+check_cluster() {
+    local i
+    cluster_start
+    wait_for 60 all_ready || give_up "$1: all nodes are ready"
+    for i in 1 2 3 4 5; do
+        check_same "$1: n$i (${storages[i]}) has every key, value and revision" content content "$i"
+        check_same "$1: n$i has the same digest" digest show "$i" /node .digest
+        is "$1: n$i enforces the rules of the tokens" "200 403 200 401" "$({
+            status_with reader "$i" GET /kv/old/key1
+            status_with reader "$i" GET /kv/old/key2
+            status_with writer "$i" GET /kv/new/key1
+            status_with revoked "$i" GET /kv/old/key1
+        } | paste -sd' ')"
+    done
+    check_same "$1: the tokens are the same" tokens tokens 1
+    check_same "$1: and so are the members" members members 1
+}
+
+make_work
+tar -C "$work" --no-same-owner -xJf "$(dirname "$0")/data_0.2.tar.xz" || give_up "the data can be unpacked"
+redis_start --dir "$work"
+configure_nodes
+
+# A node that runs alone cannot hide a loss by getting the content from the others.
+for i in 1 5; do
+    node_start "$i"
+    check_same "n$i (${storages[i]}) alone has the keys that its log no longer has" content_old content "$i" old/
+    check "and stops" node_stop "$i"
+done
+
+is_beyond_snapshot() {
+    local newest index
+    for newest in "$work/n$1/snap/"*.snap; do :; done
+    newest=${newest##*/}
+    index=$(show "$1" /node .applied_index) && [ "$index" -gt $((16#${newest%%-*})) ]
+}
+node_start 4
+check "n4 (redis) starts from the dump, not from its snapshot" wait_for 60 is_beyond_snapshot 4
+check "and stops" node_stop 4
+
+check_cluster "after the upgrade"
+is "no node had to rebuild its content, or to get it from another" '' \
+    "$(grep -E 'event=(storage\.(damaged|lost|rebuilt)|snapshot\.(damaged|installed))' "$work"/n?.log)"
+for i in 1 2 3 4 5; do node_kill "$i"; done
+check_cluster "after a restart"
+as writer 1 PUT /kv/new/after -d x
+as writer 4 GET /kv/new/after
+is "writes go on" x "$(cat "$work/body")"
+check "and reach every node" wait_for 60 nodes_agree 1 2 3 4 5
+finish
