@@ -1,6 +1,6 @@
 ACLOCAL_AMFLAGS = -I m4
 AM_CPPFLAGS = -include $(top_builddir)/config.h -I$(top_srcdir)/include -I$(top_srcdir)/core \
-    $(DKV_HARDENING_CPPFLAGS) $(LIBEVENT_CFLAGS)
+    -I$(top_srcdir)/plugins $(DKV_HARDENING_CPPFLAGS) $(LIBEVENT_CFLAGS)
 AM_CFLAGS = -std=c11 -fvisibility=hidden $(DKV_WARNING_CFLAGS) $(DKV_HARDENING_CFLAGS) \
     $(DKV_SANITIZER_FLAGS) $(DKV_FUZZER_CFLAGS)
 AM_LDFLAGS = $(DKV_HARDENING_LDFLAGS) $(DKV_SANITIZER_FLAGS)

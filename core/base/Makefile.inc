@@ -20,7 +20,7 @@ libdkvcore_a_SOURCES += \
     core/base/recent.h core/base/recent.c \
     core/base/refusals.h core/base/refusals.c \
     core/base/rng.h core/base/rng.c \
-    core/base/siphash.h core/base/siphash.c \
+    core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \
     core/base/thread.h core/base/thread.c \
     core/base/utf8.h core/base/utf8.c

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "common/siphash.h"
+
 enum {
     SLOTS = 1023,
     SEGMENT_FEW = HASH_SEGMENT_MAX / 4, /* two with fewer become one again */
@@ -39,52 +41,10 @@ static inline unsigned slot_after(unsigned at)
     return at + 1 == SLOTS ? 0 : at + 1;
 }
 
-/* --- SipHash-1-3: clients choose the keys, and must not be able to choose their slots --- */
-
-static inline uint64_t rotl(uint64_t x, int bits)
-{
-    return (x << bits) | (x >> (64 - bits));
-}
-
-static inline void sip_round(uint64_t v[4])
-{
-    v[0] += v[1];
-    v[1] = rotl(v[1], 13) ^ v[0];
-    v[0] = rotl(v[0], 32);
-    v[2] += v[3];
-    v[3] = rotl(v[3], 16) ^ v[2];
-    v[0] += v[3];
-    v[3] = rotl(v[3], 21) ^ v[0];
-    v[2] += v[1];
-    v[1] = rotl(v[1], 17) ^ v[2];
-    v[2] = rotl(v[2], 32);
-}
-
+/* Clients choose the keys, and must not be able to choose their slots. */
 uint64_t hash_of(const struct hash *hash, struct dkv_slice key)
 {
-    uint64_t v[4] = {hash->secret[0] ^ 0x736f6d6570736575u, hash->secret[1] ^ 0x646f72616e646f6du,
-                     hash->secret[0] ^ 0x6c7967656e657261u, hash->secret[1] ^ 0x7465646279746573u};
-    const unsigned char *p = key.data;
-    size_t left = key.len;
-    uint64_t word;
-
-    for (; left >= 8; left -= 8, p += 8) {
-        memcpy(&word, p, 8);
-        v[3] ^= word;
-        sip_round(v);
-        v[0] ^= word;
-    }
-    word = (uint64_t)key.len << 56;
-    for (size_t i = 0; i < left; i++)
-        word |= (uint64_t)p[i] << (8 * i);
-    v[3] ^= word;
-    sip_round(v);
-    v[0] ^= word;
-    v[2] ^= 0xff;
-    sip_round(v);
-    sip_round(v);
-    sip_round(v);
-    return v[0] ^ v[1] ^ v[2] ^ v[3];
+    return siphash13(key.data, key.len, hash->secret);
 }
 
 /* --- segments --- */

@@ -101,6 +101,18 @@ static void the_key_and_every_bit_of_the_input_matter(void **state)
     }
 }
 
+/* openssl mac -macopt size:8 -macopt c-rounds:1 -macopt d-rounds:3 SIPHASH */
+static void the_known_vectors_of_siphash_1_3_hold(void **state)
+{
+    static const uint8_t data[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};
+
+    (void)state;
+    assert_true(siphash13(data, 0, paper_key) == 0xabac0158050fc4dcu);
+    assert_true(siphash13(data, 7, paper_key) == 0xd3927d989bb11140u);
+    assert_true(siphash13(data, 8, paper_key) == 0x369095118d299a8eu);
+    assert_true(siphash13(data, 15, paper_key) == 0xd320d86d2a519956u);
+}
+
 /* openssl mac -macopt size:16 -macopt c-rounds:1 -macopt d-rounds:3 SIPHASH */
 static void the_wide_one_agrees_with_openssl(void **state)
 {
@@ -119,6 +131,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_reference_agrees_with_the_papers_vector_of_siphash_2_4),
         cmocka_unit_test(every_length_agrees_with_the_reference),
+        cmocka_unit_test(the_known_vectors_of_siphash_1_3_hold),
         cmocka_unit_test(the_wide_one_agrees_with_openssl),
         cmocka_unit_test(alignment_does_not_matter),
         cmocka_unit_test(the_key_and_every_bit_of_the_input_matter),
