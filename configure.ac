@@ -16,6 +16,9 @@ PKG_PROG_PKG_CONFIG
 PKG_INSTALLDIR
 AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AC_C_BIGENDIAN([AC_MSG_ERROR([dkv stores numbers little-endian in place; this machine is big-endian])])
+AC_CHECK_SIZEOF([void *])
+AS_IF([test "$ac_cv_sizeof_void_p" -lt 8],
+    [AC_MSG_ERROR([dkv needs a 64-bit target, because it maps whole databases into memory and packs tags into pointers; $CC builds for a 32-bit target])])
 AC_SEARCH_LIBS([dlopen], [dl])
 AC_SEARCH_LIBS([pthread_create], [pthread])
 

@@ -23,6 +23,13 @@ if grep -qx "it is done" "$scratch/build/out" || ! grep -q nonsense "$scratch/bu
 fi
 lint_result "an unknown sanitizer is refused by name"
 
+# The cache variable stands in for a 32-bit toolchain, which few machines have.
+if (cd "$scratch/build" && "$srcdir/configure" ac_cv_sizeof_void_p=4 >out 2>&1) ||
+    ! grep -q 'error: dkv needs a 64-bit target' "$scratch/build/out"; then
+    tail -n 3 "$scratch/build/out" >>"$findings"
+fi
+lint_result "a 32-bit target is refused with the reason"
+
 find docs -name '*.md' | sort | while IFS= read -r file; do
     grep -q -w -F -e "$file" docs/Makefile.inc || echo "$file is not in EXTRA_DIST of docs/Makefile.inc"
 done >>"$findings"
