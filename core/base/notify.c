@@ -1,5 +1,6 @@
 #include "base/notify.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -9,6 +10,21 @@
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/thread.h"
+
+enum {
+    EXTEND_EVERY_S = 2,
+    STOP_EXTENSIONS_MAX = 15 * 60 / EXTEND_EVERY_S /* A hung stop must not block a shutdown. */
+};
+
+static struct {
+    struct thread thread;
+    bool is_running; /* Only the main thread uses it. */
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    atomic_bool is_stopping;
+} extender = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void send_text(const char *text)
 {
@@ -28,6 +44,55 @@ static void send_text(const char *text)
         return;
     (void)!sendto(fd, text, strlen(text), MSG_NOSIGNAL, (struct sockaddr *)&address, len);
     close(fd);
+}
+
+static void extend_until_told(void *ctx)
+{
+    unsigned stop_extensions = 0;
+
+    (void)ctx;
+    pthread_mutex_lock(&extender.lock);
+    while (!thread_should_stop(&extender.thread) && stop_extensions < STOP_EXTENSIONS_MAX) {
+        struct timespec next;
+
+        send_text("EXTEND_TIMEOUT_USEC=90000000");
+        if (atomic_load(&extender.is_stopping))
+            stop_extensions++;
+        (void)clock_gettime(CLOCK_MONOTONIC, &next);
+        next.tv_sec += EXTEND_EVERY_S;
+        (void)pthread_cond_timedwait(&extender.wake, &extender.lock, &next);
+    }
+    pthread_mutex_unlock(&extender.lock);
+}
+
+void notify_extend_begin(void)
+{
+    struct dkv_error err = {0};
+    pthread_condattr_t attr;
+
+    if (extender.is_running || getenv("NOTIFY_SOCKET") == NULL)
+        return;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&extender.wake, &attr);
+    pthread_condattr_destroy(&attr);
+    extender.is_running =
+        thread_start(&extender.thread, "notify", NULL, extend_until_told, NULL, &err) == DKV_OK;
+    if (!extender.is_running)
+        pthread_cond_destroy(&extender.wake);
+}
+
+void notify_extend_end(void)
+{
+    if (!extender.is_running)
+        return;
+    pthread_mutex_lock(&extender.lock);
+    thread_request_stop(&extender.thread);
+    pthread_cond_signal(&extender.wake);
+    pthread_mutex_unlock(&extender.lock);
+    thread_join(&extender.thread);
+    pthread_cond_destroy(&extender.wake);
+    extender.is_running = false;
 }
 
 void notify_ready(void)
@@ -50,6 +115,7 @@ void notify_reloading(void)
 void notify_stopping(void)
 {
     send_text("STOPPING=1");
+    atomic_store(&extender.is_stopping, true);
 }
 
 void notify_status(const char *fmt, ...)

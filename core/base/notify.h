@@ -13,4 +13,10 @@ void notify_stopping(void);
 /* One line for `systemctl status`: what the node does now. */
 void notify_status(const char *fmt, ...) DKV_PRINTF(1, 2);
 
+/* Between these two calls a thread keeps extending the service manager's timeout, so that no slow
+ * step has to do it; after notify_stopping it does so for 15 minutes at most.  Main thread only.
+ * Calling either twice does no harm. */
+void notify_extend_begin(void);
+void notify_extend_end(void);
+
 #endif

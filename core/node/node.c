@@ -202,6 +202,7 @@ static int open_replica(struct node *n)
     n->is_held = !n->identity.dir.has_log && !n->identity.is_joining &&
                  n->identity.members_count > 1 && n->identity.dir.joined_index == 0;
     node__configure_replica(n, &config);
+    notify_status("recovering the log and restoring the content");
     status = replica_open(&config, node__restore, &n->replica, &err);
     if (node__storage_is_gone(n, status, &err))
         return status;
@@ -323,6 +324,7 @@ static int open_all(struct node *n)
     status = daemon_env_open(n->datadir == NULL ? NULL : datadir_fs(n->datadir), &n->env, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
+    notify_status("opening the storage");
     status = reserve_descriptors(n, &err);
     if (status == DKV_OK && n->plugins.http == NULL)
         status = plugins_open(n->conf, &n->plugins, &err);
@@ -472,6 +474,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
                  LOG_STR("mount", kind.mount),
                  LOG_STR("http", n->settings->http.listen.items[0].text),
                  LOG_U64("applied_index", n->state.index), LOG_U64("keys", n->state.keys), LOG_END);
+        notify_extend_end();
         notify_ready();
         n->addresses_job = (struct env_job){.work = look_at_addresses, .done = addresses_done};
         daemon_env_base(n->env)->ops->submit(daemon_env_base(n->env), ENV_QUEUE_NAMES,
@@ -480,6 +483,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
             node__reload(n);
         life->wants_reload = false;
         node__run_loop(n);
+        notify_extend_begin();
     }
     exit_code = n->exit_code;
     life->is_first = false;
@@ -515,10 +519,12 @@ int node_run(struct conf *conf, const struct node_source *source)
     if (conf_has_file(conf))
         (void)signal(SIGHUP, SIG_IGN);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
+    notify_extend_begin();
     while (life.begins_again)
         exit_code = live(conf, source, &life);
     plugins_close(&life.plugins);
     conf_free(&life.latest);
     access_board_free(&life.access);
+    notify_extend_end();
     return exit_code;
 }

@@ -82,6 +82,7 @@ void node__stop(struct node *n, int exit_code)
     }
     begin_stop(n, exit_code);
     notify_stopping();
+    notify_extend_begin();
 }
 
 void node__begin_again(struct node *n)

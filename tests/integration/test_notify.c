@@ -1,6 +1,7 @@
 /* The datagrams of sd_notify, received on a socket of our own. */
 #include "base/notify.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -123,6 +125,63 @@ static void test_the_daemon_says_what_it_does(void **state)
     close(fd);
 }
 
+static void test_the_timeout_is_extended_until_the_slow_step_ends(void **state)
+{
+    char name[64], got[64];
+    int fd = receiver_open(name);
+
+    (void)state;
+    assert_int_equal(setenv("NOTIFY_SOCKET", name, 1), 0);
+    notify_extend_begin();
+    notify_extend_begin();
+    wait_for(fd, "EXTEND_TIMEOUT_USEC=90000000");
+    notify_extend_end();
+    notify_extend_end();
+    while (recv(fd, got, sizeof(got), 0) > 0)
+        continue;
+    notify_ready();
+    expect(fd, "READY=1");
+    close(fd);
+}
+
+/* The daemon blocks in opening its log, a FIFO, until the test has heard it ask for time twice.  Its
+ * stop is slow because it waits for its lease to end. */
+static void test_a_slow_start_and_a_slow_stop_ask_for_time(void **state)
+{
+    const char *folder = getenv("DKV_BUILDDIR");
+    char name[64], program[512], fifo[64], option[80];
+    int fd = receiver_open(name), reader, status;
+    pid_t daemon;
+
+    (void)state;
+    snprintf(program, sizeof(program), "%s/dkvd", folder != NULL ? folder : ".");
+    if (access(program, X_OK) != 0)
+        skip();
+    snprintf(fifo, sizeof(fifo), "/var/tmp/dkv-test-notify-%ld", (long)getpid());
+    snprintf(option, sizeof(option), "log.file=%s", fifo);
+    assert_int_equal(mkfifo(fifo, 0600), 0);
+    assert_int_equal(setenv("NOTIFY_SOCKET", name, 1), 0);
+    daemon = fork();
+    if (daemon == 0) {
+        (void)execl(program, program, "--dev", "--set", "http.listen=127.0.0.1:0", "--set", option,
+                    "--set", "raft.lease_reads=yes", (char *)NULL);
+        _exit(127);
+    }
+    wait_for(fd, "EXTEND_TIMEOUT_USEC=");
+    wait_for(fd, "EXTEND_TIMEOUT_USEC=");
+    reader = open(fifo, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    assert_true(reader >= 0);
+    wait_for(fd, "READY=1");
+    assert_int_equal(kill(daemon, SIGTERM), 0);
+    wait_for(fd, "STOPPING=1");
+    wait_for(fd, "EXTEND_TIMEOUT_USEC=");
+    assert_int_equal(waitpid(daemon, &status, 0), daemon);
+    assert_int_equal(status, 0);
+    unlink(fifo);
+    close(reader);
+    close(fd);
+}
+
 static void test_nothing_happens_without_a_manager(void **state)
 {
     char name[64];
@@ -145,6 +204,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_manager_hears_of_each_step),
         cmocka_unit_test(test_the_daemon_says_what_it_does),
+        cmocka_unit_test(test_the_timeout_is_extended_until_the_slow_step_ends),
+        cmocka_unit_test(test_a_slow_start_and_a_slow_stop_ask_for_time),
         cmocka_unit_test(test_nothing_happens_without_a_manager),
     };
 
