@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -121,7 +123,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     return DKV_OK;
 }
 
-static int posix_close(struct fs_file *base)
+static int posix_close_file(struct fs_file *base)
 {
     struct posix_file *file = posix_file(base);
     /* On Linux the descriptor is gone even after EINTR, and nothing was lost. */
@@ -234,6 +236,24 @@ static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offse
     }
     return read_direct(file, to, len, offset, len_out);
 }
+
+/* musl has pwritev2 and its flags only from 1.2.5 on. */
+#ifndef RWF_DSYNC
+#define RWF_DSYNC 0x2
+
+static ssize_t pwritev2(int fd, const struct iovec *iov, int iov_count, off_t offset, int flags)
+{
+    ssize_t n;
+
+    if (flags == 0)
+        return pwritev(fd, iov, iov_count, offset);
+    /* The kernel takes the offset in two words, and ignores the second on 64-bit targets. */
+    n = syscall(SYS_pwritev2, fd, iov, iov_count, offset, 0L, flags);
+    if (n < 0 && errno == ENOSYS)
+        errno = EOPNOTSUPP;
+    return n;
+}
+#endif
 
 /* The first iovec may be partly written already: its rest goes alone, so that the caller's array
  * need not be copied. */
@@ -492,7 +512,7 @@ static void posix_free(struct fs *fs)
 
 static const struct fs_ops posix_ops = {
     .open = posix_open,
-    .close = posix_close,
+    .close = posix_close_file,
     .read = posix_read,
     .write = posix_write,
     .write_sync = posix_write_sync,

@@ -57,6 +57,19 @@ static int create_blocked(struct thread *t)
     return error;
 }
 
+void thread_raise_default_stack(void)
+{
+    pthread_attr_t attr;
+    size_t bytes = 0;
+
+    if (pthread_attr_init(&attr) != 0)
+        return;
+    if (pthread_attr_getstacksize(&attr, &bytes) == 0 && bytes < THREAD_STACK_BYTES &&
+        pthread_attr_setstacksize(&attr, THREAD_STACK_BYTES) == 0)
+        (void)pthread_setattr_default_np(&attr);
+    (void)pthread_attr_destroy(&attr);
+}
+
 static void release(struct thread *t)
 {
     pthread_mutex_destroy(&t->lock);

@@ -26,6 +26,12 @@ struct thread {
     atomic_bool stop_requested;
 };
 
+enum { THREAD_STACK_BYTES = 2 << 20 };
+
+/* Gives every later thread of the process, also those of plugins and libraries, a stack of at least
+ * THREAD_STACK_BYTES.  musl's default is only 128 KiB. */
+void thread_raise_default_stack(void);
+
 /* Returns once begin (NULL: nothing to prepare) has run on the new thread.  When begin fails the
  * thread is gone and its error is returned; otherwise run goes on until it returns, and the owner
  * must call thread_join.  The struct must not move. */

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/notify.h"
+#include "base/thread.h"
 #include "node/addresses.h"
 #include "node/core_dumps.h"
 #include "node/descriptors.h"
@@ -519,6 +520,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     if (conf_has_file(conf))
         (void)signal(SIGHUP, SIG_IGN);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
+    thread_raise_default_stack();
     notify_extend_begin();
     while (life.begins_again)
         exit_code = live(conf, source, &life);

@@ -87,7 +87,7 @@ need_package_lists() {
 
 BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev"
 # shellcheck disable=SC2034
-TEST_PACKAGES="$BUILD_PACKAGES git abigail-tools redis-server redis-tools libcmocka-dev clang libclang-rt-14-dev|libclang-rt-dev clang-format-14|clang-format curl jq shellcheck mandoc debootstrap ca-certificates openssl xz-utils procps systemd iproute2 e2fsprogs xfsprogs btrfs-progs"
+TEST_PACKAGES="$BUILD_PACKAGES git abigail-tools musl-tools redis-server redis-tools libcmocka-dev clang libclang-rt-14-dev|libclang-rt-dev clang-format-14|clang-format curl jq shellcheck mandoc debootstrap ca-certificates openssl xz-utils procps systemd iproute2 e2fsprogs xfsprogs btrfs-progs"
 # shellcheck disable=SC2034
 DEMO_PACKAGES="$BUILD_PACKAGES curl"
 

@@ -142,7 +142,9 @@ uint64_t anonymous_bytes(void)
     unsigned long long kib = 0;
     FILE *status = fopen("/proc/self/status", "r");
 
+#ifdef __GLIBC__
     (void)malloc_trim(0);
+#endif
     while (status != NULL && fgets(line, sizeof(line), status) != NULL) {
         if (sscanf(line, "RssAnon: %llu kB", &kib) == 1)
             break;

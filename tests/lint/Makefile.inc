@@ -5,6 +5,7 @@ dist_check_SCRIPTS += \
     tests/lint/check_format.sh \
     tests/lint/check_guide.sh \
     tests/lint/check_includes.sh \
+    tests/lint/check_musl.sh \
     tests/lint/check_purity.sh \
     tests/lint/check_rest_docs.sh tests/lint/check_rules.sh \
     tests/lint/check_shell.sh \

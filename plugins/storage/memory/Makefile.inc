@@ -9,7 +9,7 @@ libstoragememory_a_SOURCES = plugins/storage/memory/arena.c plugins/storage/memo
     plugins/storage/memory/order_node.h plugins/storage/memory/order_search.c \
     plugins/storage/memory/ordering.c plugins/storage/memory/reader.c \
     plugins/storage/memory/restore.c plugins/storage/memory/run.c \
-    plugins/storage/memory/run.h plugins/storage/memory/store.c \
+    plugins/storage/memory/run.h plugins/storage/memory/rwlock.h plugins/storage/memory/store.c \
     plugins/storage/memory/store.h plugins/storage/memory/table.c \
     plugins/storage/memory/table.h plugins/storage/memory/view.c
 libstoragememory_a_CFLAGS = $(PLUGIN_CFLAGS)

@@ -14,9 +14,9 @@ static bool is_given_up(struct memory_store *s, const struct table *table)
 {
     bool is_replaced;
 
-    (void)pthread_rwlock_rdlock(&s->lock);
+    rwlock_read(&s->lock);
     is_replaced = s->table != table;
-    (void)pthread_rwlock_unlock(&s->lock);
+    rwlock_unlock(&s->lock);
     return is_replaced || atomic_load(&s->is_closing);
 }
 
@@ -31,10 +31,10 @@ static bool add_run(struct memory_store *s, struct order *order, struct run *run
             return false;
         for (size_t next = end; next < end + MEMORY_SLICE / 4 && next < run->count; next++)
             __builtin_prefetch(run->items[next].entry);
-        (void)pthread_rwlock_rdlock(&s->lock);
+        rwlock_read(&s->lock);
         for (; i < end; i++)
             (void)order_set(order, run->items[i].entry);
-        (void)pthread_rwlock_unlock(&s->lock);
+        rwlock_unlock(&s->lock);
     }
     run->count = 0;
     return true;
@@ -131,9 +131,9 @@ static bool is_wanted(struct memory_store *s)
 {
     bool is_ordered;
 
-    (void)pthread_rwlock_rdlock(&s->lock);
+    rwlock_read(&s->lock);
     is_ordered = s->table->is_ordered;
-    (void)pthread_rwlock_unlock(&s->lock);
+    rwlock_unlock(&s->lock);
     return !is_ordered && !atomic_load(&s->is_closing);
 }
 

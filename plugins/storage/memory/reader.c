@@ -58,7 +58,7 @@ static int scan_now(struct memory_store *s, struct dkv_scan *scan)
     uint64_t emitted = 0;
     struct table *table;
 
-    (void)pthread_rwlock_rdlock(&s->lock);
+    rwlock_read(&s->lock);
     table = s->table;
     if (!table->is_ordered)
         status = DKV_PENDING;
@@ -74,10 +74,10 @@ static int scan_now(struct memory_store *s, struct dkv_scan *scan)
         }
         memory_view_set_after(view, last);
         after = (struct dkv_slice){view->after, view->after_len};
-        (void)pthread_rwlock_unlock(&s->lock);
-        (void)pthread_rwlock_rdlock(&s->lock);
+        rwlock_unlock(&s->lock);
+        rwlock_read(&s->lock);
     }
-    (void)pthread_rwlock_unlock(&s->lock);
+    rwlock_unlock(&s->lock);
     if (view != NULL)
         memory_view_close(view);
     return status;
@@ -87,11 +87,11 @@ static int summary_now(struct memory_store *s, struct dkv_summary *summary)
 {
     bool is_ordered;
 
-    (void)pthread_rwlock_rdlock(&s->lock);
+    rwlock_read(&s->lock);
     is_ordered = s->table->is_ordered;
     if (is_ordered)
         order_summary(s->table->order, summary->prefix, &summary->count, &summary->revision);
-    (void)pthread_rwlock_unlock(&s->lock);
+    rwlock_unlock(&s->lock);
     return is_ordered ? DKV_OK : DKV_PENDING;
 }
 

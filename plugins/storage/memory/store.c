@@ -9,7 +9,6 @@ int memory_store_open(const struct dkv_store_args *args, bool has_hash,
                       struct dkv_store **store_out, struct dkv_error *err)
 {
     struct memory_store *s = calloc(1, sizeof(*s));
-    pthread_rwlockattr_t attr;
 
     if (s != NULL)
         s->table = table_new(has_hash, !has_hash);
@@ -19,11 +18,7 @@ int memory_store_open(const struct dkv_store_args *args, bool has_hash,
         (void)snprintf(err->text, sizeof(err->text), "no memory for an empty table");
         return DKV_ENOMEM;
     }
-    /* Otherwise readers that never leave a gap would keep the writer out. */
-    (void)pthread_rwlockattr_init(&attr);
-    (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    (void)pthread_rwlock_init(&s->lock, &attr);
-    (void)pthread_rwlockattr_destroy(&attr);
+    rwlock_init(&s->lock);
     (void)pthread_mutex_init(&s->change, NULL);
     (void)pthread_mutex_init(&s->views, NULL);
     (void)pthread_mutex_init(&s->ordering, NULL);
@@ -44,7 +39,7 @@ void memory_close(struct dkv_store *base)
     (void)pthread_mutex_destroy(&s->ordering);
     (void)pthread_mutex_destroy(&s->views);
     (void)pthread_mutex_destroy(&s->change);
-    (void)pthread_rwlock_destroy(&s->lock);
+    rwlock_destroy(&s->lock);
     free(s);
 }
 
@@ -53,13 +48,13 @@ int memory_get(struct dkv_reader *reader, struct dkv_get *get)
     struct memory_store *s = (struct memory_store *)reader->store;
     const struct entry *entry;
 
-    (void)pthread_rwlock_rdlock(&s->lock);
+    rwlock_read(&s->lock);
     entry = table_find(s->table, get->key);
     if (entry != NULL && entry->is_tombstone)
         entry = NULL;
     if (entry != NULL)
         (void)get->read.emit(&get->read, entry_key(entry), entry_value(entry));
-    (void)pthread_rwlock_unlock(&s->lock);
+    rwlock_unlock(&s->lock);
     return entry == NULL ? DKV_ENOENT : DKV_OK;
 }
 
@@ -84,12 +79,12 @@ void memory_slice_begin(struct memory_store *store)
     while (atomic_load(&store->is_applying))
         (void)nanosleep(&moment, NULL);
     (void)pthread_mutex_lock(&store->change);
-    (void)pthread_rwlock_wrlock(&store->lock);
+    rwlock_write(&store->lock);
 }
 
 void memory_slice_end(struct memory_store *store)
 {
-    (void)pthread_rwlock_unlock(&store->lock);
+    rwlock_unlock(&store->lock);
     (void)pthread_mutex_unlock(&store->change);
 }
 
@@ -105,9 +100,9 @@ int memory_apply(struct dkv_store *base, struct dkv_apply *apply)
     atomic_store(&s->is_applying, false);
     status = table_prepare(s->table, apply->mutations, apply->count);
     if (status == DKV_OK) {
-        (void)pthread_rwlock_wrlock(&s->lock);
+        rwlock_write(&s->lock);
         table_change(s->table, apply->count, apply->index);
-        (void)pthread_rwlock_unlock(&s->lock);
+        rwlock_unlock(&s->lock);
         table_clean(s->table);
     }
     (void)pthread_mutex_unlock(&s->change);

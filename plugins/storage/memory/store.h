@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "dkv/storage.h"
+#include "rwlock.h"
 #include "table.h"
 
 enum {
@@ -28,7 +29,7 @@ struct memory_store {
     const struct dkv_host *host;
     pthread_mutex_t change;
     atomic_bool is_applying; /* long work in slices gives way */
-    pthread_rwlock_t lock;
+    struct rwlock lock;
     struct table *table; /* lock */
     pthread_mutex_t views;
 

@@ -40,9 +40,9 @@ struct memory_view *memory_view_open(struct memory_store *store)
 {
     struct memory_view *view;
 
-    (void)pthread_rwlock_rdlock(&store->lock);
+    rwlock_read(&store->lock);
     view = memory_view_pin(store);
-    (void)pthread_rwlock_unlock(&store->lock);
+    rwlock_unlock(&store->lock);
     return view;
 }
 
@@ -65,12 +65,12 @@ void memory_view_close(struct memory_view *view)
     struct table *table = view->table;
     bool is_more = true;
 
-    (void)pthread_rwlock_rdlock(&store->lock);
+    rwlock_read(&store->lock);
     (void)pthread_mutex_lock(&store->views);
     *(this->previous != NULL ? &this->previous->next : &table->oldest) = this->next;
     *(this->next != NULL ? &this->next->previous : &table->newest) = this->previous;
     (void)pthread_mutex_unlock(&store->views);
-    (void)pthread_rwlock_unlock(&store->lock);
+    rwlock_unlock(&store->lock);
     free(view);
     while (is_more) {
         memory_slice_begin(store);
@@ -126,11 +126,11 @@ bool memory_view_walk(struct memory_view *view, const struct entry **entries, si
 
     if (view->is_walked)
         return false;
-    (void)pthread_rwlock_rdlock(&view->store->lock);
+    rwlock_read(&view->store->lock);
     view->is_walked = view->table->has_hash
                           ? !hash_walk(&view->table->hash, &view->position, add_found, &found)
                           : !walk_order(view, &found);
-    (void)pthread_rwlock_unlock(&view->store->lock);
+    rwlock_unlock(&view->store->lock);
     *count_out = found.count;
     return true;
 }

@@ -260,22 +260,10 @@ EXPORTED(ssize_t, pwrite, int fd, const void *bytes, size_t len, off_t at)
     return PASS(fd, SYS_pwrite64, fd, bytes, len, at);
 }
 
-EXPORTED(ssize_t, pwrite64, int fd, const void *bytes, size_t len, off64_t at)
-{
-    record(fd, &(struct iovec){(void *)(uintptr_t)bytes, len}, 1, at);
-    return PASS(fd, SYS_pwrite64, fd, bytes, len, at);
-}
-
 EXPORTED(ssize_t, pwritev, int fd, const struct iovec *parts, int count, off_t at)
 {
     record(fd, parts, count, at);
     return PASS(fd, SYS_pwritev, fd, parts, count, at, (off_t)0);
-}
-
-EXPORTED(ssize_t, pwritev64, int fd, const struct iovec *parts, int count, off64_t at)
-{
-    record(fd, parts, count, at);
-    return PASS(fd, SYS_pwritev, fd, parts, count, at, (off64_t)0);
 }
 
 EXPORTED(int, fsync, int fd)
@@ -303,10 +291,25 @@ EXPORTED(int, ftruncate, int fd, off_t len)
     return (int)PASS(fd, SYS_ftruncate, fd, len);
 }
 
+/* Only glibc has these as functions of their own. */
+#ifdef __GLIBC__
+EXPORTED(ssize_t, pwrite64, int fd, const void *bytes, size_t len, off64_t at)
+{
+    record(fd, &(struct iovec){(void *)(uintptr_t)bytes, len}, 1, at);
+    return PASS(fd, SYS_pwrite64, fd, bytes, len, at);
+}
+
+EXPORTED(ssize_t, pwritev64, int fd, const struct iovec *parts, int count, off64_t at)
+{
+    record(fd, parts, count, at);
+    return PASS(fd, SYS_pwritev, fd, parts, count, at, (off64_t)0);
+}
+
 EXPORTED(int, ftruncate64, int fd, off64_t len)
 {
     return (int)PASS(fd, SYS_ftruncate, fd, len);
 }
+#endif
 
 EXPORTED(int, msync, void *at, size_t len, int flags)
 {

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/thread.h"
 #include "disk.h"
 #include "plugins.h"
 #include "suite_run.h"
@@ -193,6 +194,7 @@ int main(int argc, char **argv)
     char scratch[] = "/var/tmp/dkv-check-XXXXXX", folder[64], conf[64];
     int at = parse(argc, argv), failed = 1;
 
+    thread_raise_default_stack();
     if (at == 0) {
         usage(stderr);
         return 64;

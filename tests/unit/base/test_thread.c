@@ -81,12 +81,41 @@ static void signals_are_blocked_in_the_thread_and_not_in_its_starter(void **stat
     assert_false(sigismember(&own, SIGTERM));
 }
 
+static void *measure_stack(void *bytes_out)
+{
+    pthread_attr_t attr;
+
+    if (pthread_getattr_np(pthread_self(), &attr) == 0) {
+        (void)pthread_attr_getstacksize(&attr, bytes_out);
+        (void)pthread_attr_destroy(&attr);
+    }
+    return NULL;
+}
+
+static void a_small_default_stack_is_raised_for_every_thread(void **state)
+{
+    pthread_attr_t attr;
+    pthread_t id;
+    size_t bytes = 0;
+
+    (void)state;
+    assert_int_equal(pthread_attr_init(&attr), 0);
+    assert_int_equal(pthread_attr_setstacksize(&attr, 128 << 10), 0);
+    assert_int_equal(pthread_setattr_default_np(&attr), 0);
+    assert_int_equal(pthread_attr_destroy(&attr), 0);
+    thread_raise_default_stack();
+    assert_int_equal(pthread_create(&id, NULL, measure_stack, &bytes), 0);
+    assert_int_equal(pthread_join(id, NULL), 0);
+    assert_true(bytes >= THREAD_STACK_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(start_returns_after_begin_and_run_ends_when_asked),
         cmocka_unit_test(a_failed_begin_is_reported_and_nothing_runs),
         cmocka_unit_test(signals_are_blocked_in_the_thread_and_not_in_its_starter),
+        cmocka_unit_test(a_small_default_stack_is_raised_for_every_thread),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

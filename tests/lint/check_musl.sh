@@ -1,0 +1,32 @@
+#!/bin/sh
+# All that `make` builds compiles with musl, the C library of Alpine.
+. "$(dirname "$0")/lib.sh"
+
+command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not installed"
+
+# musl-gcc does not search /usr/include, which has glibc's headers beside those of the libraries.
+headers=$scratch/include
+arch=/usr/include/$(gcc -print-multiarch)
+mkdir -p "$headers/openssl"
+for name in event2 jansson.h jansson_config.h xxhash.h lmdb.h hiredis linux asm asm-generic; do
+    for dir in /usr/include "$arch"; do
+        [ ! -e "$dir/$name" ] || ln -sfn "$dir/$name" "$headers/$name"
+    done
+done
+for dir in /usr/include "$arch"; do
+    [ ! -d "$dir/openssl" ] || ln -sf "$dir"/openssl/* "$headers/openssl"
+done
+
+# Unit tests and their fixtures need cmocka, and `make` does not build them.
+{
+    find core plugins tests/conformance/*/ tests/bench tests/blackbox tests/sim -name '*.c' \
+        -exec grep -L '<cmocka.h>' {} +
+    echo tests/integration/newer_snapshot.c tests/integration/impostor.c
+} | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
+    xargs musl-gcc -std=c11 -fsyntax-only -Werror=implicit-function-declaration -Werror=int-conversion \
+        -Werror=incompatible-pointer-types -include "$builddir/config.h" -DLMDB_FAULTS \
+        -DDKV_PLUGINS_DIR='"."' -DDKV_SYSCONF_DIR='"."' -Iinclude -Icore -Iplugins -Itests -Itests/lib \
+        -Itests/conformance/suite -Itests/conformance/storage -Iplugins/storage/cache \
+        -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
+lint_result "the daemon, the plugins and the tools compile with musl"
+lint_done
