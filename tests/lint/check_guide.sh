@@ -28,6 +28,7 @@ cat core/plugin/*.c core/conf/*.c | tr -d '\n' | sed 's/" *"//g' >"$scratch/sour
 for words in 'no such %s plugin in %s (have: %s)' 'is not a name: 1 to 63 letters, digits, . _ - only' \
     'in %s; there are: %s' 'is not the name of a plugin' 'neither to root nor to the user of this process' \
     'writable by others (mode' 'not a dkv plugin: no symbol dkv_plugin' 'dkv_plugin is not a dkv descriptor (magic' \
+    'whose plugin ABI is incompatible; rebuild it' 'its table of functions has no size' \
     'built for plugin ABI' 'rebuild the plugin' 'but the section asks for' 'lacks %s()' \
     'claims %s, but lacks %s()' 'the storage it decorates' 'this plugin keeps data itself' 'holds keys of up to'; do
     grep -qF -e "$words" "$scratch/source" || echo "the daemon does not say: $words" >>"$findings"
