@@ -477,7 +477,7 @@
         <var-decl name='size' type-id='type-id-31' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='32'>
-        <var-decl name='reserved' type-id='type-id-31' visibility='default'/>
+        <var-decl name='uses' type-id='type-id-31' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
         <var-decl name='host' type-id='type-id-82' visibility='default'/>
