@@ -393,6 +393,7 @@ ask 1 POST /key --data-binary @"$work/pairs"
 is "POST of a body of more than two values" 413 "$code"
 me=$(printf '{"id":"n1","address":"%s"}' "$(get "${http[1]}" /cluster | jq -r '.members[0].peer')")
 check "GET /status" hraftd 200 "{\"me\":$me,\"leader\":$me,\"followers\":[]}" GET /status
+is "as JSON" application/json "$(header content-type)"
 check "another method on /status gets 405 and the body" \
     hraftd 405 "{\"me\":$me,\"leader\":$me,\"followers\":[]}" POST /status
 is "what hraftd's API writes, the native one reads" '<&>' "$(get "${http[1]}" /kv/h2 | head -c 3)"
