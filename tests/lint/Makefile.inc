@@ -5,6 +5,7 @@ dist_check_SCRIPTS += \
     tests/lint/check_format.sh \
     tests/lint/check_guide.sh \
     tests/lint/check_includes.sh \
+    tests/lint/check_languages.sh \
     tests/lint/check_musl.sh \
     tests/lint/check_purity.sh \
     tests/lint/check_rest_docs.sh tests/lint/check_rules.sh \
@@ -13,3 +14,5 @@ dist_check_SCRIPTS += \
     tests/lint/check_symbols.sh \
     tests/lint/selftest.sh
 EXTRA_DIST += tests/lint/abi.c tests/lint/abi.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format
+# Not part of `make check`, where a newer clang-tidy would fail the build of a release. scripts/test --full runs it.
+EXTRA_DIST += tests/lint/check_tidy.sh tests/lint/legacy_files .clang-tidy

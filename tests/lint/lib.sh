@@ -52,3 +52,15 @@ c_files()
         [ ! -d "$dir" ] || find "$dir" -name '*.[ch]' -type f
     done | sort
 }
+
+legacy_files()
+{
+    [ ! -f tests/lint/legacy_files ] || grep -v '^#' tests/lint/legacy_files
+}
+
+# without_legacy_files: filters a list of paths
+without_legacy_files()
+{
+    legacy_files >"$scratch/legacy"
+    grep -v -x -F -f "$scratch/legacy"
+}

@@ -1,0 +1,42 @@
+#!/bin/sh
+# C files pass clang-tidy with the project's .clang-tidy, unless tests/lint/legacy_files lists them.
+#
+# usage: tests/lint/check_tidy.sh [FILE...]
+# Paths are relative to the root of the tree. The compiler flags come from the Makefile in DKV_BUILDDIR or build/.
+. "$(dirname "$0")/lib.sh"
+
+[ -f "$builddir/config.h" ] || builddir=$srcdir/build
+tidy=$(command -v clang-tidy-14 || command -v clang-tidy) || lint_skip "clang-tidy is not installed"
+[ -f "$builddir/config.h" ] || lint_skip "missing: a configured build directory; run make, or set DKV_BUILDDIR"
+
+# flags_variable FILE: automake names an object after the target whose CPPFLAGS compile it.
+flags_variable()
+{
+    target=$(sed -n "s|^[^ ]*/\([A-Za-z0-9_]*\)-[^ /]*\.o: ${1%.?}\.c\$|\1|p" "$builddir/Makefile" | head -n 1)
+    echo "${target:-AM}_CPPFLAGS"
+}
+
+# Writes a rule for each file. The last flags serve headers and files that the Makefile does not compile.
+# shellcheck disable=SC2016
+write_rules()
+{
+    while IFS= read -r file; do
+        printf 'dkv-tidy: tidy/%s\ntidy/%s:\n' "$file" "$file"
+        printf '\t@"%s" --quiet "%s" -- -x c -std=c11 $(DEFS) $(%s) $(AM_CPPFLAGS) ' \
+            "$tidy" "$srcdir/$file" "$(flags_variable "$file")"
+        printf '%s\n' '$(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) -I$(top_srcdir) \
+            -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim'
+    done
+}
+
+if [ $# -gt 0 ]; then printf '%s\n' "$@"; else c_files | without_legacy_files; fi >"$scratch/files"
+{ echo 'dkv-tidy:' && write_rules <"$scratch/files"; } >"$scratch/rules"
+status=0
+if ! MAKEFLAGS='' make -s -k -O -j"$(nproc)" -C "$builddir" -o Makefile -f Makefile -f "$scratch/rules" dkv-tidy \
+    >"$scratch/said" 2>&1; then
+    status=1
+    sed -e '/ generated\.$/d' -e "s|$srcdir/||" "$scratch/said" >>"$findings"
+fi
+lint_result "clang-tidy finds nothing in $(wc -l <"$scratch/files") files"
+echo "1..$tests_count"
+exit "$status"
