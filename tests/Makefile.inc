@@ -46,6 +46,15 @@ tests/plugindir/.stamp: $(plugins_PROGRAMS) $(EXTRA_PROGRAMS)
 	$(AM_V_GEN)$(MKDIR_P) tests/plugindir && for so in $(plugins_PROGRAMS) $(EXTRA_PROGRAMS); do \
 	  chmod go-w $$so && $(LN_S) -f $(abs_builddir)/$$so tests/plugindir/ || exit 1; done && \
 	  chmod go-w tests/plugindir && touch $@
+
+# `make unit T=replica/test_change` builds and runs tests/unit/replica/test_change, and links no other test.
+.PHONY: unit
+unit: tests/unit/$(T)
+	@test -f 'tests/unit/$(T)' || { echo 'usage: make unit T=DIRECTORY/test_NAME, as in tests/unit' >&2; exit 64; }
+	@! grep -q -w -e plugin_folder -e cache_fixture '$(srcdir)/tests/unit/$(T).c' || \
+	  $(MAKE) $(AM_MAKEFLAGS) -s tests/plugindir/.stamp
+	@$(AM_TESTS_ENVIRONMENT) unset CMOCKA_MESSAGE_OUTPUT; 'tests/unit/$(T)'
+
 CLEANFILES += $(EXTRA_PROGRAMS)
 clean-local:
 	-rm -rf tests/plugindir
