@@ -87,8 +87,6 @@ need_package_lists() {
 
 BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev"
 # shellcheck disable=SC2034
-TEST_PACKAGES="$BUILD_PACKAGES git abigail-tools musl-tools redis-server redis-tools libcmocka-dev clang libclang-rt-14-dev|libclang-rt-dev clang-format-14|clang-format curl jq shellcheck mandoc debootstrap ca-certificates openssl xz-utils procps systemd iproute2 e2fsprogs xfsprogs btrfs-progs"
-# shellcheck disable=SC2034
 DEMO_PACKAGES="$BUILD_PACKAGES curl"
 
 # What tests/integration/clients uses.
@@ -102,4 +100,22 @@ client_packages() {
 container_packages() {
     ! command -v docker >/dev/null || timeout 20 docker compose version >/dev/null 2>&1 ||
         packages_of docker-compose=docker-compose
+}
+
+# packages_for STAGE: what this stage of scripts/test needs.
+packages_for() {
+    echo "$BUILD_PACKAGES libcmocka-dev curl jq openssl procps xz-utils redis-server redis-tools"
+    case $1 in
+    gcc | asan | tsan | distcheck)
+        echo git abigail-tools musl-tools lmdb-utils python3 'clang-format-14|clang-format' shellcheck mandoc \
+            ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs
+        ;;
+    clients) client_packages ;;
+    containers) echo debootstrap ca-certificates && container_packages ;;
+    tidy) echo 'clang-tidy-14|clang-tidy' ;;
+    trixie) echo ca-certificates ;;
+    esac
+    case $1 in
+    gcc | asan | tsan | fuzz | distcheck) echo clang 'libclang-rt-14-dev|libclang-rt-dev' ;;
+    esac
 }

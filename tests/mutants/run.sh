@@ -1,6 +1,7 @@
 #!/bin/sh
 # Plants each mistake (core/base/mutant.h) and expects a test to fail.  Run it in a build directory, or as
 # `make mutants`.  Arguments: numbers; without any, all that the code or the table names.
+# `--tenth N` takes every tenth of those, for N from 0 to 9.
 #
 # It uses the objects of that build.  Only the files that name a mutant are compiled again, and the linker
 # takes them in place of those in the library.
@@ -61,7 +62,7 @@ plant() {
         die "no file names mutant $1"
     for file in $files; do
         folder=${file%%/*}
-        eval "$compile -O0 -w -DDKV_MUTANT=$1 -c \"\$DKV_SRCDIR/core/$file\" -o \"\$work/$folder-${file##*/}.o\""
+        eval "$compile -O0 -w -DDKV_MUTANT=$1 -c \"\$DKV_SRCDIR/core/$file\" -o \"\$work/$(echo "$file" | tr / -).o\""
     done
 }
 
@@ -90,7 +91,12 @@ units=$(variables check_PROGRAMS | tr ' ' '\n' | sed -n 's|^tests/unit/||p')
 count=0
 survivors=
 printf '%6s  %-28s %7s  %s\n' mutant "killed by" seconds mistake
-numbers=${*:-$(all_numbers)}
+if [ "${1-}" = --tenth ]; then
+    numbers=$(all_numbers | awk -v n="${2-}" 'n ~ /^[0-9]$/ && NR % 10 == n')
+    [ -n "$numbers" ] || die "--tenth needs a number from 0 to 9"
+else
+    numbers=${*:-$(all_numbers)}
+fi
 for number in $numbers; do
     began=$(date +%s)
     killer=

@@ -1,0 +1,81 @@
+# shellcheck shell=bash disable=SC2154
+# The builds of scripts/test: gcc, asan, tsan and fuzz, each in the directory of its name below $work. Sourced.
+
+# Runs autogen.sh if configure is missing or older than one of its sources.
+generate_configure() {
+    [ ! -f configure ] || [ -n "$(find core plugins tests conf docs scripts m4 Makefile.am configure.ac \
+        \( -name '*.inc' -o -name '*.am' -o -name '*.ac' -o -name '*.m4' \) -newer Makefile.in -print -quit)" ] ||
+        return 0
+    say "autogen.sh"
+    ./autogen.sh >"$logs/autogen.log" 2>&1 </dev/null && return 0
+    tail -n 20 "$logs/autogen.log"
+    return 1
+}
+
+# once NAME COMMAND...: the first caller in this run runs the command. Others wait for it, and get its exit code.
+once() (
+    result=$state/$1.result
+    shift
+    exec {lock}>"$result.lock" && flock "$lock" || exit 1
+    if [ ! -s "$result" ]; then
+        "$@"
+        echo "$?" >"$result"
+    fi
+    exit "$(cat "$result")"
+)
+
+# variable BUILD NAME: the value of a make variable.
+variable() {
+    # shellcheck disable=SC2016
+    printf 'dkv-print:\n\t@echo $(%s)\n' "$2" | make -s -C "$work/$1" -f Makefile -f - dkv-print
+}
+
+# run_configure BUILD: in its directory.
+run_configure() {
+    local flags=()
+    # Backtraces and sanitizer reports need files and lines, and no other debug information.
+    case $1 in
+    gcc) flags=(CC=gcc CFLAGS='-O2 -g1') ;;
+    asan) flags=("--with-sanitizer=address,undefined") ;;
+    tsan) flags=(--with-sanitizer=thread) ;;
+    fuzz) flags=(--with-fuzzer "--with-sanitizer=address,undefined") ;;
+    esac
+    [ "$1" = gcc ] || flags+=(CC=clang CFLAGS='-O1 -gline-tables-only' --cache-file="$state/clang.cache")
+    # Dependency tracking serves the next build in the same directory, and takes most of the time of configure.
+    [ "${CI:-}" != true ] || flags+=(--disable-dependency-tracking)
+    "$srcdir/configure" -q --enable-werror "${flags[@]}"
+}
+
+configure_if_stale() (
+    mkdir -p "$work/$1" && cd "$work/$1" || exit 1
+    [ -f config.status ] && [ ! "$srcdir/configure" -nt config.status ] || run_configure "$1" || exit 1
+    make Makefile
+)
+
+# compile BUILD: also the test programs that its stage runs.
+compile() {
+    if [ "$1" = fuzz ]; then
+        # shellcheck disable=SC2046
+        make -C "$work/fuzz" -j"$jobs" $(variable fuzz fuzz_programs)
+    else
+        make -C "$work/$1" -j"$jobs" check TESTS= check_PROGRAMS="$(tests_of "$1" | programs_among)"
+    fi
+}
+
+# logged_step STEP BUILD COMMAND: a failure is shown and counted.
+logged_step() {
+    local log=$logs/$2-$1.log
+    measured "$1 $2" "$3" "$2" >"$log" 2>&1 </dev/null && return 0
+    tail -n 40 "$log"
+    note_failure "$1 $2: see $log"
+    return 1
+}
+
+# configured BUILD, built BUILD: a stage calls these for what it needs.
+configured() {
+    once "configure-$1" logged_step configure "$1" configure_if_stale
+}
+
+built() {
+    configured "$1" && once "build-$1" logged_step build "$1" compile
+}
