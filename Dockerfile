@@ -8,7 +8,7 @@ COPY . /src
 WORKDIR /build
 RUN cd /src && ./autogen.sh && cd /build && \
     /src/configure -q --prefix=/usr --sysconfdir=/etc --localstatedir=/var --with-systemdsystemunitdir=no \
-        --disable-dependency-tracking && \
+        --disable-dependency-tracking CFLAGS=-O2 && \
     make -j"$(nproc)" && make install-strip DESTDIR=/image && \
     rm -rf /image/usr/include /image/usr/share /image/usr/lib/pkgconfig /image/etc
 
