@@ -61,7 +61,7 @@ is_beyond_snapshot() {
     local newest index
     for newest in "$work/n$1/snap/"*.snap; do :; done
     newest=${newest##*/}
-    index=$(show "$1" /node .applied_index) && [ "$index" -gt $((16#${newest%%-*})) ]
+    index=$(show "$1" /node .applied_index) && [ "${index:-0}" -gt $((16#${newest%%-*})) ]
 }
 node_start 4
 check "n4 (redis) starts from the dump, not from its snapshot" wait_for 60 is_beyond_snapshot 4
