@@ -103,6 +103,12 @@ static void add_go_ascii(struct buf *to, uint8_t c)
     case '\\':
         buf_add_text(to, "\\\\");
         break;
+    case '\b':
+        buf_add_text(to, "\\b");
+        break;
+    case '\f':
+        buf_add_text(to, "\\f");
+        break;
     case '\n':
         buf_add_text(to, "\\n");
         break;

@@ -24,6 +24,7 @@ static void test_strings_are_escaped_as_go_does(void **state)
     assert_go("plain", 5, "\"plain\"");
     assert_go("a\"b\\c", 5, "\"a\\\"b\\\\c\"");
     assert_go("\n\r\t\x01\x1f", 5, "\"\\n\\r\\t\\u0001\\u001f\"");
+    assert_go("\b\f", 2, "\"\\b\\f\"");
     assert_go("<a>&", 4, "\"\\u003ca\\u003e\\u0026\"");
     assert_go("\xc3\xa4\x7f", 3, "\"\xc3\xa4\x7f\"");
     assert_go("\xe2\x80\xa8\xe2\x80\xa9\xe2\x80\xaa", 9, "\"\\u2028\\u2029\xe2\x80\xaa\"");
