@@ -7,6 +7,7 @@
 #include <openssl/sha.h>
 
 #include "base/assert.h"
+#include "base/redact.h"
 
 enum { RANDOM_BYTES = 32 };
 
@@ -47,14 +48,7 @@ bool access_secret_is(struct dkv_slice text)
 
 void access_secret_hide(char *text)
 {
-    while ((text = strstr(text, prefix)) != NULL) {
-        size_t count = strspn(text += sizeof(prefix) - 1, digits);
-
-        if (count + sizeof(prefix) - 1 >= ACCESS_SECRET_LEN) {
-            memmove(text + 3, text + count, strlen(text + count) + 1);
-            memcpy(text, "***", 3);
-        }
-    }
+    redact_tokens(text);
 }
 
 void access_hash_of(struct dkv_slice text, struct access_hash *hash_out)

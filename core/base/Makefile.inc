@@ -18,9 +18,11 @@ libdkvcore_a_SOURCES += \
     core/base/notify.h core/base/notify.c \
     core/base/port_owner.h core/base/port_owner.c \
     core/base/recent.h core/base/recent.c \
+    core/base/redact.h core/base/redact.c \
     core/base/refusals.h core/base/refusals.c \
     core/base/rng.h core/base/rng.c \
     core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \
     core/base/thread.h core/base/thread.c \
+    core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c

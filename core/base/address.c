@@ -13,6 +13,7 @@
 
 #include "base/error.h"
 #include "base/port_owner.h"
+#include "base/typed.h"
 
 /* --- text --- */
 
@@ -87,6 +88,32 @@ static const char *parse_host(const char *text, size_t len, char host_out[ADDRES
     return is_v6 ? check_v6(host_out) : check_name(host_out);
 }
 
+/* These would otherwise be reported as a bad port or a bad IPv6 address. */
+static const char *find_typo(const char *text)
+{
+    struct dkv_slice all = {text, strlen(text)};
+
+    if (typed_begins_with_quote(all) || typed_ends_with_quote(all))
+        return "has quotes that are no part of an address; leave them out";
+    if (typed_find_invisible(all) != 0)
+        return "has an invisible character, such as a no-break space; type it again";
+    if (typed_trim(all).len != all.len)
+        return "has a space at its beginning or end; leave it out";
+    if (strstr(text, "://") != NULL)
+        return "is a URL; leave out the scheme and any path, and write HOST:PORT";
+    if (strchr(text, '@') != NULL)
+        return "has a user or a password; leave them out, and write HOST:PORT";
+    if (strpbrk(text, ",;") != NULL)
+        return "is not one address; it has a comma or a semicolon";
+    if (strpbrk(text, " \t") != NULL)
+        return "is not one address; is a comma missing between two entries?";
+    if (strchr(text, '/') != NULL)
+        return "has a slash; leave out any path or netmask, and write HOST:PORT";
+    if (strncmp(text, "*:", 2) == 0)
+        return "has a star; write the port alone for all addresses of this machine";
+    return NULL;
+}
+
 const char *address_parse(const char *text, struct address *address_out)
 {
     const char *colon = strrchr(text, ':');
@@ -95,8 +122,9 @@ const char *address_parse(const char *text, struct address *address_out)
     address_out->host[0] = '\0';
     if (text[0] != '\0' && strspn(text, "0123456789") == strlen(text))
         return parse_port(text, &address_out->port);
-    if (strpbrk(text + strspn(text, " \t"), " \t") != NULL)
-        return "is not one address; is a comma missing between two entries?";
+    wrong = find_typo(text);
+    if (wrong != NULL)
+        return wrong;
     if (colon == NULL || strchr(colon, ']') != NULL)
         return "has no port; write HOST:PORT";
     wrong = parse_host(text, (size_t)(colon - text), address_out->host);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/redact.h"
 #include "base/siphash.h"
 
 /* Kept free for the end: ,"cut":true} and the newline. */
@@ -105,6 +106,21 @@ static void put_string(struct log_line *line, const char *text)
         put_quoted(line, text, strlen(text));
     else
         put_escaped(line, text, strlen(text));
+}
+
+/* Plugins and libraries quote their options in error texts, and a URL may hold a password. */
+static void put_redacted(struct log_line *line, const char *text)
+{
+    char copy[LOG_LINE_MAX];
+
+    if (text == NULL || strpbrk(text, ":=_") == NULL) {
+        put_string(line, text);
+        return;
+    }
+    if (snprintf(copy, sizeof(copy), "%s", text) >= (int)sizeof(copy))
+        line->is_cut = true;
+    redact_message(copy);
+    put_string(line, copy);
 }
 
 static bool put_name(struct log_line *line, const char *name)
@@ -213,7 +229,7 @@ void log_line_add(struct log_line *line, const struct log_field *field, const ui
         fits = putf(line, "%" PRIu64 ".%03u", field->u64 / 1000, (unsigned)(field->u64 % 1000));
         break;
     case LOG_KIND_STR:
-        put_string(line, field->str);
+        put_redacted(line, field->str);
         break;
     case LOG_KIND_KEY:
         fits = room(line) >= 64;

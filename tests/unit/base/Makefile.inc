@@ -50,3 +50,7 @@ tests_unit_base_test_log_line_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 check_PROGRAMS += tests/unit/base/test_panic
 tests_unit_base_test_panic_SOURCES = tests/unit/base/test_panic.c
 tests_unit_base_test_panic_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/base/test_typed
+tests_unit_base_test_typed_SOURCES = tests/unit/base/test_typed.c
+tests_unit_base_test_typed_LDADD = $(UNIT_LIBS)

@@ -1,0 +1,15 @@
+/* Masks the secrets that can be recognized inside other text: the credentials of a URL,
+ * USER:PASSWORD@HOST, password=... of a connection string, and tokens of dkv.
+ *
+ * Pure functions; any thread.  They work in place and never make the text longer. */
+#ifndef BASE_REDACT_H
+#define BASE_REDACT_H
+
+/* For a sentence, in which a space ends a secret. */
+void redact_message(char *text);
+/* For one value, in which a secret may contain spaces. */
+void redact_value(char *text);
+/* Only tokens: each becomes dkv_***. */
+void redact_tokens(char *text);
+
+#endif

@@ -1,0 +1,28 @@
+/* Text as people type, paste and save it: encodings, invisible characters and quotation marks.
+ *
+ * Pure functions; any thread. */
+#ifndef BASE_TYPED_H
+#define BASE_TYPED_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Gives the text without its byte order mark.  UTF-16 with a byte order mark is converted to UTF-8
+ * in `room`, which must be empty and which the caller frees.  Anything else is borrowed as it is. */
+struct dkv_slice typed_decode(struct dkv_slice text, struct buf *room);
+/* Whether text that typed_decode gave still looks like UTF-16 or UTF-32. */
+bool typed_is_wide(struct dkv_slice text);
+
+/* The code point of the first invisible character or space outside ASCII, such as U+00A0; 0 if
+ * there is none. */
+uint32_t typed_find_invisible(struct dkv_slice text);
+/* The text without ASCII white space and invisible characters at its ends. */
+struct dkv_slice typed_trim(struct dkv_slice text);
+
+/* Whether a quotation mark, ASCII or typographic, is the first or the last character. */
+bool typed_begins_with_quote(struct dkv_slice text);
+bool typed_ends_with_quote(struct dkv_slice text);
+bool typed_is_quoted(struct dkv_slice text);
+
+#endif
