@@ -3,47 +3,28 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/typed.h"
 #include "conf/units.h"
 
 enum { GONE_AFTER_S = 24 * 3600 };
-#define TIME_MAX_S INT64_C(253402300799) /* 9999-12-31T23:59:59Z: later ones cannot be written so */
-
-/* --- times --- */
-
-void access_time_format(int64_t time_s, char text_out[ACCESS_TIME_SIZE])
-{
-    time_t time = time_s;
-    struct tm tm;
-
-    if (gmtime_r(&time, &tm) == NULL || strftime(text_out, ACCESS_TIME_SIZE, "%FT%TZ", &tm) == 0)
-        text_out[0] = '\0';
-}
-
-/* It is what comes out again that counts: the 31st of February does not. */
-static bool read_time(const char *text, int64_t *time_out)
-{
-    struct tm tm = {0};
-    char back[ACCESS_TIME_SIZE];
-
-    if (sscanf(text, "%4d-%2d-%2dT%2d:%2d:%2dZ", &tm.tm_year, &tm.tm_mon, &tm.tm_mday, &tm.tm_hour,
-               &tm.tm_min, &tm.tm_sec) != 6)
-        return false;
-    tm.tm_year -= 1900;
-    tm.tm_mon -= 1;
-    *time_out = timegm(&tm);
-    access_time_format(*time_out, back);
-    return strcmp(text, back) == 0;
-}
 
 /* --- what is asked for --- */
 
+/* GET shows null for what a token does not have. */
+static const json_t *field(const json_t *body, const char *name)
+{
+    const json_t *value = json_object_get(body, name);
+
+    return json_is_null(value) ? NULL : value;
+}
+
 static int read_end(const json_t *body, int64_t now_s, json_t *token, struct dkv_error *err)
 {
-    const json_t *expires = json_object_get(body, "expires"), *ttl = json_object_get(body, "ttl");
+    const json_t *expires = field(body, "expires"), *ttl = field(body, "ttl");
+    const char *wrong = NULL;
     int64_t end_s = 0;
     uint64_t us = 0;
 
@@ -51,10 +32,14 @@ static int read_end(const json_t *body, int64_t now_s, json_t *token, struct dkv
         return DKV_OK;
     if (expires != NULL && ttl != NULL)
         return dkv_error_set(err, DKV_EINVAL, "expires and ttl say the same; give one of them");
-    if (expires != NULL &&
-        (!json_is_string(expires) || !read_time(json_string_value(expires), &end_s)))
+    if (expires != NULL)
+        wrong = json_is_string(expires) ? access_time_parse(json_string_value(expires), &end_s)
+                                        : "is not a string";
+    if (wrong != NULL)
         return dkv_error_set(err, DKV_EINVAL,
-                             "expires: write the time in UTC, such as \"2027-01-31T00:00:00Z\"");
+                             "expires: write a time in RFC 3339, such as \"2027-01-31T00:00:00Z\"; "
+                             "this one %s",
+                             wrong);
     if (ttl != NULL &&
         (!json_is_string(ttl) || units_parse_duration(json_string_value(ttl), &us) != NULL))
         return dkv_error_set(err, DKV_EINVAL, "ttl: write a duration, such as \"12h\" or \"30d\"");
@@ -63,33 +48,60 @@ static int read_end(const json_t *body, int64_t now_s, json_t *token, struct dkv
     if (end_s <= now_s)
         return dkv_error_set(err, DKV_EINVAL, "%s: the token would have expired already",
                              ttl != NULL ? "ttl" : "expires");
-    if (end_s > TIME_MAX_S)
+    if (end_s > ACCESS_TIME_MAX_S)
         return dkv_error_set(
             err, DKV_EINVAL,
-            "ttl: this is after the year 9999; leave it out, and the token is valid "
-            "for ever");
+            "%s: this is after the year 9999; leave it out, and the token never expires",
+            ttl != NULL ? "ttl" : "expires");
     json_object_set_new(token, "expires", json_integer(end_s));
     return DKV_OK;
 }
 
 static int read_proof(const json_t *body, struct access_wish *wish, struct dkv_error *err)
 {
-    const json_t *certificate = json_object_get(body, "certificate");
-    const json_t *keep = json_object_get(body, "keep_secret");
+    const json_t *certificate = field(body, "certificate");
+    const json_t *keep = field(body, "keep_secret");
+    struct dkv_slice name = {json_string_value(certificate), json_string_length(certificate)};
 
     if (keep != NULL && !json_is_boolean(keep))
         return dkv_error_set(err, DKV_EINVAL, "keep_secret: write true or false");
     wish->keeps_secret = json_is_true(keep);
+    wish->is_sent_back = keep == NULL && certificate == NULL && field(body, "created") != NULL;
     if (certificate == NULL)
         return DKV_OK;
     if (!json_is_string(certificate) || json_string_length(certificate) == 0)
         return dkv_error_set(err, DKV_EINVAL,
                              "certificate: write the name that is in the client's certificate");
+    if (typed_trim(name).len != name.len || typed_is_quoted(name) ||
+        strncmp(name.data, "CN=", 3) == 0 || strncmp(name.data, "/CN=", 4) == 0)
+        return dkv_error_set(
+            err, DKV_EINVAL,
+            "certificate: write the name alone, without CN=, quotes or spaces around it");
     if (wish->keeps_secret)
         return dkv_error_set(err, DKV_EINVAL,
                              "a token has a secret or a certificate; leave keep_secret out");
     json_object_set_new(wish->token, "certificate", json_string(json_string_value(certificate)));
     return DKV_OK;
+}
+
+/* {"literal": RULE} is stored as RULE, so that nodes of release 0.2.0 read it with the same meaning. */
+static void copy_rules(const json_t *body, json_t *token)
+{
+    json_t *rules = json_deep_copy(json_object_get(body, "rules")), *indexes = json_array();
+
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *item = json_array_get(rules, i);
+        json_t *text = json_object_get(item, "literal");
+
+        if (json_is_string(text) && json_object_size(item) == 1) {
+            json_array_set(rules, i, text);
+            json_array_append_new(indexes, json_integer((json_int_t)i));
+        }
+    }
+    json_object_set_new(token, "rules", rules);
+    if (json_array_size(indexes) > 0)
+        json_object_set(token, "literal", indexes);
+    json_decref(indexes);
 }
 
 static int read_wish(const json_t *body, int64_t now_s, struct access_wish *wish,
@@ -104,7 +116,7 @@ static int read_wish(const json_t *body, int64_t now_s, struct access_wish *wish
         status = read_proof(body, wish, err);
     if (status != DKV_OK)
         return status;
-    json_object_set_new(wish->token, "rules", json_deep_copy(json_object_get(body, "rules")));
+    copy_rules(body, wish->token);
     if (json_object_get(wish->token, "certificate") == NULL)
         access_wish_set_hash(wish, &none);
     rules = malloc(ACCESS_RULES_MAX * sizeof(rules[0]));
@@ -115,10 +127,12 @@ static int read_wish(const json_t *body, int64_t now_s, struct access_wish *wish
 
 const char *const access_wish_members[] = {"rules",       "expires",     "ttl",
                                            "certificate", "keep_secret", NULL};
+const char *const access_shown_members[] = {"name", "created", "warnings", NULL};
 
 int access_wish_read(const char *name, const json_t *body, int64_t now_s,
                      struct access_wish *wish_out, struct dkv_error *err)
 {
+    const json_t *named = field(body, "name");
     int status;
 
     *wish_out = (struct access_wish){
@@ -127,11 +141,47 @@ int access_wish_read(const char *name, const json_t *body, int64_t now_s,
     if (json_object_get(body, "rules") == NULL)
         status = dkv_error_set(err, DKV_EINVAL,
                                "the body has no rules; send {\"rules\": [\"allow read app/\"]}");
+    else if (named != NULL &&
+             (!json_is_string(named) || strcmp(json_string_value(named), name) != 0))
+        status = dkv_error_set(
+            err, DKV_EINVAL,
+            "name: it differs from the name in the path; leave it out to make a copy");
     else
         status = read_wish(body, now_s, wish_out, err);
     if (status != DKV_OK)
         access_wish_fini(wish_out);
     return status;
+}
+
+static bool has_rule(const struct access_token *token, const struct access_rule *rule)
+{
+    for (size_t i = 0; token != NULL && i < token->rules_count; i++) {
+        const struct access_rule *other = &token->rules[i];
+
+        if (other->allows == rule->allows && other->right == rule->right &&
+            other->prefix.len == rule->prefix.len &&
+            memcmp(other->prefix.data, rule->prefix.data, rule->prefix.len) == 0)
+            return true;
+    }
+    return false;
+}
+
+int access_check_typos(const struct access_token *token, const struct access_token *old,
+                       struct dkv_error *err)
+{
+    for (size_t i = 0; i < token->rules_count; i++) {
+        const struct access_rule *rule = &token->rules[i];
+        struct access_typo typo = access_token_typo(token, i);
+
+        if (typo.is_certain && !has_rule(old, rule))
+            return dkv_error_set(err, DKV_EINVAL,
+                                 "rules[%zu]: \"%s %s %.*s\" %s. If keys really begin with that, "
+                                 "send {\"literal\": RULE} in its place",
+                                 i, rule->allows ? "allow" : "deny", access_right_text(rule->right),
+                                 (int)(rule->prefix.len < 60 ? rule->prefix.len : 60),
+                                 (const char *)rule->prefix.data, typo.why);
+    }
+    return DKV_OK;
 }
 
 void access_wish_fini(struct access_wish *wish)

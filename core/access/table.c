@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
 
@@ -54,6 +55,8 @@ static int read_rules(const json_t *list, struct access_rule *rules, struct acce
         struct dkv_slice text = {json_string_value(item), json_string_length(item)};
         const char *wrong = text.data == NULL ? "is no text" : access_rule_parse(text, &rules[i]);
 
+        if (wrong != NULL && access_typo_in_words(text) != NULL)
+            wrong = access_typo_in_words(text);
         if (wrong != NULL)
             return dkv_error_set(err, DKV_EINVAL, "rules[%zu]: \"%.*s\" %s", i,
                                  (int)(text.len < 80 ? text.len : 80),
@@ -65,12 +68,34 @@ static int read_rules(const json_t *list, struct access_rule *rules, struct acce
     return DKV_OK;
 }
 
+static uint64_t read_literal(const json_t *indexes)
+{
+    uint64_t bits = 0;
+
+    for (size_t i = 0; i < json_array_size(indexes); i++) {
+        json_int_t index = json_integer_value(json_array_get(indexes, i));
+
+        if (index >= 0 && index < ACCESS_RULES_MAX)
+            bits |= UINT64_C(1) << index;
+    }
+    return bits;
+}
+
+struct access_typo access_token_typo(const struct access_token *token, size_t i)
+{
+    dkv_assert(i < token->rules_count);
+    if ((token->literal >> i & 1) != 0)
+        return (struct access_typo){0};
+    return access_typo_in_prefix(token->rules[i].prefix);
+}
+
 int access_token_read(const json_t *json, struct access_rule *rules, struct access_token *token_out,
                       struct dkv_error *err)
 {
     *token_out = (struct access_token){
         .name = json_string_value(json_object_get(json, "name")),
         .certificate = json_string_value(json_object_get(json, "certificate")),
+        .literal = read_literal(json_object_get(json, "literal")),
         .created_s = json_integer_value(json_object_get(json, "created")),
         .expires_s = json_integer_value(json_object_get(json, "expires"))};
     if (token_out->name == NULL)

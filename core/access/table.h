@@ -5,6 +5,7 @@
  *
  * hash is the SHA-256 of the secret in hexadecimal digits; in its place there may be "certificate", the name that a
  * client has to prove with its certificate.  Times are seconds since 1970; without "expires" it is valid for ever.
+ * "literal" lists the indexes of the rules whose author has confirmed an unusual prefix.
  *
  * A table never changes once it is made, so any thread may read it. */
 #ifndef ACCESS_TABLE_H
@@ -14,6 +15,7 @@
 
 #include "access/rule.h"
 #include "access/secret.h"
+#include "access/typo.h"
 
 #define ACCESS_NAME_MAX 64u
 
@@ -24,7 +26,8 @@ struct access_token {
     int64_t created_s, expires_s; /* expires_s 0: never */
     const struct access_rule *rules;
     size_t rules_count;
-    unsigned rights; /* those that some rule allows */
+    uint64_t literal; /* a bit for each rule that is exempt from the checks for typos */
+    unsigned rights;  /* those that some rule allows */
 };
 
 struct access_table;
@@ -50,5 +53,8 @@ json_t *access_table_copy(const struct access_table *table);
 /* One token of the document.  Borrows from json; the rules go into `rules`, which has room for ACCESS_RULES_MAX. */
 int access_token_read(const json_t *json, struct access_rule *rules, struct access_token *token_out,
                       struct dkv_error *err);
+
+/* What is odd about rule i, unless it is literal. */
+struct access_typo access_token_typo(const struct access_token *token, size_t i);
 
 #endif

@@ -6,12 +6,13 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/typed.h"
 
 static bool is_among(const char *name, const char *const *names)
 {
-    while (*names != NULL && strcmp(*names, name) != 0)
+    while (names != NULL && *names != NULL && strcmp(*names, name) != 0)
         names++;
-    return *names != NULL;
+    return names != NULL && *names != NULL;
 }
 
 static int refuse_member(const char *name, const char *const *names, struct dkv_error *err)
@@ -30,7 +31,8 @@ static int refuse_member(const char *name, const char *const *names, struct dkv_
                          names[0] != NULL && names[1] != NULL ? "are" : "is", known);
 }
 
-static int check(json_t *json, const char *const *names, struct dkv_error *err)
+static int check(json_t *json, const char *const *names, const char *const *shown,
+                 struct dkv_error *err)
 {
     const char *name;
     json_t *value;
@@ -39,32 +41,11 @@ static int check(json_t *json, const char *const *names, struct dkv_error *err)
         return dkv_error_set(err, DKV_EINVAL, "the body is no JSON object; write {\"NAME\": …}");
     json_object_foreach(json, name, value)
     {
-        if (!is_among(name, names))
+        if (!is_among(name, names) && !is_among(name, shown))
             return refuse_member(name, names, err);
     }
     return DKV_OK;
 }
-
-json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err)
-{
-    json_error_t where;
-    json_t *json = body.len == 0 ? json_object()
-                                 : json_loadb(body.data, body.len,
-                                              JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &where);
-
-    if (json == NULL) {
-        /* Not the words of the parser, which quote what was sent. */
-        dkv_error_set(err, DKV_EINVAL, "the body is no JSON: line %d, column %d", where.line,
-                      where.column);
-        return NULL;
-    }
-    if (check(json, names, err) == DKV_OK)
-        return json;
-    json_decref(json);
-    return NULL;
-}
-
-/* --- hraftd's --- */
 
 static size_t skip_string(const uint8_t *bytes, size_t at, size_t len)
 {
@@ -72,6 +53,89 @@ static size_t skip_string(const uint8_t *bytes, size_t at, size_t len)
         at += bytes[at] == '\\' ? 2 : 1;
     return at;
 }
+
+/* The first of the usual mistakes that stands outside of strings, or NULL. */
+static const char *find_typo(struct dkv_slice body)
+{
+    const uint8_t *bytes = body.data;
+    uint8_t before = 0;
+
+    for (size_t at = 0; at < body.len; at++) {
+        uint8_t c = bytes[at];
+        struct dkv_slice here = {bytes + at, body.len - at < 3 ? body.len - at : 3};
+
+        if (c == ' ' || c == '\t' || c == '\r' || c == '\n')
+            continue;
+        if (c == '"')
+            at = skip_string(bytes, at + 1, body.len);
+        else if (typed_begins_with_quote(here))
+            return "strings need plain double quotes, not single or typographic ones";
+        else if (c >= 0x80 && typed_find_invisible(here) != 0)
+            return "it has an invisible character, such as a no-break space";
+        else if ((c == ']' || c == '}') && before == ',')
+            return "it has a trailing comma";
+        else if (c == '#' || c == '/')
+            return "it has a comment, or a string without double quotes";
+        else if (c == ';' || c == '=')
+            return "write {\"NAME\": VALUE, ...}, with colons and commas";
+        else if (before == '{' && c != '}')
+            return "names need double quotes; has the shell removed them?";
+        else if (before == 0 && c == '@')
+            return "it is the name of a file, not its content";
+        before = c;
+    }
+    return NULL;
+}
+
+/* The words of the parser are not used, because they quote what was sent. */
+static const char *explain(struct dkv_slice body, const json_error_t *where)
+{
+    enum json_error_code code = json_error_code(where);
+    const char *typo = find_typo(body);
+
+    if (typed_is_wide(body))
+        return "it is in UTF-16 or UTF-32; send UTF-8";
+    if (code == json_error_invalid_utf8)
+        return "it is not UTF-8";
+    if (code == json_error_duplicate_key)
+        return "a name occurs twice";
+    if (typo != NULL)
+        return typo;
+    if (code == json_error_premature_end_of_input)
+        return "it ends too early";
+    if (code == json_error_end_of_input_expected)
+        return "more follows the first value";
+    return "check the quotes, commas and backslashes there";
+}
+
+json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
+                        struct dkv_error *err)
+{
+    struct buf room = {0};
+    struct dkv_slice text = typed_decode(body, &room);
+    json_error_t where;
+    json_t *json =
+        typed_trim(text).len == 0
+            ? json_object()
+            : json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &where);
+
+    if (json == NULL) {
+        dkv_error_set(err, DKV_EINVAL, "the body is no JSON: line %d, column %d: %s", where.line,
+                      where.column, explain(text, &where));
+    } else if (check(json, names, shown, err) != DKV_OK) {
+        json_decref(json);
+        json = NULL;
+    }
+    buf_fini(&room);
+    return json;
+}
+
+json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err)
+{
+    return body_read_shown(body, names, NULL, err);
+}
+
+/* --- hraftd's --- */
 
 /* Whether it may be an object of at most so many strings.  Reading JSON costs a hundred times its size in memory
  * where it is made of brackets. */
@@ -109,11 +173,14 @@ static bool may_be_strings(struct dkv_slice body, size_t most)
 
 json_t *body_read_strings(struct dkv_slice body, size_t most)
 {
+    struct buf room = {0};
+    struct dkv_slice text = typed_decode(body, &room);
     json_t *json =
-        may_be_strings(body, most) ? json_loadb(body.data, body.len, JSON_ALLOW_NUL, NULL) : NULL;
+        may_be_strings(text, most) ? json_loadb(text.data, text.len, JSON_ALLOW_NUL, NULL) : NULL;
     const char *name;
     json_t *value;
 
+    buf_fini(&room);
     if (!json_is_object(json)) {
         json_decref(json);
         return NULL;

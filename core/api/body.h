@@ -1,4 +1,4 @@
-/* JSON that clients send.  Pure functions. */
+/* JSON that clients send, in UTF-8 or, with a byte order mark, in UTF-16.  Pure functions. */
 #ifndef API_BODY_H
 #define API_BODY_H
 
@@ -9,6 +9,17 @@
 /* One object, whose members all have one of these names; no body at all is an object without members.  Else NULL, and
  * err says what is wrong, where, and what to write.  It never quotes more than a name: there may be secrets. */
 json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err);
+/* Also tolerates the read-only fields in `shown`, so that a client can send back what GET showed. */
+json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
+                        struct dkv_error *err);
+
+/* NULL for a field that is absent or null. */
+static inline const json_t *body_get(const json_t *object, const char *name)
+{
+    const json_t *value = json_object_get(object, name);
+
+    return json_is_null(value) ? NULL : value;
+}
 
 /* One object of strings, as hraftd takes it; NULL for anything else, and for more than so many strings. */
 json_t *body_read_strings(struct dkv_slice body, size_t most);

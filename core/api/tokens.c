@@ -51,12 +51,31 @@ static json_t *time_text(int64_t time_s)
     return json_string(text);
 }
 
+static void add_warnings(json_t *object, const struct access_token *token)
+{
+    json_t *warnings = json_array();
+
+    for (size_t i = 0; i < token->rules_count; i++) {
+        const char *why = access_token_typo(token, i).why;
+
+        if (why != NULL)
+            json_array_append_new(warnings, json_sprintf("rules[%zu] %s", i, why));
+    }
+    if (json_array_size(warnings) > 0)
+        json_object_set(object, "warnings", warnings);
+    json_decref(warnings);
+}
+
 static json_t *token_json(const struct access_token *token)
 {
     json_t *object = json_object(), *rules = json_array();
 
-    for (size_t i = 0; i < token->rules_count; i++)
-        json_array_append_new(rules, rule_text(&token->rules[i]));
+    for (size_t i = 0; i < token->rules_count; i++) {
+        json_t *text = rule_text(&token->rules[i]);
+        bool is_literal = (token->literal >> i & 1) != 0;
+
+        json_array_append_new(rules, is_literal ? json_pack("{s:o}", "literal", text) : text);
+    }
     json_object_set_new(object, "name", json_string(token->name));
     json_object_set_new(object, "rules", rules);
     json_object_set_new(object, "created", time_text(token->created_s));
@@ -64,6 +83,7 @@ static json_t *token_json(const struct access_token *token)
                         token->expires_s == 0 ? json_null() : time_text(token->expires_s));
     if (token->certificate != NULL)
         json_object_set_new(object, "certificate", json_string(token->certificate));
+    add_warnings(object, token);
     return object;
 }
 
@@ -197,14 +217,16 @@ static bool is_certificate_free(struct call *call, const struct access_token *to
 }
 
 /* False, and answered, if the caller may not give such rules. */
-static bool may_give(struct call *call, const struct access_wish *wish)
+static bool may_give(struct call *call, const struct access_wish *wish,
+                     const struct access_token *old)
 {
     struct access_rule *rules = xcalloc(ACCESS_RULES_MAX, sizeof(rules[0]));
     struct access_token token;
     struct dkv_error err = {0};
     bool may = false;
 
-    if (access_token_read(wish->token, rules, &token, &err) != DKV_OK)
+    if (access_token_read(wish->token, rules, &token, &err) != DKV_OK ||
+        access_check_typos(&token, old, &err) != DKV_OK)
         reply_problem(call, &problem_bad_body, "%s", err.text);
     else
         may = rights_manage(call, &token) && is_certificate_free(call, &token);
@@ -212,14 +234,33 @@ static bool may_give(struct call *call, const struct access_wish *wish)
     return may;
 }
 
+static bool make_secret(struct call *call)
+{
+    struct change *c = call->state;
+    struct access_hash hash;
+
+    if (!access_secret_make(c->secret)) {
+        reply_problem(call, &problem_storage, "the system gives no random numbers");
+        return false;
+    }
+    access_hash_of((struct dkv_slice){c->secret, ACCESS_SECRET_LEN}, &hash);
+    access_wish_set_hash(&c->wish, &hash);
+    return true;
+}
+
 /* The secret of the token that is there, or a new one. */
 static bool settle_secret(struct call *call, const struct access_token *old)
 {
     struct change *c = call->state;
+    bool has_secret = old != NULL && old->certificate == NULL;
 
-    if (!c->wish.keeps_secret)
+    /* An earlier attempt may have made one. */
+    explicit_bzero(c->secret, sizeof(c->secret));
+    if (json_object_get(c->wish.token, "certificate") != NULL)
         return true;
-    if (old == NULL || old->certificate != NULL) {
+    if (!c->wish.keeps_secret && !(c->wish.is_sent_back && has_secret))
+        return make_secret(call);
+    if (!has_secret) {
         reply_problem(call, &problem_not_found,
                       "there is no secret of a token %s to keep; leave keep_secret out", c->name);
         return false;
@@ -249,7 +290,7 @@ static void try_change(struct request *request)
         return;
     }
     if ((old != NULL && !rights_manage_other(call, old)) ||
-        (c->wish.token != NULL && (!may_give(call, &c->wish) || !settle_secret(call, old))))
+        (c->wish.token != NULL && (!may_give(call, &c->wish, old) || !settle_secret(call, old))))
         return;
     if (c->wish.token == NULL)
         access_write_without(access_guard_table(call->api->backend->guard), c->name, clock_wall_s(),
@@ -281,26 +322,16 @@ static void free_change(struct call *call)
 
 static bool read_put(struct call *call, struct change *c)
 {
-    struct access_hash hash;
     struct dkv_error err = {0};
-    json_t *body = body_read(call->request->body, access_wish_members, &err);
+    json_t *body =
+        body_read_shown(call->request->body, access_wish_members, access_shown_members, &err);
     bool is_good =
         body != NULL && access_wish_read(c->name, body, clock_wall_s(), &c->wish, &err) == DKV_OK;
 
     json_decref(body);
-    if (!is_good) {
+    if (!is_good)
         reply_problem(call, &problem_bad_body, "%s", err.text);
-        return false;
-    }
-    if (c->wish.keeps_secret || json_object_get(c->wish.token, "certificate") != NULL)
-        return true;
-    if (!access_secret_make(c->secret)) {
-        reply_problem(call, &problem_storage, "the system gives no random numbers");
-        return false;
-    }
-    access_hash_of((struct dkv_slice){c->secret, ACCESS_SECRET_LEN}, &hash);
-    access_wish_set_hash(&c->wish, &hash);
-    return true;
+    return is_good;
 }
 
 static bool take_name(struct call *call, struct dkv_slice rest)

@@ -8,28 +8,47 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/mem.h"
+#include "base/typed.h"
 
-enum { FILE_BYTES_MAX = 200 };
+enum { FILE_BYTES_MAX = 4096 };
 
-/* Some tools can write no file without a line feed at its end. */
-static struct dkv_slice trim(const char *text, size_t len)
+/* Why the text is not a token.  It never quotes the text. */
+static const char *explain(struct dkv_slice text)
 {
-    while (len > 0 && memchr(" \t\r\n", text[len - 1], 4) != NULL)
-        len--;
-    return (struct dkv_slice){text, len};
+    const char *token = text.len == 0 ? NULL : memmem(text.data, text.len, "dkv_", 4);
+
+    if (text.len == 0)
+        return "it is empty";
+    if (typed_is_wide(text))
+        return "it is in UTF-16 or UTF-32 and must be UTF-8";
+    if (token == NULL)
+        return "a token begins with dkv_";
+    if (typed_is_quoted(text))
+        return "leave out the quotes";
+    if (memchr(text.data, '\n', text.len) != NULL)
+        return "it has more than one line";
+    if (token != text.data)
+        return "leave out what stands before dkv_";
+    return text.len < ACCESS_SECRET_LEN ? "it is cut short"
+                                        : "it has characters that no token has, or too many";
 }
 
 static int take(const char *text, size_t len, const char *path, struct access_hash *hash_out,
                 struct dkv_error *err)
 {
-    struct dkv_slice token = trim(text, len);
+    struct buf room = {0};
+    struct dkv_slice token = typed_trim(typed_decode((struct dkv_slice){text, len}, &room));
+    int status = DKV_OK;
 
-    if (!access_secret_is(token))
-        return dkv_error_set(err, DKV_EINVAL,
-                             "%s holds no token; dkvd --make-token %s makes one where no file is",
-                             path, path);
-    access_hash_of(token, hash_out);
-    return DKV_OK;
+    if (access_secret_is(token))
+        access_hash_of(token, hash_out);
+    else
+        status = dkv_error_set(err, DKV_EINVAL,
+                               "%s holds no token: %s; dkvd --make-token FILE makes one", path,
+                               explain(token));
+    mem_free_secret(room.data, room.len);
+    return status;
 }
 
 static int read_open(int fd, const char *path, struct access_hash *hash_out, struct dkv_error *err)
@@ -44,8 +63,8 @@ static int read_open(int fd, const char *path, struct access_hash *hash_out, str
     if ((st.st_mode & (S_IROTH | S_IWOTH)) != 0)
         return dkv_error_set(
             err, DKV_EINVAL,
-            "everybody on this machine may read or write %s; chmod 600 it, and make "
-            "a new token if somebody may have read it",
+            "everybody on this machine may read or write %s; chmod 600 it (Kubernetes: "
+            "defaultMode 0440 and fsGroup), and make a new token if somebody may have read it",
             path);
     got = read(fd, text, sizeof(text));
     if (got < 0)
@@ -64,8 +83,9 @@ static int read_file(const char *path, struct access_hash *hash_out, struct dkv_
                              path);
     if (fd < 0)
         return dkv_error_set(err, errno == EACCES ? DKV_EPERM : DKV_EIO,
-                             "open %s: %s; the user that runs dkvd has to own it", path,
-                             strerror(errno));
+                             "open %s: %s; the user that runs dkvd has to own it, or be in a group "
+                             "that may read it (Kubernetes: fsGroup)",
+                             path, strerror(errno));
     status = read_open(fd, path, hash_out, err);
     (void)close(fd);
     return status;

@@ -76,6 +76,31 @@ int node__open_access(struct node *n, struct dkv_error *err)
     return DKV_OK;
 }
 
+/* One line for the whole table, because every change of a token leads here. */
+static void warn_of_typos(const struct access_table *table)
+{
+    const struct access_token *token, *first = NULL;
+    const char *why = NULL;
+    uint64_t count = 0;
+
+    for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
+        for (size_t k = 0; k < token->rules_count; k++) {
+            struct access_typo typo = access_token_typo(token, k);
+
+            if (typo.is_certain && count++ == 0) {
+                first = token;
+                why = typo.why;
+            }
+        }
+    }
+    if (first != NULL)
+        log_warn("access", "access.suspicious_rule",
+                 "a stored rule looks mistyped and may not cover the keys that were meant; see "
+                 "the warnings in GET /access/tokens",
+                 LOG_STR("token", first->name), LOG_STR("err", why), LOG_U64("rules", count),
+                 LOG_END);
+}
+
 /* A table that was not read must not let anybody in, nor keep those out that the last one let in. */
 void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value)
 {
@@ -83,12 +108,14 @@ void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value)
     struct access_table *table = NULL;
     struct dkv_error err = {0};
 
-    if (access_table_new(value, revision, &table, &err) == DKV_OK)
-        access_board_put_table(board, table);
-    else
+    if (access_table_new(value, revision, &table, &err) != DKV_OK) {
         log_error("access", "access.unreadable",
                   "the table of tokens cannot be read; the one before stays in force",
                   LOG_U64("revision", revision), LOG_STR("err", err.text), LOG_END);
+        return;
+    }
+    warn_of_typos(table);
+    access_board_put_table(board, table);
 }
 
 /* --- the tokens of the cluster count once this node has been as far as the cluster --- */

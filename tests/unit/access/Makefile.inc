@@ -5,3 +5,7 @@ tests_unit_access_test_table_SOURCES = tests/unit/access/test_table.c
 tests_unit_access_test_table_LDADD = $(UNIT_LIBS)
 tests_unit_access_test_guard_SOURCES = tests/unit/access/test_guard.c
 tests_unit_access_test_guard_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/access/test_typo
+tests_unit_access_test_typo_SOURCES = tests/unit/access/test_typo.c
+tests_unit_access_test_typo_LDADD = $(UNIT_LIBS)
