@@ -14,6 +14,7 @@
 #include "node/first_token.h"
 #include "node/health_probe.h"
 #include "node/node.h"
+#include "node/plain_peers.h"
 #include "node/plugins.h"
 #include "node/recover_alone.h"
 
@@ -26,6 +27,7 @@ static int load(const struct cmdline *cmdline, struct conf **conf_out)
 
     cmdline_conf_input(cmdline, (const char *const *)environ, &input);
     input.find_name = datadir_find_name;
+    input.find_history = plain_peers_find_history;
     *conf_out = conf_load(&input);
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
 }

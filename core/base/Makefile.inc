@@ -8,6 +8,7 @@ libdkvcore_a_SOURCES += \
     core/base/env.h core/base/fs.h core/base/fs_posix.c \
     core/base/error.h core/base/error.c \
     core/base/exit_codes.h core/base/exit_codes.c \
+    core/base/exposure.h \
     core/base/list.h core/base/mutant.h core/base/name.h core/base/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \

@@ -15,5 +15,6 @@ libdkvcore_a_SOURCES += \
     core/conf/scope.c \
     core/conf/settings.h \
     core/conf/suggest.h core/conf/suggest.c \
+    core/conf/typos.c \
     core/conf/units.h core/conf/units.c \
     core/conf/value.c

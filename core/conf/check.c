@@ -1,7 +1,11 @@
 /* What is wrong only when two keys are seen together. */
+#include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/address.h"
+#include "base/name.h"
+#include "base/typed.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
 
@@ -68,6 +72,20 @@ static void check_proportion(struct conf *conf, const struct proportion *p)
                    conf__origin_text(conf, &item2->origin));
 }
 
+/* Every entry must fit into the data zone of a segment, which is three quarters of it. */
+static void check_segment(struct conf *conf)
+{
+    const struct settings *s = &conf->settings;
+    uint64_t needed = (s->cluster.value_max + s->cluster.key_max) / 3 * 4 + (64 << 10);
+
+    if (is_good(conf, "wal", "segment_size") && s->wal.segment_size >= 2 * s->cluster.value_max &&
+        s->wal.segment_size < needed)
+        conf_error(conf, &item_of(conf, "wal", "segment_size")->origin,
+                   "wal.segment_size is %" PRIu64 " bytes, too small for the largest value "
+                   "(cluster.value_max = %" PRIu64 "); set it to %" PRIu64 "B or more",
+                   s->wal.segment_size, s->cluster.value_max, needed);
+}
+
 /* Who is not there joins those that are, which may be meant, or a wrong name. */
 static void find_self(struct conf *conf)
 {
@@ -103,25 +121,43 @@ static void check_peer_advertise(struct conf *conf)
 }
 
 /* 0.0.0.0 and [::] leave room for each other, but a listener of both families leaves none. */
+static bool covers(const char *host, const char *other)
+{
+    if (host[0] == '\0' || strcasecmp(host, other) == 0)
+        return true;
+    if (strcasecmp(other, "localhost") == 0)
+        other = "127.0.0.1";
+    if (strcmp(host, "0.0.0.0") == 0)
+        return other[strspn(other, "0123456789.")] == '\0';
+    return address_is_any(host) ? strchr(other, ':') != NULL : strcmp(host, other) == 0;
+}
+
 static bool is_same_place(const struct conf_address *a, const struct conf_address *b)
 {
     return a->port == b->port && a->port != 0 &&
-           (strcmp(a->host, b->host) == 0 || a->host[0] == '\0' || b->host[0] == '\0');
+           (covers(a->host, b->host) || covers(b->host, a->host));
 }
 
 static void check_listen(struct conf *conf)
 {
     const struct conf_address_list *http = &conf->settings.http.listen;
     const struct conf_address *peer = &conf->settings.peer.listen;
+    const struct conf_item *items = conf__value(conf, "http", "listen")->items;
 
-    if (!is_good(conf, "http", "listen") || !is_good(conf, "peer", "listen"))
+    if (!is_good(conf, "http", "listen"))
         return;
     for (size_t i = 0; i < http->count; i++) {
-        if (is_same_place(&http->items[i], peer))
-            conf_error(conf, &conf__value(conf, "http", "listen")->items[i].origin,
-                       "http.listen = %s is taken by peer.listen = %s (%s)", http->items[i].text,
-                       peer->text,
+        if (is_good(conf, "peer", "listen") && is_same_place(&http->items[i], peer))
+            conf_error(conf, &items[i].origin, "http.listen = %s is taken by peer.listen = %s (%s)",
+                       http->items[i].text, peer->text,
                        conf__origin_text(conf, &item_of(conf, "peer", "listen")->origin));
+        /* Workers listen with SO_REUSEPORT, which permits an overlap. */
+        for (size_t k = 0; k < i && conf->settings.threads.workers == 0; k++) {
+            if (is_same_place(&http->items[i], &http->items[k]))
+                conf_error(conf, &items[i].origin,
+                           "http.listen: %s overlaps with %s; leave one out", http->items[i].text,
+                           http->items[k].text);
+        }
     }
 }
 
@@ -134,32 +170,80 @@ static void check_advertise(struct conf *conf)
                    "http.advertise: nobody can connect to %s", advertise->text);
 }
 
+static const char *find_pattern_typo(const char *text)
+{
+    if (strpbrk(text, " \t") != NULL)
+        return "has a space; separate values with commas";
+    if (strchr(text, '*') != NULL || text[0] == '.')
+        return "is a wildcard, which never matches; list each one, or write * alone for any";
+    if (typed_begins_with_quote(conf__slice(text)) || typed_ends_with_quote(conf__slice(text)))
+        return "has quotes; leave them out";
+    return NULL;
+}
+
 /* One that can never match is a mistake that would show as a refusal much later. */
 static void check_allowed_hosts(struct conf *conf)
 {
     const struct conf_text_list *hosts = &conf->settings.http.allowed_hosts;
 
-    for (size_t i = 0; i < hosts->count; i++) {
-        if (strpbrk(hosts->items[i], "/:") != NULL)
+    for (size_t i = 0; i < hosts->count && is_good(conf, "http", "allowed_hosts"); i++) {
+        const char *text = hosts->items[i], *wrong = find_pattern_typo(text);
+
+        if (text[0] == '\0' || strcmp(text, "*") == 0)
+            continue;
+        if (wrong == NULL && strpbrk(text, "/:") != NULL)
+            wrong = "is no host name; leave out scheme, port and path";
+        if (wrong == NULL && !name_is_valid(conf__slice(text), ADDRESS_HOST_SIZE))
+            wrong = "is no host name; write ASCII letters, digits, dots and dashes only";
+        if (wrong != NULL)
             conf_error(conf, &conf__value(conf, "http", "allowed_hosts")->items[i].origin,
-                       "http.allowed_hosts: %s is no host name; leave out scheme, port and path",
-                       hosts->items[i]);
+                       "http.allowed_hosts: %s %s", conf__shown(conf, text), wrong);
     }
+}
+
+static bool is_origin(const char *text)
+{
+    const char *scheme_end = strstr(text, "://"), *host;
+    char with_port[ADDRESS_HOST_SIZE + 16];
+    struct address address;
+
+    if (scheme_end == NULL || scheme_end == text || text[0] == '[')
+        return false;
+    host = scheme_end + 3;
+    snprintf(with_port, sizeof(with_port), "%s:1", host);
+    return address_parse(with_port, &address) == NULL ||
+           (strchr(host, ':') != NULL && address_parse(host, &address) == NULL);
+}
+
+static bool has_default_port(const char *origin)
+{
+    const char *port = strrchr(origin, ':');
+
+    return (strncasecmp(origin, "https:", 6) == 0 && strcmp(port, ":443") == 0) ||
+           (strncasecmp(origin, "http:", 5) == 0 && strcmp(port, ":80") == 0);
 }
 
 static void check_allowed_origins(struct conf *conf)
 {
     const struct conf_text_list *origins = &conf->settings.http.allowed_origins;
 
-    for (size_t i = 0; i < origins->count; i++) {
-        const char *text = origins->items[i], *host = strstr(text, "://");
+    for (size_t i = 0; i < origins->count && is_good(conf, "http", "allowed_origins"); i++) {
+        const struct conf_origin *at =
+            &conf__value(conf, "http", "allowed_origins")->items[i].origin;
+        const char *text = origins->items[i], *wrong = find_pattern_typo(text);
 
-        if (strcmp(text, "*") == 0 || (host != NULL && strchr(host + 3, '/') == NULL))
+        if (strcmp(text, "*") == 0)
             continue;
-        conf_error(conf, &conf__value(conf, "http", "allowed_origins")->items[i].origin,
-                   "http.allowed_origins: %s is no origin; write scheme://host or "
-                   "scheme://host:port, with nothing behind it",
-                   text);
+        if (wrong == NULL && !is_origin(text))
+            wrong =
+                "is no origin; write scheme://host or scheme://host:port, with nothing behind it";
+        if (wrong != NULL)
+            conf_error(conf, at, "http.allowed_origins: %s %s", conf__shown(conf, text), wrong);
+        else if (has_default_port(text))
+            conf_warning(conf, at,
+                         "http.allowed_origins: %s matches no browser, because browsers leave the "
+                         "default port out; do the same",
+                         text);
     }
 }
 
@@ -173,15 +257,15 @@ static void check_path(struct conf *conf, const char *what, const struct conf_it
     if (item->text[0] != '~')
         conf_error(conf, &item->origin,
                    "%s: \"%s\" does not begin with /; write the whole path, such as /var/lib/dkv",
-                   what, item->text);
+                   what, conf__shown(conf, item->text));
     else if (item->text[1] == '/' && home != NULL && home[0] == '/')
         conf_error(conf, &item->origin,
                    "%s: \"%s\" does not begin with /, and ~ is not expanded (did you mean '%s%s'?)",
-                   what, item->text, home, item->text + 1);
+                   what, conf__shown(conf, item->text), home, item->text + 1);
     else
         conf_error(conf, &item->origin,
                    "%s: \"%s\" does not begin with /, and ~ is not expanded; write the whole path",
-                   what, item->text);
+                   what, conf__shown(conf, item->text));
 }
 
 static void check_data_dir(struct conf *conf)
@@ -266,6 +350,7 @@ void conf__check(struct conf *conf)
 {
     for (size_t i = 0; i < sizeof(PROPORTIONS) / sizeof(PROPORTIONS[0]); i++)
         check_proportion(conf, &PROPORTIONS[i]);
+    check_segment(conf);
     find_self(conf);
     check_peer_advertise(conf);
     check_listen(conf);

@@ -6,6 +6,7 @@
 
 #include "base/exit_codes.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "conf/suggest.h"
 
 #define DEFAULT_CONFIG DKV_SYSCONF_DIR "/dkv.conf"
@@ -209,6 +210,22 @@ static int complain(int found, const char *word, FILE *to)
     return complain_about_flag(word, to);
 }
 
+/* After --set, the word is probably a value that a space has cut off, and may be a password. */
+static void complain_about_word(const struct cmdline *cmdline, const char *word, FILE *to)
+{
+    char *shown = xstrdup(word);
+
+    redact_value(shown);
+    if (cmdline->sets_count > 0)
+        fputs("dkvd: a word after --set is not an option; write --set section.key=value as one "
+              "argument, in quotes if it has spaces\n",
+              to);
+    else
+        fprintf(to, "dkvd: '%s' is not an option; dkvd takes options only, see 'dkvd --help'\n",
+                shown);
+    free(shown);
+}
+
 static int parse_flags(int argc, char **argv, const struct option *options, struct cmdline *cmdline,
                        FILE *to)
 {
@@ -230,8 +247,7 @@ static int parse_flags(int argc, char **argv, const struct option *options, stru
             status = take_flag(cmdline, found, optarg, to);
     }
     if (status == EXIT_CODE_OK && optind < argc) {
-        fprintf(to, "dkvd: '%s' is not an option; dkvd takes options only, see 'dkvd --help'\n",
-                argv[optind]);
+        complain_about_word(cmdline, argv[optind], to);
         status = EXIT_CODE_USAGE;
     }
     return status;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "conf/internal.h"
 
@@ -131,16 +132,39 @@ const struct conf_item *conf_section_get(const struct conf_section *section, con
     return NULL;
 }
 
-const struct conf_origin *conf_origin(const struct conf *conf, const char *key)
+/* The position of "section.name" in the schema; conf_schema_count if it has none. */
+static size_t index_of(const char *key)
 {
-    static const struct conf_origin NOWHERE = {.layer = CONF_DEFAULT};
+    size_t i = 0;
 
-    for (size_t i = 0; i < conf_schema_count; i++) {
+    for (; i < conf_schema_count; i++) {
         size_t len = strlen(conf_schema[i].section);
 
         if (strncmp(conf_schema[i].section, key, len) == 0 && key[len] == '.' &&
-            strcmp(conf_schema[i].name, key + len + 1) == 0 && conf->values[i].count != 0)
-            return &conf->values[i].items[0].origin;
+            strcmp(conf_schema[i].name, key + len + 1) == 0)
+            break;
     }
-    return &NOWHERE;
+    return i;
+}
+
+const struct conf_origin *conf_origin(const struct conf *conf, const char *key)
+{
+    static const struct conf_origin NOWHERE = {.layer = CONF_DEFAULT};
+    size_t i = index_of(key);
+
+    return i < conf_schema_count && conf->values[i].count != 0 ? &conf->values[i].items[0].origin
+                                                               : &NOWHERE;
+}
+
+bool conf_is_valid(const struct conf *conf, const char *key)
+{
+    size_t i = index_of(key);
+
+    dkv_assert(i < conf_schema_count);
+    return !conf->invalid[i];
+}
+
+const struct conf_folder *conf_folder_at(const struct conf *conf, size_t i)
+{
+    return i < conf->folders_count ? &conf->folders[i] : NULL;
 }

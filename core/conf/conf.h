@@ -31,6 +31,9 @@ struct conf_origin {
 struct conf_item {
     const char *text;
     struct conf_origin origin;
+    bool is_literal; /* in double quotes, or the content of a file */
+    bool
+        is_refused; /* a typo in it has been reported; further errors would only follow from that */
 };
 
 struct conf_entry {
@@ -38,6 +41,8 @@ struct conf_entry {
     struct conf_origin origin; /* of the key */
     struct conf_item *items;   /* one, or more if it was written as a list */
     size_t count;
+    size_t capacity;     /* of items; 0: just count */
+    const char *comment; /* the rest of its line, from the # or ;; NULL if there is none */
 };
 
 /* [storage "lmdb"]: the options of one plugin, not yet checked; see conf/options.h. */
@@ -61,6 +66,8 @@ struct conf_input {
      * if nobody says; NULL: not asked. */
     bool (*find_name)(const char *data_dir, char *name_out, size_t size);
     const char *host_name; /* and where there is none; NULL asks the system */
+    /* The default of peer.listen depends on it; NULL: not asked. */
+    void (*find_history)(const char *data_dir, struct conf_history *history_out);
 };
 
 /* Gives a conf, freed by conf_free, also when there are errors; conf_failed tells. */
@@ -81,6 +88,16 @@ const struct conf_section *conf_section(struct conf *conf, const char *kind, con
 const struct conf_item *conf_section_get(const struct conf_section *section, const char *key);
 /* Origin of a key of the table such as "storage.plugin". */
 const struct conf_origin *conf_origin(const struct conf *conf, const char *key);
+/* False if an error was found in the value of this key. */
+bool conf_is_valid(const struct conf *conf, const char *key);
+
+/* An option with DKV_OPTION_FOLDER that the user has set. */
+struct conf_folder {
+    const struct conf_section *section;
+    const struct conf_entry *entry;
+};
+/* Those that options_fill has seen; NULL after the last. */
+const struct conf_folder *conf_folder_at(const struct conf *conf, size_t i);
 
 void conf_error(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)
     DKV_PRINTF(3, 4);

@@ -91,6 +91,15 @@ static void derive_peer_advertise(struct conf *conf)
         set(conf, "peer", "advertise", conf__printf(conf, "%s:%u", host, port), "the host name");
 }
 
+/* A node that goes on without TLS and without peer.insecure must not open its port any wider. */
+static bool stays_on_own_address(const struct conf *conf)
+{
+    const struct settings_peer *peer = &conf->settings.peer;
+
+    return peer->history.exposure != EXPOSURE_NONE && peer->transport != NULL &&
+           strcmp(peer->transport, "tcp") == 0;
+}
+
 /* All addresses: the others may know this node by a name that means another address here, or by one that
  * a translation or a later interface leads to.  But nodes that talk on loopback are kept there. */
 static void derive_peer_listen(struct conf *conf)
@@ -102,7 +111,7 @@ static void derive_peer_listen(struct conf *conf)
         return;
     if (own->host == NULL)
         set(conf, "peer", "listen", conf__printf(conf, "%u", PEER_PORT), "the usual port");
-    else if (address_is_local_text(own->host))
+    else if (address_is_local_text(own->host) || stays_on_own_address(conf))
         set(conf, "peer", "listen", own->text,
             self != NULL ? "from cluster.peers" : "from peer.advertise");
     else
@@ -158,13 +167,23 @@ static void derive_transport(struct conf *conf, const char *section)
         set(conf, section, "transport", conf->settings.transport.plugin, "from transport.plugin");
 }
 
+static void find_history(struct conf *conf)
+{
+    struct settings *s = &conf->settings;
+
+    if (conf->input->find_history != NULL && !s->dev && !s->peer.insecure &&
+        s->node.data_dir != NULL && s->node.data_dir[0] == '/')
+        conf->input->find_history(s->node.data_dir, &s->peer.history);
+}
+
 void conf__derive(struct conf *conf)
 {
-    derive_name(conf);
-    derive_peers(conf);
-    derive_advertise(conf);
     if (conf->settings.transport.plugin != NULL) {
         derive_transport(conf, "http");
         derive_transport(conf, "peer");
     }
+    find_history(conf);
+    derive_name(conf);
+    derive_peers(conf);
+    derive_advertise(conf);
 }

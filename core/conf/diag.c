@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/redact.h"
 #include "conf/internal.h"
 
 void *conf__alloc(struct conf *conf, size_t size)
@@ -31,9 +32,9 @@ const char *conf__strdup(struct conf *conf, const char *text)
     return conf__strndup(conf, text, strlen(text));
 }
 
-static const char *print_new(struct conf *conf, const char *fmt, va_list ap) DKV_PRINTF(2, 0);
+static char *print_new(struct conf *conf, const char *fmt, va_list ap) DKV_PRINTF(2, 0);
 
-static const char *print_new(struct conf *conf, const char *fmt, va_list ap)
+static char *print_new(struct conf *conf, const char *fmt, va_list ap)
 {
     va_list again;
     char *text;
@@ -58,6 +59,15 @@ const char *conf__printf(struct conf *conf, const char *fmt, ...)
     return text;
 }
 
+const char *conf__shown(struct conf *conf, const char *text)
+{
+    size_t size = strlen(text) + 1;
+    char *copy = memcpy(conf__alloc(conf, size), text, size);
+
+    redact_value(copy);
+    return copy;
+}
+
 static size_t file_position(const struct conf *conf, const struct conf_origin *origin)
 {
     if (origin->layer != CONF_FILE)
@@ -73,6 +83,7 @@ void conf__verror(struct conf *conf, const struct conf_origin *origin, bool is_w
                   const char *fmt, va_list ap)
 {
     struct conf_message *message;
+    char *text;
 
     if (is_warning)
         conf->warnings_count++;
@@ -86,7 +97,9 @@ void conf__verror(struct conf *conf, const struct conf_origin *origin, bool is_w
     message->origin = *origin;
     message->number = conf->messages_count++;
     message->is_warning = is_warning;
-    message->text = print_new(conf, fmt, ap);
+    text = print_new(conf, fmt, ap);
+    redact_message(text);
+    message->text = text;
 }
 
 void conf_error(struct conf *conf, const struct conf_origin *origin, const char *fmt, ...)

@@ -3,11 +3,14 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/typed.h"
 #include "conf/internal.h"
 #include "conf/suggest.h"
 
 static const char PREFIX[] = "DKV_";
 static const char FILE_SUFFIX[] = "_FILE";
+static const char KEY_CHARACTERS[] =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
 
 /* Not settings: the plugin folder, and what our tests use. */
 static const char *const OTHER_VARIABLES[] = {"DKV_PLUGIN_PATH", "DKV_SRCDIR", "DKV_BUILDDIR",
@@ -70,11 +73,17 @@ static bool is_list(const struct conf_scope *scope, const char *key)
     return found != NULL && conf_type_is_list(found->type);
 }
 
-void conf__put_text(struct conf *conf, const struct conf_scope *scope, const char *key,
-                    const char *text, const struct conf_origin *origin)
+static void put_item(struct conf *conf, const struct conf_scope *scope, const char *key,
+                     const struct conf_item *item)
 {
+    const struct conf_origin *origin = &item->origin;
     struct conf_entry entry = {.key = conf__strdup(conf, key), .origin = *origin};
+    const char *text = item->text;
 
+    if (strpbrk(text, "\r\n") != NULL) {
+        conf_error(conf, origin, "value has a line break: a carriage return or a line feed");
+        return;
+    }
     if (!conf__is_clean(text)) {
         conf_error(conf, origin, "value has a control character or is not UTF-8");
         return;
@@ -88,11 +97,17 @@ void conf__put_text(struct conf *conf, const struct conf_scope *scope, const cha
             return;
     } else {
         entry.items = conf__alloc(conf, sizeof(*entry.items));
+        *entry.items = *item;
         entry.items->text = conf__expand(conf, origin, conf__strdup(conf, text));
-        entry.items->origin = *origin;
         entry.count = 1;
     }
     conf__put(conf, scope, &entry);
+}
+
+void conf__put_text(struct conf *conf, const struct conf_scope *scope, const char *key,
+                    const char *text, const struct conf_origin *origin)
+{
+    put_item(conf, scope, key, &(struct conf_item){.text = text, .origin = *origin});
 }
 
 static char capital(char c)
@@ -163,17 +178,25 @@ static bool find_option(struct conf *conf, const char *variable, struct conf_sco
     return false;
 }
 
-static bool find_variable(struct conf *conf, const char *variable, struct conf_scope *scope_out,
-                          const char **key_out)
+static bool find_key(struct conf *conf, const struct conf_key *key, const char *variable,
+                     struct conf_scope *scope_out, const char **key_out)
 {
-    for (const struct conf_key *key = conf_schema; key->section != NULL; key++) {
+    for (; key->section != NULL; key++) {
         if (strcmp(variable, variable_name(conf, key->section, key->name)) == 0) {
             *scope_out = (struct conf_scope){.kind = key->section};
             *key_out = key->name;
             return true;
         }
     }
-    return find_option(conf, variable, scope_out, key_out);
+    return false;
+}
+
+static bool find_variable(struct conf *conf, const char *variable, struct conf_scope *scope_out,
+                          const char **key_out)
+{
+    return find_key(conf, conf_schema, variable, scope_out, key_out) ||
+           find_key(conf, conf_schema_removed, variable, scope_out, key_out) ||
+           find_option(conf, variable, scope_out, key_out);
 }
 
 static void complain_about_variable(struct conf *conf, const struct conf_origin *origin)
@@ -188,22 +211,42 @@ static void complain_about_variable(struct conf *conf, const struct conf_origin 
                conf__did_you_mean(conf, suggest.best));
 }
 
-/* DKV_X_FILE: the value is what the file says, less the newline at its end. */
+static void put_content(struct conf *conf, const struct conf_scope *scope, const char *key,
+                        struct dkv_slice content, const struct conf_origin *origin)
+{
+    const char *text = content.data;
+    size_t len = content.len;
+    struct conf_item item = {.origin = *origin};
+
+    if (len > 0 && text[len - 1] == '\n')
+        len--;
+    if (len > 0 && text[len - 1] == '\r')
+        len--;
+    item.text = conf__strndup(conf, text, len);
+    /* A password in a file is taken byte for byte. */
+    item.is_literal = scope->name != NULL && item.text[0] != '/';
+    put_item(conf, scope, key, &item);
+}
+
+/* DKV_X_FILE: the value is what the file says, less the line break at its end. */
 static void put_from_file(struct conf *conf, const struct conf_scope *scope, const char *key,
                           const char *path, const struct conf_origin *origin)
 {
     size_t len = 0;
+    struct buf room = {0};
+    struct dkv_slice content;
     char *text = conf__slurp(conf, conf__expand(conf, origin, path), origin, &len);
 
     if (text == NULL)
         return;
-    if (strlen(text) != len) {
+    content = typed_decode((struct dkv_slice){text, len}, &room);
+    if (typed_is_wide(content))
+        conf_error(conf, origin, "%s is in UTF-16 or UTF-32; save it as UTF-8", path);
+    else if (content.len > 0 && memchr(content.data, '\0', content.len) != NULL)
         conf_error(conf, origin, "%s has a NUL byte in it", path);
-    } else {
-        if (len > 0 && text[len - 1] == '\n')
-            text[len - 1] = '\0';
-        conf__put_text(conf, scope, key, text, origin);
-    }
+    else
+        put_content(conf, scope, key, content, origin);
+    mem_free_secret(room.data, room.len);
     mem_free_secret(text, len);
 }
 
@@ -259,8 +302,9 @@ void conf__read_environment(struct conf *conf)
 static void read_set(struct conf *conf, const char *set)
 {
     struct conf_origin origin = {.layer = CONF_COMMAND_LINE};
-    const char *equals = strchr(set, '=');
-    const char *end = equals != NULL ? equals : set + strlen(set);
+    /* What follows another character than = may be a secret, and is not shown. */
+    const char *end = set + strspn(set, KEY_CHARACTERS);
+    const char *equals = *end == '=' ? end : NULL;
     const char *name = conf__strndup(conf, set, (size_t)(end - set));
     const char *first = strchr(name, '.'), *last = strrchr(name, '.');
     struct conf_scope scope;
@@ -268,7 +312,10 @@ static void read_set(struct conf *conf, const char *set)
 
     origin.name = conf__printf(conf, "--set %s", name);
     if (equals == NULL || first == NULL || first == name || last[1] == '\0') {
-        conf_error(conf, &origin, "expected --set section.key=value");
+        conf_error(conf, &origin, "expected --set section.key=value%s",
+                   *end == ' ' || typed_begins_with_quote(conf__slice(end))
+                       ? ", without spaces or quotes around the key"
+                       : "");
         return;
     }
     section = conf__strndup(conf, name, (size_t)(first - name));

@@ -81,8 +81,13 @@ static void read_one(struct conf *conf, const char *path, const struct conf_orig
         conf_error(conf, origin, "more than %u files", CONF_FILES_MAX);
         return;
     }
+    if (conf->files_bytes > CONF_TOTAL_MAX) {
+        conf_error(conf, origin, "the files are longer than %u bytes together", CONF_TOTAL_MAX);
+        return;
+    }
     conf->files[conf->files_count++] = itself.name;
     text = conf__slurp(conf, path, origin, &len);
+    conf->files_bytes += len;
     if (text != NULL)
         conf__parse(conf, &reading, text, len);
     mem_free_secret(text, len);
@@ -128,7 +133,14 @@ void conf__include(struct conf *conf, const struct conf_item *pattern,
 {
     const char *dir = pattern->text[0] == '/' ? "" : dir_of(conf, reading->file);
 
-    if (reading->depth == CONF_INCLUDE_DEPTH)
+    /* A mistyped pattern would match nothing, in silence. */
+    if (!pattern->is_literal && conf__needs_quotes(conf, pattern->text) &&
+        strchr(pattern->text, '\\') == NULL)
+        conf_error(
+            conf, &pattern->origin,
+            "include: the pattern has quotes, a # or ; or an invisible character; if that is "
+            "meant, write it in plain double quotes");
+    else if (reading->depth == CONF_INCLUDE_DEPTH)
         conf_error(conf, &pattern->origin, "files include each other more than %u deep",
                    CONF_INCLUDE_DEPTH);
     else if (strpbrk(pattern->text, "*?[") != NULL)

@@ -12,6 +12,8 @@
 #include "conf/schema.h"
 
 #define CONF_FILE_MAX      (1u << 20) /* bytes */
+#define CONF_TOTAL_MAX     (4u << 20) /* bytes of all files */
+#define CONF_SECTIONS_MAX  64u        /* of plugins */
 #define CONF_LINE_MAX      (64u << 10)
 #define CONF_ITEMS_MAX     256u /* values of one list */
 #define CONF_FILES_MAX     256u
@@ -37,12 +39,14 @@ struct conf {
     bool *invalid;             /* the same */
     struct conf_section **sections;
     size_t sections_count;
+    struct conf_folder folders[CONF_SECTIONS_MAX];
+    size_t folders_count;
 
     struct conf_piece *memory; /* everything allocated by conf__alloc */
     size_t memory_count, memory_cap;
 
     const char *files[CONF_FILES_MAX]; /* paths in the order of reading */
-    size_t files_count;
+    size_t files_count, files_bytes;
     const char *main_file; /* NULL if none was read */
     struct conf_message *messages;
     size_t messages_count, errors_count, warnings_count;
@@ -76,6 +80,8 @@ const char *conf__strdup(struct conf *conf, const char *text);
 const char *conf__printf(struct conf *conf, const char *fmt, ...) DKV_PRINTF(2, 3);
 void conf__verror(struct conf *conf, const struct conf_origin *origin, bool is_warning,
                   const char *fmt, va_list ap) DKV_PRINTF(4, 0);
+/* A value as it may be printed: passwords inside it are masked. */
+const char *conf__shown(struct conf *conf, const char *text);
 /* " (did you mean 'best'?)" or "". */
 const char *conf__did_you_mean(struct conf *conf, const char *best);
 
@@ -102,6 +108,13 @@ struct conf_section *conf__section_find(const struct conf *conf, const char *kin
 struct conf_section *conf__section(struct conf *conf, const char *kind, const char *name,
                                    const struct conf_origin *origin);
 bool conf__is_plugin_kind(const char *section);
+
+struct dkv_slice conf__slice(const char *text);
+/* For a known key or a plugin's option; false after complaining. */
+bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
+                       const struct conf_entry *entry);
+/* Whether a file would read the text differently, or refuse it, without quotes. */
+bool conf__needs_quotes(struct conf *conf, const char *text);
 
 void conf__read_environment(struct conf *conf);
 void conf__read_sets(struct conf *conf);

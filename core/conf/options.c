@@ -193,7 +193,10 @@ static void fill_entry(struct filling *f, const struct dkv_option *option,
     if (wrong == NULL)
         wrong = store(f, option, item->text);
     if (wrong != NULL)
-        fail(f, &item->origin, "%s: \"%s\" %s", option->name, shown(option, item->text), wrong);
+        fail(f, &item->origin, "%s: \"%s\" %s", option->name,
+             shown(option, conf__shown(f->conf, item->text)), wrong);
+    else if ((option->flags & DKV_OPTION_FOLDER) != 0 && f->conf->folders_count < CONF_SECTIONS_MAX)
+        f->conf->folders[f->conf->folders_count++] = (struct conf_folder){f->section, entry};
 }
 
 /* Below data_dir, of this storage alone; false if the option is no folder, or --dev keeps no data. */

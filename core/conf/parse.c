@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/mem.h"
+#include "base/typed.h"
 #include "base/utf8.h"
 #include "conf/internal.h"
 
@@ -108,15 +110,35 @@ static bool parse_quoted(struct line *line, const char **text_out)
     return false;
 }
 
+/* A comma in the password of a URL separates nothing: its parts would be printed as values. */
+static const char *end_of_credentials(const char *start, const char *end)
+{
+    const char *p = start, *colon, *sign, *next;
+
+    while (p < end && !is_blank(*p) && *p != ',')
+        p++;
+    colon = memmem(start, (size_t)(p - start), "://", 3);
+    if (colon == NULL)
+        return start;
+    while (p < end && !is_blank(*p))
+        p++;
+    next = memmem(colon + 3, (size_t)(p - colon) - 3, "://", 3);
+    sign = memrchr(colon, '@', (size_t)((next != NULL ? next : p) - colon));
+    return sign != NULL ? sign : start;
+}
+
 static bool parse_bare(struct line *line, const char **text_out)
 {
-    const char *start = line->p;
+    const char *start = line->p, *credentials = end_of_credentials(start, line->end);
     const char *end;
 
-    while (line->p < line->end && *line->p != ',' && !is_comment_char(line, line->p)) {
+    while (line->p < line->end && (*line->p != ',' || line->p < credentials) &&
+           !is_comment_char(line, line->p)) {
         if (*line->p == '"') {
-            conf_error(line->conf, at(line, line->p),
-                       "quote in the middle of a value; quote all of it");
+            conf_error(line->conf, at(line, line->p), "%s",
+                       line->p == start + 1 && *start == '['
+                           ? "a list has no brackets; write its values with commas between them"
+                           : "quote in the middle of a value; quote all of it");
             return false;
         }
         line->p++;
@@ -140,8 +162,8 @@ static bool parse_item(struct line *line, struct buf *items)
     skip_blanks(line);
     start = line->p;
     item.origin = *at(line, start);
-    if (start < line->end && *start == '"' ? !parse_quoted(line, &item.text)
-                                           : !parse_bare(line, &item.text))
+    item.is_literal = start < line->end && *start == '"';
+    if (item.is_literal ? !parse_quoted(line, &item.text) : !parse_bare(line, &item.text))
         return false;
     item.text = conf__expand(line->conf, &item.origin, item.text);
     buf_add(items, &item, sizeof(item));
@@ -150,12 +172,20 @@ static bool parse_item(struct line *line, struct buf *items)
 
 static bool parse_comma(struct line *line)
 {
-    if (*line->p == ',') {
-        line->p++;
-        return true;
+    const char *comma = line->p;
+
+    if (*comma != ',') {
+        conf_error(line->conf, at(line, comma), "expected a comma or the end of the line");
+        return false;
     }
-    conf_error(line->conf, at(line, line->p), "expected a comma or the end of the line");
-    return false;
+    line->p++;
+    if (at_end(line) || (*line->p == '\\' && line->p + 1 == line->end)) {
+        conf_error(line->conf, at(line, comma),
+                   "no value follows this comma; leave it out, and repeat the key to go on with a "
+                   "list in the next line");
+        return false;
+    }
+    return true;
 }
 
 /* Items up to the end of the line. */
@@ -194,6 +224,23 @@ bool conf__split(struct conf *conf, const char *text, const struct conf_origin *
     return parse_items(&line, entry);
 }
 
+/* The cause of a syntax error may be a character that looks right, or cannot be seen. */
+static void complain_about_syntax(struct line *line, const char *expected)
+{
+    size_t left = (size_t)(line->end - line->p);
+    struct dkv_slice here = {line->p, left == 0 ? 0 : utf8_len(line->p, left)};
+    uint32_t invisible = typed_find_invisible(here);
+
+    if (invisible != 0)
+        conf_error(line->conf, at(line, line->p),
+                   "U+%04X is an invisible character or a no-break space; delete it",
+                   (unsigned)invisible);
+    else if (typed_begins_with_quote(here) && *line->p != '"')
+        conf_error(line->conf, at(line, line->p), "single or typographic quote; %s", expected);
+    else
+        conf_error(line->conf, at(line, line->p), "%s", expected);
+}
+
 /* [kind] or [kind "name"] */
 static void parse_section(struct line *line, struct conf_scope *scope_out)
 {
@@ -212,13 +259,12 @@ static void parse_section(struct line *line, struct conf_scope *scope_out)
         return;
     skip_blanks(line);
     if (line->p == line->end || *line->p != ']' || *kind == '\0') {
-        conf_error(line->conf, at(line, line->p),
-                   "not a section; write [section] or [section \"name\"]");
+        complain_about_syntax(line, "not a section; write [section] or [section \"name\"]");
         return;
     }
     line->p++;
     if (!at_end(line))
-        conf_error(line->conf, at(line, line->p), "only a comment may stand behind a section");
+        complain_about_syntax(line, "only a comment may stand behind a section");
     conf__enter(line->conf, &origin, kind, name, scope_out);
 }
 
@@ -232,7 +278,7 @@ static void parse_entry(struct line *line, const struct conf_reading *reading)
     entry.key = conf__strndup(line->conf, key, (size_t)(line->p - key));
     skip_blanks(line);
     if (*entry.key == '\0' || line->p == line->end || *line->p != '=') {
-        conf_error(line->conf, at(line, line->p), "expected 'key = value' or '[section]'");
+        complain_about_syntax(line, "expected 'key = value' or '[section]'");
         return;
     }
     line->p++;
@@ -243,6 +289,8 @@ static void parse_entry(struct line *line, const struct conf_reading *reading)
     }
     if (!parse_items(line, &entry))
         return;
+    if (line->p < line->end)
+        entry.comment = conf__strndup(line->conf, line->p, (size_t)(line->end - line->p));
     if (strcmp(entry.key, "include") != 0) {
         conf__put(line->conf, &reading->scope, &entry);
         return;
@@ -280,6 +328,11 @@ static bool check_characters(struct line *line)
     while (p < line->end) {
         size_t len = character_len(p, line->end);
 
+        if (*p == '\r') {
+            conf_error(line->conf, at(line, p),
+                       "carriage return inside a line; lines end with LF or CR LF");
+            return false;
+        }
         if (len == 0) {
             conf_error(line->conf, at(line, p), "byte 0x%02x is %s", (unsigned char)*p,
                        (unsigned char)*p < 0x80 ? "a control character" : "not UTF-8");
@@ -300,18 +353,20 @@ static void parse_line(struct line *line, struct conf_reading *reading)
         parse_entry(line, reading);
 }
 
-void conf__parse(struct conf *conf, struct conf_reading *reading, const char *text, size_t len)
+static void parse_lines(struct conf *conf, struct conf_reading *reading, const char *text,
+                        size_t len)
 {
     const char *end = text + len;
     struct line line = {
         .conf = conf, .origin = {.layer = CONF_FILE, .name = reading->file}, .has_comments = true};
 
-    if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        text += 3;
     while (text < end) {
         const char *newline = memchr(text, '\n', (size_t)(end - text));
         const char *next = newline == NULL ? end : newline + 1;
 
+        /* Files that were concatenated have a byte order mark at the start of any line. */
+        if (end - text >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+            text += 3;
         line.origin.line++;
         line.start = line.p = text;
         line.end = newline == NULL ? end : newline;
@@ -320,4 +375,17 @@ void conf__parse(struct conf *conf, struct conf_reading *reading, const char *te
         parse_line(&line, reading);
         text = next;
     }
+}
+
+void conf__parse(struct conf *conf, struct conf_reading *reading, const char *text, size_t len)
+{
+    const struct conf_origin whole = {.layer = CONF_FILE, .name = reading->file};
+    struct buf room = {0};
+    struct dkv_slice decoded = typed_decode((struct dkv_slice){text, len}, &room);
+
+    if (typed_is_wide(decoded))
+        conf_error(conf, &whole, "the file is in UTF-16 or UTF-32; save it as UTF-8");
+    else if (decoded.len > 0)
+        parse_lines(conf, reading, decoded.data, decoded.len);
+    mem_free_secret(room.data, room.len);
 }

@@ -63,12 +63,11 @@ void conf_print_sample(FILE *to)
 }
 
 /* Quoted only where the plain text would read differently. */
-static int print_ini_text(const char *text, FILE *to)
+static int print_ini_text(struct conf *conf, const char *text, FILE *to)
 {
-    size_t len = strlen(text);
     int printed = 2;
 
-    if (len != 0 && strpbrk(text, ",#;\"\\\n\t") == NULL && text[0] != ' ' && text[len - 1] != ' ')
+    if (!conf__needs_quotes(conf, text))
         return fprintf(to, "%s", text);
     fputc('"', to);
     for (; *text != '\0'; text++, printed++) {
@@ -90,7 +89,7 @@ static void print_ini_entry(struct conf *conf, const struct conf_entry *entry, b
     for (size_t i = 0; i < entry->count && !is_hidden; i++) {
         if (i != 0)
             width += fprintf(to, ", ");
-        width += print_ini_text(entry->items[i].text, to);
+        width += print_ini_text(conf, conf__shown(conf, entry->items[i].text), to);
     }
     if (is_hidden)
         width += fprintf(to, "(hidden)");
@@ -98,15 +97,15 @@ static void print_ini_entry(struct conf *conf, const struct conf_entry *entry, b
             conf__origin_text(conf, &entry->items[0].origin));
 }
 
-static json_t *json_values(const struct conf_entry *entry, bool is_list)
+static json_t *json_values(struct conf *conf, const struct conf_entry *entry, bool is_list)
 {
     json_t *list;
 
     if (!is_list)
-        return json_string(entry->items[0].text);
+        return json_string(conf__shown(conf, entry->items[0].text));
     list = json_array();
     for (size_t i = 0; i < entry->count; i++)
-        json_array_append_new(list, json_string(entry->items[i].text));
+        json_array_append_new(list, json_string(conf__shown(conf, entry->items[i].text)));
     return list;
 }
 
@@ -117,7 +116,8 @@ static void print_json_entry(struct conf *conf, const char *name, const struct c
     bool is_list = key != NULL && conf_type_is_list(key->type);
     json_t *text = json_string(name), *object = json_object();
 
-    json_object_set_new(object, "value", is_hidden ? json_null() : json_values(entry, is_list));
+    json_object_set_new(object, "value",
+                        is_hidden ? json_null() : json_values(conf, entry, is_list));
     if (is_hidden)
         json_object_set_new(object, "hidden", json_true());
     json_object_set_new(object, "origin",
@@ -185,7 +185,9 @@ void conf_dump(struct conf *conf, enum conf_format format,
             fprintf(to, "\n[%s \"%s\"]\n", section->kind, section->name);
         for (size_t j = 0; j < section->count; j++) {
             const struct conf_entry *entry = &section->entries[j];
-            bool is_hidden = is_secret == NULL || is_secret(ctx, section, entry->key);
+            /* No option is a list: this is a connection string that its commas have split. */
+            bool is_hidden =
+                is_secret == NULL || entry->count > 1 || is_secret(ctx, section, entry->key);
 
             if (entry->origin.layer == CONF_DEFAULT)
                 continue;

@@ -29,14 +29,14 @@ const struct conf_section_help conf_schema_sections[] = {
     {"node", "This node."},
     {"cluster", "The cluster.  The same on every node."},
     {"http", "The REST interface, for clients."},
-    {"access", "Who may do what.  The same on every node."},
+    {"access", "Authentication of clients.  The same on every node."},
     {"peer", "Traffic between the nodes."},
     {"storage", "Where the data lives.  A plugin's own options stand in [storage \"NAME\"];\n"
                 "dkvd --plugin-help NAME lists them.  A cache over another storage:\n"
                 "plugin = cache here, and wraps = lmdb and size = 256M in [storage \"cache\"]."},
-    {"transport", "How bytes travel.  A plugin's own options stand in [transport \"NAME\"]."},
+    {"transport", "TCP or TLS.  A plugin's own options stand in [transport \"NAME\"]."},
     {"raft", "Consensus.  The same on every node."},
-    {"snapshot", "Snapshots, which let the log be cut."},
+    {"snapshot", "Snapshots and log compaction."},
     {"wal", "The log on disk."},
     {"threads", "Threads."},
     {"log", "Messages of the daemon."},
@@ -155,10 +155,10 @@ const struct conf_key conf_schema[] = {
      .help = "Transport plugin, for clients and nodes alike: tcp, or tls."},
 
     {KEY("raft", "heartbeat_interval", DURATION), .fallback = "100ms", .min = MS(1), .max = SEC(10),
-     FIELD(raft.heartbeat_interval_us), .help = "How often a leader shows that it is there."},
+     FIELD(raft.heartbeat_interval_us), .help = "Time between the heartbeats of the leader."},
     {KEY("raft", "election_timeout", DURATION), .fallback = "500ms", .min = MS(5), .max = MIN(1),
      FIELD(raft.election_timeout_us),
-     .help = "Silence before a new leader is wanted: at least this, at most twice this."},
+     .help = "Time without a heartbeat before an election: at least this, at most twice this."},
     {KEY("raft", "disk_stall_timeout", DURATION), .fallback = "2s", .min = MS(100), .max = MIN(10),
      FIELD(raft.disk_stall_timeout_us),
      .help = "A leader whose disk has not answered, or was full, for so long gives leadership up."},
@@ -167,7 +167,7 @@ const struct conf_key conf_schema[] = {
 
     {KEY("snapshot", "log_size", SIZE), .fallback = "64MiB", .min = KIB(4), .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.log_size),
-     .help = "A log that has grown by this is cut behind a snapshot."},
+     .help = "The log is compacted when it has grown by this much."},
     {KEY("snapshot", "keep_size", SIZE), .fallback = "16MiB", .max = GIB(256), .flags = RELOADABLE,
      FIELD(snapshot.keep_size),
      .help = "Log kept behind a snapshot, so that a slow node need not load all of it."},
@@ -179,7 +179,7 @@ const struct conf_key conf_schema[] = {
      .help =
          "A full snapshot is written at least so often, such as 24h; 0 = when the log needs it."},
     {KEY("snapshot", "chunk_size", SIZE), .fallback = "256KiB", .min = KIB(4), .max = MIB(8),
-     FIELD(snapshot.chunk_size), .help = "Piece in which a snapshot travels."},
+     FIELD(snapshot.chunk_size), .help = "Size of the chunks in which a snapshot is sent."},
 
     {KEY("wal", "segment_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),
@@ -206,13 +206,36 @@ const struct conf_key conf_schema[] = {
 
 const size_t conf_schema_count = sizeof(conf_schema) / sizeof(conf_schema[0]) - 1;
 
-const struct conf_key *conf_schema_find(const char *section, const char *name)
+const struct conf_key conf_schema_removed[] = {
+    {.section = "http", .name = "max_keys_scanned"},
+    {.section = "raft", .name = "max_message"},
+    {.section = "raft", .name = "max_in_flight"},
+    {.section = "raft", .name = "max_uncommitted"},
+    {.section = "raft", .name = "log_memory"},
+    {.section = "raft", .name = "max_reads_pending"},
+    {.section = "wal", .name = "spare_segments"},
+    {.section = "log", .name = "queue_lines"},
+    {.section = NULL},
+};
+
+static const struct conf_key *find_in(const struct conf_key *key, const char *section,
+                                      const char *name)
 {
-    for (const struct conf_key *key = conf_schema; key->section != NULL; key++) {
+    for (; key->section != NULL; key++) {
         if (strcmp(key->section, section) == 0 && strcmp(key->name, name) == 0)
             return key;
     }
     return NULL;
+}
+
+const struct conf_key *conf_schema_find(const char *section, const char *name)
+{
+    return find_in(conf_schema, section, name);
+}
+
+bool conf_schema_was_removed(const char *section, const char *name)
+{
+    return find_in(conf_schema_removed, section, name) != NULL;
 }
 
 bool conf_schema_has_section(const char *section)

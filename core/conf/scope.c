@@ -92,6 +92,10 @@ void conf__enter(struct conf *conf, const struct conf_origin *origin, const char
     } else if (name != NULL && !conf__is_name(name)) {
         conf_error(conf, origin, "\"%s\" is not a name: letters, digits, . _ - only", name);
         scope.is_unknown = true;
+    } else if (name != NULL && conf->sections_count >= CONF_SECTIONS_MAX &&
+               conf__section_find(conf, kind, name) == NULL) {
+        conf_error(conf, origin, "more than %u sections of plugins", CONF_SECTIONS_MAX);
+        scope.is_unknown = true;
     } else if (name != NULL) {
         conf__section(conf, kind, name, origin);
     }
@@ -124,10 +128,13 @@ static void merge(struct conf *conf, struct conf_entry *old, const struct conf_e
         conf_error(conf, &entry->origin, "%s: more than %u values", entry->key, CONF_ITEMS_MAX);
         return;
     }
-    items = conf__alloc(conf, (old->count + entry->count) * sizeof(*items));
-    memcpy(items, old->items, old->count * sizeof(*items));
-    memcpy(items + old->count, entry->items, entry->count * sizeof(*items));
-    old->items = items;
+    if (old->count + entry->count > old->capacity) {
+        old->capacity = 2 * (old->count + entry->count);
+        items = conf__alloc(conf, old->capacity * sizeof(*items));
+        memcpy(items, old->items, old->count * sizeof(*items));
+        old->items = items;
+    }
+    memcpy(old->items + old->count, entry->items, entry->count * sizeof(*items));
     old->count += entry->count;
 }
 
@@ -200,12 +207,20 @@ void conf__put(struct conf *conf, const struct conf_scope *scope, const struct c
     if (scope->is_unknown)
         return;
     if (scope->name != NULL) {
+        (void)conf__check_typos(conf, scope, entry);
         put_option(conf, scope, entry);
         return;
     }
     value = scope->kind == NULL ? NULL : conf__value(conf, scope->kind, entry->key);
-    if (value == NULL)
-        complain_about_key(conf, scope, entry);
-    else
+    if (value != NULL) {
+        if (!conf__check_typos(conf, scope, entry))
+            conf->invalid[value - conf->values] = true;
         merge(conf, value, entry);
+    } else if (scope->kind != NULL && conf_schema_was_removed(scope->kind, entry->key)) {
+        conf_warning(conf, &entry->origin,
+                     "%s.%s was removed after release 0.1 and has no effect; leave it out",
+                     scope->kind, entry->key);
+    } else {
+        complain_about_key(conf, scope, entry);
+    }
 }

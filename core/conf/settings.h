@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/exposure.h"
 #include "base/limits.h"
 #include "base/log.h"
 
@@ -78,6 +79,12 @@ struct settings_access {
     const char *token_file; /* "": none */
 };
 
+/* What the data directory says about earlier starts. */
+struct conf_history {
+    enum exposure exposure;
+    bool is_from_0_1;
+};
+
 struct settings_peer {
     struct conf_address listen;    /* host NULL: none is needed, the cluster is this node alone */
     struct conf_address advertise; /* where the others reach it; host NULL: as listen */
@@ -85,6 +92,7 @@ struct settings_peer {
     uint64_t queue_max; /* bytes waiting for one peer */
     uint64_t connect_timeout_us;
     bool insecure; /* nodes need not prove who they are, though others may reach the port */
+    struct conf_history history; /* no key; looked up only without peer.insecure */
 };
 
 struct settings_storage {

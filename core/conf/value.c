@@ -1,6 +1,7 @@
 /* From the text of a value to the field of the settings. */
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/address.h"
 #include "base/name.h"
@@ -37,7 +38,9 @@ const char *conf__join(struct conf *conf, const char *const *words)
 static void complain(struct conf *conf, const struct conf_key *key, const struct conf_item *item,
                      const char *wrong)
 {
-    conf_error(conf, &item->origin, "%s.%s: \"%s\" %s", key->section, key->name, item->text, wrong);
+    if (!item->is_refused)
+        conf_error(conf, &item->origin, "%s.%s: \"%s\" %s", key->section, key->name,
+                   conf__shown(conf, item->text), wrong);
 }
 
 static const char *format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE])
@@ -101,8 +104,9 @@ static bool convert_word(struct conf *conf, const struct conf_key *key,
             return true;
         }
     }
-    conf_error(conf, &item->origin, "%s.%s: \"%s\" is none of %s%s", key->section, key->name, word,
-               conf__join(conf, words), conf__near(conf, word, words));
+    if (!item->is_refused)
+        conf_error(conf, &item->origin, "%s.%s: \"%s\" is none of %s%s", key->section, key->name,
+                   conf__shown(conf, word), conf__join(conf, words), conf__near(conf, word, words));
     return false;
 }
 
@@ -206,7 +210,9 @@ static bool convert_peer(struct conf *conf, const struct conf_key *key,
     const char *wrong;
 
     if (equals == NULL) {
-        complain(conf, key, item, "is not a node; write NAME=HOST:PORT");
+        complain(conf, key, item,
+                 strstr(item->text, "://") != NULL ? "is a URL, not a node; write NAME=HOST:PORT"
+                                                   : "is not a node; write NAME=HOST:PORT");
         return false;
     }
     peer->name = conf__strndup(conf, item->text, (size_t)(equals - item->text));
@@ -238,7 +244,7 @@ static bool is_peer_new(struct conf *conf, const struct conf_entry *entry,
                        "cluster.%s: '%s' and '%s' have the same name", entry->key,
                        entry->items[j].text, entry->items[i].text);
             is_new = false;
-        } else if (strcmp(peers[j].address.host, peers[i].address.host) == 0 &&
+        } else if (strcasecmp(peers[j].address.host, peers[i].address.host) == 0 &&
                    peers[j].address.port == peers[i].address.port) {
             conf_error(conf, &entry->items[i].origin,
                        "cluster.%s: '%s' and '%s' have the same address", entry->key,
@@ -274,8 +280,14 @@ static bool convert_texts(struct conf *conf, const struct conf_entry *entry,
 {
     const char **items = conf__alloc(conf, entry->count * sizeof(*items));
 
-    for (size_t i = 0; i < entry->count; i++)
-        items[i] = entry->items[i].text;
+    /* Host names are compared without the final dot of a fully qualified name. */
+    for (size_t i = 0; i < entry->count; i++) {
+        const char *text = entry->items[i].text;
+        size_t len = strlen(text);
+        bool is_qualified = len > 1 && text[len - 1] == '.' && strchr(text, ':') == NULL;
+
+        items[i] = is_qualified ? conf__strndup(conf, text, len - 1) : text;
+    }
     field->items = items;
     field->count = entry->count;
     return true;

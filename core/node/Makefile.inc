@@ -16,6 +16,7 @@ libdkvcore_a_SOURCES += \
     core/node/node_peers.c core/node/node_reload.c core/node/node_storage.c \
     core/node/node_probe.c \
     core/node/opener.h core/node/opener.c \
+    core/node/plain_peers.h core/node/plain_peers.c \
     core/node/plugins.h core/node/plugins.c \
     core/node/recover_alone.h core/node/recover_alone.c \
     core/node/rest.h core/node/rest.c \

@@ -20,6 +20,7 @@
 #include "node/descriptors.h"
 #include "datadir/fs_kind.h"
 #include "node/node_private.h"
+#include "node/plain_peers.h"
 #include "datadir/ownership.h"
 #include "raft/raft.h"
 
@@ -64,23 +65,6 @@ static int open_log(struct node *n)
         return fail(n, status, &err);
     node__set_log_levels(&s->level);
     return DKV_OK;
-}
-
-/* Every entry must fit into one segment. */
-static int check_segment(struct node *n)
-{
-    const struct settings *s = n->settings;
-    uint64_t needed = (s->cluster.value_max + s->cluster.key_max) / 3 * 4 + (64 << 10);
-    struct dkv_error err = {0};
-
-    if (s->wal.segment_size >= needed)
-        return DKV_OK;
-    (void)dkv_error_set(&err, DKV_EINVAL,
-                        "wal.segment_size is %llu bytes, too small for the largest value "
-                        "(cluster.value_max = %llu); set it to %llu or more",
-                        (unsigned long long)s->wal.segment_size,
-                        (unsigned long long)s->cluster.value_max, (unsigned long long)needed);
-    return fail(n, DKV_EINVAL, &err);
 }
 
 /* Said before it is too late: the members of the first start stay. */
@@ -306,9 +290,6 @@ static int open_all(struct node *n)
 
     if (status != DKV_OK)
         return status;
-    status = check_segment(n);
-    if (status != DKV_OK)
-        return status;
     status = n->plugins.http == NULL ? plugins_check(n->conf, &err) : DKV_OK;
     if (status != DKV_OK)
         return fail(n, status, &err);
@@ -329,8 +310,10 @@ static int open_all(struct node *n)
     status = reserve_descriptors(n, &err);
     if (status == DKV_OK && n->plugins.http == NULL)
         status = plugins_open(n->conf, &n->plugins, &err);
-    if (status == DKV_OK)
+    if (status == DKV_OK) {
+        plain_peers_record(n->settings, n->plugins.peer_transport->caps, n->datadir);
         status = node__find_storage(n, &err);
+    }
     if (status == DKV_ECANCELED)
         return stop_early(n, &err);
     if (status != DKV_OK)

@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "base/address.h"
 #include "base/error.h"
 #include "conf/options.h"
 #include "kv/command.h"
 #include "kv/record.h"
+#include "node/plain_peers.h"
 #include "plugin/loader.h"
 #include "plugin/storage.h"
 #include "plugin/transport.h"
@@ -19,46 +19,21 @@ static void keep_first(int status, const struct dkv_error *found, struct dkv_err
 
 static int check_storage(struct conf *conf, const char *name, struct dkv_error *err)
 {
+    const struct settings_cluster *cluster = &conf_settings(conf)->cluster;
+    /* A stored key has a byte for its name space, and a stored value a header. */
+    const struct storage_config limits = {.key_max = (uint32_t)cluster->key_max + 1,
+                                          .value_max = cluster->value_max + KV_RECORD_HEADER_BYTES};
     struct storage *storage;
     int status = storage_load(conf, name, &storage, err);
 
-    if (status == DKV_OK)
-        storage_close(&storage);
+    if (status != DKV_OK)
+        return status;
+    status = storage_check_limits(storage, &limits, err);
+    if (status != DKV_OK)
+        conf_error(conf, conf_origin(conf, "storage.plugin"),
+                   "%s, or lower cluster.key_max or cluster.value_max", err->text);
+    storage_close(&storage);
     return status;
-}
-
-static const char *find_other_machine(const struct conf_peer_list *peers)
-{
-    for (size_t i = 0; i < peers->count; i++) {
-        const struct conf_address *at = &peers->items[i].address;
-
-        if (at->host != NULL && !address_is_local_text(at->host))
-            return at->text;
-    }
-    return NULL;
-}
-
-/* Without a proof of who is calling, everybody who reaches the port can speak as a member and change all data.
- * That is for the one who knows the network to decide, and not for a default. */
-static int check_peers(struct conf *conf, uint32_t caps, struct dkv_error *err)
-{
-    const struct settings *s = conf_settings(conf);
-    const char *host = s->peer.listen.host, *open;
-
-    if (host == NULL || (caps & DKV_CAP_PEER_NAME) || s->peer.insecure)
-        return DKV_OK;
-    open =
-        address_is_local_text(host) ? find_other_machine(&s->cluster.peers) : s->peer.listen.text;
-    if (open == NULL)
-        return DKV_OK;
-    (void)dkv_error_set(
-        err, DKV_EINVAL,
-        "over %s anybody who reaches %s could speak as a node and change all data: take "
-        "peer.transport = tls (docs/security.md) or, if only the nodes can reach it, write "
-        "peer.insecure = yes",
-        s->peer.transport, open);
-    conf_error_once(conf, conf_origin(conf, "peer.transport"), "%s", err->text);
-    return err->status;
 }
 
 int plugins_check(struct conf *conf, struct dkv_error *err)
@@ -77,7 +52,7 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
     if (peer != NULL && (http == NULL || strcmp(http, peer) != 0))
         keep_first(status = transport_check(conf, peer, &caps, &found), &found, err);
     if (peer != NULL && status == DKV_OK)
-        keep_first(check_peers(conf, caps, &found), &found, err);
+        keep_first(plain_peers_check(conf, caps, &found), &found, err);
     return err->status;
 }
 

@@ -10,6 +10,7 @@ libdkvcore_a_SOURCES += \
     core/wal/open.c \
     core/wal/read.c \
     core/wal/recover.c \
+    core/wal/release.h core/wal/release.c \
     core/wal/renew.c \
     core/wal/scan.h core/wal/scan.c \
     core/wal/spare.c \

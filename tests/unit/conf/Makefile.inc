@@ -38,3 +38,7 @@ tests_unit_conf_test_print_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/conf/test_diff
 tests_unit_conf_test_diff_SOURCES = tests/unit/conf/test_diff.c tests/unit/conf/conf_fixture.h
 tests_unit_conf_test_diff_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/conf/test_typos
+tests_unit_conf_test_typos_SOURCES = tests/unit/conf/test_typos.c tests/unit/conf/conf_fixture.h
+tests_unit_conf_test_typos_LDADD = $(UNIT_LIBS)

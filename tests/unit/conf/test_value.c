@@ -178,7 +178,7 @@ static void test_peers_must_be_reachable(void **state)
         "dkv.conf:2:30: error: cluster.peers: \"n3=0.0.0.0:1\" has an address that other nodes "
         "cannot connect to\n"
         "dkv.conf:2:44: error: cluster.peers: \"n4=c\" has no port; write HOST:PORT\n"
-        "dkv.conf:2:50: error: cluster.peers: \"n5= a:1\" is not an address; write HOST:PORT\n"
+        "dkv.conf:2:50: error: cluster.peers: \"n5= a:1\" has a space next to its =; leave it out\n"
         "dkv.conf:2:59: error: cluster.peers: \"n6=a:1 n7=b:1\" is not one address; is a comma "
         "missing between two entries?\n"
         "dkvd: 7 errors, 0 warnings in 1 file\n");

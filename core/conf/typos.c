@@ -1,0 +1,138 @@
+/* Values that the grammar accepts, but that hardly mean what was typed.  Double quotes in a file
+ * say that a value is meant as it stands. */
+#include <string.h>
+
+#include "base/address.h"
+#include "base/typed.h"
+#include "conf/internal.h"
+
+struct dkv_slice conf__slice(const char *text)
+{
+    return (struct dkv_slice){text, strlen(text)};
+}
+
+/* "/data# second disk", "/data;", "/data // second disk" */
+static bool has_glued_comment(const char *text)
+{
+    const char *last = text[0] == '\0' ? text : text + strlen(text) - 1;
+
+    return strstr(text, "# ") != NULL || strstr(text, "; ") != NULL || strstr(text, " #") != NULL ||
+           strstr(text, " //") != NULL || *last == ';' || *last == '#' ||
+           (text[0] == '/' && strchr(text + strcspn(text, "#;"), ' ') != NULL);
+}
+
+/* NULL, or what is wrong.  It does not quote the text, which may be a password. */
+static const char *find_typo(struct conf *conf, const char *text)
+{
+    struct dkv_slice all = conf__slice(text);
+    uint32_t invisible = typed_find_invisible(all);
+
+    if (invisible != 0)
+        return conf__printf(conf, "has the invisible character or no-break space U+%04X",
+                            (unsigned)invisible);
+    if (typed_trim(all).len != all.len)
+        return "has a space at its beginning or end";
+    if (typed_is_quoted(all) || (text[0] == '/' && typed_ends_with_quote(all)))
+        return "has quotes that would be part of it";
+    if (has_glued_comment(text))
+        return "has a #, ; or // that begins no comment";
+    if (text[0] == '/' && text[all.len - 1] == '\\')
+        return "ends in a backslash, which continues no line";
+    return NULL;
+}
+
+bool conf__needs_quotes(struct conf *conf, const char *text)
+{
+    return text[0] == '\0' || strpbrk(text, ",#;\"\\\n\t") != NULL || find_typo(conf, text) != NULL;
+}
+
+/* What stands in one item of a list although it is several. */
+static const char *find_list_typo(const struct conf_item *item)
+{
+    const char *text = item->text;
+
+    if (strchr(text, ',') != NULL)
+        return "is one value, because it is in quotes; leave them out, or quote each value";
+    if (strchr(text, ';') != NULL)
+        return "has a semicolon; separate values with commas";
+    if (strstr(text, " =") != NULL || strstr(text, "= ") != NULL)
+        return "has a space next to its =; leave it out";
+    if (!item->is_literal && typed_begins_with_quote(conf__slice(text)))
+        return "has single or typographic quotes; leave them out";
+    return NULL;
+}
+
+static bool check_item(struct conf *conf, const char *name, const struct conf_key *key,
+                       const struct conf_item *item)
+{
+    const char *wrong = key != NULL && conf_type_is_list(key->type) ? find_list_typo(item) : NULL;
+    const char *advice = "";
+
+    if (wrong != NULL) {
+        conf_error(conf, &item->origin, "%s: \"%s\" %s", name, conf__shown(conf, item->text),
+                   wrong);
+        return false;
+    }
+    wrong = item->is_literal ? NULL : find_typo(conf, item->text);
+    if (wrong == NULL)
+        return true;
+    if (key == NULL || key->type == CONF_TYPE_TEXT)
+        advice = "; if that is meant, write it in a file, in plain double quotes";
+    /* A password may look like anything, and one that is in use must go on working. */
+    if (key == NULL && item->text[0] != '/' &&
+        (item->origin.layer != CONF_FILE || has_glued_comment(item->text))) {
+        conf_warning(conf, &item->origin, "%s: the value %s%s", name, wrong, advice);
+        return true;
+    }
+    conf_error(conf, &item->origin, "%s: the value %s%s", name, wrong, advice);
+    return false;
+}
+
+/* "peers = a=h:1 ; b=h:2" would found a cluster of one. */
+static bool is_item_in_comment(struct conf *conf, const struct conf_key *key, const char *comment)
+{
+    const char *word = comment + strspn(comment, "; \t");
+    size_t len = strcspn(word, " \t,;#");
+    const char *rest = word + len + strspn(word + len, " \t");
+    struct address address;
+
+    word = conf__strndup(conf, word, len);
+    if (len == 0)
+        return false;
+    if (key->type == CONF_TYPE_PEER_LIST)
+        return (strchr(word, '=') != NULL && strchr(word, ':') != NULL) ||
+               (rest[0] == '=' && strchr(rest, ':') != NULL);
+    if (rest[0] != '\0' && strchr(",;#", rest[0]) == NULL)
+        return false;
+    if (key->type == CONF_TYPE_ADDRESS_LIST)
+        return address_parse(word, &address) == NULL;
+    if (key->type == CONF_TYPE_LOG_LEVELS)
+        return strchr(word, '=') != NULL;
+    return strcspn(word, ".:") + 1 < len;
+}
+
+bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
+                       const struct conf_entry *entry)
+{
+    const struct conf_key *key =
+        scope->name == NULL ? conf_schema_find(scope->kind, entry->key) : NULL;
+    char name[160];
+    bool is_good = true;
+
+    snprintf(name, sizeof(name), "%s.%s%s%s", scope->kind, key == NULL ? scope->name : "",
+             key == NULL ? "." : "", entry->key);
+    for (size_t i = 0; i < entry->count; i++) {
+        entry->items[i].is_refused = !check_item(conf, name, key, &entry->items[i]);
+        is_good = is_good && !entry->items[i].is_refused;
+    }
+    if (!is_good)
+        return false;
+    if (key == NULL || !conf_type_is_list(key->type) || entry->comment == NULL ||
+        entry->comment[0] != ';' || !is_item_in_comment(conf, key, entry->comment))
+        return true;
+    conf_error(conf, &entry->origin,
+               "%s: a semicolon begins a comment, which hides the values after it; separate values "
+               "with commas, or begin the comment with #",
+               name);
+    return false;
+}

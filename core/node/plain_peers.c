@@ -1,0 +1,123 @@
+#include "node/plain_peers.h"
+
+#include "base/address.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "datadir/exposure.h"
+#include "dkv/transport.h"
+#include "wal/release.h"
+
+/* --- earlier starts --- */
+
+/* Release 0.1 had no TLS.  Release 0.2.0 had it and left no record, so its nodes get no allowance. */
+static void read_history(struct fs *fs, struct conf_history *history_out)
+{
+    struct datadir_identity identity;
+
+    if (datadir_read_identity(fs, &identity) != DKV_OK || !identity.has_log || identity.is_joining)
+        return;
+    if (datadir_read_exposure(fs, &history_out->exposure) != DKV_ENOENT ||
+        !wal_was_last_opened_by_0_1(fs))
+        return;
+    history_out->is_from_0_1 = true;
+    history_out->exposure = EXPOSURE_ONE_HOST;
+}
+
+void plain_peers_find_history(const char *data_dir, struct conf_history *history_out)
+{
+    struct dkv_error err = {0};
+    struct fs *fs;
+
+    *history_out = (struct conf_history){.exposure = EXPOSURE_NONE};
+    if (fs_posix_open(data_dir, &fs, &err) != DKV_OK)
+        return;
+    read_history(fs, history_out);
+    fs->ops->free(fs);
+}
+
+/* --- this start --- */
+
+static const char *find_other_machine(const struct conf_peer_list *peers)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct conf_address *at = &peers->items[i].address;
+
+        if (at->host != NULL && !address_is_local_text(at->host))
+            return at->text;
+    }
+    return NULL;
+}
+
+static enum exposure exposure_of(const struct settings *s, uint32_t caps)
+{
+    const char *host = s->peer.listen.host;
+
+    if (host == NULL || (caps & DKV_CAP_PEER_NAME) != 0)
+        return EXPOSURE_NONE;
+    if (address_is_local_text(host))
+        return find_other_machine(&s->cluster.peers) == NULL ? EXPOSURE_NONE : EXPOSURE_LOOPBACK;
+    return address_is_any(host) ? EXPOSURE_ALL_ADDRESSES : EXPOSURE_ONE_HOST;
+}
+
+/* Release 0.1 listened wherever peer.listen said, and did not record it. */
+static bool was_as_open_before(const struct conf *conf, enum exposure exposure)
+{
+    const struct conf_history *history = &conf_settings(conf)->peer.history;
+
+    return exposure <= history->exposure ||
+           (history->is_from_0_1 && conf_origin(conf, "peer.listen")->layer != CONF_DEFAULT);
+}
+
+/* Without authentication, anybody who reaches the port can act as a member and change all data.  That
+ * is for an operator who knows the network to decide, and not for a default. */
+int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(conf);
+    const struct conf_origin *origin = conf_origin(conf, "peer.transport");
+    enum exposure exposure = exposure_of(s, caps);
+    const char *open;
+
+    /* After a mistake in an address, peer.listen is a guess and the advice would be wrong. */
+    if (exposure == EXPOSURE_NONE || s->peer.insecure || !conf_is_valid(conf, "cluster.peers") ||
+        !conf_is_valid(conf, "peer.advertise") || !conf_is_valid(conf, "peer.insecure"))
+        return DKV_OK;
+    open =
+        exposure == EXPOSURE_LOOPBACK ? find_other_machine(&s->cluster.peers) : s->peer.listen.text;
+    if (was_as_open_before(conf, exposure)) {
+        conf_warning(
+            conf, origin,
+            "this node goes on without TLS, as its data directory shows that it did before, "
+            "and anybody who reaches %s can change all data: take peer.transport = tls "
+            "(docs/security.md), or write peer.insecure = yes and peer.listen = %s",
+            open, s->peer.listen.text);
+        return DKV_OK;
+    }
+    (void)dkv_error_set(err, DKV_EINVAL,
+                        "over %s anybody who reaches %s could speak as a node and change all data",
+                        s->peer.transport, open);
+    conf_error_once(conf, origin,
+                    "%s: take peer.transport = tls (docs/security.md) or, if only the nodes can "
+                    "reach it, write peer.insecure = yes%s",
+                    err->text,
+                    exposure == EXPOSURE_ALL_ADDRESSES
+                        ? "; the port is open on all addresses unless peer.listen names one"
+                        : "");
+    return err->status;
+}
+
+void plain_peers_record(const struct settings *settings, uint32_t caps, struct datadir *dir)
+{
+    enum exposure exposure = exposure_of(settings, caps);
+    int status = dir == NULL ? DKV_OK : datadir_write_exposure(datadir_fs(dir), exposure);
+
+    if (exposure != EXPOSURE_NONE && !settings->peer.insecure)
+        log_warn("node", "peer.plain",
+                 "peers are not authenticated, as before; switch to TLS (docs/security.md), or "
+                 "confirm it with peer.insecure = yes and keep this address in peer.listen",
+                 LOG_STR("listen", settings->peer.listen.text), LOG_END);
+    if (status != DKV_OK && exposure != EXPOSURE_NONE && !settings->peer.insecure)
+        log_warn("node", "node.transport_not_written",
+                 "the file TRANSPORT in the data directory cannot be written; the next start may "
+                 "need peer.insecure = yes",
+                 LOG_STR("err", status_text(status)), LOG_END);
+}

@@ -1,0 +1,22 @@
+/* Whether a node may talk to its peers without authentication.
+ *
+ * A new cluster needs peer.insecure for that.  A member whose data directory shows that it has done
+ * so before goes on with a warning, on no more addresses than it had.  `caps` are those of the
+ * transport between nodes. */
+#ifndef NODE_PLAIN_PEERS_H
+#define NODE_PLAIN_PEERS_H
+
+#include "conf/conf.h"
+#include "datadir/datadir.h"
+
+/* For conf_input.find_history; reads files, changes none. */
+void plain_peers_find_history(const char *data_dir, struct conf_history *history_out);
+
+/* Adds an error or a warning to conf; err has the error too. */
+int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err);
+
+/* Records this start in the data directory (may be NULL), and logs the warning.  It must come before
+ * the Raft log is opened, which removes the evidence of release 0.1. */
+void plain_peers_record(const struct settings *settings, uint32_t caps, struct datadir *dir);
+
+#endif

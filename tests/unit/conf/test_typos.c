@@ -1,0 +1,151 @@
+#include "conf_fixture.h"
+
+#include "base/buf.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static void assert_reported(const struct fixture *f, const char *input, const char *cause)
+{
+    if (strstr(f->report, cause) == NULL)
+        fail_msg("%s: no \"%s\" in: %s", input, cause, f->report);
+}
+
+static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
+{
+    static const char *const cases[][2] = {
+        {"[cluster]\npeers = box=a:1 ; b=b:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1; b=b:1", "semicolon"},
+        {"[cluster]\njoin = a=a:1 ;b = b:1", "semicolon"},
+        {"[http]\nlisten = a:1 ; b:1", "semicolon"},
+        {"[http]\nallowed_hosts = a.example ; b.example", "semicolon"},
+        {"[log]\nlevel = info ; raft=debug", "semicolon"},
+        {"[cluster]\npeers = \"box=a:1, b=b:1\"", "in quotes"},
+        {"[cluster]\npeers = 'box=a:1, b=b:1'", "single or typographic"},
+        {"[cluster]\npeers = box = a:1", "space next to its ="},
+        {"[cluster]\npeers = box=a:1,", "comma"},
+        {"[cluster]\npeers = box=a:1, \\", "repeat the key"},
+        {"[cluster]\npeers = [\"box=a:1\"]", "no brackets"},
+        {"[cluster]\npeers = box=http://a:1", "URL"},
+        {"[http]\nallowed_hosts = a.example b.example", "commas"},
+        {"[http]\nallowed_hosts = *.example", "wildcard"},
+        {"[http]\nallowed_hosts = bücher.example", "ASCII"},
+        {"[http]\nallowed_origins = https://*.example", "wildcard"},
+        {"[http]\nallowed_origins = “https://a.example”", "typographic"},
+        {"[node]\ndata_dir = /data# second disk", "begins no comment"},
+        {"[node]\ndata_dir = /data;", "begins no comment"},
+        {"[node]\ndata_dir = /data\u00a0", "U+00A0"},
+        {"[node]\n\u00a0name = a", "U+00A0"},
+        {"[log]\nfile = 'dkv.log'", "quotes"},
+        {"[storage \"redis\"]\npassword = 'word'", "quotes"},
+        {"[storage “lmdb”]", "typographic"},
+        {"include = 'more/*.conf'", "quotes"},
+        {"[node]\rname = a\r", "carriage return"},
+        {"[http]\nlisten = 0.0.0.0:1, 127.0.0.1:1", "overlaps"},
+        {"[cluster]\nvalue_max = 1K\n[wal]\nsegment_size = 64K", "too small"}};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        write_text("dkv.conf", cases[i][0]);
+        load(f);
+        assert_reported(f, cases[i][0], cases[i][1]);
+        assert_true(conf_failed(f->conf));
+    }
+}
+
+static void test_comments_and_quoted_values_keep_their_meaning(void **state)
+{
+    const struct settings *s = load_good(*state, "[node]\ndata_dir = \"/data# 2\u00a0\"\n"
+                                                 "\xef\xbb\xbf[cluster]\n"
+                                                 "peers = box=a:1 ; the first node\n"
+                                                 "peers = b=b:1 # c=c:1\n"
+                                                 "[http]\nallowed_hosts = a.example.\n");
+
+    assert_string_equal(s->node.data_dir, "/data# 2\u00a0");
+    assert_int_equal(s->cluster.peers.count, 2);
+    assert_string_equal(s->http.allowed_hosts.items[0], "a.example");
+}
+
+static void test_variables_and_set_are_checked_too(void **state)
+{
+    static const char *const variables[][2] = {{"DKV_NODE_DATA_DIR=/data ", "space"},
+                                               {"DKV_NODE_DATA_DIR=\"/data\"", "quotes"},
+                                               {"DKV_NODE_NAME=a\r", "carriage return"},
+                                               {"DKV_CLUSTER_PEERS=box=a:1;b=b:1", "semicolon"}};
+    static const char *const sets[] = {"node.name = a"};
+    struct fixture *f = *state;
+
+    write_text("dkv.conf", "");
+    for (size_t i = 0; i < COUNT(variables); i++) {
+        const char *environment[] = {variables[i][0], NULL};
+
+        f->input.environment = environment;
+        assert_true(conf_failed(load(f)));
+        assert_reported(f, variables[i][0], variables[i][1]);
+    }
+    f->input.environment = NULL;
+    f->input.sets = sets;
+    f->input.sets_count = 1;
+    assert_true(conf_failed(load(f)));
+    assert_reported(f, sets[0], "without spaces");
+}
+
+static void test_files_from_windows_are_read(void **state)
+{
+    static const char *const environment[] = {"DKV_CLUSTER_NAME_FILE=name", NULL};
+    static const char file[] = "\xff\xfe[\0n\0o\0d\0e\0]\0\r\0\n\0n\0a\0m\0e\0=\0x\0\r\0\n\0";
+    struct fixture *f = *state;
+
+    write_bytes("dkv.conf", file, sizeof(file) - 1);
+    write_text("name", "\xef\xbb\xbfprod\r\n");
+    f->input.environment = environment;
+    assert_false(conf_failed(load(f)));
+    assert_string_equal(conf_settings(f->conf)->node.name, "x");
+    assert_string_equal(conf_settings(f->conf)->cluster.name, "prod");
+    write_bytes("dkv.conf", file + 2, sizeof(file) - 3);
+    assert_true(conf_failed(load(f)));
+    assert_reported(f, "no byte order mark", "UTF-16");
+}
+
+static void test_keys_of_0_1_are_ignored_with_a_warning(void **state)
+{
+    static const char *const environment[] = {"DKV_RAFT_LOG_MEMORY=16M", NULL};
+    struct fixture *f = *state;
+
+    write_text("dkv.conf", "[http]\nmax_keys_scanned = 1\n[wal]\nspare_segments = 2\n"
+                           "[log]\nqueue_lines = 16\n[raft]\nmax_message = 4K\nmax_in_flight = 1\n"
+                           "max_uncommitted = 1M\nmax_reads_pending = 1\n");
+    f->input.environment = environment;
+    assert_false(conf_failed(load(f)));
+    assert_reported(f, "", "raft.log_memory was removed");
+    assert_reported(f, "", "0 errors, 8 warnings");
+}
+
+static void test_the_number_of_sections_is_limited(void **state)
+{
+    struct fixture *f = *state;
+    struct buf text = {0};
+
+    for (int i = 0; i < 30000; i++)
+        buf_addf(&text, "[storage \"s%d\"]\n", i);
+    write_bytes("dkv.conf", text.data, text.len);
+    buf_fini(&text);
+    assert_true(conf_failed(load(f)));
+    assert_reported(f, "", "dkv.conf:65:1: error: more than 64 sections");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_mistyped_file_is_refused_with_the_cause, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_comments_and_quoted_values_keep_their_meaning, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_variables_and_set_are_checked_too, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_files_from_windows_are_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_keys_of_0_1_are_ignored_with_a_warning, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_the_number_of_sections_is_limited, setup, teardown),
+    };
+
+    return cmocka_run_group_tests_name("typos", tests, NULL, NULL);
+}
