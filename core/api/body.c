@@ -68,6 +68,8 @@ static const char *find_typo(struct dkv_slice body)
             continue;
         if (c == '"')
             at = skip_string(bytes, at + 1, body.len);
+        else if (c == '`' && before == 0)
+            return "it is wrapped in backticks; leave them out";
         else if (typed_begins_with_quote(here))
             return "strings need plain double quotes, not single or typographic ones";
         else if (c >= 0x80 && typed_find_invisible(here) != 0)

@@ -77,6 +77,13 @@ static void mask_bad_port(char *authority, size_t len)
         (void)mask(colon + 1, left);
 }
 
+static bool has_port(const char *host, size_t len)
+{
+    const char *colon = memrchr(host, ':', len);
+
+    return colon != NULL && isdigit((unsigned char)colon[1]);
+}
+
 /* A password may contain any character, so the credentials reach up to the last @. */
 static void mask_credentials(char *word, size_t len)
 {
@@ -93,6 +100,9 @@ static void mask_credentials(char *word, size_t len)
         mask_bad_port(scheme + 3, len - (size_t)(scheme + 3 - word));
     else if (colon != NULL && word[0] != '/')
         (void)mask(colon + 1, (size_t)(at - colon) - 1);
+    else if (at != NULL && memchr(word, '/', len) == NULL &&
+             has_port(at, len - (size_t)(at - word)))
+        (void)mask(word, (size_t)(at - word));
 }
 
 void redact_message(char *text)

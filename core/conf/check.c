@@ -211,7 +211,8 @@ static bool is_origin(const char *text)
         return false;
     host = scheme_end + 3;
     snprintf(with_port, sizeof(with_port), "%s:1", host);
-    return address_parse(with_port, &address) == NULL ||
+    /* Some applications send an origin without a host, such as file://. */
+    return host[0] == '\0' || address_parse(with_port, &address) == NULL ||
            (strchr(host, ':') != NULL && address_parse(host, &address) == NULL);
 }
 

@@ -21,6 +21,18 @@ static bool has_glued_comment(const char *text)
            (text[0] == '/' && strchr(text + strcspn(text, "#;"), ' ') != NULL);
 }
 
+/* A missing CREDENTIALS_DIRECTORY has an error of its own. */
+static bool has_variable(const char *text)
+{
+    const char *found = strstr(text, "${") != NULL ? strstr(text, "${") : strstr(text, "$(");
+
+    if (strstr(text, "${CREDENTIALS_DIRECTORY}") != NULL)
+        return false;
+    if (text[0] == '/')
+        return found != NULL || strstr(text, "/$") != NULL;
+    return found == text && strchr("})", text[strlen(text) - 1]) != NULL;
+}
+
 /* NULL, or what is wrong.  It does not quote the text, which may be a password. */
 static const char *find_typo(struct conf *conf, const char *text)
 {
@@ -34,6 +46,8 @@ static const char *find_typo(struct conf *conf, const char *text)
         return "has a space at its beginning or end";
     if (typed_is_quoted(all) || (text[0] == '/' && typed_ends_with_quote(all)))
         return "has quotes that would be part of it";
+    if (has_variable(text))
+        return "has a variable, which is not expanded";
     if (has_glued_comment(text))
         return "has a #, ; or // that begins no comment";
     if (text[0] == '/' && text[all.len - 1] == '\\')
@@ -89,9 +103,10 @@ static bool check_item(struct conf *conf, const char *name, const struct conf_ke
 }
 
 /* "peers = a=h:1 ; b=h:2" would found a cluster of one. */
-static bool is_item_in_comment(struct conf *conf, const struct conf_key *key, const char *comment)
+static bool is_item_in_comment(struct conf *conf, const struct conf_key *key,
+                               const struct conf_entry *entry)
 {
-    const char *word = comment + strspn(comment, "; \t");
+    const char *word = entry->comment + strspn(entry->comment, "; \t");
     size_t len = strcspn(word, " \t,;#");
     const char *rest = word + len + strspn(word + len, " \t");
     struct address address;
@@ -108,7 +123,14 @@ static bool is_item_in_comment(struct conf *conf, const struct conf_key *key, co
         return address_parse(word, &address) == NULL;
     if (key->type == CONF_TYPE_LOG_LEVELS)
         return strchr(word, '=') != NULL;
-    return strcspn(word, ".:") + 1 < len;
+    if (strcspn(word, ".:") + 1 < len)
+        return true;
+    /* One word may be a short host name as well as a remark. */
+    conf_warning(conf, &entry->origin,
+                 "%s.%s: the word after the semicolon is a comment; separate values with commas, "
+                 "or begin the comment with #",
+                 key->section, key->name);
+    return false;
 }
 
 bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
@@ -128,7 +150,7 @@ bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
     if (!is_good)
         return false;
     if (key == NULL || !conf_type_is_list(key->type) || entry->comment == NULL ||
-        entry->comment[0] != ';' || !is_item_in_comment(conf, key, entry->comment))
+        entry->comment[0] != ';' || !is_item_in_comment(conf, key, entry))
         return true;
     conf_error(conf, &entry->origin,
                "%s: a semicolon begins a comment, which hides the values after it; separate values "

@@ -113,7 +113,7 @@ static int write_file(const char *path, const char *text, struct dkv_error *err)
 
     if (fd < 0 && errno == EEXIST)
         return dkv_error_set(err, DKV_EINVAL,
-                             "%s is there already; remove it first, or name another", path);
+                             "%s is there already; name another file, or move it aside", path);
     if (fd < 0)
         return dkv_error_set(err, DKV_EIO, "create %s: %s", path, strerror(errno));
     is_written = write(fd, text, len) == (ssize_t)len && fsync(fd) == 0;

@@ -73,6 +73,8 @@ static void test_secrets_are_masked_and_the_rest_stays(void **state)
         {"rediss://hunter2@h", "rediss://***@h"},
         {"redis://:a@b/c?d#e,f@h", "redis://***@h"},
         {"user:hunter2@h:1", "user:***@h:1"},
+        {"hunter2@h:1", "***@h:1"},
+        {"anna@example.org", NULL},
         {"redis://user:hunter2", "redis://user:***"},
         {"redis://h:1?password=hunter2", "redis://h:1?password=***"},
         {"h:1,Password=hunter2,ssl=True", "h:1,Password=***"},

@@ -35,6 +35,7 @@ static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
         {"[node]\ndata_dir = /data;", "begins no comment"},
         {"[node]\ndata_dir = /data\u00a0", "U+00A0"},
         {"[node]\n\u00a0name = a", "U+00A0"},
+        {"[node]\ndata_dir = /data/${HOSTNAME}", "not expanded"},
         {"[log]\nfile = 'dkv.log'", "quotes"},
         {"[storage \"redis\"]\npassword = 'word'", "quotes"},
         {"[storage “lmdb”]", "typographic"},
@@ -63,6 +64,9 @@ static void test_comments_and_quoted_values_keep_their_meaning(void **state)
     assert_string_equal(s->node.data_dir, "/data# 2\u00a0");
     assert_int_equal(s->cluster.peers.count, 2);
     assert_string_equal(s->http.allowed_hosts.items[0], "a.example");
+    write_text("dkv.conf", "[http]\nallowed_hosts = kv1 ; kv2\nallowed_origins = file://\n");
+    assert_false(conf_failed(load(*state)));
+    assert_reported(*state, "kv1 ; kv2", "is a comment");
 }
 
 static void test_variables_and_set_are_checked_too(void **state)
