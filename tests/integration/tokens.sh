@@ -36,7 +36,7 @@ make_work
 check "--make-token makes a file" "$DKVD" --make-token "$work/first"
 is "which only its owner may read" 600 "$(stat -c %a "$work/first")"
 "$DKVD" --make-token "$work/first" 2>"$work/err"
-is "and overwrites none" "dkvd: $work/first is there already; remove it first, or name another" "$(cat "$work/err")"
+is "and overwrites none" "dkvd: $work/first is there already; name another file, or move it aside" "$(cat "$work/err")"
 is "without a file it is printed" 1 "$("$DKVD" --make-token | grep -cE '^dkv_[A-Za-z0-9_-]{43}$')"
 read -r first <"$work/first"
 made+=("$first")
