@@ -227,8 +227,8 @@ static void reply_full(struct call *call, const struct node_view *view)
     else
         reply_problem(
             call, &problem_disk_full,
-            "the disk with node.data_dir, or the storage, is full on %s: free space there; "
-            "reads and deletes go on, and writes are taken again by themselves",
+            "the disk with node.data_dir, or the storage, is full on %s: free disk space there, or "
+            "raise the storage's limit (map_size with lmdb); reads and deletes go on",
             where[0] != '\0' ? where : "the leader or on most nodes, see /readyz of each");
 }
 

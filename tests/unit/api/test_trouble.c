@@ -106,6 +106,7 @@ static void test_a_full_disk_is_named(void **state)
                   "is full on the leader or on most nodes, see /readyz of each");
     snprintf(ask->view.full_members, sizeof(ask->view.full_members), "n2, n3");
     assert_answer(ask, "DELETE /kv/a", " 507 ", "is full on n2, n3:");
+    assert_answer(ask, "DELETE /kv/a", " 507 ", "map_size");
     ask->view.is_disk_full = true;
     snprintf(ask->view.name, sizeof(ask->view.name), "n1");
     assert_answer(ask, "DELETE /kv/a", " 507 ", "is full on n1:");
