@@ -27,10 +27,10 @@ static int load_failed(const struct kv_machine *m, int status, struct dkv_error 
     if (m->load_status == KV_EELSEWHERE)
         return dkv_error_set(
             err, STATUS_EFOREIGN,
-            "the storage has the content of another data directory than this one.  Put back the "
-            "directory that belongs to it.  If you started over on purpose, remove what the "
-            "storage "
-            "has kept: \"Start over\" in docs/storage.md says how");
+            "the storage has the content of another data directory than this one, and may be its "
+            "only copy.  Put back the directory that belongs to it, or keep that content and give "
+            "this node an empty storage (redis: another prefix; lmdb: another path): see \"Set "
+            "data aside\" in docs/recovery.md and \"Start over\" in docs/storage.md");
     if (m->load_status == DKV_ENOTSUP)
         return dkv_error_set(err, STATUS_EFOREIGN,
                              "the state in the storage has a format that this daemon does not "
