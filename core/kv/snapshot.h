@@ -55,7 +55,8 @@ int kv_snapshot_verify(struct fs *fs, const char *path, struct kv_snapshot_info 
                        const atomic_bool *is_cancelled, struct dkv_error *err);
 
 /* Replaces the store's content, which then belongs to this data directory (kv/state.h).  The file has been verified, and is verified again on the way:
- * the store keeps its old content unless everything fits. */
+ * the store keeps its old content unless everything fits.
+ * DKV_ECORRUPT: the file is damaged; KV_EDAMAGED: the store is. */
 int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store,
                         uint64_t directory, const atomic_bool *is_cancelled, struct dkv_error *err);
 

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "kv/machine.h"
 #include "kv/snapshot_format.h"
 #include "kv/state.h"
 
@@ -211,6 +212,14 @@ int kv_snapshot_read_info(struct fs *fs, const char *path, struct kv_snapshot_in
 
 /* --- verify and restore --- */
 
+/* Damage in the store must not be taken for damage in the file. */
+static int of_storage(int status)
+{
+    if (status == DKV_PENDING)
+        return DKV_ENOTSUP;
+    return status == DKV_ECORRUPT ? KV_EDAMAGED : status;
+}
+
 struct load {
     struct dkv_restore *restore; /* NULL: only verify */
     const atomic_bool *is_cancelled;
@@ -272,7 +281,6 @@ static int load_chunk(void *ctx, const uint8_t *payload, size_t len)
     bool bad = false;
     size_t count = 0;
     struct dkv_restore_write write;
-    int status;
 
     if (snapshot__is_cancelled(l->is_cancelled))
         return DKV_ECANCELED;
@@ -298,8 +306,7 @@ static int load_chunk(void *ctx, const uint8_t *payload, size_t len)
     if (l->restore == NULL)
         return DKV_OK;
     write = (struct dkv_restore_write){.puts = l->puts, .count = count};
-    status = l->restore->store->ops->restore_write(l->restore, &write);
-    return status == DKV_PENDING ? DKV_ENOTSUP : status;
+    return of_storage(l->restore->store->ops->restore_write(l->restore, &write));
 }
 
 static int load_all(struct fs_file *file, struct load *l, const struct kv_snapshot_info *info,
@@ -343,10 +350,8 @@ static int commit_restore(struct dkv_restore *restore, struct dkv_error *err)
     struct dkv_op op = {0};
     int status = restore->store->ops->restore_commit(restore, &op);
 
-    if (status == DKV_PENDING)
-        status = DKV_ENOTSUP;
     if (status != DKV_OK)
-        return dkv_error_set(err, status, "commit: %s", status_text(status));
+        return dkv_error_set(err, of_storage(status), "commit: %s", status_text(status));
     return DKV_OK;
 }
 
@@ -364,7 +369,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
     l.index = info->index;
     status = store->ops->restore_open(store, info->index, &l.restore);
     if (status != DKV_OK) {
-        (void)dkv_error_set(err, status, "begin: %s", status_text(status));
+        status = dkv_error_set(err, of_storage(status), "begin: %s", status_text(status));
         goto done_file;
     }
     status = load_all(file, &l, info, header_len, err);

@@ -137,6 +137,10 @@ static void restored(struct apply_job *job)
         return; /* the node stops; its next start does it */
     s->is_rebuilding = false;
     (void)replica__now(r);
+    if (job->status == KV_EDAMAGED) {
+        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        return;
+    }
     if (job->status != DKV_OK) {
         log_error("storage", "storage.rebuild_failed",
                   "the content cannot be brought back; it is tried again",

@@ -333,6 +333,8 @@ static void pin_done(struct apply_job *job)
         if (s->is_impossible)
             s->noted_us = r->now_us; /* the schedule need not try each few seconds */
         made_nothing(r, job->err.text);
+        if (job->status == DKV_ECORRUPT)
+            replica_storage_damaged(r, job->err.text);
         return;
     }
     raft_status(r->raft, &status);
@@ -373,6 +375,8 @@ static void sync_done(struct apply_job *job)
     r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
     if (MUTANT(201))
         cut_log(r, r->state.index);
+    if (job->status == DKV_ECORRUPT)
+        replica_storage_damaged(r, "a commit found a damaged page");
     if (job->status != DKV_OK)
         return;
     r->snapshots->synced = job->durable_index;
@@ -490,6 +494,12 @@ static void restore_done(struct apply_job *job)
                   LOG_STR("err", job->err.text), LOG_END);
         r->storage_is_full = job->status == DKV_ENOSPC;
         s->restore_again_us = replica__now(r) + RETRY_US / 5;
+        return;
+    }
+    if (job->status == KV_EDAMAGED) {
+        /* The snapshot is complete on this disk, and the restart restores it. */
+        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        replica__begin_anew(r);
         return;
     }
     if (job->status != DKV_OK) {

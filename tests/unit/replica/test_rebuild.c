@@ -490,6 +490,41 @@ static void test_a_write_that_meets_damage_is_not_applied(void **state)
     begin_anew(all, n);
 }
 
+static int restore_open_damaged(struct dkv_store *store, uint64_t index,
+                                struct dkv_restore **restore_out)
+{
+    (void)store;
+    (void)index;
+    (void)restore_out;
+    return DKV_ECORRUPT;
+}
+
+static void damage_restores(struct host *node)
+{
+    static struct dkv_storage_ops ops;
+
+    ops = *node->store->base.ops;
+    ops.restore_open = restore_open_damaged;
+    node->store->base.ops = &ops;
+    node->may_be_damaged = true;
+}
+
+static void test_damage_that_a_restore_meets_is_repaired(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), n = (leader + 1) % 3;
+
+    replicas_fill(all, leader, "k", LOG_SIZE);
+    replicas_cut(all, n, true);
+    replicas_fill(all, leader, "more", 10 * LOG_SIZE);
+    damage_restores(&all->nodes[n]);
+    replicas_cut(all, n, false);
+    begin_anew(all, n);
+    lose(all, n);
+    damage_restores(&all->nodes[n]);
+    begin_anew(all, n);
+}
+
 /* What is sent to others has to be right. */
 static void test_a_snapshot_of_damaged_content_is_not_made(void **state)
 {
@@ -523,6 +558,7 @@ int main(void)
         DURABLE(test_the_last_content_is_kept_although_it_is_damaged),
         DURABLE(test_damaged_content_is_kept_while_the_leader_has_none),
         BOTH(test_a_write_that_meets_damage_is_not_applied),
+        DURABLE(test_damage_that_a_restore_meets_is_repaired),
         IN_MEMORY(test_a_snapshot_of_damaged_content_is_not_made),
         BOTH(test_a_lone_start_does_not_show_less_than_before),
     };
