@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 static void test_a_new_store_is_empty_at_index_zero(void **state)
 {
@@ -431,6 +432,7 @@ static void format_raise(const struct fixture *f)
     MDB_dbi meta;
     MDB_val key = {5, (void *)(uintptr_t) "state"}, value;
     unsigned char record[64];
+    uint64_t checksum;
 
     assert_int_equal(mdb_env_create(&env), 0);
     assert_int_equal(mdb_env_set_maxdbs(env, 3), 0);
@@ -441,6 +443,8 @@ static void format_raise(const struct fixture *f)
     assert_true(value.mv_size <= sizeof(record));
     memcpy(record, value.mv_data, value.mv_size);
     record[8]++;
+    checksum = XXH3_64bits(record, value.mv_size - sizeof(checksum));
+    memcpy(record + value.mv_size - sizeof(checksum), &checksum, sizeof(checksum));
     value.mv_data = record;
     assert_int_equal(mdb_put(txn, meta, &key, &value, 0), 0);
     assert_int_equal(mdb_txn_commit(txn), 0);

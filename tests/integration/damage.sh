@@ -73,19 +73,51 @@ check "the key is there again" is_stored "$n" precious-key kept
 check "in the same process" kill -0 "$pid"
 check "what was damaged is kept" test -s "$work/n$n/store/lmdb/damaged.mdb"
 
-# --- one bit in a key while the node runs: its next write shows the others that it differs ---
+# --- one bit in a key while the node runs: it is never taken for a missing key ---
+
+# restart_checked NODE: afterwards its file has every write, and no background check is due.
+restart_checked() {
+    settled || give_up "all nodes have the value"
+    node_stop "$1" || give_up "it stops"
+    node_start "$1"
+    wait_for 60 is_checked "$1" || give_up "it has checked its storage"
+}
+
+answers=
+reads_kept() {
+    ask "$n" GET /kv/precious-key
+    answers+=" $code"
+    [ "$code" = 200 ]
+}
+
+restart_checked "$n"
+rm "$work/n$n/store/lmdb/damaged.mdb"
+flip "$work/n$n/store/lmdb/data.mdb" precious-key
+check "a key that is damaged while the node runs comes back" wait_for 60 reads_kept
+check "and is never answered with 404" test "${answers/404/}" = "$answers"
+check "its file is set aside" is_set_aside
+
+# --- a lost write: the old record has a valid checksum, so only the other nodes can tell ---
 
 has_compared() {
     [ "$(get "${http[$1]}" /node | jq '.digest_check == "ok" and .agreed_index == .applied_index')" = true ]
 }
 
-put_settled 1 rotting-key old || give_up "a write"
-settled || give_up "all nodes have the value"
-node_stop "$n" || give_up "it stops, and has the value in its file"
-node_start "$n"
-wait_for 60 is_checked "$n" || give_up "it has checked its storage"
+# Offsets of what follows the key: the checksum, the record's header and the value.
+records() { grep -obUaF -e "$2" "$1" | cut -d: -f1 | while read -r at; do echo $((at + ${#2})); done; }
+
+file=$work/n$n/store/lmdb/data.mdb
+put_settled 1 rotting-key oldest-value || give_up "a write"
+restart_checked "$n"
+at=$(records "$file" rotting-key | head -n 1)
+size=$(($(records "$file" oldest-value | head -n 1) - at))
+dd if="$file" of="$work/record" bs=1 skip="$at" count="$size" status=none
+put_settled 1 rotting-key middle-value || give_up "a write"
+restart_checked "$n"
 check "a node says that it has the digest of the others" wait_for 60 has_compared "$n"
-flip "$work/n$n/store/lmdb/data.mdb" rotting-key
+for at in $(records "$file" rotting-key); do
+    dd if="$work/record" of="$file" bs=1 seek="$at" conv=notrunc status=none
+done
 wait_for 60 put_settled 1 rotting-key new || give_up "a write"
 check "a node that differs is told so by the others" wait_for 60 says "$n" digest.differs
 check "and gets their content" settled
@@ -130,16 +162,15 @@ head -c 50000 /dev/zero >"$work/value"
 for i in $(seq 2000); do
     put_settled 1 "$i" "@$work/value" || break
 done
-# Whoever is full names its own map.  It is enough that most nodes are.
+check "the first refusal names the map, whichever nodes are full" refused 507 disk_full none map_size
 names_the_map() {
     local i
     for i in $(seq "$nodes"); do
         ask "$i" PUT /kv/more --data-binary "@$work/value"
-        refused 507 disk_full none map_size >/dev/null && return
+        refused 507 disk_full none map_size >/dev/null || return
     done
-    return 1
 }
-check "a full map refuses values, and is named" wait_for 60 names_the_map
+check "so does every node" wait_for 60 names_the_map
 ask_settled 1 GET /kv/1
 is "reads go on" 200 "$code"
 for n in $(seq "$nodes"); do node_stop "$n" >/dev/null; done

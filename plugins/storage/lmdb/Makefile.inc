@@ -3,7 +3,14 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/env.h plugins/storage/lmdb/fault.h plugins/storage/lmdb/gate.c plugins/storage/lmdb/guard.c plugins/storage/lmdb/guard.h \
     plugins/storage/lmdb/merge.c plugins/storage/lmdb/merge.h plugins/storage/lmdb/overlay.c \
     plugins/storage/lmdb/overlay.h plugins/storage/lmdb/pending.c plugins/storage/lmdb/reader.c \
-    plugins/storage/lmdb/restore.c plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c
+    plugins/storage/lmdb/restore.c plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
+    plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
+    plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
+    plugins/storage/lmdb/page.c plugins/storage/lmdb/page.h \
+    plugins/storage/lmdb/preflight.c plugins/storage/lmdb/preflight.h \
+    plugins/storage/lmdb/value.c plugins/storage/lmdb/value.h \
+    plugins/storage/lmdb/view.c plugins/storage/lmdb/view.h \
+    plugins/storage/lmdb/write.c plugins/storage/lmdb/write.h
 lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
 EXTRA_DIST += plugins/storage/lmdb/README.md
 
@@ -39,6 +46,9 @@ tests_conformance_test_lmdb_crash_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_damage
 tests_conformance_test_lmdb_damage_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_damage_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_flips
+tests_conformance_test_lmdb_flips_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_flips_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_threads
 tests_conformance_test_lmdb_threads_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_threads_LDADD = $(lmdb_test_libs)

@@ -34,7 +34,9 @@ int aside_put(const char *path, const struct dkv_host *host, struct dkv_error *e
     if ((is_smaller ? unlink(from) : rename(from, to)) != 0)
         return error_set(err, lmdb_status(errno), "set %s aside: %s", from, strerror(errno));
     host_log(host, LOG_LEVEL_WARNING,
-             "lmdb: the damaged content is kept as %s; remove it when nobody needs it", to);
+             "lmdb: the damaged file is kept as %s; keep it until this node is ready and has the "
+             "same digest as the others",
+             to);
     return DKV_OK;
 }
 

@@ -17,14 +17,11 @@
 
 #include "fault.h"
 #include "guard.h"
+#include "value.h"
+#include "write.h"
 
 #define RETRY_MS 1000 /* after ENOSPC */
 #define PAGE     4096u
-
-struct sorted {
-    uint64_t head; /* the first bytes of the key, big-endian: most comparisons end here */
-    const struct entry *entry;
-};
 
 uint64_t store__now_ms(void)
 {
@@ -32,71 +29,6 @@ uint64_t store__now_ms(void)
 
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-static int sorted_compare(const void *left, const void *right)
-{
-    const struct sorted *a = left, *b = right;
-
-    if (a->head != b->head)
-        return a->head < b->head ? -1 : 1;
-    return key_compare(entry_key(a->entry), entry_key(b->entry));
-}
-
-static struct sorted *generation_sort(const struct generation *generation)
-{
-    struct sorted *sorted = malloc((generation->used + 1) * sizeof(*sorted));
-    size_t count = 0;
-
-    if (sorted == NULL)
-        return NULL;
-    for (size_t i = 0; i < generation->capacity; i++) {
-        const struct entry *entry = generation->slots[i].entry;
-
-        if (entry == NULL)
-            continue;
-        sorted[count++] = (struct sorted){key_head(entry_key(entry)), entry};
-    }
-    qsort(sorted, count, sizeof(*sorted), sorted_compare);
-    return sorted;
-}
-
-static int entry_write(MDB_cursor *cursor, const struct entry *entry)
-{
-    MDB_val key = {entry->key_len, (void *)(uintptr_t)entry->bytes}, value;
-    int code;
-
-    if (entry->kind == DKV_DELETE) {
-        code = mdb_del(mdb_cursor_txn(cursor), mdb_cursor_dbi(cursor), &key, NULL);
-        return code == MDB_NOTFOUND ? 0 : code;
-    }
-    value = (MDB_val){VALUE_HEADER + entry->value_len, NULL};
-    code = mdb_cursor_put(cursor, &key, &value, MDB_RESERVE);
-    if (code == 0)
-        value_seal(value.mv_data, entry_key(entry), entry_value(entry));
-    return code;
-}
-
-int commit_write(MDB_txn *txn, MDB_dbi content, const struct generation *generation)
-{
-    struct sorted *sorted = generation_sort(generation);
-    MDB_cursor *cursor;
-    int code;
-
-    if (sorted == NULL)
-        return ENOMEM;
-    errno = 0;
-    code = mdb_cursor_open(txn, content, &cursor);
-    if (code == 0) {
-        for (size_t i = 0; i < generation->used && code == 0; i++) {
-            code = entry_write(cursor, sorted[i].entry);
-            fault_point("written");
-        }
-        mdb_cursor_close(cursor);
-    }
-    code = env_written(code);
-    free(sorted);
-    return code;
 }
 
 static uint64_t value_bytes(const struct entry *entry)
@@ -125,22 +57,19 @@ static bool leaves_room(const struct lmdb_store *store, const struct generation 
 static int pages_release(struct lmdb_store *store)
 {
     struct env_state state = {.index = store->committed, .active = store->active};
-    MDB_txn *txn;
     int code;
 
     if (store->failure == DKV_OK && env_has_room_for(&store->env, 2 * store->env.disk_reserve))
         return 0;
-    code = mdb_txn_begin(store->env.mdb, NULL, 0, &txn);
-    if (code == 0)
-        code = env_commit(&store->env, txn, &state);
+    code = env_write(&store->env, &(struct write){.state = &state});
     env_measure(&store->env);
     return lmdb_status(code) == DKV_ENOSPC ? 0 : code;
 }
 
-static int write_all(struct lmdb_store *store, const struct generation *generation)
+static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
-    MDB_txn *txn;
+    struct write write = {.content = state.active, .generation = generation, .state = &state};
     int code;
 
     code = pages_release(store);
@@ -149,31 +78,9 @@ static int write_all(struct lmdb_store *store, const struct generation *generati
     if (code != 0)
         return code;
     fault_point("begin");
-    code = mdb_txn_begin(store->env.mdb, NULL, 0, &txn);
-    if (code != 0)
-        return code;
-    code = commit_write(txn, store->env.content[state.active], generation);
-    if (code != 0) {
-        mdb_txn_abort(txn);
-        return code;
-    }
-    code = env_commit(&store->env, txn, &state);
+    code = env_write(&store->env, &write);
     if (code == 0)
         env_measure(&store->env);
-    return code;
-}
-
-/* A damaged page ends it half way: then nothing is written any more, and what the transaction has taken is
- * given back by the system when the process ends. */
-static int commit(struct lmdb_store *store, const struct generation *generation)
-{
-    struct guard guard;
-    int code;
-
-    if (!GUARD_ENTERED(&guard))
-        return MDB_CORRUPTED;
-    code = write_all(store, generation);
-    guard_leave(&guard);
     return code;
 }
 
@@ -353,16 +260,11 @@ static bool round_go(struct lmdb_store *store)
 /* Somebody else may have made room on the disk, and nothing is committed where values are refused. */
 static void look_at_disk(struct lmdb_store *store)
 {
-    struct guard guard;
-
     if (!atomic_load(&store->env.disk_full) || store__now_ms() < store->look_ms)
         return;
     store->look_ms = store__now_ms() + RETRY_MS;
     pthread_mutex_unlock(&store->lock);
-    if (GUARD_ENTERED(&guard)) {
-        env_measure(&store->env);
-        guard_leave(&guard);
-    }
+    env_measure(&store->env);
     pthread_mutex_lock(&store->lock);
 }
 
@@ -398,6 +300,7 @@ int committer_start(struct lmdb_store *store, struct dkv_error *err)
     int code;
 
     (void)sigfillset(&all);
+    guard_signals_remove(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     code = pthread_create(&store->committer, NULL, committer_main, store);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);

@@ -15,14 +15,19 @@
 #include <xxhash.h>
 
 #include "aside.h"
+#include "audit.h"
 #include "fault.h"
 #include "guard.h"
+#include "view.h"
+#include "write.h"
 
 #define STATE_MAGIC  0x6274736c766b64u /* "dkvlstb", little-endian */
 #define MAP_SIZE_MIN ((uint64_t)1 << 30)
 #define FOLIO_MAX    ((off_t)2 << 20) /* the page cache drops folios as a whole */
 
 static const char state_key[] = "state";
+
+const char *const env_content_names[2] = {"content0", "content1"};
 
 struct state_record {
     uint64_t magic;
@@ -31,44 +36,6 @@ struct state_record {
     uint64_t index;
     uint64_t checksum; /* of the members before */
 };
-
-/* Keys may not appear in logs, so a damaged value is named by its key's checksum. */
-static uint64_t value_checksum(struct dkv_slice key, struct dkv_slice value)
-{
-    return XXH3_64bits_withSeed(value.data, value.len, XXH3_64bits(key.data, key.len));
-}
-
-void value_seal(void *stored, struct dkv_slice key, struct dkv_slice value)
-{
-    uint64_t checksum = value_checksum(key, value);
-
-    memcpy(stored, &checksum, sizeof(checksum));
-    if (value.len != 0)
-        memcpy((char *)stored + VALUE_HEADER, value.data, value.len);
-}
-
-int value_check(const struct env *env, const MDB_val *key, const MDB_val *stored,
-                struct dkv_slice *value_out)
-{
-    struct dkv_slice name = {key->mv_data, key->mv_size};
-    struct dkv_slice value;
-    uint64_t expected;
-
-    if (stored->mv_size >= VALUE_HEADER && stored->mv_size <= ENV_VALUE_MAX + VALUE_HEADER) {
-        value.data = (const char *)stored->mv_data + VALUE_HEADER;
-        value.len = stored->mv_size - VALUE_HEADER;
-        memcpy(&expected, stored->mv_data, sizeof(expected));
-        if (expected == value_checksum(name, value)) {
-            *value_out = value;
-            return DKV_OK;
-        }
-    }
-    host_log(env->host, LOG_LEVEL_ERROR,
-             "lmdb: checksum mismatch in a value of %zu bytes, key of %zu bytes with hash %016llx",
-             stored->mv_size, key->mv_size,
-             (unsigned long long)XXH3_64bits(key->mv_data, key->mv_size));
-    return DKV_ECORRUPT;
-}
 
 /* Directory and lock. */
 
@@ -220,63 +187,20 @@ static int mdb_open_smaller(struct env *env, const struct env_config *config, st
     return DKV_OK;
 }
 
-/* A page behind the end of the file would be answered with SIGBUS, so the file is made as long as
- * its root says.  LMDB itself leaves it shorter when the last pages came free in the transaction
- * that took them; whether it was cut instead is for content_walk() to find out. */
-static int file_extend(const struct env *env, bool *was_short_out)
-{
-    MDB_envinfo info;
-    MDB_stat root;
-    struct stat file;
-    mdb_filehandle_t fd;
-    uint64_t need;
-
-    if (mdb_env_get_fd(env->mdb, &fd) != 0 || fstat(fd, &file) != 0)
-        return errno;
-    (void)mdb_env_info(env->mdb, &info);
-    (void)mdb_env_stat(env->mdb, &root);
-    need = ((uint64_t)info.me_last_pgno + 1) * root.ms_psize;
-    *was_short_out = (uint64_t)file.st_size < need;
-    return !*was_short_out || ftruncate(fd, (off_t)need) == 0 ? 0 : errno;
-}
-
-static int database_walk(const struct env *env, MDB_txn *txn, MDB_dbi dbi, bool sealed)
-{
-    MDB_cursor *cursor;
-    MDB_val key, stored;
-    struct dkv_slice value;
-    int code = mdb_cursor_open(txn, dbi, &cursor);
-
-    if (code != 0)
-        return code;
-    while ((code = mdb_cursor_get(cursor, &key, &stored, MDB_NEXT)) == 0)
-        if (sealed && value_check(env, &key, &stored, &value) != DKV_OK)
-            break;
-    mdb_cursor_close(cursor);
-    return code == MDB_NOTFOUND ? 0 : MDB_CORRUPTED;
-}
-
-/* Reads every page in use; number 0 is LMDB's own database of free pages. */
-static int content_walk(const struct env *env, unsigned active)
-{
-    MDB_txn *txn;
-    int code = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
-
-    if (code != 0)
-        return code;
-    code = database_walk(env, txn, env->content[active], true);
-    if (code == 0)
-        code = database_walk(env, txn, 0, false);
-    mdb_txn_abort(txn);
-    return code;
-}
-
 static uint64_t state_checksum(const struct state_record *record)
 {
     return XXH3_64bits(record, offsetof(struct state_record, checksum));
 }
 
-/* A record that is not there is that of a new, empty store. */
+/* A flipped bit in the format number must not pass for a newer version. */
+static bool is_newer_format(struct state_record record)
+{
+    if (record.magic != STATE_MAGIC || record.format <= ENV_FORMAT)
+        return false;
+    record.format = ENV_FORMAT;
+    return record.checksum != state_checksum(&record);
+}
+
 static int state_load(struct env *env, MDB_txn *txn, const char *path, struct env_state *state_out,
                       struct dkv_error *err)
 {
@@ -284,20 +208,13 @@ static int state_load(struct env *env, MDB_txn *txn, const char *path, struct en
     struct state_record record = {0};
     int code = mdb_get(txn, env->meta, &key, &value);
 
-    if (code == MDB_NOTFOUND) {
-        MDB_stat info;
-
-        for (int i = 0; i < 2; i++)
-            if (mdb_stat(txn, env->content[i], &info) == 0 && info.ms_entries != 0)
-                return error_set(err, DKV_ECORRUPT, "%s has data but no state record", path);
-        *state_out = (struct env_state){0};
-        return DKV_OK;
-    }
+    if (code == MDB_NOTFOUND)
+        return error_set(err, DKV_ECORRUPT, "%s has no state record", path);
     if (code != 0)
         return error_set(err, lmdb_status(code), "read the state of %s: %s", path,
                          mdb_strerror(code));
     memcpy(&record, value.mv_data, value.mv_size < sizeof(record) ? value.mv_size : sizeof(record));
-    if (value.mv_size >= 12 && record.magic == STATE_MAGIC && record.format > ENV_FORMAT)
+    if (value.mv_size >= 12 && is_newer_format(record))
         return error_set(err, DKV_ENOTSUP,
                          "%s has format %u, this plugin knows up to %u; use the newer version",
                          path, record.format, ENV_FORMAT);
@@ -339,102 +256,139 @@ int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
 
 static int handles_open(struct env *env, MDB_txn *txn, unsigned flags)
 {
-    int code = mdb_dbi_open(txn, "content0", flags, &env->content[0]);
+    int code = mdb_dbi_open(txn, NULL, 0, &env->catalog);
 
-    if (code == 0)
-        code = mdb_dbi_open(txn, "content1", flags, &env->content[1]);
-    return code == 0 ? mdb_dbi_open(txn, "meta", flags, &env->meta) : code;
+    for (unsigned i = 0; i < 2 && code == 0; i++)
+        code = mdb_dbi_open(txn, env_content_names[i], flags, &env->content[i]);
+    return code == 0 ? mdb_dbi_open(txn, ENV_META_NAME, flags, &env->meta) : code;
 }
 
-/* Without a write, so that a full disk does not keep a node from its start.  False if there is
- * something to write, or something wrong that the one who writes will meet too. */
-static bool databases_are_ready(struct env *env, const char *path, struct env_state *state_out)
+static int open_failed(const struct env *env, int code, struct dkv_error *err)
 {
-    struct dkv_error ignored = {0};
-    MDB_txn *txn;
-    MDB_stat idle;
-
-    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn) != 0)
-        return false;
-    if (handles_open(env, txn, 0) != 0 ||
-        state_load(env, txn, path, state_out, &ignored) != DKV_OK ||
-        mdb_stat(txn, env->content[1 - state_out->active], &idle) != 0 || idle.ms_entries != 0) {
-        mdb_txn_abort(txn);
-        return false;
-    }
-    return mdb_txn_commit(txn) == 0; /* which keeps the handles */
-}
-
-/* Opens the databases and empties what a restore that did not end has left in the idle one. */
-static int databases_open(struct env *env, const char *path, struct env_state *state_out,
-                          struct dkv_error *err)
-{
-    MDB_txn *txn;
-    MDB_stat info;
-    int status, code;
-
-    if (databases_are_ready(env, path, state_out))
-        return DKV_OK;
-    code = mdb_txn_begin(env->mdb, NULL, 0, &txn);
-    if (code != 0)
-        goto fail_begin;
-    code = handles_open(env, txn, MDB_CREATE);
-    if (code != 0)
-        goto fail_txn;
-    status = state_load(env, txn, path, state_out, err);
-    if (status != DKV_OK) {
-        mdb_txn_abort(txn);
-        return status;
-    }
-    code = mdb_stat(txn, env->content[1 - state_out->active], &info);
-    if (code == 0 && info.ms_entries != 0)
-        code = mdb_drop(txn, env->content[1 - state_out->active], 0);
-    if (code != 0)
-        goto fail_txn;
-    code = env_commit(env, txn, state_out);
-    if (code == 0)
-        return DKV_OK;
-    goto fail_begin;
-
-fail_txn:
-    mdb_txn_abort(txn);
-fail_begin:
-    return error_set(err, lmdb_status(code), "open the databases of %s: %s", path,
+    if (code == MDB_NOTFOUND)
+        code = MDB_CORRUPTED;
+    return error_set(err, lmdb_status(code), "open the databases of %s: %s", env->path,
                      mdb_strerror(code));
 }
 
-static int content_open(struct env *env, const struct env_config *config,
-                        struct env_state *state_out, struct dkv_error *err)
+static int databases_create(struct env *env, struct dkv_error *err)
 {
-    bool was_short = false;
-    int status, dead, code = file_extend(env, &was_short);
+    const struct env_state empty = {0};
+    MDB_txn *txn;
+    int code = mdb_txn_begin(env->mdb, NULL, 0, &txn);
 
     if (code != 0)
-        return error_set(err, lmdb_status(code), "extend %s/data.mdb: %s", config->path,
-                         strerror(code));
-    (void)mdb_reader_check(env->mdb, &dead);
-    status = databases_open(env, config->path, state_out, err);
-    if (!was_short)
-        return status;
-    if (status == DKV_OK && content_walk(env, state_out->active) == 0)
-        return DKV_OK;
-    return error_set(err, DKV_ECORRUPT, "%s/data.mdb was cut, and what is missing was in use",
-                     config->path);
+        return open_failed(env, code, err);
+    code = handles_open(env, txn, MDB_CREATE);
+    if (code == 0)
+        code = env_commit(env, txn, &empty);
+    else
+        mdb_txn_abort(txn);
+    return code == 0 ? DKV_OK : open_failed(env, code, err);
 }
 
-static int content_open_guarded(struct env *env, const struct env_config *config,
-                                struct env_state *state_out, struct dkv_error *err)
+/* LMDB does not say where its map is, but `anchor` is the file offset of a record that it shows. */
+static int map_locate(struct env *env, MDB_txn *txn, uint64_t anchor)
+{
+    MDB_cursor *cursor;
+    MDB_val key, record;
+    MDB_envinfo info;
+    MDB_stat stat;
+    int code = mdb_cursor_open(txn, env->catalog, &cursor);
+
+    if (code != 0)
+        return code;
+    code = mdb_cursor_get(cursor, &key, &record, MDB_FIRST);
+    mdb_cursor_close(cursor);
+    if (code != 0)
+        return code;
+    (void)mdb_env_info(env->mdb, &info);
+    (void)mdb_env_stat(env->mdb, &stat);
+    env->base = (const uint8_t *)record.mv_data - anchor;
+    env->map_bytes = info.me_mapsize;
+    env->page_size = stat.ms_psize;
+    env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(uint64_t));
+    env->known_keys = calloc(ENV_KNOWN_KEYS, sizeof(uint64_t));
+    return env->free_bits != NULL && env->known_keys != NULL ? 0 : ENOMEM;
+}
+
+/* This only reads, so that a full disk does not keep a node from its start. */
+static int databases_load(struct env *env, struct view *view, uint64_t anchor,
+                          struct env_state *state_out, struct dkv_error *err)
+{
+    int status, code = handles_open(env, view->txn, 0);
+
+    if (code == 0)
+        code = map_locate(env, view->txn, anchor);
+    if (code != 0)
+        return open_failed(env, code, err);
+    /* The state comes first, because it says whether the format is a newer one. */
+    status = state_load(env, view->txn, env->path, state_out, err);
+    if (status != DKV_OK)
+        return status;
+    atomic_store(&env->pages, env->map_bytes / env->page_size);
+    if (!view_load(view))
+        return open_failed(env, MDB_CORRUPTED, err);
+    /* A commit keeps the handles. */
+    code = mdb_txn_commit(view->txn);
+    view->txn = NULL;
+    return code == 0 ? DKV_OK : open_failed(env, code, err);
+}
+
+static int databases_load_guarded(struct env *env, struct view *view, uint64_t anchor,
+                                  struct env_state *state_out, struct dkv_error *err)
 {
     struct guard guard;
     int status;
 
     if (!GUARD_ENTERED(&guard))
-        return error_set(err, DKV_ECORRUPT, "%s/data.mdb has a damaged page", config->path);
-    status = content_open(env, config, state_out, err);
-    env_reserve(env, config->path, config->disk_reserve);
-    if (status == DKV_OK)
-        env_measure(env);
+        return open_failed(env, MDB_CORRUPTED, err);
+    status = databases_load(env, view, anchor, state_out, err);
     guard_leave(&guard);
+    return status;
+}
+
+/* Also empties the idle database, where an interrupted restore leaves its rows. */
+static int databases_open(struct env *env, uint64_t anchor, struct env_state *state_out,
+                          struct dkv_error *err)
+{
+    struct view view = {0};
+    struct write clear = {.clears = true};
+    int status, code = view_begin(&view, env);
+
+    status = code == 0 ? databases_load_guarded(env, &view, anchor, state_out, err)
+                       : open_failed(env, code, err);
+    view_end(&view);
+    if (status != DKV_OK)
+        return status;
+    clear.content = 1 - state_out->active;
+    code = view.content[clear.content].depth != 0 ? env_write(env, &clear) : env_audit(env);
+    return code == 0 ? DKV_OK : open_failed(env, code, err);
+}
+
+/* The audit comes first, because LMDB sizes its map by the meta pages without checking them. */
+static int content_open(struct env *env, const struct env_config *config,
+                        struct env_state *state_out, struct dkv_error *err)
+{
+    uint64_t anchor;
+    int dead, status = audit_file(config->path, &anchor, err);
+
+    if (status == DKV_OK)
+        status = mdb_open_smaller(env, config, err);
+    if (status != DKV_OK)
+        return status;
+    (void)mdb_reader_check(env->mdb, &dead);
+    if (anchor == 0) {
+        status = databases_create(env, err);
+        if (status == DKV_OK)
+            status = audit_file(config->path, &anchor, err);
+    }
+    if (status == DKV_OK)
+        status = databases_open(env, anchor, state_out, err);
+    if (status == DKV_OK) {
+        env_reserve(env, config->path, config->disk_reserve);
+        env_measure(env);
+    }
     return status;
 }
 
@@ -443,7 +397,10 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
 {
     int status, code;
 
-    *env = (struct env){.lock_fd = -1, .host = config->host};
+    *env = (struct env){.lock_fd = -1,
+                        .host = config->host,
+                        .path = config->path,
+                        .write_lock = PTHREAD_MUTEX_INITIALIZER};
     status = directory_make(config->path, err);
     if (status != DKV_OK)
         return status;
@@ -456,11 +413,9 @@ int env_open(struct env *env, const struct env_config *config, struct env_state 
         return status;
     }
     code = roots_reread(config->path);
-    status = code == 0 ? mdb_open_smaller(env, config, err)
+    status = code == 0 ? content_open(env, config, state_out, err)
                        : error_set(err, lmdb_status(code), "sync %s/data.mdb: %s", config->path,
                                    strerror(code));
-    if (status == DKV_OK)
-        status = content_open_guarded(env, config, state_out, err);
     if (status == DKV_OK) {
         code = directory_sync(config->path, "");
         if (code == 0)
@@ -479,6 +434,9 @@ void env_close(struct env *env)
         mdb_env_close(env->mdb);
     if (env->lock_fd >= 0)
         (void)close(env->lock_fd);
+    free(env->free_bits);
+    free(env->known_keys);
+    env->free_bits = env->known_keys = NULL;
     env->mdb = NULL;
     env->lock_fd = -1;
 }

@@ -1,4 +1,4 @@
-/* The LMDB environment of one store: its directory, its lock, its state record, its values.
+/* The LMDB environment of one store: its directory, its lock, its state record.
  *
  * Three named databases: two that hold content, of which the state record names the active one (a
  * restore fills the other and then turns the record), and `meta` with that record.  The record
@@ -10,14 +10,21 @@
 #define LMDB_ENV_H
 
 #include <lmdb.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
 #include "dkv/storage.h"
+#include "page.h"
 
 #define ENV_FORMAT    1u
 #define ENV_KEY_MAX   511u
 #define ENV_VALUE_MAX ((uint64_t)16 * 1024 * 1024)
+
+#define ENV_META_NAME  "meta"
+#define ENV_KNOWN_KEYS ((size_t)1 << 18)
+
+extern const char *const env_content_names[2];
 
 struct env_state {
     uint64_t index;
@@ -28,6 +35,8 @@ struct env {
     MDB_env *mdb;
     MDB_dbi content[2];
     MDB_dbi meta;
+    MDB_dbi catalog;
+    const char *path;
     int lock_fd;
     const struct dkv_host *host;
     uint64_t limit;        /* bytes in use from which on no new values are wanted */
@@ -36,6 +45,19 @@ struct env {
     atomic_bool disk_full; /* there is less than that */
     _Atomic uint64_t room; /* bytes that commits can still write, on the disk and in the map */
     _Atomic uint64_t file_bytes; /* of pages that were ever in use, as after the last commit */
+    _Atomic uint64_t free_bytes; /* of those, on the free list */
+
+    const uint8_t *base; /* of LMDB's map */
+    uint64_t map_bytes;
+    uint32_t page_size;
+    _Atomic uint64_t pages;       /* no view has a page with this number or a higher one */
+    _Atomic uint64_t *free_bits;  /* a bit for each page of the map, as of the last audit */
+    _Atomic uint64_t *known_keys; /* see value_key_is_known() */
+    atomic_bool is_damaged;       /* a writer found damage, so nothing is read or written */
+
+    pthread_mutex_t write_lock; /* held from the check before a write to the audit after it */
+    bool is_audited;            /* `digest` is that of the newest commit */
+    uint64_t digest;
 };
 
 struct env_config {
@@ -64,9 +86,9 @@ void env_close(struct env *env);
  * cut short, which a full disk does; of one that failed it passes errno on. */
 int env_written(int code);
 
-/* Commits a write transaction, which survives the machine then; the only function that does.  With a
- * state the record changes in the same transaction, NULL leaves it as it is.  The transaction is gone
- * afterwards either way.  Returns an LMDB code. */
+/* Commits a write transaction durably, for env_write() and for the creation of a store.  With a
+ * state the record changes in the same transaction, NULL leaves it as it is.  The transaction is
+ * gone afterwards either way.  Returns an LMDB code. */
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state);
 
 /* room.c */
@@ -77,12 +99,5 @@ void env_measure(struct env *env);
 void env_reserve(struct env *env, const char *path, uint64_t bytes);
 /* Whether so many bytes of values fit, as it was at the last measure, and leave what deletes need. */
 bool env_has_room_for(const struct env *env, uint64_t bytes);
-
-/* A stored value is the checksum of key and value, then the value: LMDB has none of its own. */
-#define VALUE_HEADER sizeof(uint64_t)
-void value_seal(void *stored, struct dkv_slice key, struct dkv_slice value);
-/* DKV_ECORRUPT is logged here, by length and checksum of the key. */
-int value_check(const struct env *env, const MDB_val *key, const MDB_val *stored,
-                struct dkv_slice *value_out);
 
 #endif

@@ -44,6 +44,12 @@ void guard_install(void)
     (void)pthread_once(&once, install);
 }
 
+void guard_signals_remove(sigset_t *mask)
+{
+    (void)sigdelset(mask, SIGBUS);
+    (void)sigdelset(mask, SIGSEGV);
+}
+
 void guard_enter(struct guard *guard)
 {
     guarding = guard;

@@ -20,8 +20,10 @@
 
 static const char *const sync_choices[] = {"group", "always", NULL};
 
-static int options_check(const struct lmdb_options *options, struct dkv_error *err)
+static int lmdb_check(const void *values, struct dkv_error *err)
 {
+    const struct lmdb_options *options = values;
+
     if (options->path == NULL || options->path[0] == '\0')
         return error_set(err, DKV_EINVAL, "path is not set");
     if (options->commit_bytes > options->overlay_max)
@@ -29,6 +31,15 @@ static int options_check(const struct lmdb_options *options, struct dkv_error *e
                          (unsigned long long)options->commit_bytes,
                          (unsigned long long)options->overlay_max);
     return DKV_OK;
+}
+
+static void lmdb_limits(const void *values, uint32_t *key_max_out, uint64_t *value_max_out)
+{
+    const struct lmdb_options *options = values;
+
+    *key_max_out = ENV_KEY_MAX;
+    /* A value that takes more than half of the map could never be replaced by another. */
+    *value_max_out = options->map_size / 2 < ENV_VALUE_MAX ? options->map_size / 2 : ENV_VALUE_MAX;
 }
 
 static int locks_init(struct lmdb_store *store, struct dkv_error *err)
@@ -128,7 +139,7 @@ static int lmdb_open(const struct dkv_store_args *args, struct dkv_store **store
 {
     const struct lmdb_options *options = args->options;
     struct lmdb_store *store;
-    int status = options_check(options, err);
+    int status = lmdb_check(options, err);
 
     if (status != DKV_OK)
         return status;
@@ -139,10 +150,7 @@ static int lmdb_open(const struct dkv_store_args *args, struct dkv_store **store
     store->host = args->host;
     store->base.caps = DKV_CAP_DURABLE | DKV_CAP_SCAN | DKV_CAP_ORDERED | DKV_CAP_SNAPSHOT |
                        (args->home != NULL ? DKV_CAP_ASYNC : 0);
-    store->base.key_max = ENV_KEY_MAX;
-    /* One that takes more than half could never be replaced by another. */
-    store->base.value_max =
-        store->options.map_size / 2 < ENV_VALUE_MAX ? store->options.map_size / 2 : ENV_VALUE_MAX;
+    lmdb_limits(options, &store->base.key_max, &store->base.value_max);
     if (getrandom(store->hash_key, sizeof(store->hash_key), 0) !=
         (ssize_t)sizeof(store->hash_key)) {
         free(store);
@@ -275,6 +283,8 @@ static const struct dkv_storage_ops operations = {
     .restore_commit = lmdb_restore_commit,
     .restore_abort = lmdb_restore_abort,
     .full = lmdb_full,
+    .check = lmdb_check,
+    .limits = lmdb_limits,
 };
 
 DKV_PLUGIN_DECLARE(.name = "lmdb", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "guard.h"
-
-#define PAGE_MIN 4096u /* a page of LMDB is that of the system, and not smaller */
+#include "value.h"
 
 void merge_note(struct merge *merge, const struct lmdb_store *store)
 {
@@ -96,79 +95,65 @@ static int heap_fill(struct merge *merge, struct dkv_slice after)
     return DKV_OK;
 }
 
-static int row_take(struct merge *merge, int code)
+/* Also a row that ends the walk, or that the overlay hides, must have the key that it shows. */
+static int row_load(struct merge *merge)
 {
-    struct dkv_slice key = {merge->key.mv_data, merge->key.mv_size};
+    struct dkv_slice previous = merge->row.key;
+    const struct view *view = merge->cursor.view;
+    struct row *row = &merge->row;
 
-    merge->has_row = code == 0 && has_prefix(key, merge->prefix);
-    return code == 0 || code == MDB_NOTFOUND ? DKV_OK : lmdb_status(code);
+    merge->has_row = merge->is_row_taken = false;
+    if (!cursor_row(&merge->cursor, row))
+        return DKV_ECORRUPT;
+    if (row->key.len == 0)
+        return DKV_OK;
+    if (!row_verify_key(view, row))
+        return DKV_ECORRUPT;
+    if (key_compare(previous, row->key) >= 0) {
+        (void)view_damaged(view, row->page, "its keys are out of order");
+        return DKV_ECORRUPT;
+    }
+    merge->has_row = has_prefix(row->key, merge->prefix);
+    return DKV_OK;
 }
 
-static uintptr_t page_of(const MDB_val *key)
-{
-    return (uintptr_t)key->mv_data / PAGE_MIN;
-}
-
-static bool is_found(const struct merge *merge, MDB_val key, const MDB_val *stored)
-{
-    MDB_val found;
-
-    return mdb_get(merge->checked, merge->content, &key, &found) == 0 &&
-           found.mv_data == stored->mv_data;
-}
-
-/* The last key of a page and the first of the next are those that a wrong turn would miss. */
 static int row_next(struct merge *merge)
 {
-    MDB_val key = merge->key, stored = merge->stored;
-    int code = mdb_cursor_get(merge->cursor, &merge->key, &merge->stored, MDB_NEXT);
-
-    if (merge->checked != NULL && (code != 0 || page_of(&key) != page_of(&merge->key)) &&
-        (!is_found(merge, key, &stored) ||
-         (code == 0 && !is_found(merge, merge->key, &merge->stored))))
-        code = MDB_CORRUPTED;
-    return row_take(merge, code);
-}
-
-void merge_check_pages(struct merge *merge, MDB_txn *txn, MDB_dbi content)
-{
-    merge->checked = txn;
-    merge->content = content;
+    cursor_leaf(&merge->cursor)->index++;
+    return row_load(merge);
 }
 
 static int row_first(struct merge *merge, struct dkv_slice after)
 {
     bool from_after = after.len != 0 && key_compare(after, merge->prefix) >= 0;
     struct dkv_slice from = from_after ? after : merge->prefix;
-    int code;
+    struct cursor *cursor = &merge->cursor;
+    struct row before, next;
+    bool is_found;
 
-    merge->key = (MDB_val){from.len, (void *)(uintptr_t)from.data};
-    code = mdb_cursor_get(merge->cursor, &merge->key, &merge->stored,
-                          from.len != 0 ? MDB_SET_RANGE : MDB_FIRST);
-    if (code == 0 && from_after && merge->key.mv_size == after.len &&
-        memcmp(merge->key.mv_data, after.data, after.len) == 0)
-        return row_next(merge);
-    return row_take(merge, code);
+    if (!cursor_seek(cursor, from, &is_found) || !cursor_verify(cursor) ||
+        (!is_found && !cursor_verify_gap(cursor, from, &before, &next)) ||
+        row_load(merge) != DKV_OK)
+        return DKV_ECORRUPT;
+    return is_found && from_after ? row_next(merge) : DKV_OK;
 }
 
-static int start(struct merge *merge, MDB_txn *txn, MDB_dbi content, struct dkv_slice prefix,
+static int start(struct merge *merge, struct view *view, unsigned content, struct dkv_slice prefix,
                  struct dkv_slice after)
 {
-    int code, status;
+    int status;
 
     merge->prefix = prefix;
     status = heap_fill(merge, after);
     if (status != DKV_OK)
         return status;
-    code = mdb_cursor_open(txn, content, &merge->cursor);
-    if (code != 0) {
-        merge->cursor = NULL;
-        return lmdb_status(code);
-    }
+    if (!view_load(view))
+        return DKV_ECORRUPT;
+    cursor_init(&merge->cursor, view, content);
     return row_first(merge, after);
 }
 
-int merge_start(struct merge *merge, MDB_txn *txn, MDB_dbi content, struct dkv_slice prefix,
+int merge_start(struct merge *merge, struct view *view, unsigned content, struct dkv_slice prefix,
                 struct dkv_slice after)
 {
     struct guard guard;
@@ -176,7 +161,7 @@ int merge_start(struct merge *merge, MDB_txn *txn, MDB_dbi content, struct dkv_s
 
     if (!GUARD_ENTERED(&guard))
         return DKV_ECORRUPT;
-    status = start(merge, txn, content, prefix, after);
+    status = start(merge, view, content, prefix, after);
     guard_leave(&guard);
     return status;
 }
@@ -190,30 +175,26 @@ static bool same_key(const struct entry *entry, struct dkv_slice key)
 static int key_take(struct merge *merge, const struct entry **entry_out)
 {
     const struct entry *entry = heap_pop(merge);
-    struct dkv_slice row;
 
     while (merge->count != 0 && same_key(merge->heap[0].entry, entry_key(entry)))
         (void)heap_pop(merge);
     *entry_out = entry;
-    row = (struct dkv_slice){merge->key.mv_data, merge->key.mv_size};
-    return merge->has_row && same_key(entry, row) ? row_next(merge) : DKV_OK;
+    return merge->has_row && same_key(entry, merge->row.key) ? row_next(merge) : DKV_OK;
 }
 
 static bool overlay_is_next(const struct merge *merge)
 {
-    struct dkv_slice row = {merge->key.mv_data, merge->key.mv_size};
-
     if (merge->count == 0)
         return false;
-    return !merge->has_row || key_compare(entry_key(merge->heap[0].entry), row) <= 0;
+    return !merge->has_row || key_compare(entry_key(merge->heap[0].entry), merge->row.key) <= 0;
 }
 
-static int next(struct merge *merge, const struct env *env, struct dkv_slice *key_out,
-                struct dkv_slice *value_out)
+static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
 {
-    MDB_val key, stored;
-    int status;
+    int status = merge->is_row_taken ? row_next(merge) : DKV_OK;
 
+    if (status != DKV_OK)
+        return status;
     while (overlay_is_next(merge)) {
         const struct entry *entry;
 
@@ -228,32 +209,28 @@ static int next(struct merge *merge, const struct env *env, struct dkv_slice *ke
     }
     if (!merge->has_row)
         return DKV_ENOENT;
-    key = merge->key;
-    stored = merge->stored;
-    status = row_next(merge);
-    if (status != DKV_OK)
-        return status;
-    *key_out = (struct dkv_slice){key.mv_data, key.mv_size};
-    return value_check(env, &key, &stored, value_out);
+    if (!row_verify_value(merge->cursor.view, &merge->row))
+        return DKV_ECORRUPT;
+    merge->is_row_taken = true;
+    *key_out = merge->row.key;
+    *value_out = value_of(merge->row.stored);
+    return DKV_OK;
 }
 
-int merge_next(struct merge *merge, const struct env *env, struct dkv_slice *key_out,
-               struct dkv_slice *value_out)
+int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
 {
     struct guard guard;
     int status;
 
     if (!GUARD_ENTERED(&guard))
         return DKV_ECORRUPT;
-    status = next(merge, env, key_out, value_out);
+    status = next(merge, key_out, value_out);
     guard_leave(&guard);
     return status;
 }
 
 void merge_end(struct merge *merge)
 {
-    if (merge->cursor != NULL)
-        mdb_cursor_close(merge->cursor);
     generation_unref(merge->generations[0]);
     generation_unref(merge->generations[1]);
     free(merge->heap);

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "common/siphash.h"
+
 #define CHUNK_SIZE    ((size_t)256 * 1024)
 #define CHUNK_OWN     (CHUNK_SIZE / 4) /* an entry from this size on gets a chunk for itself */
 #define SLOTS_FIRST   ((size_t)256)
@@ -19,45 +21,9 @@ struct chunk {
     unsigned char bytes[];
 };
 
-#define ROTL(x, b) (((x) << (b)) | ((x) >> (64 - (b))))
-#define SIPROUND                                                                                   \
-    do {                                                                                           \
-        v0 += v1;                                                                                  \
-        v2 += v3;                                                                                  \
-        v1 = ROTL(v1, 13) ^ v0;                                                                    \
-        v3 = ROTL(v3, 16) ^ v2;                                                                    \
-        v0 = ROTL(v0, 32) + v3;                                                                    \
-        v2 += v1;                                                                                  \
-        v3 = ROTL(v3, 21) ^ v0;                                                                    \
-        v1 = ROTL(v1, 17) ^ v2;                                                                    \
-        v2 = ROTL(v2, 32);                                                                         \
-    } while (0)
-
 uint64_t key_hash(struct dkv_slice key, const uint64_t hash_key[2])
 {
-    uint64_t v0 = hash_key[0] ^ 0x736f6d6570736575u, v1 = hash_key[1] ^ 0x646f72616e646f6du;
-    uint64_t v2 = hash_key[0] ^ 0x6c7967656e657261u, v3 = hash_key[1] ^ 0x7465646279746573u;
-    const unsigned char *at = key.data;
-    size_t left = key.len;
-    uint64_t word;
-
-    for (; left >= 8; at += 8, left -= 8) {
-        memcpy(&word, at, 8);
-        v3 ^= word;
-        SIPROUND;
-        v0 ^= word;
-    }
-    word = (uint64_t)key.len << 56;
-    for (size_t i = 0; i < left; i++)
-        word |= (uint64_t)at[i] << (8 * i);
-    v3 ^= word;
-    SIPROUND;
-    v0 ^= word;
-    v2 ^= 0xff;
-    SIPROUND;
-    SIPROUND;
-    SIPROUND;
-    return v0 ^ v1 ^ v2 ^ v3;
+    return siphash13(key.data, key.len, hash_key);
 }
 
 struct generation *generation_new(uint64_t index)

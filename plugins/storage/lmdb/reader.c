@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fault.h"
+#include "value.h"
 
 int lmdb_reader_open(struct dkv_store *base, struct event_base *loop,
                      struct dkv_reader **reader_out, struct dkv_error *err)
@@ -15,13 +16,13 @@ int lmdb_reader_open(struct dkv_store *base, struct event_base *loop,
     (void)loop;
     if (reader == NULL)
         return error_set(err, DKV_ENOMEM, "open a reader: out of memory");
-    code = mdb_txn_begin(store->env.mdb, NULL, MDB_RDONLY, &reader->txn);
+    code = view_begin(&reader->view, &store->env);
     if (code != 0) {
         free(reader);
         return error_set(err, lmdb_status(code), "open a reader of %s: %s%s", store->options.path,
                          mdb_strerror(code), code == MDB_READERS_FULL ? "; raise max_readers" : "");
     }
-    mdb_txn_reset(reader->txn);
+    view_reset(&reader->view);
     (void)pthread_mutex_init(&reader->lock, NULL);
     reader->base.store = base;
     pthread_mutex_lock(&store->lock);
@@ -43,7 +44,7 @@ void lmdb_reader_close(struct dkv_reader *base)
         continue;
     *at = reader->next;
     pthread_mutex_unlock(&store->lock);
-    mdb_txn_abort(reader->txn);
+    view_end(&reader->view);
     (void)pthread_mutex_destroy(&reader->lock);
     free(reader);
 }
@@ -60,24 +61,69 @@ static const struct entry *overlay_find(const struct lmdb_store *store, struct d
     return entry != NULL ? entry : generation_find(store->committing, hash, key);
 }
 
-static int row_find(struct lmdb_reader *reader, MDB_dbi content, struct dkv_slice name,
+static bool gap_has(const struct gap *gap, uint64_t txn_id, unsigned content, struct dkv_slice key)
+{
+    return gap->txn_id == txn_id && gap->content == content &&
+           key_compare((struct dkv_slice){gap->before, gap->before_len}, key) < 0 &&
+           (gap->after_len == 0 ||
+            key_compare(key, (struct dkv_slice){gap->after, gap->after_len}) < 0);
+}
+
+static int miss_verify(struct lmdb_reader *reader, struct cursor *cursor, unsigned content,
+                       struct dkv_slice key)
+{
+    struct gap *gap = &reader->gap;
+    struct row before, after;
+
+    if (!cursor_verify_gap(cursor, key, &before, &after))
+        return DKV_ECORRUPT;
+    gap->txn_id = 0;
+    gap->content = content;
+    gap->before_len = before.key.len;
+    gap->after_len = after.key.len;
+    memcpy(gap->before, before.key.data, before.key.len);
+    memcpy(gap->after, after.key.data, after.key.len);
+    gap->txn_id = reader->view.txn_id;
+    return DKV_ENOENT;
+}
+
+static int row_search(struct lmdb_reader *reader, unsigned content, struct dkv_slice key,
+                      struct dkv_slice *value_out)
+{
+    struct view *view = &reader->view;
+    struct cursor cursor;
+    struct row row;
+    bool is_found;
+
+    if (!view_load(view))
+        return DKV_ECORRUPT;
+    if (gap_has(&reader->gap, view->txn_id, content, key))
+        return DKV_ENOENT;
+    cursor_init(&cursor, view, content);
+    if (!cursor_seek(&cursor, key, &is_found))
+        return DKV_ECORRUPT;
+    if (!is_found)
+        return miss_verify(reader, &cursor, content, key);
+    if (!cursor_row(&cursor, &row) || !row_verify_value(view, &row))
+        return DKV_ECORRUPT;
+    *value_out = value_of(row.stored);
+    return DKV_OK;
+}
+
+static int row_find(struct lmdb_reader *reader, unsigned content, struct dkv_slice key,
                     struct dkv_slice *value_out)
 {
-    const struct lmdb_store *store = store_of(reader->base.store);
-    MDB_val key = {name.len, (void *)(uintptr_t)name.data}, stored;
     struct guard guard;
     int status;
 
     if (!GUARD_ENTERED(&guard))
         return DKV_ECORRUPT;
-    status = lmdb_status(mdb_get(reader->txn, content, &key, &stored));
-    if (status == DKV_OK)
-        status = value_check(&store->env, &key, &stored, value_out);
+    status = row_search(reader, content, key, value_out);
     guard_leave(&guard);
     return status;
 }
 
-static int row_get(struct lmdb_reader *reader, MDB_dbi content, struct dkv_get *get)
+static int row_get(struct lmdb_reader *reader, unsigned content, struct dkv_get *get)
 {
     struct dkv_slice value;
     int status = row_find(reader, content, get->key, &value);
@@ -101,7 +147,7 @@ int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
     const struct entry *entry;
-    MDB_dbi content;
+    unsigned content;
     int code, status;
 
     if (get->key.len == 0 || get->key.len > ENV_KEY_MAX)
@@ -114,21 +160,21 @@ int lmdb_get(struct dkv_reader *base, struct dkv_get *get)
         return status;
     }
     fault_point("pairing");
-    content = store->env.content[store->active];
-    code = mdb_txn_renew(reader->txn);
+    content = store->active;
+    code = view_begin(&reader->view, &store->env);
     pthread_mutex_unlock(&reader->lock);
     if (code != 0)
         return lmdb_status(code);
     status = row_get(reader, content, get);
-    mdb_txn_reset(reader->txn);
+    view_reset(&reader->view);
     return status;
 }
 
-static int walk(struct merge *merge, const struct lmdb_store *store, struct dkv_scan *scan)
+static int walk(struct merge *merge, struct dkv_scan *scan)
 {
     for (uint64_t emitted = 0; scan->limit == 0 || emitted < scan->limit; emitted++) {
         struct dkv_slice key, value;
-        int status = merge_next(merge, &store->env, &key, &value);
+        int status = merge_next(merge, &key, &value);
 
         if (status != DKV_OK)
             return status == DKV_ENOENT ? DKV_OK : status;
@@ -143,23 +189,23 @@ int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
     struct merge merge;
-    MDB_dbi content;
+    unsigned content;
     int code, status;
 
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
     fault_point("pairing");
-    content = store->env.content[store->active];
-    code = mdb_txn_renew(reader->txn);
+    content = store->active;
+    code = view_begin(&reader->view, &store->env);
     pthread_mutex_unlock(&reader->lock);
     status = lmdb_status(code);
     if (code == 0) {
-        status = merge_start(&merge, reader->txn, content, scan->prefix, scan->after);
+        status = merge_start(&merge, &reader->view, content, scan->prefix, scan->after);
         if (status == DKV_OK)
-            status = walk(&merge, store, scan);
+            status = walk(&merge, scan);
     }
     merge_end(&merge);
     if (code == 0)
-        mdb_txn_reset(reader->txn);
+        view_reset(&reader->view);
     return status;
 }

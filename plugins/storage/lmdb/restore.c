@@ -11,6 +11,7 @@
 
 #include "aside.h"
 #include "fault.h"
+#include "write.h"
 
 enum { IN_ORDER_BYTES = 512 << 10 };
 
@@ -24,39 +25,30 @@ struct lmdb_restore {
 
 static int database_clear(struct lmdb_store *store, unsigned which)
 {
-    MDB_txn *txn;
-    int code = mdb_txn_begin(store->env.mdb, NULL, 0, &txn);
-
-    if (code != 0)
-        return code;
-    code = mdb_drop(txn, store->env.content[which], 0);
-    if (code != 0) {
-        mdb_txn_abort(txn);
-        return code;
-    }
-    return env_commit(&store->env, txn, NULL);
+    return env_write(&store->env, &(struct write){.content = which, .clears = true});
 }
 
-static bool store_is_poisoned(struct lmdb_store *store)
+/* DKV_OK, or what stopped the store. */
+static int store_failure(struct lmdb_store *store)
 {
-    bool poisoned;
+    int status;
 
     pthread_mutex_lock(&store->lock);
-    poisoned = store_is_stopped(store);
+    status = store_is_stopped(store) ? store->failure : DKV_OK;
     pthread_mutex_unlock(&store->lock);
-    return poisoned;
+    return status;
 }
 
 int lmdb_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore **restore_out)
 {
     struct lmdb_store *store = store_of(base);
     struct lmdb_restore *restore;
-    int code;
+    int code, status = store_failure(store);
 
     if (store->restoring)
         return DKV_EUNAVAIL;
-    if (store_is_poisoned(store))
-        return DKV_EIO;
+    if (status != DKV_OK)
+        return status;
     restore = calloc(1, sizeof(*restore));
     if (restore == NULL)
         return DKV_ENOMEM;
@@ -78,8 +70,8 @@ int lmdb_restore_open(struct dkv_store *base, uint64_t index, struct dkv_restore
 
 static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
 {
+    struct write write = {.content = restore->target, .generation = restore->batch};
     struct generation *fresh;
-    MDB_txn *txn;
     int code;
 
     if (restore->batch->count == 0)
@@ -87,14 +79,7 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
     fresh = generation_new(restore->index);
     if (fresh == NULL)
         return DKV_ENOMEM;
-    code = mdb_txn_begin(store->env.mdb, NULL, 0, &txn);
-    if (code == 0) {
-        code = commit_write(txn, store->env.content[restore->target], restore->batch);
-        if (code != 0)
-            mdb_txn_abort(txn);
-        else
-            code = env_commit(&store->env, txn, NULL);
-    }
+    code = env_write(&store->env, &write);
     fault_point("restore-flush");
     if (code != 0) {
         generation_unref(fresh);
@@ -138,10 +123,8 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
 static int state_turn(struct lmdb_store *store, const struct lmdb_restore *restore)
 {
     struct env_state state = {.index = restore->index, .active = restore->target};
-    MDB_txn *txn;
-    int code = mdb_txn_begin(store->env.mdb, NULL, 0, &txn);
 
-    return code == 0 ? env_commit(&store->env, txn, &state) : code;
+    return env_write(&store->env, &(struct write){.state = &state});
 }
 
 static void pause_committer(struct lmdb_store *store)

@@ -7,44 +7,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #define DISK_SHARE 16                  /* of a small disk no more than this part is taken */
 #define DISK_LEFT  ((uint64_t)1 << 20) /* for the names of files: the log has to begin new ones */
 #define KEPT_SHARE 4                   /* and of that, this part is not for values alone */
-
-/* LMDB's database of free pages, number 0: each value is a list that begins with its length. */
-static uint64_t free_pages(MDB_txn *txn)
-{
-    MDB_cursor *cursor;
-    MDB_val key, list;
-    uint64_t pages = 0;
-
-    if (mdb_cursor_open(txn, 0, &cursor) != 0)
-        return 0;
-    while (mdb_cursor_get(cursor, &key, &list, MDB_NEXT) == 0) {
-        size_t count = 0;
-
-        memcpy(&count, list.mv_data, list.mv_size < sizeof(count) ? 0 : sizeof(count));
-        pages += count;
-    }
-    mdb_cursor_close(cursor);
-    return pages;
-}
-
-static uint64_t free_bytes(const struct env *env, uint64_t page_bytes)
-{
-    MDB_txn *txn;
-    uint64_t pages;
-
-    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn) != 0)
-        return 0;
-    pages = free_pages(txn);
-    mdb_txn_abort(txn);
-    return pages * page_bytes;
-}
 
 void env_reserve(struct env *env, const char *path, uint64_t bytes)
 {
@@ -78,7 +46,7 @@ static int reserve_take(mdb_filehandle_t fd, uint64_t used, uint64_t reserve, ui
 
 /* What commits can still write to the disk without anybody else's help.  Not all file systems can take room
  * in advance: there it is found out when a commit fails. */
-static uint64_t disk_room(const struct env *env, uint64_t used, uint64_t page_bytes)
+static uint64_t disk_room(const struct env *env, uint64_t used)
 {
     mdb_filehandle_t fd;
     struct statvfs disk;
@@ -92,30 +60,22 @@ static uint64_t disk_room(const struct env *env, uint64_t used, uint64_t page_by
     if (code != 0 && code != ENOSPC && code != EDQUOT)
         return UINT64_MAX;
     taken = taken_bytes(fd, used);
-    return taken >= env->disk_reserve ? taken + left : taken + free_bytes(env, page_bytes);
+    return taken >= env->disk_reserve ? taken + left : taken + atomic_load(&env->free_bytes);
 }
 
-static uint64_t map_room(const struct env *env, uint64_t used, uint64_t page_bytes, uint64_t map)
+static uint64_t map_room(const struct env *env, uint64_t used)
 {
-    uint64_t room = used < map ? map - used : 0;
+    uint64_t room = used < env->map_bytes ? env->map_bytes - used : 0;
 
-    return room < env->disk_reserve ? room + free_bytes(env, page_bytes) : room;
+    return room < env->disk_reserve ? room + atomic_load(&env->free_bytes) : room;
 }
 
 void env_measure(struct env *env)
 {
-    MDB_envinfo info;
-    MDB_stat root;
-    uint64_t used, room, disk, map;
+    uint64_t used = atomic_load(&env->file_bytes);
+    uint64_t disk = disk_room(env, used), map = map_room(env, used);
 
-    (void)mdb_env_info(env->mdb, &info);
-    (void)mdb_env_stat(env->mdb, &root);
-    used = ((uint64_t)info.me_last_pgno + 1) * root.ms_psize;
-    room = used < env->limit ? 0 : free_bytes(env, root.ms_psize);
-    disk = disk_room(env, used, root.ms_psize);
-    map = map_room(env, used, root.ms_psize, info.me_mapsize);
-    atomic_store(&env->file_bytes, used);
-    atomic_store(&env->full, used - room >= env->limit);
+    atomic_store(&env->full, used >= env->limit + atomic_load(&env->free_bytes));
     atomic_store(&env->disk_full, disk < env->disk_reserve);
     atomic_store(&env->room, disk < map ? disk : map);
 }

@@ -16,8 +16,8 @@ struct lmdb_snapshot {
     atomic_bool is_unwanted;
     pthread_mutex_t lock; /* the reading thread against expiry; after store->lock */
     uint64_t read_ms;     /* the last time; before the first, when it was taken */
-    MDB_txn *txn;         /* NULL: expired */
-    MDB_dbi content;
+    struct view view;     /* without a transaction: expired */
+    unsigned content;
     struct merge merge;
     bool started;
     int status; /* what ended it early */
@@ -44,10 +44,10 @@ int lmdb_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_ou
     (void)pthread_mutex_init(&snapshot->lock, NULL);
     /* The committer needs store->lock to retire a generation: the same pairing as a reader's. */
     pthread_mutex_lock(&store->lock);
-    code = mdb_txn_begin(store->env.mdb, NULL, MDB_RDONLY, &snapshot->txn);
+    code = view_begin(&snapshot->view, &store->env);
     if (code == 0) {
         merge_note(&snapshot->merge, store);
-        snapshot->content = store->env.content[store->active];
+        snapshot->content = store->active;
         snapshot->base.index = store->applied;
         snapshot->next = store->snapshots;
         store->snapshots = snapshot;
@@ -65,11 +65,10 @@ int lmdb_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_ou
 
 static void release(struct lmdb_snapshot *snapshot)
 {
-    if (snapshot->txn == NULL)
+    if (snapshot->view.txn == NULL)
         return;
     merge_end(&snapshot->merge);
-    mdb_txn_abort(snapshot->txn);
-    snapshot->txn = NULL;
+    view_end(&snapshot->view);
 }
 
 static void give_up(struct lmdb_snapshot *snapshot, const char *why)
@@ -107,7 +106,7 @@ void snapshots_expire(struct lmdb_store *store)
         }
         if (why == NULL && now_ms >= at->read_ms + store->options.snapshot_max_ms)
             why = "nobody has read it for snapshot_max";
-        if (at->txn != NULL && why != NULL) {
+        if (at->view.txn != NULL && why != NULL) {
             give_up(at, why);
             store->retry_now = true;
         }
@@ -117,12 +116,11 @@ void snapshots_expire(struct lmdb_store *store)
 
 static int chunk_emit(struct lmdb_snapshot *snapshot, struct dkv_snapshot_read *read)
 {
-    const struct lmdb_store *store = store_of(snapshot->base.store);
     size_t bytes = 0;
 
     do {
         struct dkv_slice key, value;
-        int status = merge_next(&snapshot->merge, &store->env, &key, &value);
+        int status = merge_next(&snapshot->merge, &key, &value);
 
         if (status == DKV_ENOENT) {
             read->end = true;
@@ -145,13 +143,12 @@ int lmdb_snapshot_read(struct dkv_snapshot *base, struct dkv_snapshot_read *read
 
     read->end = false;
     pthread_mutex_lock(&snapshot->lock);
-    if (snapshot->txn != NULL && atomic_load(&snapshot->is_unwanted))
+    if (snapshot->view.txn != NULL && atomic_load(&snapshot->is_unwanted))
         give_up(snapshot, "it takes room that is needed");
     status = snapshot->status;
     if (status == DKV_OK && !snapshot->started) {
         snapshot->started = true;
-        status = merge_start(&snapshot->merge, snapshot->txn, snapshot->content, all, all);
-        merge_check_pages(&snapshot->merge, snapshot->txn, snapshot->content);
+        status = merge_start(&snapshot->merge, &snapshot->view, snapshot->content, all, all);
     }
     if (status == DKV_OK)
         status = chunk_emit(snapshot, read);

@@ -20,6 +20,9 @@ int lmdb_status(int code)
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
     case MDB_INVALID:
+    case MDB_INCOMPATIBLE:
+    case MDB_CURSOR_FULL:
+    case MDB_MAP_RESIZED: /* No other process writes, so the meta page is wrong. */
     case MDB_VERSION_MISMATCH:
         return DKV_ECORRUPT;
     case MDB_READERS_FULL:

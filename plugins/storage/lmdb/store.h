@@ -23,6 +23,7 @@
 #include "dkv/storage.h"
 #include "env.h"
 #include "overlay.h"
+#include "view.h"
 
 enum lmdb_sync { LMDB_SYNC_GROUP, LMDB_SYNC_ALWAYS };
 
@@ -38,11 +39,20 @@ struct lmdb_options {
     int64_t sync;
 };
 
+/* Two adjacent keys of one commit, with nothing between them.  An empty one is the tree's end. */
+struct gap {
+    uint64_t txn_id; /* 0: none is known */
+    unsigned content;
+    size_t before_len, after_len;
+    char before[ENV_KEY_MAX], after[ENV_KEY_MAX];
+};
+
 struct lmdb_reader {
     struct dkv_reader base;
     struct lmdb_reader *next; /* store->lock */
     pthread_mutex_t lock;
-    MDB_txn *txn; /* reset while nothing is being read; the reader's thread */
+    struct view view; /* reset while nothing is being read; the reader's thread */
+    struct gap gap;   /* of the last miss; ascending new keys all fall into it */
 };
 
 struct lmdb_snapshot;
@@ -118,9 +128,6 @@ int committer_start(struct lmdb_store *store, struct dkv_error *err);
 void committer_stop(struct lmdb_store *store);
 /* What is on the disk is unknown: nothing is written any more.  store->lock is held. */
 void committer_poison(struct lmdb_store *store, int code);
-/* Puts the newest value of each key of a sealed generation into a content database, in key order.
- * Returns an LMDB code; the caller aborts or commits. */
-int commit_write(MDB_txn *txn, MDB_dbi content, const struct generation *generation);
 
 /* pending.c: calls that answer later, on the home loop. */
 int pending_open(struct lmdb_store *store, struct event_base *home, struct dkv_error *err);

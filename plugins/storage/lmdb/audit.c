@@ -1,0 +1,266 @@
+#include "audit.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "env.h"
+#include "guard.h"
+
+struct walk {
+    struct audit *audit;
+    uint64_t txn_id; /* of the last record of the free list */
+    /* Checks a node of a leaf.  NULL: leaves are claimed, but not read. */
+    bool (*visit)(struct walk *walk, const struct node *node);
+};
+
+static bool claim(const struct audit *audit, uint64_t *bits, uint64_t number)
+{
+    uint64_t word = number / 64, bit = (uint64_t)1 << number % 64;
+
+    if (number < META_PAGES || number > audit->meta.last_page)
+        return false;
+    if (bits == NULL)
+        return true;
+    if (((audit->free_bits[word] | audit->used_bits[word]) & bit) != 0)
+        return false;
+    bits[word] |= bit;
+    return true;
+}
+
+static void digest_add(struct audit *audit, const void *bytes, size_t size)
+{
+    audit->digest = XXH3_64bits_withSeed(bytes, size, audit->digest);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the depth is at most TREE_DEPTH_MAX. */
+static bool walk_tree(struct walk *walk, uint64_t number, unsigned depth)
+{
+    struct audit *audit = walk->audit;
+    struct page page;
+
+    if (depth == 0)
+        return true;
+    if (number >= audit->map.pages || !claim(audit, audit->used_bits, number))
+        return false;
+    if (depth == 1 && walk->visit == NULL)
+        return true;
+    if (!page_open(&audit->map, number, depth == 1, &page) || !page_is_sound(&page))
+        return false;
+    if (walk->visit != NULL)
+        digest_add(audit, page.bytes, page.size);
+    for (uint32_t i = 0; i < page.count; i++) {
+        struct node node;
+
+        if (!page_node(&page, i, &node) ||
+            !(depth == 1 ? walk->visit(walk, &node)
+                         : walk_tree(walk, node_child(&node), depth - 1)))
+            return false;
+    }
+    return true;
+}
+
+/* A list is its length, then page numbers in descending order. */
+static bool list_claim(struct audit *audit, struct dkv_slice list)
+{
+    const uint8_t *bytes = list.data;
+    uint64_t count, previous = UINT64_MAX;
+
+    if (list.len < sizeof(count))
+        return false;
+    count = load_u64(bytes);
+    if (count >= list.len / sizeof(count))
+        return false;
+    digest_add(audit, bytes, (count + 1) * sizeof(count));
+    audit->free_count += count;
+    for (uint64_t i = 1; i <= count && audit->free_bits != NULL; i++) {
+        uint64_t number = load_u64(bytes + i * sizeof(number));
+
+        if (number >= previous || !claim(audit, audit->free_bits, number))
+            return false;
+        previous = number;
+    }
+    return true;
+}
+
+/* The key is the transaction that freed the pages. */
+static bool visit_free_list(struct walk *walk, const struct node *node)
+{
+    struct audit *audit = walk->audit;
+    struct dkv_slice list;
+    struct extent extent;
+    uint64_t txn_id;
+
+    if (node->key.len != sizeof(txn_id) || !node_value(&audit->map, node, &list, &extent))
+        return false;
+    txn_id = load_u64(node->key.data);
+    if (txn_id <= walk->txn_id || txn_id > audit->meta.txn_id)
+        return false;
+    walk->txn_id = txn_id;
+    digest_add(audit, &extent.count, sizeof(extent.count));
+    for (uint32_t i = 0; i < extent.count; i++)
+        if (!claim(audit, audit->used_bits, extent.first + i))
+            return false;
+    return list_claim(audit, list);
+}
+
+static bool visit_nothing(struct walk *walk, const struct node *node)
+{
+    (void)walk;
+    (void)node;
+    return true;
+}
+
+/* Every commit rewrites the leaf with the state record, so that one is always read. */
+static bool visit_catalog(struct walk *walk, const struct node *node)
+{
+    struct walk inner = {.audit = walk->audit, .visit = visit_nothing};
+    struct tree tree;
+
+    if (!node_tree(node, &tree))
+        return false;
+    if (node->key.len != sizeof(ENV_META_NAME) - 1 ||
+        memcmp(node->key.data, ENV_META_NAME, node->key.len) != 0)
+        return true;
+    return walk_tree(&inner, tree.root, tree.depth);
+}
+
+static bool visit_branches(struct walk *walk, const struct node *node)
+{
+    struct walk inner = {.audit = walk->audit};
+    struct tree tree;
+
+    return node_tree(node, &tree) && walk_tree(&inner, tree.root, tree.depth);
+}
+
+static int bitmaps_new(struct audit *audit)
+{
+    audit->free_bits = calloc(bitmap_words(audit->meta.last_page), sizeof(uint64_t));
+    audit->used_bits = calloc(bitmap_words(audit->meta.last_page), sizeof(uint64_t));
+    return audit->free_bits != NULL && audit->used_bits != NULL ? 0 : ENOMEM;
+}
+
+/* LMDB does not write pages that came free in the transaction that took them, so the file may end
+ * before its last page. */
+static bool tail_is_free(const struct audit *audit)
+{
+    for (uint64_t number = audit->map.pages; number <= audit->meta.last_page; number++)
+        if ((audit->free_bits[number / 64] >> number % 64 & 1) == 0)
+            return false;
+    return true;
+}
+
+static int run(struct audit *audit, const uint8_t *base, uint64_t size, enum audit_scope scope)
+{
+    const struct meta *meta = &audit->meta;
+    struct walk walk = {.audit = audit, .visit = visit_free_list};
+    uint32_t page_size;
+
+    audit->fault = "a meta page";
+    /* The file has to hold the number of each page that it lacks.  This bounds the bitmaps. */
+    if (!meta_read(base, size, &audit->meta) || meta->last_page > size / sizeof(uint64_t))
+        return MDB_CORRUPTED;
+    page_size = meta->free_list.page_size;
+    audit->map = (struct map){base, size / page_size, page_size};
+    if (audit->map.pages > meta->last_page)
+        audit->map.pages = meta->last_page + 1;
+    digest_add(audit, meta, sizeof(*meta));
+    if (scope != AUDIT_DIGEST && bitmaps_new(audit) != 0)
+        return ENOMEM;
+    audit->fault = "the free list";
+    if (!walk_tree(&walk, meta->free_list.root, meta->free_list.depth))
+        return MDB_CORRUPTED;
+    audit->fault = scope == AUDIT_BRANCHES ? "a branch page, a root page or the free list"
+                                           : "a root page or the free list";
+    walk.visit = scope == AUDIT_BRANCHES ? visit_branches : visit_catalog;
+    if (!walk_tree(&walk, meta->catalog.root, meta->catalog.depth))
+        return MDB_CORRUPTED;
+    audit->fault = "its last pages";
+    return scope == AUDIT_DIGEST || tail_is_free(audit) ? 0 : MDB_CORRUPTED;
+}
+
+int audit_run(const uint8_t *base, uint64_t size, enum audit_scope scope, struct audit *audit_out)
+{
+    struct guard guard;
+    int code;
+
+    *audit_out = (struct audit){.fault = "a meta page"};
+    if (!GUARD_ENTERED(&guard))
+        return MDB_CORRUPTED;
+    code = run(audit_out, base, size, scope);
+    guard_leave(&guard);
+    return code;
+}
+
+void audit_free(struct audit *audit)
+{
+    free(audit->free_bits);
+    free(audit->used_bits);
+    audit->free_bits = audit->used_bits = NULL;
+}
+
+static int anchor_find(const struct audit *audit, uint64_t *anchor_out)
+{
+    struct guard guard;
+    struct page page;
+    struct node node;
+
+    if (audit->meta.catalog.depth == 0)
+        return 0;
+    if (!GUARD_ENTERED(&guard))
+        return MDB_CORRUPTED;
+    if (page_open(&audit->map, audit->meta.catalog.root, true, &page) && page_node(&page, 0, &node))
+        *anchor_out = (uint64_t)(node.data - audit->map.base);
+    guard_leave(&guard);
+    return *anchor_out != 0 ? 0 : MDB_CORRUPTED;
+}
+
+static int audit_mapped(int fd, struct audit *audit, uint64_t *anchor_out)
+{
+    struct stat file;
+    void *base;
+    int code;
+
+    if (fstat(fd, &file) != 0)
+        return errno;
+    if (file.st_size == 0)
+        return 0;
+    base = mmap(NULL, (size_t)file.st_size, PROT_READ, MAP_SHARED, fd, 0);
+    if (base == MAP_FAILED)
+        return errno;
+    /* Branch pages are scattered, and read-ahead would fetch the whole file. */
+    (void)madvise(base, (size_t)file.st_size, MADV_RANDOM);
+    code = audit_run(base, (uint64_t)file.st_size, AUDIT_BRANCHES, audit);
+    if (code == 0)
+        code = anchor_find(audit, anchor_out);
+    audit_free(audit);
+    (void)munmap(base, (size_t)file.st_size);
+    return code;
+}
+
+int audit_file(const char *path, uint64_t *anchor_out, struct dkv_error *err)
+{
+    struct audit audit = {.fault = "a meta page"};
+    char name[PATH_MAX];
+    int fd, code;
+
+    *anchor_out = 0;
+    (void)snprintf(name, sizeof(name), "%s/data.mdb", path);
+    fd = open(name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT)
+        return DKV_OK;
+    code = fd < 0 ? errno : audit_mapped(fd, &audit, anchor_out);
+    if (fd >= 0)
+        (void)close(fd);
+    if (code == MDB_CORRUPTED)
+        return error_set(err, DKV_ECORRUPT, "%s is damaged in %s%s", name, audit.fault,
+                         audit.meta.last_page >= audit.map.pages ? ", or was cut short" : "");
+    return code == 0 ? DKV_OK
+                     : error_set(err, lmdb_status(code), "read %s: %s", name, strerror(code));
+}

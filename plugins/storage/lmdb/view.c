@@ -1,0 +1,121 @@
+#include "view.h"
+
+#include "guard.h"
+#include "overlay.h"
+
+enum { FREE_LIST_DBI = 0 };
+
+/* A fault inside mdb_txn_begin() would leak its transaction and reader slot, so it happens here. */
+static int txn_begin(const struct env *env, MDB_txn **txn_out)
+{
+    for (size_t i = 0; i < META_PAGES && env->base != NULL; i++)
+        (void)*(const volatile uint8_t *)(env->base + i * env->page_size);
+    return mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, txn_out);
+}
+
+int view_begin(struct view *view, const struct env *env)
+{
+    struct guard guard;
+    int code;
+
+    view->env = env;
+    if (atomic_load_explicit(&env->is_damaged, memory_order_relaxed))
+        return MDB_CORRUPTED;
+    if (!GUARD_ENTERED(&guard)) {
+        view_reset(view);
+        return MDB_CORRUPTED;
+    }
+    code = view->txn != NULL ? mdb_txn_renew(view->txn) : txn_begin(env, &view->txn);
+    guard_leave(&guard);
+    return code;
+}
+
+void view_reset(struct view *view)
+{
+    if (view->txn != NULL)
+        mdb_txn_reset(view->txn);
+}
+
+void view_end(struct view *view)
+{
+    if (view->txn != NULL)
+        mdb_txn_abort(view->txn);
+    view->txn = NULL;
+}
+
+bool view_damaged(const struct view *view, uint64_t number, const char *what)
+{
+    host_log(view->env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is damaged at page %llu: %s",
+             view->env->path, (unsigned long long)number, what);
+    return false;
+}
+
+static bool content_load(struct view *view, const struct page *catalog, unsigned which)
+{
+    struct dkv_slice name = {env_content_names[which], strlen(env_content_names[which])};
+    struct node node;
+
+    return page_node(catalog, which, &node) && key_compare(node.key, name) == 0 &&
+           node_tree(&node, &view->content[which]);
+}
+
+bool view_load(struct view *view)
+{
+    MDB_val name = {sizeof(ENV_META_NAME) - 1, (void *)(uintptr_t)ENV_META_NAME}, record;
+    const struct env *env = view->env;
+    uint64_t txn_id = mdb_txn_id(view->txn), number;
+    struct page catalog;
+
+    if (txn_id == view->txn_id)
+        return true;
+    view->txn_id = 0;
+    view->map = (struct map){env->base, atomic_load(&env->pages), env->page_size};
+    /* The meta page may be overwritten by now, so only LMDB knows this view's catalog. */
+    if (mdb_get(view->txn, env->catalog, &name, &record) != 0)
+        return view_damaged(view, 0, "the list of databases is not found");
+    number = ((uintptr_t)record.mv_data - (uintptr_t)env->base) / env->page_size;
+    if (!page_open(&view->map, number, true, &catalog) || view_page_is_free(view, number) ||
+        !page_is_sound(&catalog) || catalog.count < 2 || !content_load(view, &catalog, 0) ||
+        !content_load(view, &catalog, 1))
+        return view_damaged(view, number, "the list of databases is invalid");
+    view->txn_id = txn_id;
+    return true;
+}
+
+/* The page numbers follow their count, in descending order. */
+static bool list_has(const MDB_val *list, uint64_t number)
+{
+    const uint8_t *bytes = list->mv_data;
+    uint64_t low = 1, high = load_u64(bytes) + 1;
+
+    if (high > list->mv_size / sizeof(number))
+        return true;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        uint64_t found = load_u64(bytes + middle * sizeof(number));
+
+        if (found == number)
+            return true;
+        if (found > number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
+/* A free list that cannot be read counts as a yes, so that the caller reports damage. */
+bool view_free_list_has(const struct view *view, uint64_t number)
+{
+    MDB_cursor *cursor;
+    MDB_val key, list;
+    int code;
+
+    if (mdb_cursor_open(view->txn, FREE_LIST_DBI, &cursor) != 0)
+        return false; /* Lack of memory is no damage. */
+    do
+        code = mdb_cursor_get(cursor, &key, &list, MDB_NEXT);
+    while (code == 0 && !list_has(&list, number));
+    mdb_cursor_close(cursor);
+    return code != MDB_NOTFOUND;
+}

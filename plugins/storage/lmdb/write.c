@@ -1,0 +1,212 @@
+#include "write.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "audit.h"
+#include "fault.h"
+#include "guard.h"
+#include "preflight.h"
+#include "value.h"
+
+/* What has to be released also after a fault, so it lives outside the guarded function. */
+struct attempt {
+    struct env *env;
+    const struct write *write;
+    struct change *changes;
+    size_t count;
+    MDB_txn *txn; /* NULL once it has ended */
+};
+
+static int change_compare(const void *left, const void *right)
+{
+    const struct change *a = left, *b = right;
+
+    if (a->head != b->head)
+        return a->head < b->head ? -1 : 1;
+    return key_compare(entry_key(a->entry), entry_key(b->entry));
+}
+
+/* In key order, every page is touched once. */
+static int changes_sort(struct attempt *attempt, const struct generation *generation)
+{
+    attempt->changes = malloc((generation->used + 1) * sizeof(*attempt->changes));
+    if (attempt->changes == NULL)
+        return ENOMEM;
+    for (size_t i = 0; i < generation->capacity; i++) {
+        const struct entry *entry = generation->slots[i].entry;
+
+        if (entry != NULL)
+            attempt->changes[attempt->count++] = (struct change){key_head(entry_key(entry)), entry};
+    }
+    qsort(attempt->changes, attempt->count, sizeof(*attempt->changes), change_compare);
+    return 0;
+}
+
+static int entry_write(const struct env *env, MDB_cursor *cursor, const struct entry *entry)
+{
+    MDB_val key = {entry->key_len, (void *)(uintptr_t)entry->bytes}, value;
+    int code;
+
+    if (entry->kind == DKV_DELETE) {
+        code = mdb_del(mdb_cursor_txn(cursor), mdb_cursor_dbi(cursor), &key, NULL);
+        return code == MDB_NOTFOUND ? 0 : code;
+    }
+    value = (MDB_val){VALUE_HEADER + entry->value_len, NULL};
+    code = mdb_cursor_put(cursor, &key, &value, MDB_RESERVE);
+    if (code == 0)
+        value_seal(env, value.mv_data, entry_key(entry), entry_value(entry));
+    return code;
+}
+
+/* The end of the transaction frees the cursor. */
+static int changes_write(const struct attempt *attempt, MDB_dbi content)
+{
+    MDB_cursor *cursor;
+    int code = mdb_cursor_open(attempt->txn, content, &cursor);
+
+    for (size_t i = 0; i < attempt->count && code == 0; i++) {
+        code = entry_write(attempt->env, cursor, attempt->changes[i].entry);
+        fault_point("written");
+    }
+    return code;
+}
+
+static int transact(struct attempt *attempt)
+{
+    struct env *env = attempt->env;
+    const struct write *write = attempt->write;
+    MDB_dbi content = env->content[write->content];
+    struct view view = {.env = env, .is_writer = true};
+    int code = mdb_txn_begin(env->mdb, NULL, 0, &attempt->txn);
+
+    if (code != 0)
+        return code;
+    view.txn = attempt->txn;
+    if (!view_load(&view) || !(write->clears ? preflight_clear(&view, write->content)
+                                             : preflight_changes(&view, write->content,
+                                                                 attempt->changes, attempt->count)))
+        return MDB_CORRUPTED;
+    errno = 0;
+    if (write->clears)
+        code = mdb_drop(attempt->txn, content, 0);
+    else if (attempt->count != 0)
+        code = changes_write(attempt, content);
+    if (code != 0)
+        return env_written(code);
+    /* Readers see the commit before it is audited, and its pages may lie anywhere in the map. */
+    atomic_store(&env->pages, env->map_bytes / env->page_size);
+    code = env_commit(env, attempt->txn, write->state);
+    attempt->txn = NULL;
+    return code;
+}
+
+static int transact_guarded(struct attempt *attempt)
+{
+    struct guard guard;
+    int code;
+
+    if (!GUARD_ENTERED(&guard))
+        return MDB_CORRUPTED;
+    code = transact(attempt);
+    guard_leave(&guard);
+    return code;
+}
+
+static int audit_map(const struct env *env, enum audit_scope scope, struct audit *audit_out)
+{
+    mdb_filehandle_t fd;
+    struct stat file;
+    uint64_t size;
+    int code;
+
+    *audit_out = (struct audit){0};
+    if (mdb_env_get_fd(env->mdb, &fd) != 0 || fstat(fd, &file) != 0)
+        return EIO;
+    size = (uint64_t)file.st_size < env->map_bytes ? (uint64_t)file.st_size : env->map_bytes;
+    code = audit_run(env->base, size, scope, audit_out);
+    if (code == 0 && audit_out->meta.last_page >= env->map_bytes / env->page_size) {
+        audit_out->fault = "a meta page";
+        code = MDB_CORRUPTED;
+    }
+    if (code == MDB_CORRUPTED)
+        host_log(env->host, LOG_LEVEL_ERROR, "lmdb: %s/data.mdb is damaged in %s", env->path,
+                 audit_out->fault);
+    return code;
+}
+
+int env_audit(struct env *env)
+{
+    struct audit audit;
+    int code = audit_map(env, AUDIT_FREE_LIST, &audit);
+
+    if (code == 0) {
+        for (uint64_t i = 0; i < bitmap_words(audit.meta.last_page); i++)
+            if (atomic_load_explicit(&env->free_bits[i], memory_order_relaxed) !=
+                audit.free_bits[i])
+                atomic_store_explicit(&env->free_bits[i], audit.free_bits[i], memory_order_relaxed);
+        env->digest = audit.digest;
+        atomic_store(&env->pages, audit.meta.last_page + 1);
+        atomic_store(&env->file_bytes, (audit.meta.last_page + 1) * env->page_size);
+        atomic_store(&env->free_bytes, audit.free_count * env->page_size);
+    }
+    env->is_audited = code == 0;
+    audit_free(&audit);
+    return code;
+}
+
+/* Only commits change these pages, so any difference since the last audit is damage. */
+static int audit_compare(struct env *env)
+{
+    struct audit audit;
+    int code;
+
+    if (!env->is_audited)
+        return env_audit(env);
+    code = audit_map(env, AUDIT_DIGEST, &audit);
+    audit_free(&audit);
+    if (code != 0 || audit.digest == env->digest)
+        return code;
+    host_log(env->host, LOG_LEVEL_ERROR,
+             "lmdb: %s/data.mdb is damaged: a meta page, a root page or the free list has changed "
+             "since the last commit",
+             env->path);
+    return MDB_CORRUPTED;
+}
+
+static int write_locked(struct attempt *attempt)
+{
+    struct env *env = attempt->env;
+    int code = audit_compare(env);
+
+    if (code != 0)
+        return code;
+    code = transact_guarded(attempt);
+    /* This touches the heap only, and releases LMDB's writer lock. */
+    if (attempt->txn != NULL)
+        mdb_txn_abort(attempt->txn);
+    if (code != 0) {
+        /* A failed write of the meta page leaves it changed, which is no damage. */
+        env->is_audited = false;
+        return code;
+    }
+    /* The commit is durable; without memory, the next write repeats the audit. */
+    code = env_audit(env);
+    return code == ENOMEM ? 0 : code;
+}
+
+int env_write(struct env *env, const struct write *write)
+{
+    struct attempt attempt = {.env = env, .write = write};
+    int code = write->generation != NULL ? changes_sort(&attempt, write->generation) : 0;
+
+    if (code != 0)
+        return code;
+    pthread_mutex_lock(&env->write_lock);
+    code = atomic_load(&env->is_damaged) ? MDB_CORRUPTED : write_locked(&attempt);
+    atomic_store(&env->is_damaged, lmdb_status(code) == DKV_ECORRUPT);
+    pthread_mutex_unlock(&env->write_lock);
+    free(attempt.changes);
+    return code;
+}

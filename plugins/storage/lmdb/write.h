@@ -1,0 +1,27 @@
+/* The one way to change the file: a write transaction that is verified before, guarded while it
+ * runs and audited after its commit.  Any thread may call it; writers take turns. */
+#ifndef LMDB_WRITE_H
+#define LMDB_WRITE_H
+
+#include "env.h"
+#include "overlay.h"
+
+struct change {
+    uint64_t head; /* the first bytes of the key, big-endian: most comparisons end here */
+    const struct entry *entry;
+};
+
+struct write {
+    unsigned content;
+    bool clears;                         /* removes every row of the content */
+    const struct generation *generation; /* its newest value of each key is written; or NULL */
+    const struct env_state *state;       /* NULL leaves the state record as it is */
+};
+
+/* Returns an LMDB code.  With 0 the write is durable. */
+int env_write(struct env *env, const struct write *write);
+
+/* Audits the newest commit and publishes its free pages.  Returns an LMDB code. */
+int env_audit(struct env *env);
+
+#endif

@@ -1,0 +1,590 @@
+/* One bit is flipped in a real data.mdb, in every kind of page, before the store opens or while it
+ * is open.  Then every answer is right or DKV_ECORRUPT: gets of present and absent keys, scans, a
+ * snapshot, and all of them again after two commits.  A signal fails the test.
+ *
+ * LMDB_FLIPS is the number of flips for each kind of page, LMDB_FLIP_SEED their seed. */
+#include "lmdb_fixture.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "guard.h"
+
+enum { KEYS = 160, KEY_MAX = 400, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
+enum kind { META, CATALOG, BRANCH, LEAF, OVERFLOW, FREE_LIST, KINDS };
+
+static const char *const kind_names[KINDS] = {"meta", "catalog",  "branch",
+                                              "leaf", "overflow", "free list"};
+
+/* The index of each key's newest put; 0: it is absent. */
+struct content {
+    uint64_t index;
+    uint64_t written[KEYS];
+};
+
+struct image {
+    uint8_t *bytes;
+    size_t size;
+    struct map map;
+    struct content newest, previous; /* what the two meta pages lead to */
+    uint64_t pages[KINDS][PAGES_MAX];
+    size_t counts[KINDS];
+    unsigned depth;
+};
+
+static struct sigaction guard_action;
+static char trial_name[128];
+static char keys[KEYS][KEY_MAX];
+static char noise[VALUE_MAX + 256];
+
+/* Thousands of commits would take minutes on a disk, so the store is in memory where possible. */
+static int setup(void **state)
+{
+    char path[] = "/dev/shm/dkv-lmdb-test-XXXXXX";
+    struct fixture *f;
+
+    assert_int_equal(fixture_setup(state), 0);
+    f = *state;
+    if (mkdtemp(path) == NULL)
+        return 0;
+    assert_int_equal(rmdir(f->path), 0);
+    memcpy(f->path, path, sizeof(path));
+    return 0;
+}
+
+static uint64_t dice_roll(uint64_t *dice)
+{
+    *dice = *dice * 6364136223846793005u + 1442695040888963407u;
+    return *dice >> 33;
+}
+
+static size_t dice_below(uint64_t *dice, size_t limit)
+{
+    return (size_t)(dice_roll(dice) * limit >> 31);
+}
+
+/* Long keys make a deep tree of few pages. */
+static void keys_make(void)
+{
+    uint64_t dice = 1;
+
+    for (unsigned i = 0; i < KEYS; i++)
+        (void)snprintf(keys[i], KEY_MAX, "k%03u-%0*d", i, i % 5 == 0 ? 1 : 371, 0);
+    for (size_t i = 0; i < sizeof(noise); i++)
+        noise[i] = (char)dice_roll(&dice);
+}
+
+/* A key keeps its size, so that an old copy of a page differs in nothing but the values. */
+static struct dkv_slice value_at(unsigned key, uint64_t index)
+{
+    size_t len = key % 16 == 3 ? 3000 + key * 6000 / KEYS : key % 2 == 0 ? 120 : key;
+
+    return (struct dkv_slice){noise + (index * 7 + key) % 256, len};
+}
+
+static int commit_round(struct fixture *f, struct content *content, uint64_t seed)
+{
+    struct dkv_mutation mutations[KEYS];
+    struct content next = *content;
+    unsigned cleared = (unsigned)(dice_roll(&seed) % KEYS);
+    size_t count = 0;
+    uint64_t durable;
+    int status;
+
+    next.index++;
+    for (unsigned i = 0; i < KEYS; i++) {
+        uint64_t roll = dice_roll(&seed) % 16;
+        bool deletes = roll == 0 || (i >= cleared && i < cleared + 12);
+
+        if (!deletes && roll > (next.index == 1 ? 14 : 4))
+            continue;
+        next.written[i] = deletes ? 0 : next.index;
+        mutations[count++] = (struct dkv_mutation){.kind = deletes ? DKV_DELETE : DKV_PUT,
+                                                   .key = {keys[i], strlen(keys[i])},
+                                                   .value = value_at(i, next.index)};
+    }
+    status = apply_many(f, next.index, mutations, count);
+    if (status != DKV_OK)
+        return status;
+    *content = next;
+    return sync_status(f, &durable);
+}
+
+/* --- the image, and which pages are what --- */
+
+static void page_note(struct image *image, enum kind kind, uint64_t number)
+{
+    assert_true(image->counts[kind] < PAGES_MAX);
+    image->pages[kind][image->counts[kind]++] = number;
+}
+
+/* `kind` is LEAF for the content, whose other pages have kinds of their own. */
+/* NOLINTNEXTLINE(misc-no-recursion): the tree is a few pages deep. */
+static void tree_note(struct image *image, enum kind kind, uint64_t number, unsigned depth)
+{
+    struct page page;
+
+    if (depth == 0)
+        return;
+    assert_true(page_open(&image->map, number, depth == 1, &page));
+    page_note(image, kind == LEAF && depth > 1 ? BRANCH : kind, number);
+    for (uint32_t i = 0; i < page.count; i++) {
+        struct node node = {0};
+        struct tree tree;
+        struct dkv_slice value;
+        struct extent extent;
+
+        assert_true(page_node(&page, i, &node));
+        if (depth > 1) {
+            tree_note(image, kind, node_child(&node), depth - 1);
+        } else if (node_tree(&node, &tree)) {
+            image->depth = tree.depth > image->depth ? tree.depth : image->depth;
+            tree_note(image, i < 2 ? LEAF : CATALOG, tree.root, tree.depth);
+        } else {
+            assert_true(node_value(&image->map, &node, &value, &extent));
+            for (uint32_t j = 0; j < extent.count; j++)
+                page_note(image, kind == LEAF ? OVERFLOW : kind, extent.first + j);
+        }
+    }
+}
+
+static int file_open(const struct fixture *f)
+{
+    char name[128];
+    int fd;
+
+    (void)snprintf(name, sizeof(name), "%s/data.mdb", f->path);
+    fd = open(name, O_RDWR | O_CLOEXEC);
+    assert_true(fd >= 0);
+    return fd;
+}
+
+static void image_make(struct fixture *f, struct image *image)
+{
+    struct stat info;
+    struct meta meta;
+    int fd;
+
+    store_reopen(f);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        image->previous = image->newest;
+        assert_int_equal(commit_round(f, &image->newest, round), DKV_OK);
+    }
+    store_shut(f);
+    fd = file_open(f);
+    assert_int_equal(fstat(fd, &info), 0);
+    image->size = (size_t)info.st_size;
+    image->bytes = malloc(image->size);
+    assert_int_equal(pread(fd, image->bytes, image->size, 0), image->size);
+    (void)close(fd);
+    assert_true(meta_read(image->bytes, image->size, &meta));
+    image->map = (struct map){image->bytes, image->size / meta.free_list.page_size,
+                              meta.free_list.page_size};
+    page_note(image, META, 0);
+    page_note(image, META, 1);
+    tree_note(image, CATALOG, meta.catalog.root, meta.catalog.depth);
+    tree_note(image, FREE_LIST, meta.free_list.root, meta.free_list.depth);
+    assert_true(image->depth >= (image->map.page_size == 4096 ? 3 : 2));
+}
+
+/* Most bytes of a page are data or unused, so most flips aim at sizes, offsets and page numbers. */
+static size_t offset_pick(const struct image *image, enum kind kind, uint64_t *dice)
+{
+    uint64_t number = image->pages[kind][dice_below(dice, image->counts[kind])];
+    size_t start = number * image->map.page_size;
+    uint64_t aim = dice_roll(dice) % 8, roll = dice_roll(dice);
+    struct page page;
+    struct node node = {0};
+
+    if (kind == META)
+        return start + roll % (PAGE_HEADER + sizeof(struct meta));
+    if (aim == 0)
+        return start + roll % image->map.page_size;
+    if (!page_open(&image->map, number, true, &page) &&
+        !page_open(&image->map, number, false, &page))
+        return start + roll % (aim < 5 ? PAGE_HEADER + 8 : image->map.page_size);
+    if (aim < 3)
+        return start + roll % (PAGE_HEADER + 2 * page.count);
+    assert_true(page_node(&page, (uint32_t)(dice_roll(dice) % page.count), &node));
+    if (aim < 6)
+        return start + node.offset + roll % (aim == 3 ? 1 : NODE_HEADER + 4);
+    if (aim == 6 && page.is_leaf)
+        return (size_t)(node.data - image->bytes) +
+               (kind == LEAF ? 0 : dice_below(dice, node.data_size));
+    return start + node.offset + dice_below(dice, node.end - node.offset);
+}
+
+/* --- answers --- */
+
+/* Returns 1 if damage was reported. */
+static unsigned outcome(int status, bool is_right, const char *what)
+{
+    if (status == DKV_ECORRUPT)
+        return 1;
+    if (!is_right)
+        fail_msg("%s: wrong answer to %s (status %d)", trial_name, what, status);
+    return 0;
+}
+
+static bool is_value(const struct content *content, unsigned key, struct dkv_slice value)
+{
+    return key_compare(value_at(key, content->written[key]), value) == 0;
+}
+
+/* The stride keeps a reader's memory of its last miss from answering for the next key. */
+static unsigned gets_check(struct fixture *f, const struct content *content)
+{
+    static char value[VALUE_MAX];
+    unsigned found = 0;
+
+    for (unsigned n = 0; n < KEYS; n++) {
+        unsigned i = n * 37 % KEYS;
+        size_t len;
+        int status = get_from(f->reader, keys[i], value, sizeof(value), &len);
+
+        found += outcome(status,
+                         content->written[i] == 0
+                             ? status == DKV_ENOENT
+                             : status == DKV_OK && len <= sizeof(value) &&
+                                   is_value(content, i, (struct dkv_slice){value, len}),
+                         keys[i]);
+    }
+    return found;
+}
+
+struct listing {
+    union {
+        struct dkv_scan scan;
+        struct dkv_snapshot_read snapshot;
+    };
+    const struct content *content;
+    unsigned next, end;
+    uint64_t count;
+};
+
+static unsigned next_present(struct listing *listing)
+{
+    while (listing->next < listing->end && listing->content->written[listing->next] == 0)
+        listing->next++;
+    return listing->next;
+}
+
+static int row_check(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct listing *listing = (struct listing *)read;
+    unsigned i = next_present(listing);
+
+    if (i == listing->end || key_compare(key, (struct dkv_slice){keys[i], strlen(keys[i])}) != 0 ||
+        !is_value(listing->content, i, value))
+        fail_msg("%s: wrong row in place of key %u", trial_name, i);
+    listing->next++;
+    listing->count++;
+    return 0;
+}
+
+/* Each prefix has ten keys; the second scan of it is a page of three, after its third key. */
+static unsigned scans_check(struct fixture *f, const struct content *content)
+{
+    unsigned found = 0;
+
+    for (unsigned i = 0; i < 2 * KEYS / 10; i++) {
+        unsigned first = i / 2 * 10;
+        struct listing listing = {
+            .scan = {.read = {.emit = row_check}, .prefix = {keys[first], 3}, .after = {"", 0}},
+            .content = content,
+            .next = first,
+            .end = first + 10};
+        int status;
+
+        if (i % 2 == 1) {
+            listing.scan.after = (struct dkv_slice){keys[first + 2], strlen(keys[first + 2])};
+            listing.scan.limit = 3;
+            listing.next += 3;
+        }
+        status = f->store->ops->scan(f->reader, &listing.scan);
+        found += outcome(status,
+                         status == DKV_OK && (next_present(&listing) == listing.end ||
+                                              (i % 2 == 1 && listing.count == 3)),
+                         "a scan");
+    }
+    return found;
+}
+
+static unsigned snapshot_check(struct fixture *f, const struct content *content)
+{
+    struct listing listing = {.snapshot = {.read = {.emit = row_check}, .bytes_max = 16 << 10},
+                              .content = content,
+                              .end = KEYS};
+    struct dkv_snapshot *snapshot;
+    int status = f->store->ops->snapshot_open(f->store, &snapshot);
+
+    if (status != DKV_OK)
+        return outcome(status, false, "a new snapshot");
+    do
+        status = f->store->ops->snapshot_read(snapshot, &listing.snapshot);
+    while (status == DKV_OK && !listing.snapshot.end);
+    f->store->ops->snapshot_close(snapshot);
+    return outcome(status, status == DKV_OK && next_present(&listing) == KEYS, "a snapshot");
+}
+
+static unsigned reads_check(struct fixture *f, const struct content *content)
+{
+    return gets_check(f, content) + scans_check(f, content) + snapshot_check(f, content);
+}
+
+/* The second commit reuses the pages that the free list names. */
+static unsigned store_check(struct fixture *f, struct content content, uint64_t seed)
+{
+    unsigned found = reads_check(f, &content);
+
+    for (unsigned i = 0; i < 2; i++) {
+        int status = commit_round(f, &content, seed + i);
+
+        found += outcome(status, status == DKV_OK, "a commit");
+    }
+    return found + reads_check(f, &content);
+}
+
+/* --- one flip --- */
+
+struct flip {
+    size_t offset;
+    uint8_t mask;
+    bool is_while_open;
+};
+
+static void flip_write(int fd, const struct image *image, struct flip flip)
+{
+    uint8_t byte = image->bytes[flip.offset] ^ flip.mask;
+
+    assert_int_equal(pwrite(fd, &byte, 1, (off_t)flip.offset), 1);
+}
+
+/* True if the damage was reported. */
+static bool trial(struct fixture *f, const struct image *image, struct flip flip)
+{
+    const struct content *content = &image->newest;
+    struct dkv_error err = {0};
+    int status, fd = file_open(f);
+    unsigned found;
+
+    (void)snprintf(trial_name, sizeof(trial_name), "page %zu, byte %zu ^ %#x, %s",
+                   flip.offset / image->map.page_size, flip.offset % image->map.page_size,
+                   (unsigned)flip.mask, flip.is_while_open ? "open" : "closed");
+    assert_int_equal(pwrite(fd, image->bytes, image->size, 0), image->size);
+    assert_int_equal(ftruncate(fd, (off_t)image->size), 0);
+    if (!flip.is_while_open)
+        flip_write(fd, image, flip);
+    status = store_try_open(f, &f->store, &err);
+    if (status == DKV_OK)
+        assert_int_equal(f->store->ops->reader_open(f->store, NULL, &f->reader, &err), DKV_OK);
+    if (flip.is_while_open)
+        flip_write(fd, image, flip);
+    (void)close(fd);
+    if (status != DKV_OK)
+        return outcome(status, false, err.text) != 0;
+    /* A wrong transaction number can select the older meta page, as after a crash. */
+    if (flip.offset < 2 * (size_t)image->map.page_size && applied_now(f) == image->previous.index)
+        content = &image->previous;
+    assert_int_equal(applied_now(f), content->index);
+    found = store_check(f, *content, flip.offset);
+    store_shut(f);
+    return found != 0;
+}
+
+static uint64_t setting(const char *name, uint64_t fallback)
+{
+    const char *text = getenv(name);
+
+    return text != NULL ? strtoull(text, NULL, 10) : fallback;
+}
+
+static struct image *image_new(struct fixture *f)
+{
+    struct image *image = calloc(1, sizeof(*image));
+
+    assert_non_null(image);
+    /* cmocka replaces the plugin's signal handlers before each test. */
+    assert_int_equal(sigaction(SIGBUS, &guard_action, NULL), 0);
+    assert_int_equal(sigaction(SIGSEGV, &guard_action, NULL), 0);
+    f->options.commit_interval_ms = 60000;
+    f->options.map_size = 16 << 20;
+    f->options.overlay_max = 1 << 20;
+    image_make(f, image);
+    assert_false(trial(f, image, (struct flip){0}));
+    return image;
+}
+
+static void image_free(struct image *image)
+{
+    free(image->bytes);
+    free(image);
+}
+
+static void test_no_flip_gives_a_wrong_answer(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+    uint64_t dice = setting("LMDB_FLIP_SEED", 1), flips = setting("LMDB_FLIPS", FLIPS);
+
+    for (enum kind kind = META; kind < KINDS; kind++) {
+        unsigned found = 0;
+
+        assert_true(image->counts[kind] > 0);
+        for (uint64_t i = 0; i < flips; i++) {
+            struct flip flip = {.offset = offset_pick(image, kind, &dice)};
+
+            flip.mask = (uint8_t)(1u << dice_roll(&dice) % 8);
+            flip.is_while_open = i % 2 == 1;
+            found += trial(f, image, flip);
+        }
+        print_message("%-9s %3zu pages, %llu flips: %u reported, the others harmless\n",
+                      kind_names[kind], image->counts[kind], (unsigned long long)flips, found);
+        assert_true(found > flips / 8);
+    }
+    image_free(image);
+}
+
+/* Each key in turn sorts far too high, then far too low, and the commits insert keys around it. */
+static void test_writes_do_not_hide_a_key_that_is_out_of_order(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+
+    for (size_t i = 0; i < image->counts[LEAF]; i++) {
+        struct page page;
+        struct node node;
+
+        assert_true(page_open(&image->map, image->pages[LEAF][i], true, &page));
+        for (uint32_t j = 0; j < page.count && page_node(&page, j, &node); j++) {
+            size_t digit = (size_t)((const uint8_t *)node.key.data - image->bytes) + 1;
+
+            assert_true(trial(f, image, (struct flip){digit, 0x02, false}));
+            assert_true(trial(f, image, (struct flip){digit, 0x10, false}));
+        }
+    }
+    image_free(image);
+}
+
+/* Whether `old` is a page of the same kind that starts with the same key, or value size. */
+static bool is_old_copy(const struct image *image, uint64_t old, uint64_t live)
+{
+    const uint8_t *a = image->bytes + old * image->map.page_size;
+    const uint8_t *b = image->bytes + live * image->map.page_size;
+    struct page pages[2];
+    struct node nodes[2];
+
+    if (old == live || load_u64(a) != old)
+        return false;
+    if (!page_open(&image->map, live, true, &pages[1]))
+        return memcmp(a + 8, b + 8, 8) == 0;
+    return page_open(&image->map, old, true, &pages[0]) && page_node(&pages[0], 0, &nodes[0]) &&
+           page_node(&pages[1], 0, &nodes[1]) && key_compare(nodes[0].key, nodes[1].key) == 0;
+}
+
+static unsigned redirect(struct fixture *f, const struct image *image, const uint8_t *pointer)
+{
+    uint64_t live = load_u32(pointer);
+    unsigned tried = 0;
+
+    for (uint64_t old = META_PAGES; old < image->map.pages && old < 256 && live < 256; old++) {
+        struct flip flip = {(size_t)(pointer - image->bytes), (uint8_t)(old ^ live), false};
+
+        if (!is_old_copy(image, old, live))
+            continue;
+        assert_true(trial(f, image, flip));
+        flip.is_while_open = true;
+        assert_true(trial(f, image, flip));
+        tried++;
+    }
+    return tried;
+}
+
+/* Old copies have valid checksums and keys in order.  Random flips seldom lead to one. */
+static void test_a_pointer_to_an_old_copy_is_reported(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+
+    for (enum kind kind = BRANCH; kind <= LEAF; kind++) {
+        unsigned tried = 0;
+
+        for (size_t i = 0; i < image->counts[kind]; i++) {
+            struct page page;
+            struct node node;
+
+            assert_true(page_open(&image->map, image->pages[kind][i], kind == LEAF, &page));
+            for (uint32_t j = 0; j < page.count && page_node(&page, j, &node); j++)
+                if (kind == BRANCH || node.flags == NODE_OVERFLOW)
+                    tried +=
+                        redirect(f, image, kind == LEAF ? node.data : page.bytes + node.offset);
+        }
+        assert_true(tried > 0);
+    }
+    image_free(image);
+}
+
+/* Splits, merges and reused pages must never look like damage. */
+static void test_an_intact_file_is_never_reported(void **state)
+{
+    struct fixture *f = *state;
+    struct content content = {0};
+
+    (void)snprintf(trial_name, sizeof(trial_name), "no flip");
+    for (unsigned round = 0; round < 300; round++) {
+        if (round % 25 == 0)
+            store_reopen(f);
+        assert_int_equal(commit_round(f, &content, round), DKV_OK);
+        assert_int_equal(reads_check(f, &content), 0);
+    }
+    assert_int_equal(f->errors_logged, 0);
+}
+
+/* Touching a page behind the end of the file raises SIGBUS, as a sector that cannot be read does. */
+static void test_every_thread_survives_unreadable_pages(void **state)
+{
+    struct fixture *f = *state;
+    struct image *image = image_new(f);
+    int fd = file_open(f);
+
+    for (size_t pages = 0; pages < image->map.pages; pages += 1 + pages / 2) {
+        struct dkv_restore *restore;
+        int status;
+
+        (void)snprintf(trial_name, sizeof(trial_name), "%zu pages left", pages);
+        assert_int_equal(pwrite(fd, image->bytes, image->size, 0), image->size);
+        store_reopen(f);
+        assert_int_equal(ftruncate(fd, (off_t)(pages * image->map.page_size)), 0);
+        if (pages % 2 == 0)
+            (void)store_check(f, image->newest, pages);
+        status = f->store->ops->restore_open(f->store, 100, &restore);
+        if (status == DKV_OK)
+            f->store->ops->restore_abort(restore);
+        (void)outcome(status, status == DKV_OK, "a restore");
+        assert_true(pages > image->map.pages / 4 || status == DKV_ECORRUPT);
+        store_shut(f);
+    }
+    (void)close(fd);
+    image_free(image);
+}
+
+#define T(test) cmocka_unit_test_setup_teardown(test, setup, fixture_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(test_an_intact_file_is_never_reported),
+        T(test_no_flip_gives_a_wrong_answer),
+        T(test_writes_do_not_hide_a_key_that_is_out_of_order),
+        T(test_a_pointer_to_an_old_copy_is_reported),
+        T(test_every_thread_survives_unreadable_pages),
+    };
+
+    guard_install();
+    (void)sigaction(SIGBUS, NULL, &guard_action);
+    keys_make();
+    return cmocka_run_group_tests_name("lmdb_flips", tests, NULL, NULL);
+}
