@@ -19,6 +19,8 @@
 #include "plugin/host.h"
 
 enum { RETRY_MS = 1000, TELL_US = 60 * 1000 * 1000, CLOSE_MS = 3000 };
+/* A server that has just come back may get its users and settings a moment later. */
+enum { MISCONFIGURED_US = 15 * 1000 * 1000 };
 
 struct opener {
     char *name;
@@ -27,6 +29,7 @@ struct opener {
     struct thread thread;
     int fd;
     uint64_t reported_us;
+    uint64_t misconfigured_us; /* since when attempts fail for the configuration; 0: they do not */
 
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t changed;
@@ -50,14 +53,25 @@ static void tell(struct opener *o, const struct dkv_error *err)
              LOG_STR("storage", o->name), LOG_STR("err", err->text), LOG_END);
 }
 
+static bool stays_misconfigured(struct opener *o, int status)
+{
+    uint64_t now_us = clock_now_us();
+
+    if (status != DKV_EINVAL && status != DKV_EPERM && status != DKV_ETOOBIG)
+        o->misconfigured_us = 0;
+    else if (o->misconfigured_us == 0)
+        o->misconfigured_us = now_us;
+    return o->misconfigured_us != 0 && now_us >= o->misconfigured_us + MISCONFIGURED_US;
+}
+
 /* True: it is tried again. */
 static bool note(struct opener *o, int status, const struct dkv_error *err)
 {
     uint64_t one = 1;
-    bool goes_on;
+    bool is_final = status == DKV_OK || stays_misconfigured(o, status), goes_on;
 
     pthread_mutex_lock(&o->lock);
-    goes_on = status != DKV_OK && !o->is_stopping && (status == DKV_EUNAVAIL || o->is_patient);
+    goes_on = !is_final && !o->is_stopping && (status == DKV_EUNAVAIL || o->is_patient);
     o->status = goes_on ? DKV_PENDING : status;
     o->err = *err;
     pthread_mutex_unlock(&o->lock);

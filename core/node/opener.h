@@ -13,8 +13,8 @@ struct opener_config {
     struct conf *conf; /* outlives the opener */
     const char *name;  /* of the instance */
     struct storage_config storage;
-    /* The node has run with this storage before: no error is final, because the storage can come back, and
-     * the node takes part in the cluster meanwhile. */
+    /* The node has run with this storage before: it can come back, and the node takes part in the
+     * cluster meanwhile.  Only an error of the configuration is final, once it has lasted. */
     bool is_patient;
     bool begins_late; /* it was open a moment ago, and of no use: after a pause */
 };

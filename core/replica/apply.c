@@ -83,6 +83,10 @@ static void looked(struct apply_job *job)
     struct replica *r = job->owner;
 
     r->is_looking = false;
+    if (job->err.status == DKV_EINVAL) {
+        replica__fail(r, EXIT_CODE_CONFIG, "the storage is misconfigured: %s", job->err.text);
+        return;
+    }
     note_room(r, job);
     if (!r->config.storage_is_away)
         replica_storage_trouble(r, job->err.text);
