@@ -24,6 +24,11 @@ static int check_size(uint64_t size, struct dkv_error *err)
     return DKV_EINVAL;
 }
 
+static int cache_check(const void *options, struct dkv_error *err)
+{
+    return check_size(((const struct cache_options *)options)->size, err);
+}
+
 static int fail(struct cache_store *s, struct dkv_error *err)
 {
     if (s != NULL)
@@ -191,6 +196,7 @@ static const struct dkv_storage_ops cache_ops = {
     .restore_abort = dkv_wrap_restore_abort,
     .full = dkv_wrap_full,
     .explain = dkv_wrap_explain,
+    .check = cache_check,
     .summary = cache_summary,
     .stats = cache_stats,
 };
