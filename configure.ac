@@ -31,7 +31,7 @@ DKV_PLUGIN([storage], [memory])
 DKV_PLUGIN([storage], [trie])
 DKV_PLUGIN([storage], [cache])
 DKV_PLUGIN([storage], [lmdb], [LMDB], [lmdb >= 0.9.17 lmdb < 0.9.90], [liblmdb-dev], [lmdb-devel])
-DKV_PLUGIN([storage], [redis], [HIREDIS], [hiredis >= 0.14], [libhiredis-dev], [hiredis-devel], [auto])
+DKV_PLUGIN([storage], [redis], [HIREDIS], [hiredis >= 0.14 libssl >= 3.0 libcrypto], [libhiredis-dev libssl-dev], [hiredis-devel openssl-devel], [auto])
 DKV_PLUGIN([transport], [tcp])
 DKV_PLUGIN([transport], [tls], [OPENSSL], [libssl >= 3.0 libcrypto], [libssl-dev], [openssl-devel])
 

@@ -2,6 +2,7 @@
 
 #include <event2/event.h>
 #include <hiredis/hiredis.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +46,7 @@ uint64_t now_ms(void)
 
 static uint64_t host_clock(void *ctx)
 {
-    (void)ctx;
-    return now_ms();
+    return now_ms() + ((struct fixture *)ctx)->clock_skew_ms;
 }
 
 static bool host_is_stopping(void *ctx)
@@ -56,7 +56,20 @@ static bool host_is_stopping(void *ctx)
 
 /* --- the server --- */
 
-static redisContext *connect_to(struct fixture *f)
+/* Somebody else could take it before the server does, but the system gives others first. */
+unsigned free_port(void)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t len = sizeof(at);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
+    (void)close(fd);
+    return ntohs(at.sin_port);
+}
+
+redisContext *server_connect(struct fixture *f)
 {
     redisContext *c = redisConnectUnix(f->socket);
 
@@ -69,9 +82,9 @@ static redisContext *connect_to(struct fixture *f)
 
 static bool answers(struct fixture *f)
 {
-    redisContext *c = connect_to(f);
+    redisContext *c = server_connect(f);
     redisReply *reply = c == NULL ? NULL : redisCommand(c, "PING");
-    bool is_up = reply != NULL && strncmp(reply->str, "LOADING", 7) != 0;
+    bool is_up = reply != NULL && (f->may_be_loading || strncmp(reply->str, "LOADING", 7) != 0);
 
     if (reply != NULL)
         freeReplyObject(reply);
@@ -134,7 +147,7 @@ void server_signal(struct fixture *f, int number)
 
 long long server_say(struct fixture *f, const char *fmt, ...)
 {
-    redisContext *c = connect_to(f);
+    redisContext *c = server_connect(f);
     redisReply *reply;
     long long number;
     va_list args;
@@ -144,7 +157,8 @@ long long server_say(struct fixture *f, const char *fmt, ...)
     reply = redisvCommand(c, fmt, args);
     va_end(args);
     assert_non_null(reply);
-    if (reply->type == REDIS_REPLY_ERROR)
+    if (reply->type == REDIS_REPLY_ERROR &&
+        !(f->may_be_loading && strncmp(reply->str, "LOADING", 7) == 0))
         fail_msg("%s: %s", fmt, reply->str);
     number = reply->integer;
     freeReplyObject(reply);
@@ -156,6 +170,7 @@ long long server_say(struct fixture *f, const char *fmt, ...)
 
 int fixture_run(int (*run)(void))
 {
+    (void)signal(SIGPIPE, SIG_IGN); /* as in the daemon */
     if (system("command -v redis-server >/dev/null") == 0)
         return run();
     puts("1..0 # SKIP missing: redis-server is not installed");

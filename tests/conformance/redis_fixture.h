@@ -27,6 +27,8 @@ struct fixture {
     unsigned warnings, errors; /* lines in the log */
     char line[512];            /* the last warning or error */
     atomic_bool is_stopping;
+    atomic_ullong clock_skew_ms; /* added to the clock that the store sees */
+    bool may_be_loading;         /* server_start() does not wait until the data is loaded */
     struct event_base *home;
     struct dkv_store *store;
     struct dkv_reader *reader;
@@ -43,6 +45,11 @@ void server_kill(struct fixture *f);
 void server_signal(struct fixture *f, int number);
 /* A command for the server, as hiredis formats it; its answer must not be an error. */
 long long server_say(struct fixture *f, const char *fmt, ...);
+
+/* Gives a connection of the test's own, or NULL; ended by redisFree(). */
+struct redisContext *server_connect(struct fixture *f);
+/* A TCP port of the loopback interface that nothing listens on. */
+unsigned free_port(void);
 
 uint64_t now_ms(void);
 

@@ -312,9 +312,9 @@ static void a_server_that_became_a_replica(void **state)
     server_say(f, "REPLICAOF 127.0.0.1 1");
     assert_int_equal(put(f, 4, "d", "4"), DKV_EUNAVAIL);
     assert_true(explains(f, "REPLICAOF NO ONE"));
-    assert_int_equal(get(f, "a", "1"), DKV_OK);
+    assert_int_equal(get(f, "a", NULL), DKV_EUNAVAIL);
     server_say(f, "REPLICAOF NO ONE");
-    assert_int_equal(put(f, 4, "d", "4"), DKV_OK);
+    WAIT_FOR(f, put(f, 4, "d", "4") == DKV_OK);
     assert_true(explains(f, NULL));
     /* It is noticed before anybody writes, and so is its end. */
     server_say(f, "REPLICAOF 127.0.0.1 1");
@@ -330,7 +330,7 @@ static void a_policy_that_became_dangerous(void **state)
     fill(f);
     server_say(f, "CONFIG SET maxmemory-policy allkeys-random");
     WAIT_FOR(f, f->warnings == 1);
-    assert_non_null(strstr(f->line, "noeviction, and set it in redis.conf"));
+    assert_non_null(strstr(f->line, "set maxmemory-policy to noeviction"));
     server_say(f, "CONFIG SET maxmemory 1000000");
     /* The server throws everything away before it takes the next batch. */
     WAIT_FOR(f, put(f, 4, "d", "4") != DKV_OK);

@@ -86,19 +86,6 @@ static void an_older_process_is_fenced(void **state)
     assert_int_equal(put(f, 9, "k", "x"), DKV_OK);
 }
 
-/* Somebody else could take it before the server does, but the system gives others first. */
-static unsigned free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t len = sizeof(at);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
-    (void)close(fd);
-    return ntohs(at.sin_port);
-}
-
 static void address_database_prefix_and_user(void **state)
 {
     struct fixture *f = *state;
@@ -129,11 +116,9 @@ static void address_database_prefix_and_user(void **state)
     f->options.database = 99;
     expect_refusal(f, DKV_EINVAL, "set \"database\"");
     f->options.server = "127.0.0.1:nowhere";
-    expect_refusal(f, DKV_EINVAL, "127.0.0.1:nowhere: ");
+    expect_refusal(f, DKV_EINVAL, "\"server\": the port");
     f->options.server = "[::1";
     expect_refusal(f, DKV_EINVAL, "HOST:PORT");
-    f->options.server = "redis://127.0.0.1:6379";
-    expect_refusal(f, DKV_EINVAL, "write HOST:PORT");
 }
 
 /* The name service, for this program: --wrap of the linker. */
@@ -146,8 +131,9 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
 int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                        struct addrinfo **found_out)
 {
-    return __real_getaddrinfo(strcmp(host, "redis.example") == 0 ? address_of_the_name : host, port,
-                              hints, found_out);
+    const char *address = strcmp(host, "redis.example") == 0 ? address_of_the_name : host;
+
+    return address == NULL ? EAI_NONAME : __real_getaddrinfo(address, port, hints, found_out);
 }
 
 static void a_server_that_gets_another_address(void **state)
@@ -159,8 +145,10 @@ static void a_server_that_gets_another_address(void **state)
     (void)snprintf(server, sizeof(server), "redis.example:%s", port);
     server_kill(f);
     server_start(f, "--port", port, "--bind", "127.0.0.1", NULL);
-    address_of_the_name = "127.0.0.1";
     f->options.server = server;
+    address_of_the_name = NULL;
+    expect_refusal(f, DKV_EUNAVAIL, "does not resolve");
+    address_of_the_name = "127.0.0.1";
     store_open(f);
     assert_int_equal(put(f, 1, "k", "v"), DKV_OK);
     assert_int_equal(server_say(f, "SAVE"), 0);
@@ -170,6 +158,67 @@ static void a_server_that_gets_another_address(void **state)
     server_start(f, "--port", port, "--bind", "127.0.0.2", NULL);
     WAIT_FOR(f, get(f, "k", "v") == DKV_OK);
     assert_int_equal(put(f, 2, "k", "w"), DKV_OK);
+}
+
+/* The old primary keeps its connections, and must not serve reads once it is behind. */
+static void a_planned_failover(void **state)
+{
+    struct fixture *f = *state, *next;
+    char port[16], server[32];
+    void *other;
+
+    (void)snprintf(port, sizeof(port), "%u", free_port());
+    (void)snprintf(server, sizeof(server), "redis.example:%s", port);
+    (void)fixture_setup(&other);
+    next = other;
+    server_kill(f);
+    server_kill(next);
+    server_start(f, "--port", port, "--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0", NULL);
+    server_start(next, "--port", port, "--bind", "127.0.0.2", "--replicaof", "127.0.0.1", port,
+                 NULL);
+    address_of_the_name = "127.0.0.1";
+    f->options.server = server;
+    store_open(f);
+    assert_int_equal(put(f, 1, "k", "v"), DKV_OK);
+    assert_int_equal(get(f, "k", "v"), DKV_OK);
+    next->may_be_loading = true;
+    WAIT_FOR(f, server_say(next, "HLEN " DATA) == 2);
+    server_say(next, "REPLICAOF NO ONE");
+    server_say(f, "REPLICAOF 127.0.0.1 1");
+    address_of_the_name = "127.0.0.2";
+    WAIT_FOR(f, put(f, 2, "k", "w") == DKV_OK);
+    WAIT_FOR(f, get(f, "k", "w") == DKV_OK);
+    assert_int_equal(f->errors, 0);
+    (void)fixture_teardown(&other);
+}
+
+/* Redis takes only 127.0.0.1 and ::1 for local, so clients of this program call from 127.0.0.2. */
+static atomic_bool calls_from_afar;
+int __real_connect(int fd, const struct sockaddr *to, socklen_t len);
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t len);
+
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t len)
+{
+    struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK + 1)}};
+
+    if (calls_from_afar && to->sa_family == AF_INET)
+        assert_int_equal(bind(fd, (struct sockaddr *)&from, sizeof(from)), 0);
+    return __real_connect(fd, to, len);
+}
+
+static void protected_mode(void **state)
+{
+    struct fixture *f = *state;
+    char port[16], server[32];
+
+    (void)snprintf(port, sizeof(port), "%u", free_port());
+    (void)snprintf(server, sizeof(server), "127.0.0.1:%s", port);
+    server_kill(f);
+    server_start(f, "--port", port, "--bind", "127.0.0.1", "--protected-mode", "yes", NULL);
+    f->options.server = server;
+    calls_from_afar = true;
+    expect_refusal(f, DKV_EPERM, "protected mode");
+    calls_from_afar = false;
 }
 
 static void servers_of_the_wrong_kind(void **state)
@@ -196,8 +245,7 @@ static void settings_that_lose_content(void **state)
     struct fixture *f = *state;
 
     server_say(f, "CONFIG SET maxmemory-policy allkeys-lru");
-    expect_refusal(f, DKV_EINVAL,
-                   "CONFIG SET maxmemory-policy noeviction, and set it in redis.conf");
+    expect_refusal(f, DKV_EINVAL, "set maxmemory-policy to noeviction");
     server_say(f, "CONFIG SET maxmemory-policy noeviction");
     server_say(f, "CONFIG SET proto-max-bulk-len 1048576");
     expect_refusal(f, DKV_EINVAL, "CONFIG SET proto-max-bulk-len");
@@ -207,7 +255,7 @@ static void settings_that_lose_content(void **state)
     expect_refusal(f, DKV_EINVAL, "or more, and set it in redis.conf");
     server_say(f, "CONFIG SET client-query-buffer-limit 1073741824");
     server_say(f, "REPLICAOF 127.0.0.1 1");
-    expect_refusal(f, DKV_EUNAVAIL, "REPLICAOF NO ONE to it, and remove replicaof from redis.conf");
+    expect_refusal(f, DKV_EUNAVAIL, "REPLICAOF NO ONE");
     server_say(f, "REPLICAOF NO ONE");
     store_open(f);
     assert_int_equal(f->store->value_max, VALUE_MAX);
@@ -268,8 +316,6 @@ static void servers_that_are_not_redis(void **state)
     expect_refusal(f, DKV_EINVAL, "not Redis");
     proxy_do(proxy, PROXY_REPLACE, "redis_version:7", "redis_version:5", 1);
     expect_refusal(f, DKV_EINVAL, "too old");
-    proxy_do(proxy, PROXY_SAY, "INFO", "-LOADING Redis is loading the dataset in memory\r\n", 1);
-    expect_refusal(f, DKV_EUNAVAIL, "loading");
     proxy_do(proxy, PROXY_PASS, NULL, NULL, 0);
     store_open(f);
     store_shut(f);
@@ -283,7 +329,7 @@ static void a_server_that_is_away_or_hangs(void **state)
 
     server_signal(f, SIGSTOP);
     before = now_ms();
-    expect_refusal(f, DKV_EUNAVAIL, "does not answer");
+    expect_refusal(f, DKV_EUNAVAIL, "no answer");
     assert_true(now_ms() - before < 20000);
     f->is_stopping = true;
     f->options.timeout_ms = 600000;
@@ -305,6 +351,8 @@ static int run(void)
         TEST(an_older_process_is_fenced),
         TEST(address_database_prefix_and_user),
         TEST(a_server_that_gets_another_address),
+        TEST(a_planned_failover),
+        TEST(protected_mode),
         TEST(servers_of_the_wrong_kind),
         TEST(settings_that_lose_content),
         TEST(little_memory_holds_no_large_values),

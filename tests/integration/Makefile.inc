@@ -18,7 +18,8 @@ if PLUGIN_STORAGE_CACHE
 dist_check_SCRIPTS += tests/integration/cache.sh
 endif
 if PLUGIN_STORAGE_REDIS
-dist_check_SCRIPTS += tests/integration/redis.sh tests/integration/redis_lists.sh
+dist_check_SCRIPTS += tests/integration/redis.sh tests/integration/redis_errors.sh \
+    tests/integration/redis_lists.sh
 endif
 
 if PLUGIN_TRANSPORT_TLS

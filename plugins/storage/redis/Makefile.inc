@@ -8,7 +8,12 @@ redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/script.h plugins/storage/redis/server.c plugins/storage/redis/server.h \
     plugins/storage/redis/session.c plugins/storage/redis/session.h plugins/storage/redis/snapshot.c \
     plugins/storage/redis/state.c plugins/storage/redis/watch.c plugins/storage/redis/wire.c \
-    plugins/storage/redis/wire.h
+    plugins/storage/redis/wire.h \
+    plugins/storage/redis/backlog.c plugins/storage/redis/backlog.h \
+    plugins/storage/redis/endpoint.c plugins/storage/redis/endpoint.h \
+    plugins/storage/redis/fault.c plugins/storage/redis/fault.h \
+    plugins/storage/redis/stream.c plugins/storage/redis/stream.h \
+    plugins/storage/redis/tls.c plugins/storage/redis/tls.h
 redis_libs = libstorageredis.a $(HIREDIS_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
 EXTRA_DIST += plugins/storage/redis/README.md
 
@@ -36,10 +41,16 @@ redis_test_libs = libredistest.a $(redis_libs) $(CMOCKA_LIBS)
 check_PROGRAMS += tests/conformance/test_redis_open
 tests_conformance_test_redis_open_CPPFLAGS = $(libredistest_a_CPPFLAGS)
 tests_conformance_test_redis_open_LDADD = $(redis_test_libs)
-tests_conformance_test_redis_open_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=getaddrinfo
+tests_conformance_test_redis_open_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=getaddrinfo,--wrap=connect
 check_PROGRAMS += tests/conformance/test_redis_faults
 tests_conformance_test_redis_faults_CPPFLAGS = $(libredistest_a_CPPFLAGS)
 tests_conformance_test_redis_faults_LDADD = $(redis_test_libs)
+check_PROGRAMS += tests/conformance/test_redis_errors
+tests_conformance_test_redis_errors_CPPFLAGS = $(libredistest_a_CPPFLAGS)
+tests_conformance_test_redis_errors_LDADD = $(redis_test_libs)
+check_PROGRAMS += tests/conformance/test_redis_url
+tests_conformance_test_redis_url_CPPFLAGS = $(libredistest_a_CPPFLAGS)
+tests_conformance_test_redis_url_LDADD = $(redis_test_libs)
 check_PROGRAMS += tests/conformance/test_redis_wire
 tests_conformance_test_redis_wire_CPPFLAGS = $(libredistest_a_CPPFLAGS)
 tests_conformance_test_redis_wire_LDADD = $(redis_test_libs)

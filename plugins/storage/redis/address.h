@@ -4,17 +4,18 @@
 
 #include <sys/socket.h>
 
-#include "dkv/types.h"
+#include "endpoint.h"
 
-enum { ADDRESSES_MAX = 4 };
+enum { ADDRESSES_MAX = 8 };
 
 struct address {
     struct sockaddr_storage at;
     socklen_t len;
 };
 
-/* Gives up to ADDRESSES_MAX of them.  Asks the name service, so it may block. */
-int address_find(const char *server, struct address addresses_out[], size_t *count_out,
+/* Gives up to ADDRESSES_MAX of them.  Asks the name service, so it may block.  Every failure is
+ * DKV_EUNAVAIL: the name of a container or a pod appears only when that runs. */
+int address_find(const struct location *location, struct address addresses_out[], size_t *count_out,
                  struct dkv_error *err);
 /* Begins to connect: a socket that does not block, or -1 with errno.  It is connected, or what came
  * of it is known, when it can be written. */

@@ -114,7 +114,7 @@ static int succeed(struct apply_call *call, bool is_repeated)
 /* Nothing was changed. */
 static int on_refusal(struct apply_call *call, const char *text)
 {
-    bool is_short = strstr(text, "OOM ") != NULL;
+    bool is_short = fault_of_reply(text).kind == FAULT_NO_MEMORY;
 
     if (script_is_unknown(text) && !call->is_unknown) {
         call->is_unknown = true;

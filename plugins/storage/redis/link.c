@@ -1,10 +1,11 @@
 #include "link.h"
 
-#include <errno.h>
 #include <event2/event.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "stream.h"
 
 enum {
     INPUT_BYTES = 64 << 10,
@@ -26,6 +27,7 @@ struct link {
     struct event_base *base;
     enum link_state state;
     bool is_connected; /* the socket is */
+    bool has_failed;   /* a write met an error of TLS */
     bool is_closing;
     unsigned depth;    /* calls of answer() that we are in */
     unsigned attempts; /* connections made; tells an old one from a new one */
@@ -33,7 +35,8 @@ struct link {
     uint64_t retry_ms; /* not before */
     uint64_t moved_ms; /* when the server last took or gave something */
     uint64_t jitter;
-    int fd;
+    unsigned generation; /* of the store, when the connection was made */
+    struct stream stream;
     redisReader *reader;
     redisReplyObjectFunctions replies;
     struct event *readable, *writable, *look;
@@ -91,7 +94,7 @@ static void disconnect(struct link *link)
     link->is_connected = false;
     event_free(link->readable);
     event_free(link->writable);
-    (void)close(link->fd);
+    stream_close(&link->stream);
     redisReaderFree(link->reader);
 }
 
@@ -103,7 +106,7 @@ static void link_free(struct link *link)
 }
 
 /* The connection is of no use any more.  With a reason: the server is not either. */
-static void drop(struct link *link, const char *why)
+static void drop(struct link *link, const struct fault *why)
 {
     disconnect(link);
     if (why != NULL) {
@@ -120,8 +123,11 @@ static void drop(struct link *link, const char *why)
 
 void link_distrust(struct link *link)
 {
+    static const struct fault why = {FAULT_TRANSIENT,
+                                     "what answers is not Redis, or the answer is damaged"};
+
     if (!link->is_closing)
-        drop(link, "what answers is not Redis, or the answer is damaged");
+        drop(link, &why);
 }
 
 static void look(evutil_socket_t fd, short what, void *arg)
@@ -131,7 +137,6 @@ static void look(evutil_socket_t fd, short what, void *arg)
     uint64_t now = store_now_ms(link->store), limit = link->store->options.timeout_ms;
     struct request *request, *next;
     uint64_t since;
-    char why[80];
 
     (void)fd;
     (void)what;
@@ -147,8 +152,9 @@ static void look(evutil_socket_t fd, short what, void *arg)
     }
     link->depth--;
     if (!link->is_closing && link->state != LINK_DOWN && now >= since + limit) {
-        (void)snprintf(why, sizeof(why), "no answer for %llu ms", (unsigned long long)limit);
-        drop(link, why);
+        struct fault why = stream_timeout(&link->stream, limit);
+
+        drop(link, &why);
     }
     if (link->is_closing && link->depth == 0)
         link_free(link);
@@ -199,27 +205,6 @@ static void deliver(struct link *link)
     }
 }
 
-static void on_readable(evutil_socket_t fd, short what, void *arg)
-{
-    struct link *link = arg;
-    ssize_t got = recv(fd, link->input, sizeof(link->input), 0);
-
-    (void)what;
-    if (got < 0 && (errno == EAGAIN || errno == EINTR))
-        return;
-    link->moved_ms = store_now_ms(link->store);
-    if (got > 0) {
-        (void)redisReaderFeed(link->reader, link->input, (size_t)got);
-        deliver(link);
-    } else if (link->state == LINK_GREETING && link->failures++ > 0) {
-        drop(link, got == 0 ? "it ends connections at once" : strerror(errno));
-    } else {
-        drop(link, NULL); /* whether the server is away the next connection finds out */
-    }
-    if (link->is_closing && link->depth == 0)
-        link_free(link);
-}
-
 static void forget_written(struct link *link)
 {
     struct wire *output = &link->output;
@@ -244,40 +229,75 @@ static void write_output(struct link *link)
 
     while (link->is_connected && link->written < output->len) {
         ssize_t put =
-            send(link->fd, output->data + link->written, output->len - link->written, MSG_NOSIGNAL);
+            stream_write(&link->stream, output->data + link->written, output->len - link->written);
 
-        if (put < 0 && errno == EINTR)
-            continue;
-        /* Other errors mean that the connection is gone.  There may be answers to read before
-         * that, so it is left to on_readable(). */
-        if (put < 0) {
-            if (errno == EAGAIN)
-                (void)event_add(link->writable, NULL);
-            return;
+        /* Failures are left to on_readable(): there may be replies to read first, and the caller
+         * of link_end() expects no answer yet. */
+        if (put == STREAM_WANTS_WRITE)
+            (void)event_add(link->writable, NULL);
+        if (put == STREAM_FAILED) {
+            link->has_failed = true;
+            event_active(link->readable, EV_READ, 0);
         }
+        if (put < 0)
+            return;
         link->written += (size_t)put;
         link->moved_ms = store_now_ms(link->store);
     }
     forget_written(link);
 }
 
+static void on_readable(evutil_socket_t fd, short what, void *arg)
+{
+    struct link *link = arg;
+    ssize_t got = link->has_failed ? STREAM_FAILED
+                                   : stream_read(&link->stream, link->input, sizeof(link->input));
+
+    (void)fd;
+    (void)what;
+    if (got > 0) {
+        link->moved_ms = store_now_ms(link->store);
+        (void)redisReaderFeed(link->reader, link->input, (size_t)got);
+        deliver(link);
+    } else if (got == STREAM_WANTS_WRITE) {
+        (void)event_add(link->writable, NULL);
+    } else if (got == STREAM_WANTS_READ) {
+        write_output(link); /* it may have waited for the TLS handshake */
+    } else if (link->state == LINK_GREETING && link->failures++ > 0) {
+        drop(link, &link->stream.fault);
+    } else {
+        drop(link, NULL); /* whether the server is away the next connection finds out */
+    }
+    if (link->is_closing && link->depth == 0)
+        link_free(link);
+}
+
 static void on_writable(evutil_socket_t fd, short what, void *arg)
 {
     struct link *link = arg;
-    socklen_t len = sizeof(int);
-    int error = 0;
 
+    (void)fd;
     (void)what;
-    if (!link->is_connected) {
-        (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len);
-        link->is_connected = error == 0;
-    }
-    if (error != 0)
-        drop(link, strerror(error));
-    else
+    if (!link->is_connected)
+        link->is_connected = stream_is_connected(&link->stream);
+    if (!link->is_connected)
+        drop(link, &link->stream.fault);
+    else if (!link->has_failed)
         write_output(link);
     if (link->is_closing && link->depth == 0)
         link_free(link);
+}
+
+/* Whether an error in the greeting makes the connection useless. */
+static bool ends_greeting(const struct fault *fault, unsigned replies_left)
+{
+    /* The last command reads the content, which store_refused() judges. */
+    if (replies_left == 0)
+        return fault->kind != FAULT_WRONG_TYPE;
+    /* The one before it is the write probe.  A primary that refuses writes still serves reads. */
+    if (replies_left == 1)
+        return fault->kind != FAULT_READ_ONLY && fault->kind != FAULT_NO_MEMORY;
+    return true;
 }
 
 static void on_greeting(struct request *request, const redisReply *reply)
@@ -287,11 +307,13 @@ static void on_greeting(struct request *request, const redisReply *reply)
 
     if (reply == NULL)
         return;
-    /* Of the last command, an error of this kind is about the content and not about the server. */
-    if (reply->type == REDIS_REPLY_ERROR &&
-        (request->replies > 0 || strncmp(reply->str, "WRONGTYPE", 9) != 0)) {
-        drop(link, reply->str);
-        return;
+    if (reply->type == REDIS_REPLY_ERROR) {
+        struct fault fault = fault_of_reply(reply->str);
+
+        if (ends_greeting(&fault, request->replies)) {
+            drop(link, &fault);
+            return;
+        }
     }
     if (request->replies > 0)
         return;
@@ -305,29 +327,21 @@ static void on_greeting(struct request *request, const redisReply *reply)
         (void)store_judge(store, link->greeted, reply_text(reply));
 }
 
-/* Who we are and which database; then the state of the content, which is refused while the server
- * still loads its data. */
+/* Authenticates, selects the database, makes sure that the server is no replica, and asks for the
+ * state of the content. */
 static void greet(struct link *link)
 {
-    const struct redis_options *o = &link->store->options;
-    unsigned replies = 1;
-    char number[24];
+    static const struct fault no_memory = {FAULT_TRANSIENT, "no memory for a connection"};
+    unsigned replies = 2;
 
     link->greeted = store_moment(link->store);
     link->mark = 0;
-    if (o->password != NULL && o->user != NULL)
-        wire_command(&link->output, "AUTH", o->user, o->password, NULL);
-    else if (o->password != NULL)
-        wire_command(&link->output, "AUTH", o->password, NULL);
-    replies += o->password != NULL;
-    if (o->database != 0) {
-        (void)snprintf(number, sizeof(number), "%lld", (long long)o->database);
-        wire_command(&link->output, "SELECT", number, NULL);
-        replies++;
-    }
+    replies += store_write_auth(link->store, &link->output);
+    replies += store_write_select(link->store, &link->output);
+    store_write_probe(link->store, &link->output);
     wire_command(&link->output, "HGET", link->store->keys[KEY_DATA], "", NULL);
     if (link->output.is_short) {
-        drop(link, "no memory");
+        drop(link, &no_memory);
         return;
     }
     link->greeting.answer = on_greeting;
@@ -336,14 +350,17 @@ static void greet(struct link *link)
 
 static void reconnect(struct link *link)
 {
-    struct address address = store_address(link->store);
-    int fd = address_connect(&address);
+    struct address address;
+    int fd;
 
-    if (fd < 0) {
-        drop(link, strerror(errno));
+    link->generation = link->store->generation;
+    address = store_address(link->store);
+    if (!stream_open(&link->stream, &address, link->store->tls)) {
+        drop(link, &link->stream.fault);
         return;
     }
-    link->fd = fd;
+    fd = link->stream.fd;
+    link->has_failed = false;
     link->reader = reply_reader_new(&link->replies);
     link->readable = event_new(link->base, fd, EV_READ | EV_PERSIST, on_readable, link);
     link->writable = event_new(link->base, fd, EV_WRITE, on_writable, link);
@@ -394,6 +411,12 @@ struct wire *link_begin(struct link *link)
 
     if (link->is_closing)
         return NULL;
+    /* After a failover, a connection to the old primary takes no new requests. */
+    if (link->state != LINK_DOWN && link->generation != link->store->generation) {
+        if (link->waiting.first != NULL)
+            return NULL;
+        disconnect(link);
+    }
     if (link->state == LINK_DOWN && (!is_away || store_now_ms(link->store) >= link->retry_ms))
         reconnect(link);
     /* A request that comes while the server is away gets an error at once. */

@@ -11,7 +11,7 @@ struct lookup {
     atomic_bool is_over;
     size_t count;
     struct address found[ADDRESSES_MAX];
-    char server[];
+    struct location location;
 };
 
 void lookup_end(struct lookup *lookup)
@@ -26,7 +26,7 @@ static void *run(void *arg)
     struct dkv_error err = {0};
     size_t count = 0;
 
-    if (address_find(lookup->server, lookup->found, &count, &err) == DKV_OK)
+    if (address_find(&lookup->location, lookup->found, &count, &err) == DKV_OK)
         lookup->count = count;
     atomic_store(&lookup->is_over, true);
     lookup_end(lookup);
@@ -35,15 +35,15 @@ static void *run(void *arg)
 
 /* Nothing ends a call of the name service.  So that nobody has to wait for it, the thread has nothing but the
  * lookup, and is left alone. */
-struct lookup *lookup_begin(const char *server)
+struct lookup *lookup_begin(const struct location *location)
 {
-    struct lookup *lookup = calloc(1, sizeof(*lookup) + strlen(server) + 1);
+    struct lookup *lookup = calloc(1, sizeof(*lookup));
     sigset_t all, before;
     pthread_t thread;
 
     if (lookup == NULL)
         return NULL;
-    memcpy(lookup->server, server, strlen(server) + 1);
+    lookup->location = *location;
     lookup->users = 2;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -62,17 +62,29 @@ bool lookup_is_over(const struct lookup *lookup)
     return atomic_load(&lookup->is_over);
 }
 
-void lookup_follow(const struct lookup *lookup, struct address *address)
+static int compare(const struct address *a, const struct address *b)
 {
-    const struct address *best = lookup->count == 0 ? address : &lookup->found[0];
+    return a->len != b->len ? (a->len > b->len) - (a->len < b->len)
+                            : memcmp(&a->at, &b->at, a->len);
+}
 
-    for (size_t i = lookup->count; i-- > 0;) {
+/* The order is that of the bytes, because name servers shuffle their answers. */
+bool lookup_follow(const struct lookup *lookup, struct address *address)
+{
+    const struct address *lowest = NULL, *next = NULL;
+
+    for (size_t i = 0; i < lookup->count; i++) {
         const struct address *found = &lookup->found[i];
 
-        if (found->len == address->len && memcmp(&found->at, &address->at, found->len) == 0)
-            return;
-        if (found->at.ss_family == address->at.ss_family)
-            best = found;
+        if (lowest == NULL || compare(found, lowest) < 0)
+            lowest = found;
+        if (compare(found, address) > 0 && (next == NULL || compare(found, next) < 0))
+            next = found;
     }
-    *address = *best;
+    if (next == NULL)
+        next = lowest;
+    if (next == NULL || compare(next, address) == 0)
+        return false;
+    *address = *next;
+    return true;
 }

@@ -10,11 +10,11 @@
 struct lookup;
 
 /* NULL: no memory. */
-struct lookup *lookup_begin(const char *server);
+struct lookup *lookup_begin(const struct location *location);
 bool lookup_is_over(const struct lookup *lookup);
-/* Where to connect now, if `address` is not one that the name has.  Of several it is one of the same family,
- * because the others may not work here. */
-void lookup_follow(const struct lookup *lookup, struct address *address);
+/* Replaces an address that does not work by the next one of the name, so that all get a turn.
+ * False: the name has no other. */
+bool lookup_follow(const struct lookup *lookup, struct address *address);
 /* At any time; NULL does nothing. */
 void lookup_end(struct lookup *lookup);
 

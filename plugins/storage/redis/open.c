@@ -9,6 +9,7 @@
 #include "link.h"
 #include "server.h"
 #include "session.h"
+#include "tls.h"
 
 /* Between two processes; a process counts its restores in between. */
 enum { EPOCH_STEP = 1 << 16, TAKE_TRIES = 5 };
@@ -22,6 +23,9 @@ static void store_free(struct redis_store *store)
 {
     for (int i = 0; i < KEY_COUNT; i++)
         free(store->keys[i]);
+    free(store->probe_key);
+    tls_close(store->tls);
+    endpoint_free(&store->endpoint);
     if (store->apply != NULL)
         free(store->apply->runs);
     free(store->apply);
@@ -52,7 +56,8 @@ static bool name_keys(struct redis_store *store, const char *cluster, const char
         store->keys[i] = join(prefix == NULL ? fallback : prefix, names[i]);
         is_whole = is_whole && store->keys[i] != NULL;
     }
-    return is_whole;
+    store->probe_key = join(prefix == NULL ? fallback : prefix, "dkv-probe");
+    return is_whole && store->probe_key != NULL;
 }
 
 static struct redis_store *store_new(const struct dkv_store_args *args)
@@ -78,77 +83,13 @@ static struct redis_store *store_new(const struct dkv_store_args *args)
     return store;
 }
 
-/* --- the server --- */
-
-/* A name may have several addresses; the first that answers is kept. */
-static int connect_any(struct redis_store *store, struct session *session, struct dkv_error *err)
-{
-    struct address addresses[ADDRESSES_MAX];
-    size_t count;
-    int status = address_find(store->options.server, addresses, &count, err);
-
-    for (size_t i = 0; status == DKV_OK && i < count; i++) {
-        store->address = addresses[i];
-        if (session_open(session, &store->options, &store->address, store->host) == DKV_OK)
-            return DKV_OK;
-        if (session->status != DKV_EUNAVAIL || i + 1 == count)
-            status = session->status;
-    }
-    if (err->text[0] != '\0')
-        return status;
-    return redis_error(err, status, "%s%.200s",
-                       status == DKV_EPERM ? "Redis refuses \"user\" or \"password\": " : "",
-                       session->why);
-}
-
-/* After the mode of the server is known: a cluster refuses SELECT for a reason of its own. */
-static int select_database(const struct redis_store *store, struct session *session,
-                           struct dkv_error *err)
-{
-    char number[24];
-    redisReply *reply;
-    int status = DKV_OK;
-
-    (void)snprintf(number, sizeof(number), "%lld", (long long)store->options.database);
-    reply = session_command(session, "SELECT", number);
-    if (reply == NULL)
-        return redis_error(err, session->status, "%s", session->why);
-    if (reply->type == REDIS_REPLY_ERROR)
-        status = redis_error(err, DKV_EINVAL,
-                             "Redis has no database %s (%.100s): set \"database\" to one below its "
-                             "setting \"databases\"",
-                             number, reply->str);
-    freeReplyObject(reply);
-    return status;
-}
-
-static int load_scripts(struct redis_store *store, struct session *session, struct dkv_error *err)
-{
-    for (int i = 0; i < SCRIPT_COUNT; i++) {
-        redisReply *reply = session_command(session, "SCRIPT", "LOAD", script_texts[i]);
-        bool is_loaded = reply != NULL && reply->type == REDIS_REPLY_STRING && reply->len == 40;
-
-        if (is_loaded)
-            memcpy(store->scripts.sha[i], reply->str, 41);
-        else if (reply == NULL)
-            (void)redis_error(err, session->status, "%s", session->why);
-        else
-            (void)redis_error(err, DKV_EPERM, "Redis does not take scripts: %.150s",
-                              reply->type == REDIS_REPLY_ERROR ? reply->str : "no SHA-1");
-        freeReplyObject(reply);
-        if (!is_loaded)
-            return err->status;
-    }
-    return DKV_OK;
-}
-
 /* --- the content --- */
 
 static int somebody_else(const char *key, struct dkv_error *err)
 {
     return redis_error(err, DKV_EINVAL,
                        "the key %.100s belongs to somebody else: set another \"prefix\" or "
-                       "\"database\", or remove the key",
+                       "\"database\"",
                        key);
 }
 
@@ -161,15 +102,15 @@ static int look_at_content(struct redis_store *store, struct session *session, s
     int status = DKV_OK;
 
     if (reply == NULL)
-        return redis_error(err, session->status, "%s", session->why);
+        return session_report(session, err);
     found->len = 0;
     if (reply->type == REDIS_REPLY_STRING && reply->len <= sizeof(found->text)) {
         kind = meta_read(reply_text(reply), store->owner, moment_out);
         memcpy(found->text, reply->str, reply->len);
         found->len = reply->len;
     }
-    if (reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "WRONGTYPE", 9) != 0)
-        status = redis_error(err, DKV_EPERM, "Redis answers: %.200s", reply->str);
+    if (session_failed(session, reply) && session->fault.kind != FAULT_WRONG_TYPE)
+        status = session_report(session, err);
     else if (reply->type != REDIS_REPLY_NIL && kind == META_FOREIGN)
         status = somebody_else(store->keys[KEY_DATA], err);
     else if (kind == META_NEWER)
@@ -193,10 +134,10 @@ static int expect_nothing(struct redis_store *store, struct session *session, st
     for (int i = 0; i < KEY_COUNT && status == DKV_OK; i++) {
         redisReply *reply = session_command(session, "TYPE", store->keys[i]);
 
-        if (reply == NULL)
-            return redis_error(err, session->status, "%s", session->why);
-        if (reply->type != REDIS_REPLY_STATUS ||
-            (strcmp(reply->str, "none") != 0 && strcmp(reply->str, types[i]) != 0))
+        if (session_failed(session, reply))
+            status = session_report(session, err);
+        else if (reply->type != REDIS_REPLY_STATUS ||
+                 (strcmp(reply->str, "none") != 0 && strcmp(reply->str, types[i]) != 0))
             status = somebody_else(store->keys[i], err);
         freeReplyObject(reply);
     }
@@ -234,14 +175,10 @@ static int take_content(struct redis_store *store, struct session *session,
     wire_add(&session->output, anew.text, anew.len);
     wire_add_text(&session->output, is_anew ? "1" : "0");
     reply = session_ask(session);
-    if (reply == NULL)
-        return redis_error(err, session->status, "%s", session->why);
-    if (reply->type != REDIS_REPLY_INTEGER)
-        status = redis_error(
-            err,
-            reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "NOPERM") != NULL ? DKV_EPERM
-                                                                                     : DKV_EUNAVAIL,
-            "Redis refuses: %.200s", reply->type == REDIS_REPLY_ERROR ? reply->str : "no number");
+    if (session_failed(session, reply))
+        status = session_report(session, err);
+    else if (reply->type != REDIS_REPLY_INTEGER)
+        status = redis_error(err, DKV_EUNAVAIL, "a script got an unexpected reply");
     else if (reply->integer == SCRIPT_CHANGED)
         status = DKV_PENDING; /* look again */
     else
@@ -275,27 +212,88 @@ static int find_content(struct redis_store *store, struct session *session, bool
                              "another process of this node works on the content: stop it");
 }
 
-static int open_store(struct redis_store *store, const struct dkv_store_args *args,
-                      struct dkv_error *err)
+/* --- opening --- */
+
+static int open_at(struct redis_store *store, struct session *session, bool is_anew,
+                   struct dkv_error *err)
 {
-    struct session session;
-    uint64_t memory = 0;
-    int status = connect_any(store, &session, err);
+    int status = session_open(session, store, &store->address);
+
+    if (status != DKV_OK)
+        return session_report(session, err);
+    /* The mode comes before SELECT, which a Sentinel would refuse with a misleading text. */
+    status = server_check(store, session, err);
+    if (status == DKV_OK && session_select(session) != DKV_OK)
+        status = session_report(session, err);
+    if (status == DKV_OK)
+        status = server_check_commands(store, session, err);
+    if (status == DKV_OK)
+        status = find_content(store, session, is_anew, err);
+    session_close(session);
+    return status;
+}
+
+/* A name may have several addresses; the first that leads to a working primary is kept. */
+static int open_any(struct redis_store *store, bool is_anew, struct dkv_error *err)
+{
+    struct address addresses[ADDRESSES_MAX];
+    size_t count;
+    int status = address_find(&store->endpoint.location, addresses, &count, err);
 
     if (status != DKV_OK)
         return status;
-    status = server_check(&session, &memory, err);
+    status = DKV_EUNAVAIL;
+    for (size_t i = 0; i < count && status == DKV_EUNAVAIL; i++) {
+        struct dkv_error found = {0};
+        struct session session;
+
+        store->address = addresses[i];
+        status = open_at(store, &session, is_anew, &found);
+        /* What a server has answered says more than an address that refuses connections. */
+        if (i == 0 || status != DKV_EUNAVAIL || session.stream.has_received)
+            *err = found;
+    }
+    return status;
+}
+
+static void warn_about_settings(const struct redis_store *store)
+{
+    if (!store->has_info)
+        store->host->log(store->host->ctx, DKV_LOG_WARNING,
+                         "Redis denies INFO, so its memory cannot be watched: make sure that "
+                         "maxmemory-policy is noeviction or volatile-*, or allow +info");
+    if (store->endpoint.user != NULL && store->endpoint.password == NULL)
+        store->host->log(store->host->ctx, DKV_LOG_WARNING,
+                         "\"user\" has no effect without \"password\": the default user is used");
+}
+
+static int open_store(struct redis_store *store, const struct dkv_store_args *args,
+                      struct dkv_error *err)
+{
+    struct dkv_error why = {0};
+    int status = open_any(store, (args->flags & DKV_OPEN_ANEW) != 0, &why);
+    uint64_t memory = store->stats.limit_bytes;
+
+    if (status != DKV_OK)
+        return redis_error(err, status, "%.80s: %s", store->endpoint.label, why.text);
     if (memory != 0 && memory / VALUE_COPIES < VALUE_MAX)
         store->base.value_max = memory / VALUE_COPIES;
+    warn_about_settings(store);
+    return watch_start(store, args->home) == DKV_OK
+               ? DKV_OK
+               : redis_error(err, DKV_ENOMEM, "no memory for a connection");
+}
+
+int redis_check(const void *options, struct dkv_error *err)
+{
+    struct endpoint endpoint;
+    struct tls *tls = NULL;
+    int status = endpoint_parse(options, &endpoint, err);
+
     if (status == DKV_OK)
-        status = select_database(store, &session, err);
-    if (status == DKV_OK)
-        status = load_scripts(store, &session, err);
-    if (status == DKV_OK)
-        status = find_content(store, &session, (args->flags & DKV_OPEN_ANEW) != 0, err);
-    session_close(&session);
-    if (status == DKV_OK && watch_start(store, args->home) != DKV_OK)
-        status = redis_error(err, DKV_ENOMEM, "no memory for a connection");
+        status = tls_open(options, &endpoint, &tls, err);
+    tls_close(tls);
+    endpoint_free(&endpoint);
     return status;
 }
 
@@ -303,20 +301,20 @@ int redis_open(const struct dkv_store_args *args, struct dkv_store **store_out,
                struct dkv_error *err)
 {
     struct redis_store *store = store_new(args);
-    char why[sizeof(err->text)];
     int status;
 
     if (store == NULL)
         return redis_error(err, DKV_ENOMEM, "no memory for a store");
-    status = open_store(store, args, err);
-    if (status == DKV_OK) {
+    status = endpoint_parse(&store->options, &store->endpoint, err);
+    if (status == DKV_OK)
+        status = tls_open(&store->options, &store->endpoint, &store->tls, err);
+    if (status == DKV_OK)
+        status = open_store(store, args, err);
+    if (status == DKV_OK)
         *store_out = &store->base;
-        return DKV_OK;
-    }
-    store_free(store);
-    memcpy(why, err->text, sizeof(why));
-    return redis_error(err, status, "%s: %s", ((const struct redis_options *)args->options)->server,
-                       why);
+    else
+        store_free(store);
+    return status;
 }
 
 void redis_close(struct dkv_store *base)

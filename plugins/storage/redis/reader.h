@@ -1,16 +1,17 @@
-/* A reader: a connection on the loop of its thread, and what waits for the end of this turn. */
+/* A reader: a connection on the loop of its thread, and the reads that wait for it. */
 #ifndef REDIS_READER_H
 #define REDIS_READER_H
 
+#include "backlog.h"
 #include "link.h"
 
 struct redis_reader {
     struct dkv_reader base;
     struct link *link;
-    struct event *collect;
-    struct dkv_get *first, *last; /* asked for in this turn of the loop */
-    struct group *active;         /* whose answers are being handed out; reader.c */
-    bool expects_misses;          /* the last group had some */
+    struct backlog gets, scans;
+    struct group *active; /* whose answers are being handed out; reader.c */
+    unsigned group_max;   /* keys in the next request; reader.c */
+    bool expects_large;   /* the last value filled a reply by itself; reader.c */
 };
 
 static inline struct redis_reader *reader_of(struct dkv_reader *base)
@@ -23,5 +24,8 @@ static inline int unanswered(const struct request *request)
 {
     return link_is_closing(request->link) ? DKV_ECANCELED : DKV_EUNAVAIL;
 }
+
+/* Starts the first scan in the backlog of this reader. */
+void scan_send_next(void *reader);
 
 #endif

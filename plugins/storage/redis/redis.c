@@ -17,12 +17,20 @@ static void redis_stats(struct dkv_store *base,
     each(ctx, "server_limit_bytes", s->limit_bytes);
 }
 
+/* The limit for values is lower on a server with a small maxmemory, which only open() finds out. */
+static void redis_limits(const void *options, uint32_t *key_max_out, uint64_t *value_max_out)
+{
+    (void)options;
+    *key_max_out = KEY_BYTES_MAX;
+    *value_max_out = VALUE_MAX;
+}
+
 static const struct dkv_option option_table[] = {
     {.name = "server",
      .type = DKV_OPTION_STRING,
      .offset = offsetof(struct redis_options, server),
      .fallback = "127.0.0.1:6379",
-     .help = "HOST:PORT, or the path of a Unix socket"},
+     .help = "HOST:PORT, the path of a Unix socket, or a redis:// or rediss:// URL"},
     {.name = "user",
      .type = DKV_OPTION_STRING,
      .offset = offsetof(struct redis_options, user),
@@ -49,6 +57,18 @@ static const struct dkv_option option_table[] = {
      .min = 100,
      .max = 600000,
      .help = "a server that is silent for so long is taken to be away"},
+    {.name = "tls_ca",
+     .type = DKV_OPTION_STRING,
+     .offset = offsetof(struct redis_options, tls_ca),
+     .help = "rediss://: PEM file of the CAs to trust, in place of the system's"},
+    {.name = "tls_cert",
+     .type = DKV_OPTION_STRING,
+     .offset = offsetof(struct redis_options, tls_cert),
+     .help = "rediss://: PEM file of a client certificate and its chain"},
+    {.name = "tls_key",
+     .type = DKV_OPTION_STRING,
+     .offset = offsetof(struct redis_options, tls_key),
+     .help = "rediss://: PEM file of the key of tls_cert"},
     {.name = NULL},
 };
 
@@ -73,6 +93,8 @@ static const struct dkv_storage_ops operations = {
     .full = redis_full,
     .explain = redis_explain,
     .stats = redis_stats,
+    .check = redis_check,
+    .limits = redis_limits,
 };
 
 DKV_PLUGIN_DECLARE(.name = "redis", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

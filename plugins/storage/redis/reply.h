@@ -46,7 +46,7 @@ static inline struct dkv_slice reply_text(const redisReply *reply)
                                              : (struct dkv_slice){"", 0};
 }
 
-/* What SCRIPT_PAGE answers when there is no content. */
+/* What SCRIPT_GET and SCRIPT_PAGE answer when there is no content. */
 static inline bool reply_is_gone(const redisReply *reply)
 {
     return reply->type == REDIS_REPLY_ARRAY && reply->elements == 1 &&

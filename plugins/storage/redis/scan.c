@@ -9,10 +9,16 @@
 
 #include "reader.h"
 
-enum { PAGE_KEYS = 200000, FIRST_PAGE_BYTES = 2 << 20, PAGE_BYTES = 32 << 20 };
+enum {
+    PAGE_KEYS = 200000,
+    FIRST_PAGE_BYTES = 2 << 20,
+    PAGE_BYTES = 32 << 20,
+    PAGE_MEMORY_SHARE = 64
+};
 
 struct scan_call {
     struct request request; /* first */
+    struct redis_reader *reader;
     struct redis_store *store;
     struct dkv_scan *scan; /* NULL: answered */
     struct moment asked;
@@ -73,6 +79,16 @@ static bool set_bounds(struct scan_call *call)
     return true;
 }
 
+/* A reply counts towards maxmemory until it is read. */
+static uint64_t page_bytes(const struct scan_call *call)
+{
+    uint64_t share = call->store->stats.limit_bytes / PAGE_MEMORY_SHARE;
+
+    if (call->emitted == 0 || (share != 0 && share < FIRST_PAGE_BYTES))
+        return FIRST_PAGE_BYTES;
+    return share != 0 && share < PAGE_BYTES ? share : PAGE_BYTES;
+}
+
 static int send_scan(struct scan_call *call, struct link *link)
 {
     struct wire *wire = link_begin(link);
@@ -86,7 +102,7 @@ static int send_scan(struct scan_call *call, struct link *link)
     wire_add(wire, call->from, call->from_len);
     wire_add(wire, call->to, call->to_len);
     wire_add_number(wire, left < PAGE_KEYS ? left : PAGE_KEYS);
-    wire_add_number(wire, call->emitted == 0 ? FIRST_PAGE_BYTES : PAGE_BYTES);
+    wire_add_number(wire, page_bytes(call));
     wire_add(wire, "", 0);
     return link_end(link, &call->request, 1) ? DKV_PENDING : DKV_EUNAVAIL;
 }
@@ -158,6 +174,7 @@ static void on_answer(struct request *request, const redisReply *reply)
         status = reply == NULL ? unanswered(request) : judge(call, reply);
     if (status == DKV_PENDING)
         return;
+    backlog_release(&call->reader->scans);
     scan_free(call);
     if (scan != NULL)
         scan->read.op.done(&scan->read.op, status);
@@ -174,24 +191,43 @@ static void on_look(struct request *request, uint64_t now_ms)
     scan->read.op.done(&scan->read.op, DKV_EUNAVAIL);
 }
 
-int redis_scan(struct dkv_reader *base, struct dkv_scan *scan)
+static int begin_scan(struct redis_reader *reader, struct dkv_scan *scan)
 {
-    struct redis_store *store = store_of(base->store);
-    struct scan_call *call;
-    int status = store->failure;
+    struct scan_call *call = calloc(1, sizeof(*call));
+    int status;
 
-    if (status != DKV_OK)
-        return status;
-    call = calloc(1, sizeof(*call));
     if (call == NULL)
         return DKV_ENOMEM;
     call->request.answer = on_answer;
     call->request.look = on_look;
-    call->store = store;
+    call->reader = reader;
+    call->store = store_of(reader->base.store);
     call->scan = scan;
-    store->stats.reads++;
-    status = set_bounds(call) ? send_scan(call, reader_of(base)->link) : DKV_ENOMEM;
+    status = set_bounds(call) ? send_scan(call, reader->link) : DKV_ENOMEM;
     if (status != DKV_PENDING)
         scan_free(call);
     return status;
+}
+
+void scan_send_next(void *reader)
+{
+    struct backlog *scans = &reader_of(reader)->scans;
+    struct dkv_op *op = backlog_take(scans);
+    int status = begin_scan(reader, (struct dkv_scan *)op);
+
+    if (status == DKV_PENDING)
+        return;
+    backlog_release(scans);
+    op->done(op, status);
+}
+
+int redis_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    struct redis_store *store = store_of(base->store);
+
+    if (store->failure != DKV_OK)
+        return store->failure;
+    store->stats.reads++;
+    backlog_append(&reader_of(base)->scans, &scan->read.op);
+    return DKV_PENDING;
 }

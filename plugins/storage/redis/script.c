@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "fault.h"
+
 /* KEYS: data, order, and while there is a snapshot old, old_order.
  * ARGV: meta before, meta after, runs, meta of the snapshot or "", whether memory is short, then the
  * runs: "P" has pairs of key and value, "D" has keys.
@@ -17,6 +19,13 @@
     "if now == ARGV[2] then return 1 end\n"                                                        \
     "if now ~= ARGV[1] then return now or '' end\n"                                                \
     "if call('HLEN', data) ~= call('ZCARD', order) + 1 then return 2 end\n"                        \
+    "if redis.acl_check_cmd then\n"                                                                \
+    "  for _, name in ipairs({'HSET', 'HDEL', 'ZADD', 'ZREM'}) do\n"                               \
+    "    if not redis.acl_check_cmd(name, data, '0', '') then\n"                                   \
+    "      return redis.error_reply('NOPERM no permission to run ' .. name)\n"                     \
+    "    end\n"                                                                                    \
+    "  end\n"                                                                                      \
+    "end\n"                                                                                        \
     "local function each(run)\n"                                                                   \
     "  local at = 6\n"                                                                             \
     "  for kind, count in string.gmatch(ARGV[3], '(%a)(%d+)') do\n"                                \
@@ -68,6 +77,21 @@
     "call('HSET', data, '', ARGV[2])\n"                                                            \
     "return 0\n"
 
+/* KEYS: data, order.  ARGV: most bytes, then keys.
+ * Answers with the meta field and the values of the first keys, at least of one. */
+#define GET_LUA                                                                                    \
+    "local call, data, room = redis.call, KEYS[1], tonumber(ARGV[1])\n"                            \
+    "local reply, has_miss = {call('HGET', data, '')}, false\n"                                    \
+    "if not reply[1] then return {''} end\n"                                                       \
+    "for i = 2, #ARGV do\n"                                                                        \
+    "  local value = call('HGET', data, ARGV[i])\n"                                                \
+    "  reply[i] = value\n"                                                                         \
+    "  if value then room = room - #value else has_miss = true end\n"                              \
+    "  if room <= 0 then break end\n"                                                              \
+    "end\n"                                                                                        \
+    "if has_miss and call('HLEN', data) ~= call('ZCARD', KEYS[2]) + 1 then return 2 end\n"         \
+    "return reply\n"
+
 /* KEYS: data, order, and for a snapshot old, old_order.
  * ARGV: from, to (as ZRANGEBYLEX wants them), most keys, most bytes, meta of the snapshot or "".
  * Answers with the meta field, then for the content and for what was kept for the snapshot: whether
@@ -82,16 +106,12 @@
     "local function page(data, order)\n"                                                           \
     "  local names = call('ZRANGEBYLEX', order, ARGV[1], ARGV[2], 'LIMIT', '0', ARGV[3])\n"        \
     "  local pairs, bytes, is_all = {}, 0, #names < most\n"                                        \
-    "  for i = 1, #names, 16 do\n"                                                                 \
+    "  for k = 1, #names do\n"                                                                     \
     "    if bytes >= room then is_all = false break end\n"                                         \
-    "    local last = math.min(i + 15, #names)\n"                                                  \
-    "    local values = call('HMGET', data, unpack(names, i, last))\n"                             \
-    "    for k = i, last do\n"                                                                     \
-    "      local value = values[k - i + 1]\n"                                                      \
-    "      if not value then is_whole = false return 0, {} end\n"                                  \
-    "      pairs[2 * k - 1], pairs[2 * k] = names[k], value\n"                                     \
-    "      bytes = bytes + #names[k] + #value\n"                                                   \
-    "    end\n"                                                                                    \
+    "    local value = call('HGET', data, names[k])\n"                                             \
+    "    if not value then is_whole = false return 0, {} end\n"                                    \
+    "    pairs[2 * k - 1], pairs[2 * k] = names[k], value\n"                                       \
+    "    bytes = bytes + #names[k] + #value\n"                                                     \
     "  end\n"                                                                                      \
     "  return is_all and 1 or 0, pairs\n"                                                          \
     "end\n"                                                                                        \
@@ -136,16 +156,14 @@
     "return 0\n"
 
 const char *const script_texts[SCRIPT_COUNT] = {
-    [SCRIPT_APPLY] = APPLY_LUA,
-    [SCRIPT_PAGE] = PAGE_LUA,
-    [SCRIPT_TAKE] = TAKE_LUA,
-    [SCRIPT_COMMIT] = COMMIT_LUA,
+    [SCRIPT_APPLY] = APPLY_LUA, [SCRIPT_GET] = GET_LUA,       [SCRIPT_PAGE] = PAGE_LUA,
+    [SCRIPT_TAKE] = TAKE_LUA,   [SCRIPT_COMMIT] = COMMIT_LUA,
 };
 
 void script_begin(struct wire *wire, const struct scripts *scripts, enum script script,
                   struct script_keys keys, size_t arguments)
 {
-    bool is_whole = scripts == NULL;
+    bool is_whole = scripts == NULL || scripts->sha[script][0] == '\0';
 
     wire_begin(wire, 3 + keys.count + arguments);
     wire_add_text(wire, is_whole ? "EVAL" : "EVALSHA");
@@ -157,5 +175,5 @@ void script_begin(struct wire *wire, const struct scripts *scripts, enum script 
 
 bool script_is_unknown(const char *text)
 {
-    return strncmp(text, "NOSCRIPT", 8) == 0;
+    return strncmp(text, "NOSCRIPT", 8) == 0 || fault_of_reply(text).kind == FAULT_COMMAND_DENIED;
 }

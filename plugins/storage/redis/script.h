@@ -7,7 +7,7 @@
 
 #include "wire.h"
 
-enum script { SCRIPT_APPLY, SCRIPT_PAGE, SCRIPT_TAKE, SCRIPT_COMMIT, SCRIPT_COUNT };
+enum script { SCRIPT_APPLY, SCRIPT_GET, SCRIPT_PAGE, SCRIPT_TAKE, SCRIPT_COMMIT, SCRIPT_COUNT };
 
 /* What the scripts answer with, where it is a number. */
 enum script_answer {
@@ -22,7 +22,7 @@ enum script_answer {
 extern const char *const script_texts[SCRIPT_COUNT];
 
 struct scripts {
-    char sha[SCRIPT_COUNT][41]; /* as SCRIPT LOAD has answered */
+    char sha[SCRIPT_COUNT][41]; /* as SCRIPT LOAD has answered; "": the server allows only EVAL */
 };
 
 struct script_keys {
@@ -33,7 +33,8 @@ struct script_keys {
 /* EVALSHA, or EVAL with the whole text if scripts is NULL; so many arguments follow. */
 void script_begin(struct wire *wire, const struct scripts *scripts, enum script script,
                   struct script_keys keys, size_t arguments);
-/* Whether the text of an error says that the server does not know the script. */
+/* Whether the text of an error calls for EVAL: the server does not know the script, or
+ * denies EVALSHA. */
 bool script_is_unknown(const char *text);
 
 #endif

@@ -25,26 +25,29 @@ struct info_value info_get(const char *info, const char *name)
     return value;
 }
 
-static int no_answer(const struct session *session, struct dkv_error *err)
+static bool has_volatile_policy(const char *info)
 {
-    return redis_error(err, session->status, "%s", session->why);
+    return strncmp(info_get(info, "maxmemory_policy").text, "volatile-", 9) == 0;
 }
 
-/* The text of an error for those that come from how the server is set up. */
-static int explain(const char *text, struct dkv_error *err)
+bool info_evicts_content(const char *info)
 {
-    if (strncmp(text, "NOAUTH", 6) == 0)
-        return redis_error(err, DKV_EPERM,
-                           "Redis asks for a password (its setting requirepass, or a user of its "
-                           "ACL): set \"password\"");
-    if (strncmp(text, "NOPERM", 6) == 0)
-        return redis_error(err, DKV_EPERM,
-                           "the user of Redis lacks a permission (ACL SETUSER NAME ~PREFIX* "
-                           "+@all -@dangerous +info): %.120s",
-                           text);
-    if (strncmp(text, "LOADING", 7) == 0)
-        return redis_error(err, DKV_EUNAVAIL, "Redis is loading its data");
-    return redis_error(err, DKV_EINVAL, "Redis answers: %.200s", text);
+    struct info_value policy = info_get(info, "maxmemory_policy");
+
+    return policy.text[0] != '\0' && strcmp(policy.text, "noeviction") != 0 &&
+           !has_volatile_policy(info);
+}
+
+bool info_can_make_room(const char *info)
+{
+    static const char field[] = ",expires=";
+
+    if (!has_volatile_policy(info))
+        return false;
+    for (const char *at = strstr(info, field); at != NULL; at = strstr(at + 1, field))
+        if (at[strlen(field)] != '0')
+            return true;
+    return false;
 }
 
 static int check_info(const char *info, struct dkv_error *err)
@@ -53,6 +56,9 @@ static int check_info(const char *info, struct dkv_error *err)
                       mode = info_get(info, "redis_mode"), role = info_get(info, "role"),
                       policy = info_get(info, "maxmemory_policy");
 
+    /* Valkey reports the version of Redis that it is compatible with, but renames the mode. */
+    if (mode.text[0] == '\0')
+        mode = info_get(info, "server_mode");
     if (version.text[0] == '\0')
         return redis_error(err, DKV_EINVAL,
                            "what answers there is not Redis: INFO has no redis_version");
@@ -61,22 +67,21 @@ static int check_info(const char *info, struct dkv_error *err)
                            version.text);
     if (strcmp(mode.text, "sentinel") == 0)
         return redis_error(err, DKV_EINVAL,
-                           "this is a Redis Sentinel, which stores nothing: set \"server\" to the "
-                           "Redis that it watches");
+                           "this is a Sentinel, which stores nothing: set \"server\" to a name or "
+                           "a proxy that leads to the primary");
     if (strcmp(mode.text, "cluster") == 0)
         return redis_error(err, DKV_EINVAL,
                            "Redis runs in cluster mode, which can move keys away: start it with "
                            "\"cluster-enabled no\"");
-    if (strcmp(role.text, "slave") == 0)
-        return redis_error(
-            err, DKV_EUNAVAIL,
-            "Redis is a replica of another one and takes no writes: set \"server\" to "
-            "its master, or say REPLICAOF NO ONE to it, and remove replicaof from redis.conf");
-    if (policy.text[0] != '\0' && strcmp(policy.text, "noeviction") != 0)
+    if (strcmp(role.text, "slave") == 0) {
+        struct fault fault = fault_of_reply("READONLY");
+
+        return fault_report(&fault, err);
+    }
+    if (info_evicts_content(info))
         return redis_error(err, DKV_EINVAL,
                            "Redis may throw content away when its memory is full (maxmemory-policy "
-                           "is %s): say CONFIG SET maxmemory-policy noeviction, and set it in "
-                           "redis.conf",
+                           "is %s): set maxmemory-policy to noeviction or to a volatile-* policy",
                            policy.text);
     return DKV_OK;
 }
@@ -89,7 +94,7 @@ static int check_limit(struct session *session, const char *name, uint64_t neede
     uint64_t limit = needed;
 
     if (reply == NULL)
-        return no_answer(session, err);
+        return session_report(session, err);
     if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
         reply->element[1]->type == REDIS_REPLY_STRING)
         limit = strtoull(reply->element[1]->str, NULL, 10);
@@ -102,20 +107,19 @@ static int check_limit(struct session *session, const char *name, uint64_t neede
                              (unsigned long long)limit, name, (unsigned long long)needed);
 }
 
-int server_check(struct session *session, uint64_t *memory_out, struct dkv_error *err)
+int server_check(struct redis_store *store, struct session *session, struct dkv_error *err)
 {
     redisReply *reply = session_command(session, "INFO");
-    int status;
+    int status = DKV_OK;
 
-    if (reply == NULL)
-        return no_answer(session, err);
-    if (reply->type == REDIS_REPLY_ERROR) {
-        status = explain(reply->str, err);
-    } else {
+    store->has_info = !session_failed(session, reply);
+    if (store->has_info) {
         const char *info = reply->type == REDIS_REPLY_STRING ? reply->str : "";
 
         status = check_info(info, err);
-        *memory_out = strtoull(info_get(info, "maxmemory").text, NULL, 10);
+        store->stats.limit_bytes = strtoull(info_get(info, "maxmemory").text, NULL, 10);
+    } else if (session->fault.kind != FAULT_COMMAND_DENIED) {
+        status = session_report(session, err);
     }
     freeReplyObject(reply);
     if (status == DKV_OK)
@@ -123,4 +127,83 @@ int server_check(struct session *session, uint64_t *memory_out, struct dkv_error
     if (status == DKV_OK)
         status = check_limit(session, "client-query-buffer-limit", REQUEST_BYTES_MIN, err);
     return status;
+}
+
+/* --- commands --- */
+
+/* The commands that the plugin and its scripts need, with arguments that change nothing; the key
+ * comes first.  Redis checks the permission before it finds that an argument is invalid. */
+static const struct probe {
+    const char *command, *arguments[3];
+} probes[] = {
+    {"HGET", {""}},
+    {"HLEN", {NULL}},
+    {"HSTRLEN", {""}},
+    {"HEXISTS", {""}},
+    {"HSET", {"field", "value", "field without a value"}},
+    {"HDEL", {""}},
+    {"ZADD", {"XX", "0", ""}},
+    {"ZREM", {""}},
+    {"ZCARD", {NULL}},
+    {"ZRANGEBYLEX", {"-", "+"}},
+    {"EXISTS", {NULL}},
+    {"TYPE", {NULL}},
+    {"UNLINK", {NULL}},
+};
+
+/* Sends the output, and fails only if the connection does or the fault is permanent. */
+static int expect_allowed(struct session *session, const char *command, struct dkv_error *err)
+{
+    redisReply *reply = session_ask(session);
+    int status = DKV_OK;
+
+    if (session_failed(session, reply) && session->fault.kind == FAULT_COMMAND_DENIED)
+        status =
+            redis_error(err, session->status, "%s is denied: %s", command, session->fault.text);
+    else if (reply == NULL || fault_is_permanent(&session->fault))
+        status = session_report(session, err);
+    freeReplyObject(reply);
+    return status;
+}
+
+/* Without SCRIPT or EVALSHA the SHA-1 stays empty, and each call sends the text of the script. */
+static int load_scripts(struct redis_store *store, struct session *session, struct dkv_error *err)
+{
+    struct dkv_error denied = {0};
+    int status = DKV_OK;
+
+    store->scripts = (struct scripts){0};
+    wire_command(&session->output, "EVALSHA", "0", "0", NULL);
+    if (expect_allowed(session, "EVALSHA", &denied) != DKV_OK)
+        return session->fault.kind == FAULT_COMMAND_DENIED ? DKV_OK : session_report(session, err);
+    for (int i = 0; i < SCRIPT_COUNT && status == DKV_OK; i++) {
+        redisReply *reply = session_command(session, "SCRIPT", "LOAD", script_texts[i]);
+
+        if (!session_failed(session, reply) && reply_text(reply).len == 40)
+            memcpy(store->scripts.sha[i], reply->str, 41);
+        else if (session->status != DKV_OK && session->fault.kind != FAULT_COMMAND_DENIED)
+            status = session_report(session, err);
+        freeReplyObject(reply);
+    }
+    return status;
+}
+
+int server_check_commands(struct redis_store *store, struct session *session, struct dkv_error *err)
+{
+    int status;
+
+    wire_command(&session->output, "EVAL", "return 0", "0", NULL);
+    status = expect_allowed(session, "EVAL", err);
+    for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && status == DKV_OK; i++) {
+        const char *const *arguments = probes[i].arguments;
+
+        wire_command(&session->output, probes[i].command, store->probe_key, arguments[0],
+                     arguments[1], arguments[2], NULL);
+        status = expect_allowed(session, probes[i].command, err);
+    }
+    if (status != DKV_OK)
+        return status;
+    wire_command(&session->output, "RENAME", store->probe_key, store->probe_key, NULL);
+    status = expect_allowed(session, "RENAME", err);
+    return status == DKV_OK ? load_scripts(store, session, err) : status;
 }

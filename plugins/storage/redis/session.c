@@ -3,26 +3,32 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
-#include <unistd.h>
 
-enum { INPUT_BYTES = 16 << 10, STEP_MS = 200 };
+#include "error.h"
 
-static int fail(struct session *session, int status, const char *why)
+enum { STEP_MS = 200 };
+
+static int fail(struct session *session, struct fault fault)
 {
+    session->fault = fault;
+    session->status = fault_status(&fault);
+    return session->status;
+}
+
+static int fail_locally(struct session *session, int status, const char *why)
+{
+    session->fault = fault_make(FAULT_TRANSIENT, "%s", why);
     session->status = status;
-    (void)snprintf(session->why, sizeof(session->why), "%s", why);
     return status;
 }
 
-static uint64_t now_ms(const struct session *session)
+/* wants: STREAM_WANTS_READ or STREAM_WANTS_WRITE. */
+static int wait_for(struct session *session, ssize_t wants)
 {
-    return session->host->now_ms(session->host->ctx);
-}
-
-static int wait_for(struct session *session, short events)
-{
-    uint64_t end = now_ms(session) + session->timeout_ms;
-    struct pollfd poller = {.fd = session->fd, .events = events};
+    const struct redis_store *store = session->store;
+    uint64_t end = store_now_ms(store) + store->options.timeout_ms;
+    struct pollfd poller = {.fd = session->stream.fd,
+                            .events = wants == STREAM_WANTS_READ ? POLLIN : POLLOUT};
 
     for (;;) {
         int ready = poll(&poller, 1, STEP_MS);
@@ -30,11 +36,11 @@ static int wait_for(struct session *session, short events)
         if (ready > 0)
             return DKV_OK;
         if (ready < 0 && errno != EINTR)
-            return fail(session, DKV_EUNAVAIL, strerror(errno));
-        if (session->host->is_stopping != NULL && session->host->is_stopping(session->host->ctx))
-            return fail(session, DKV_ECANCELED, "the node stops");
-        if (now_ms(session) >= end)
-            return fail(session, DKV_EUNAVAIL, "it does not answer");
+            return fail_locally(session, DKV_EUNAVAIL, strerror(errno));
+        if (store->host->is_stopping != NULL && store->host->is_stopping(store->host->ctx))
+            return fail_locally(session, DKV_ECANCELED, "the node stops");
+        if (store_now_ms(store) >= end)
+            return fail(session, stream_timeout(&session->stream, store->options.timeout_ms));
     }
 }
 
@@ -44,44 +50,54 @@ static int write_all(struct session *session)
     size_t written = 0;
 
     if (output->is_short)
-        return fail(session, DKV_ENOMEM, "no memory for a request");
+        return fail_locally(session, DKV_ENOMEM, "no memory for a request");
     while (written < output->len) {
-        ssize_t put =
-            send(session->fd, output->data + written, output->len - written, MSG_NOSIGNAL);
+        ssize_t put = stream_write(&session->stream, output->data + written, output->len - written);
 
         if (put >= 0)
             written += (size_t)put;
-        else if (errno == EAGAIN && wait_for(session, POLLOUT) != DKV_OK)
-            return session->status;
-        else if (errno != EAGAIN && errno != EINTR)
+        else if (put == STREAM_CLOSED)
             break; /* it may have said why before it hung up */
+        else if (put == STREAM_FAILED)
+            return fail(session, session->stream.fault);
+        else if (wait_for(session, put) != DKV_OK)
+            return session->status;
     }
     output->len = 0;
     return DKV_OK;
 }
 
+static struct fault not_redis(const struct session *session, char first)
+{
+    enum { TLS_ALERT = 0x15 };
+
+    if (first == TLS_ALERT && session->stream.ssl == NULL)
+        return fault_make(FAULT_CONFIG, "it requires TLS: write rediss:// in \"server\"");
+    return fault_make(FAULT_CONFIG, "what answers there is not Redis: check \"server\"");
+}
+
 static redisReply *read_reply(struct session *session)
 {
-    char input[INPUT_BYTES];
+    char input[STREAM_READ_MIN];
     void *reply = NULL;
 
+    input[0] = '\0';
     for (;;) {
         ssize_t got;
 
         if (redisReaderGetReply(session->reader, &reply) != REDIS_OK) {
-            (void)fail(session, DKV_EINVAL, "what answers there is not Redis");
+            (void)fail(session, not_redis(session, input[0]));
             return NULL;
         }
         if (reply != NULL)
             return reply;
-        got = recv(session->fd, input, sizeof(input), 0);
+        got = stream_read(&session->stream, input, sizeof(input));
         if (got > 0) {
             (void)redisReaderFeed(session->reader, input, (size_t)got);
-        } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
-            (void)fail(session, DKV_EUNAVAIL,
-                       got == 0 ? "it ends the connection" : strerror(errno));
+        } else if (got == STREAM_CLOSED || got == STREAM_FAILED) {
+            (void)fail(session, session->stream.fault);
             return NULL;
-        } else if (wait_for(session, POLLIN) != DKV_OK) {
+        } else if (wait_for(session, got) != DKV_OK) {
             return NULL;
         }
     }
@@ -92,60 +108,66 @@ redisReply *session_ask(struct session *session)
     return write_all(session) == DKV_OK ? read_reply(session) : NULL;
 }
 
+bool session_failed(struct session *session, const redisReply *reply)
+{
+    if (reply != NULL)
+        (void)fail(session, reply->type == REDIS_REPLY_ERROR ? fault_of_reply(reply->str)
+                                                             : (struct fault){.kind = FAULT_NONE});
+    return session->status != DKV_OK;
+}
+
+int session_report(const struct session *session, struct dkv_error *err)
+{
+    return redis_error(err, session->status, "%s", session->fault.text);
+}
+
 static int connect_now(struct session *session, const struct address *address)
 {
-    socklen_t len = sizeof(int);
-    int error = 0;
-
-    session->fd = address_connect(address);
-    if (session->fd < 0)
-        return fail(session, DKV_EUNAVAIL, strerror(errno));
-    if (wait_for(session, POLLOUT) != DKV_OK)
+    if (!stream_open(&session->stream, address, session->store->tls))
+        return fail(session, session->stream.fault);
+    if (wait_for(session, STREAM_WANTS_WRITE) != DKV_OK)
         return session->status;
-    (void)getsockopt(session->fd, SOL_SOCKET, SO_ERROR, &error, &len);
-    return error == 0 ? DKV_OK : fail(session, DKV_EUNAVAIL, strerror(error));
+    return stream_is_connected(&session->stream) ? DKV_OK : fail(session, session->stream.fault);
 }
 
-static int expect_ok(struct session *session, redisReply *reply)
+static int expect_ok(struct session *session)
 {
-    int status = reply == NULL ? session->status : DKV_OK;
+    redisReply *reply = session_ask(session);
 
-    if (reply != NULL && reply->type == REDIS_REPLY_ERROR)
-        status = fail(session, strncmp(reply->str, "LOADING", 7) == 0 ? DKV_EUNAVAIL : DKV_EPERM,
-                      reply->str);
+    (void)session_failed(session, reply);
     freeReplyObject(reply);
-    return status;
+    return session->status;
 }
 
-int session_open(struct session *session, const struct redis_options *options,
-                 const struct address *address, const struct dkv_host *host)
+int session_open(struct session *session, const struct redis_store *store,
+                 const struct address *address)
 {
     int status;
 
-    *session = (struct session){.host = host, .timeout_ms = options->timeout_ms, .fd = -1};
+    *session = (struct session){.store = store, .stream.fd = -1};
     session->reader = reply_reader_new(&session->replies);
-    status = session->reader == NULL ? fail(session, DKV_ENOMEM, "no memory for a connection")
-                                     : connect_now(session, address);
-    if (status == DKV_OK && options->password != NULL)
-        status = expect_ok(
-            session, options->user == NULL
-                         ? session_command(session, "AUTH", options->password)
-                         : session_command(session, "AUTH", options->user, options->password));
+    status = session->reader == NULL
+                 ? fail_locally(session, DKV_ENOMEM, "no memory for a connection")
+                 : connect_now(session, address);
+    if (status == DKV_OK && store_write_auth(store, &session->output))
+        status = expect_ok(session);
     if (status != DKV_OK)
         session_close(session);
     return status;
 }
 
+int session_select(struct session *session)
+{
+    return store_write_select(session->store, &session->output) ? expect_ok(session) : DKV_OK;
+}
+
 int session_open_store(struct session *session, struct redis_store *store)
 {
     struct address address = store_address(store);
-    int status = session_open(session, &store->options, &address, store->host);
-    char number[24];
+    int status = session_open(session, store, &address);
 
-    if (status != DKV_OK || store->options.database == 0)
-        return status;
-    (void)snprintf(number, sizeof(number), "%lld", (long long)store->options.database);
-    status = expect_ok(session, session_command(session, "SELECT", number));
+    if (status == DKV_OK)
+        status = session_select(session);
     if (status != DKV_OK)
         session_close(session);
     return status;
@@ -153,9 +175,7 @@ int session_open_store(struct session *session, struct redis_store *store)
 
 void session_close(struct session *session)
 {
-    if (session->fd >= 0)
-        (void)close(session->fd);
-    session->fd = -1;
+    stream_close(&session->stream);
     if (session->reader != NULL)
         redisReaderFree(session->reader);
     session->reader = NULL;

@@ -3,27 +3,28 @@
 #ifndef REDIS_SESSION_H
 #define REDIS_SESSION_H
 
-#include "address.h"
 #include "reply.h"
 #include "store.h"
+#include "stream.h"
 #include "wire.h"
 
 struct session {
-    const struct dkv_host *host;
-    uint64_t timeout_ms;
-    int fd; /* -1: none */
+    const struct redis_store *store;
+    struct stream stream;
     redisReader *reader;
     redisReplyObjectFunctions replies;
     struct wire output; /* what session_ask() sends */
     int status;         /* why there is no reply */
-    char why[200];
+    struct fault fault;
 };
 
-/* Connects to the address and says who we are, unless there is no password.  On failure status and why
- * are set, and nothing needs to be closed. */
-int session_open(struct session *session, const struct redis_options *options,
-                 const struct address *address, const struct dkv_host *host);
-/* With the database of the options selected. */
+/* Connects to the address and authenticates.  On failure status and fault are set, and nothing
+ * needs to be closed. */
+int session_open(struct session *session, const struct redis_store *store,
+                 const struct address *address);
+/* Selects the database of the options.  On failure status and fault are set. */
+int session_select(struct session *session);
+/* Both, with the present address of the store. */
 int session_open_store(struct session *session, struct redis_store *store);
 void session_close(struct session *session);
 
@@ -33,5 +34,10 @@ redisReply *session_ask(struct session *session);
 /* The same for one command of texts. */
 #define session_command(session, ...)                                                              \
     (wire_command(&(session)->output, __VA_ARGS__, NULL), session_ask(session))
+
+/* Whether the reply is missing or an error.  Sets status and fault in any case. */
+bool session_failed(struct session *session, const redisReply *reply);
+/* Fills err with status and fault, and returns the status. */
+int session_report(const struct session *session, struct dkv_error *err);
 
 #endif

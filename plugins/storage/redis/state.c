@@ -19,6 +19,31 @@ void store_set_address(struct redis_store *store, const struct address *address)
     (void)pthread_mutex_lock(&store->lock);
     store->address = *address;
     (void)pthread_mutex_unlock(&store->lock);
+    store->generation++;
+}
+
+bool store_write_auth(const struct redis_store *store, struct wire *wire)
+{
+    const struct endpoint *e = &store->endpoint;
+
+    if (e->password != NULL && e->user != NULL)
+        wire_command(wire, "AUTH", e->user, e->password, NULL);
+    else if (e->password != NULL)
+        wire_command(wire, "AUTH", e->password, NULL);
+    return e->password != NULL;
+}
+
+bool store_write_select(const struct redis_store *store, struct wire *wire)
+{
+    if (store->endpoint.database[0] == '\0')
+        return false;
+    wire_command(wire, "SELECT", store->endpoint.database, NULL);
+    return true;
+}
+
+void store_write_probe(const struct redis_store *store, struct wire *wire)
+{
+    wire_command(wire, "ZADD", store->probe_key, "XX", "0", "", NULL);
 }
 
 struct moment store_moment(struct redis_store *store)
@@ -90,11 +115,19 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
     return store_fail(store, DKV_ELOST, "Redis came back with older content than had been applied");
 }
 
-void store_note_away(struct redis_store *store, const char *why)
+/* The caller holds the lock. */
+static void note_fault(struct redis_store *store, const struct fault *fault)
+{
+    if (fault_is_permanent(fault) && store->misconfigured_ms == 0)
+        store->misconfigured_ms = store_now_ms(store);
+}
+
+void store_note_away(struct redis_store *store, const struct fault *why)
 {
     (void)pthread_mutex_lock(&store->lock);
     store->is_away = true;
-    (void)snprintf(store->away, sizeof(store->away), "%s", why);
+    store->away = *why;
+    note_fault(store, why);
     (void)pthread_mutex_unlock(&store->lock);
 }
 
@@ -115,38 +148,34 @@ bool store_is_away(struct redis_store *store)
     return is_away;
 }
 
-/* Before Redis 7 the code of an error in a script stands somewhere in the text. */
-static const struct refusal {
-    const char *code;
-    int status;
-    const char *advice; /* NULL: what Redis says is clear enough */
-} refusals[] = {
-    {"WRONGTYPE", DKV_ELOST, NULL},
-    {"OOM ", DKV_ENOSPC, NULL},
-    {"READONLY", DKV_EUNAVAIL,
-     "it has become a replica of another one: set \"server\" to its master, or say "
-     "REPLICAOF NO ONE to it, and remove replicaof from redis.conf"},
-    {"BUSY", DKV_EUNAVAIL, "a script of somebody else runs for long: say SCRIPT KILL"},
-    {NULL, DKV_EUNAVAIL, NULL},
-};
+bool store_needs_lookup(struct redis_store *store)
+{
+    bool needs_lookup;
+
+    (void)pthread_mutex_lock(&store->lock);
+    needs_lookup = store->is_away || store->refusal.kind == FAULT_REPLICA;
+    (void)pthread_mutex_unlock(&store->lock);
+    return needs_lookup && !location_is_path(&store->endpoint.location);
+}
 
 static int refuse(struct redis_store *store, const char *text, bool is_batch)
 {
-    const struct refusal *refusal = refusals;
+    struct fault fault = fault_of_reply(text);
 
-    while (refusal->code != NULL && strstr(text, refusal->code) == NULL)
-        refusal++;
-    if (refusal->status == DKV_ELOST)
+    if (fault.kind == FAULT_WRONG_TYPE)
         return store_fail(store, DKV_ELOST, "somebody else has written over the content in Redis");
     store->stats.refusals++;
-    if (refusal->status == DKV_ENOSPC)
-        return refusal->status; /* redis_full() says it */
+    if (fault.kind == FAULT_NO_MEMORY)
+        return DKV_ENOSPC; /* redis_full() says it */
+    /* A new connection can lead to the new primary, and it authenticates again. */
+    if (fault.kind == FAULT_REPLICA || fault.kind == FAULT_ACCESS_DENIED)
+        store->generation++;
     (void)pthread_mutex_lock(&store->lock);
-    (void)snprintf(store->refusal, sizeof(store->refusal), "%s",
-                   refusal->advice == NULL ? text : refusal->advice);
+    store->refusal = fault;
     store->is_batch_refused |= is_batch;
+    note_fault(store, &fault);
     (void)pthread_mutex_unlock(&store->lock);
-    return refusal->status;
+    return DKV_EUNAVAIL;
 }
 
 int store_refused(struct redis_store *store, const char *text)
@@ -163,9 +192,22 @@ void store_accepted(struct redis_store *store, bool is_writable)
 {
     (void)pthread_mutex_lock(&store->lock);
     store->is_batch_refused = store->is_batch_refused && !is_writable;
-    if (!store->is_batch_refused)
-        store->refusal[0] = '\0';
+    if (!store->is_batch_refused) {
+        store->refusal.kind = FAULT_NONE;
+        store->misconfigured_ms = 0;
+    }
     (void)pthread_mutex_unlock(&store->lock);
+}
+
+/* The caller holds the lock. */
+static void explain_fault(struct redis_store *store, const struct fault *fault,
+                          struct dkv_error *why_out)
+{
+    bool is_final = fault_is_permanent(fault) && store->misconfigured_ms != 0 &&
+                    store_now_ms(store) >= store->misconfigured_ms + MISCONFIGURED_MS;
+
+    (void)redis_error(why_out, is_final ? DKV_EINVAL : DKV_EUNAVAIL,
+                      "Redis at %.80s cannot be used: %s", store->endpoint.label, fault->text);
 }
 
 void redis_explain(struct dkv_store *base, struct dkv_error *why_out)
@@ -177,10 +219,8 @@ void redis_explain(struct dkv_store *base, struct dkv_error *why_out)
     if (failure != DKV_OK)
         (void)redis_error(why_out, failure, "%s", store->failed == NULL ? "" : store->failed);
     else if (store->is_away)
-        (void)redis_error(why_out, DKV_EUNAVAIL, "Redis at %.80s cannot be used: %s",
-                          store->options.server, store->away);
-    else if (store->refusal[0] != '\0')
-        (void)redis_error(why_out, DKV_EUNAVAIL, "Redis at %.80s refuses: %s",
-                          store->options.server, store->refusal);
+        explain_fault(store, &store->away, why_out);
+    else if (store->refusal.kind != FAULT_NONE)
+        explain_fault(store, &store->refusal, why_out);
     (void)pthread_mutex_unlock(&store->lock);
 }

@@ -24,16 +24,16 @@
 
 #include "address.h"
 #include "dkv/storage.h"
+#include "endpoint.h"
+#include "fault.h"
 #include "meta.h"
 #include "script.h"
 
-struct redis_options {
-    const char *server, *user, *password, *prefix;
-    int64_t database;
-    uint64_t timeout_ms;
-};
-
 enum redis_key { KEY_DATA, KEY_ORDER, KEY_OLD, KEY_OLD_ORDER, KEY_NEW, KEY_NEW_ORDER, KEY_COUNT };
+
+/* A running node stops when a permanent fault has lasted so long.  The delay lets an operator
+ * rotate a password or rewrite an ACL in several steps. */
+enum { MISCONFIGURED_MS = 15000 };
 
 enum { VALUE_MAX = 16 << 20, KEY_BYTES_MAX = UINT16_MAX };
 
@@ -43,17 +43,22 @@ struct redis_stats {
 };
 
 struct link;
+struct tls;
 struct watch;
 
 struct redis_store {
     struct dkv_store base;
     const struct dkv_host *host;
     struct redis_options options;
+    struct endpoint endpoint;
+    struct tls *tls;           /* NULL: none */
     char owner[META_MAX - 64]; /* "CLUSTER NODE" */
     char *keys[KEY_COUNT];     /* with the prefix */
+    char *probe_key;           /* never exists; for commands that test a permission */
     struct scripts scripts;
     struct redis_stats stats;
-    atomic_int failure; /* DKV_OK, or what everything is answered with until close() */
+    atomic_int failure;     /* DKV_OK, or what everything is answered with until close() */
+    atomic_uint generation; /* rises when all connections must be made again */
 
     pthread_mutex_t lock;
     struct address address; /* of the server */
@@ -63,10 +68,11 @@ struct redis_store {
     bool has_snapshot;      /* one is open, whether it is kept or not */
     bool has_left_overs;    /* of a snapshot, in Redis */
     bool is_away;           /* the server */
-    char away[160];         /* why */
-    char refusal[160];     /* the last error that it answered with, until it takes requests again */
+    struct fault away;      /* why */
+    struct fault refusal;  /* the last error that it answered with, until it takes requests again */
     bool is_batch_refused; /* the refusal lasts until a batch is taken */
-    const char *failed;    /* why everything is answered with `failure` */
+    uint64_t misconfigured_ms; /* when a permanent fault began; 0: none */
+    const char *failed;        /* why everything is answered with `failure` */
 
     /* Home thread. */
     struct link *home;
@@ -74,6 +80,7 @@ struct redis_store {
     struct apply_call *apply;
     uint64_t uncertain; /* index of a batch of which nobody knows whether it took effect; 0: none */
     bool is_full;
+    bool has_info; /* the server allows INFO */
 };
 
 static inline struct redis_store *store_of(struct dkv_store *base)
@@ -88,7 +95,13 @@ static inline uint64_t store_now_ms(const struct redis_store *store)
 
 /* state.c */
 struct address store_address(struct redis_store *store);
+/* Also makes all connections move there. */
 void store_set_address(struct redis_store *store, const struct address *address);
+/* Write AUTH and SELECT; false: the command is not needed. */
+bool store_write_auth(const struct redis_store *store, struct wire *wire);
+bool store_write_select(const struct redis_store *store, struct wire *wire);
+/* Writes a command that changes nothing, but that the server refuses whenever it refuses writes. */
+void store_write_probe(const struct redis_store *store, struct wire *wire);
 struct moment store_moment(struct redis_store *store);
 void store_set_moment(struct redis_store *store, struct moment moment);
 /* Of an answer with this meta field (len 0: it had none), asked for when the store was at `asked`. */
@@ -96,9 +109,11 @@ int store_judge(struct redis_store *store, struct moment asked, struct dkv_slice
 /* From now on everything is answered with this status.  Returns it, or that of an earlier failure. */
 int store_fail(struct redis_store *store, int status, const char *why);
 /* The server cannot be reached, or can be again. */
-void store_note_away(struct redis_store *store, const char *why);
+void store_note_away(struct redis_store *store, const struct fault *why);
 void store_note_back(struct redis_store *store);
 bool store_is_away(struct redis_store *store);
+/* Whether the server is unreachable or a replica, so that its name may lead elsewhere now. */
+bool store_needs_lookup(struct redis_store *store);
 /* The status of an error reply.  redis_explain() says what it was until store_accepted(). */
 int store_refused(struct redis_store *store, const char *text);
 /* The same for a batch. */
@@ -135,6 +150,7 @@ int redis_restore_commit(struct dkv_restore *base, struct dkv_op *op);
 void redis_restore_abort(struct dkv_restore *base);
 
 /* open.c */
+int redis_check(const void *options, struct dkv_error *err);
 int redis_open(const struct dkv_store_args *args, struct dkv_store **store_out,
                struct dkv_error *err);
 void redis_close(struct dkv_store *base);

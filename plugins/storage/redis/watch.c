@@ -16,100 +16,130 @@ struct watch {
     struct request request; /* first */
     struct redis_store *store;
     struct event *timer;
-    struct lookup *lookup; /* of the server's name, while the server is away */
+    struct lookup *lookup; /* of the server's name, while the server is away or a replica */
     struct moment asked;
     bool is_waiting;  /* for an answer */
+    bool is_healthy;  /* by the replies of this round so far */
     bool may_evict;   /* as logged */
     uint64_t written; /* bytes since the memory was asked for */
 };
 
-static void judge_policy(struct watch *watch, const char *policy)
+/* The commands of a round, by the number of replies that follow theirs. */
+enum { REPLY_META, REPLY_PROBE, REPLY_INFO };
+
+static void judge_policy(struct watch *watch, const char *info)
 {
     struct redis_store *store = watch->store;
-    bool may_evict = policy[0] != '\0' && strcmp(policy, "noeviction") != 0;
+    bool may_evict = info_evicts_content(info);
 
     if (may_evict && !watch->may_evict)
-        store->host->log(
-            store->host->ctx, DKV_LOG_WARNING,
-            "Redis may throw the content away now (maxmemory-policy is %s): say CONFIG "
-            "SET maxmemory-policy noeviction, and set it in redis.conf",
-            policy);
+        store->host->log(store->host->ctx, DKV_LOG_WARNING,
+                         "Redis may throw the content away now (maxmemory-policy is %s): set "
+                         "maxmemory-policy to noeviction or to a volatile-* policy",
+                         info_get(info, "maxmemory_policy").text);
     watch->may_evict = may_evict;
 }
 
-static void judge_role(struct redis_store *store, const char *role)
+static uint64_t info_number(const char *info, const char *name)
 {
-    if (strcmp(role, "slave") == 0)
-        (void)store_refused(store, "READONLY");
+    return strtoull(info_get(info, name).text, NULL, 10);
+}
+
+static void judge_memory(struct redis_store *store, const char *info)
+{
+    uint64_t limit = info_number(info, "maxmemory"), used = info_number(info, "used_memory");
+    /* The buffers of clients and replicas are no content, and the reserve has room for them. */
+    uint64_t buffers =
+        info_number(info, "mem_clients_normal") + info_number(info, "mem_not_counted_for_evict");
+
+    store->stats.limit_bytes = limit;
+    store->stats.used_bytes = used;
+    store->is_full =
+        limit != 0 && used > limit - limit / RESERVE + buffers && !info_can_make_room(info);
+}
+
+static void refuse(struct watch *watch, const char *error)
+{
+    watch->is_healthy = false;
+    (void)store_refused(watch->store, error);
+}
+
+static void take_info(struct watch *watch, const char *info)
+{
+    judge_memory(watch->store, info);
+    judge_policy(watch, info);
+    /* The probe does not find a replica that allows writes. */
+    if (strcmp(info_get(info, "role").text, "slave") == 0)
+        refuse(watch, "READONLY");
+}
+
+static void take_error(struct watch *watch, const char *error)
+{
+    enum fault_kind kind = fault_of_reply(error).kind;
+
+    if (watch->request.replies == REPLY_INFO && kind == FAULT_COMMAND_DENIED)
+        watch->store->has_info = false;
+    else if (kind == FAULT_NO_MEMORY)
+        watch->store->is_full = true;
     else
-        store_accepted(store, false);
+        refuse(watch, error);
 }
 
-static void judge_memory(struct watch *watch, const redisReply *reply)
-{
-    struct redis_stats *stats = &watch->store->stats;
-    uint64_t limit;
-
-    limit = strtoull(info_get(reply->str, "maxmemory").text, NULL, 10);
-    stats->limit_bytes = limit;
-    stats->used_bytes = strtoull(info_get(reply->str, "used_memory").text, NULL, 10);
-    watch->store->is_full = limit != 0 && stats->used_bytes > limit - limit / RESERVE;
-    judge_policy(watch, info_get(reply->str, "maxmemory_policy").text);
-}
-
-/* First of the memory, then of the role, then what the content is at: it can be gone long before somebody
- * asks for a key. */
 static void on_answer(struct request *request, const redisReply *reply)
 {
     struct watch *watch = (struct watch *)request;
+    struct redis_store *store = watch->store;
 
     watch->is_waiting = reply != NULL && request->replies > 0;
     if (reply == NULL)
         return;
-    store_note_back(watch->store); /* perhaps only the connection of a reader had trouble */
+    store_note_back(store); /* perhaps only the connection of a reader had trouble */
     if (reply->type == REDIS_REPLY_ERROR)
-        (void)store_refused(watch->store, reply->str);
-    else if (request->replies == 0 && reply->type != REDIS_REPLY_STRING &&
-             reply->type != REDIS_REPLY_NIL)
+        take_error(watch, reply->str);
+    else if (request->replies == REPLY_INFO)
+        take_info(watch, reply_text(reply).data);
+    else if (request->replies == REPLY_PROBE)
+        store->is_full = store->is_full && store->has_info;
+    else if (reply->type != REDIS_REPLY_STRING && reply->type != REDIS_REPLY_NIL)
         link_distrust(request->link);
-    else if (request->replies == 0)
-        (void)store_judge(watch->store, watch->asked, reply_text(reply));
-    else if (reply->type == REDIS_REPLY_STRING && request->replies == 2)
-        judge_memory(watch, reply);
-    else if (reply->type == REDIS_REPLY_STRING)
-        judge_role(watch->store, info_get(reply->str, "role").text);
+    /* What a replica has may be behind, which is no loss on the primary. */
+    else if (watch->is_healthy && store_judge(store, watch->asked, reply_text(reply)) == DKV_OK)
+        store_accepted(store, false);
 }
 
+/* Asks for the state of the content too, which can be gone long before a client reads a key. */
 static void ask(struct watch *watch)
 {
-    struct wire *wire = watch->is_waiting ? NULL : link_begin(watch->store->home);
+    struct redis_store *store = watch->store;
+    struct wire *wire = watch->is_waiting ? NULL : link_begin(store->home);
 
     if (wire == NULL)
         return;
-    wire_command(wire, "INFO", "memory", NULL);
-    wire_command(wire, "INFO", "replication", NULL);
-    wire_command(wire, "HGET", watch->store->keys[KEY_DATA], "", NULL);
-    watch->asked = store_moment(watch->store);
-    watch->is_waiting = link_end(watch->store->home, &watch->request, 3);
+    if (store->has_info)
+        wire_command(wire, "INFO", NULL);
+    store_write_probe(store, wire);
+    wire_command(wire, "HGET", store->keys[KEY_DATA], "", NULL);
+    watch->asked = store_moment(store);
+    watch->is_healthy = true;
+    watch->is_waiting = link_end(store->home, &watch->request, store->has_info ? 3 : 2);
     watch->written = 0;
 }
 
-/* The address may be of a server that does not come back. */
+/* After a failover, or when a server is replaced, the name leads to another address. */
 static void follow_name(struct watch *watch)
 {
     struct redis_store *store = watch->store;
-    struct address address;
+    struct address address = store_address(store);
 
     if (watch->lookup == NULL) {
-        if (store_is_away(store) && store->options.server[0] != '/')
-            watch->lookup = lookup_begin(store->options.server);
+        if (store_needs_lookup(store))
+            watch->lookup = lookup_begin(&store->endpoint.location);
         return;
     }
     if (!lookup_is_over(watch->lookup))
         return;
-    address = store_address(store);
-    lookup_follow(watch->lookup, &address);
-    store_set_address(store, &address);
+    if (store_needs_lookup(store) && lookup_follow(watch->lookup, &address))
+        store_set_address(store, &address);
     lookup_end(watch->lookup);
     watch->lookup = NULL;
 }
