@@ -182,6 +182,20 @@ static void a_password_that_changes(void **state)
     expect_misconfigured(f, DKV_EPERM, "\"user\" or \"password\"");
 }
 
+/* Redis keeps the connections that have authenticated with the old password. */
+static void a_password_that_only_a_new_connection_misses(void **state)
+{
+    struct fixture *f = *state;
+
+    server_say(f, "ACL SETUSER dkv on >first ~* +@all");
+    f->options.user = "dkv";
+    f->options.password = "first";
+    fill(f);
+    server_say(f, "ACL SETUSER dkv resetpass >second");
+    assert_int_equal(get(f, "a", NULL), DKV_EUNAVAIL);
+    expect_misconfigured(f, DKV_EPERM, "WRONGPASS");
+}
+
 static void a_server_that_returns_with_a_password(void **state)
 {
     struct fixture *f = *state;
@@ -316,6 +330,7 @@ static int run(void)
         TEST(too_few_replicas),
         TEST(a_replica_without_its_primary),
         TEST(a_password_that_changes),
+        TEST(a_password_that_only_a_new_connection_misses),
         TEST(a_server_that_returns_with_a_password),
         TEST(a_server_that_returns_as_a_cluster),
         TEST(a_permission_that_is_revoked),

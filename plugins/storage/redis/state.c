@@ -129,6 +129,9 @@ void store_note_away(struct redis_store *store, const struct fault *why)
     store->away = *why;
     note_fault(store, why);
     (void)pthread_mutex_unlock(&store->lock);
+    /* Otherwise a connection that authenticated earlier would hide the fault. */
+    if (fault_is_permanent(why))
+        store->generation++;
 }
 
 void store_note_back(struct redis_store *store)
