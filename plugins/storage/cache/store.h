@@ -39,7 +39,7 @@
 #include <stdatomic.h>
 
 #include "dkv/wrap.h"
-#include "hash.h"
+#include "common/siphash.h"
 #include "shard.h"
 
 struct cache_options {
@@ -77,7 +77,7 @@ static inline struct cache_store *cache_of(struct dkv_store *base)
 
 static inline struct place cache_place(const struct cache_store *s, struct dkv_slice key)
 {
-    uint64_t hash = hash_of(s->secret, key);
+    uint64_t hash = siphash13(key.data, key.len, s->secret);
 
     return (struct place){&s->shards[hash >> 32 & (s->shards_count - 1)], (uint32_t)hash};
 }
