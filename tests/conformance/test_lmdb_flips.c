@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "guard.h"
+#include "plugins/storage/lmdb/guard.h"
 
 enum { KEYS = 160, KEY_MAX = 400, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
 enum kind { META, CATALOG, BRANCH, LEAF, OVERFLOW, FREE_LIST, KINDS };
