@@ -258,7 +258,7 @@ lib_send() {
     {
         printf '%s %s HTTP/1.0\r\nHost: n%s\r\nContent-Length: %s\r\n\r\n' "$2" "$3" "$1" "$length"
         if [ "${data:0:1}" = @ ]; then cat "${data:1}"; else printf %s "$data"; fi
-    } 2>/dev/null >&"$lib_fd"
+    } 2>/dev/null 1>&"$lib_fd"
     trap - PIPE
 }
 lib_fd=

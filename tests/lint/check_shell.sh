@@ -9,7 +9,8 @@ command -v shellcheck >"$scratch/which" || lint_skip "shellcheck is not installe
     done
     echo autogen.sh
 } | sort | while IFS= read -r file; do
-    head -n 1 "$file" 2>"$scratch/err" | grep -qE '^#!.*[/ ](ba|da)?sh( |$)' || continue
+    # Scripts that are only sourced have no #! line, and shellcheck reports nothing in them unless they are named.
+    [ "${file%.sh}" != "$file" ] || head -n 1 "$file" 2>"$scratch/err" | grep -qE '^#!.*[/ ](ba|da)?sh( |$)' || continue
     shellcheck -x -P SCRIPTDIR -e SC1091 -f gcc "$file"
 done >>"$findings"
 lint_result "shellcheck finds nothing"
