@@ -20,16 +20,16 @@ endif
 FUZZ_LIBS = libdkvtest.a $(CORE_LIBS) $(DKV_FUZZER_LDFLAGS)
 fuzz_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim $(JANSSON_CFLAGS)
 # A client of the REST API.
-fuzz_api = tests/fuzz/api_world.c tests/fuzz/api_world.h tests/fuzz/watch_log.h tests/unit/api/ask.c tests/unit/api/ask.h $(FUZZ_MAIN)
+fuzz_api = tests/fuzz/api_world.c tests/fuzz/api_world.h tests/fuzz/watch_log.h $(FUZZ_MAIN)
 fuzz_follower = tests/fuzz/follower.c tests/fuzz/follower.h tests/fuzz/watch_log.h $(FUZZ_MAIN)
 EXTRA_DIST += tests/fuzz/main.c tests/fuzz/corpus tests/fuzz/dict tests/fuzz/grown tests/fuzz/run.sh
 
 tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz_body.c $(fuzz_api)
 tests_fuzz_fuzz_body_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_body_LDADD = $(FUZZ_LIBS)
-tests_fuzz_fuzz_certificate_SOURCES = tests/fuzz/fuzz_certificate.c $(tls_sources) $(FUZZ_MAIN)
+tests_fuzz_fuzz_certificate_SOURCES = tests/fuzz/fuzz_certificate.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_certificate_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins $(OPENSSL_CFLAGS)
-tests_fuzz_fuzz_certificate_LDADD = $(FUZZ_LIBS) $(tls_libs)
+tests_fuzz_fuzz_certificate_LDADD = libtlstest.a $(FUZZ_LIBS) $(tls_libs)
 tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_conf_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_connection_SOURCES = tests/fuzz/fuzz_connection.c tests/fuzz/watch_log.h $(FUZZ_MAIN)

@@ -26,20 +26,24 @@ plugins_transport_tls_tls_so_LDADD = $(tls_libs)
 endif
 
 if PLUGIN_TRANSPORT_TLS
-if HAVE_CMOCKA
-tls_test_sources = tests/conformance/tls_fixture.c tests/conformance/tls_fixture.h \
-    tests/conformance/tls_meeting.c tests/conformance/tls_meeting.h $(tls_sources)
+# The plugin is compiled once more, for all its tests and its fuzz target.
+check_LIBRARIES += libtlstest.a
 tls_test_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS)
+libtlstest_a_SOURCES = $(tls_sources)
+libtlstest_a_CPPFLAGS = $(tls_test_cppflags)
+if HAVE_CMOCKA
+libtlstest_a_SOURCES += tests/conformance/tls_fixture.c tests/conformance/tls_fixture.h \
+    tests/conformance/tls_meeting.c tests/conformance/tls_meeting.h
 check_PROGRAMS += tests/conformance/test_tls tests/conformance/test_tls_running
-tests_conformance_test_tls_SOURCES = tests/conformance/test_tls.c $(tls_test_sources)
+tests_conformance_test_tls_SOURCES = tests/conformance/test_tls.c
 tests_conformance_test_tls_CPPFLAGS = $(tls_test_cppflags)
-tests_conformance_test_tls_LDADD = $(tls_libs) $(CMOCKA_LIBS)
-tests_conformance_test_tls_running_SOURCES = tests/conformance/test_tls_running.c $(tls_test_sources)
+tests_conformance_test_tls_LDADD = libtlstest.a $(tls_libs) $(CMOCKA_LIBS)
+tests_conformance_test_tls_running_SOURCES = tests/conformance/test_tls_running.c
 tests_conformance_test_tls_running_CPPFLAGS = $(tls_test_cppflags)
-tests_conformance_test_tls_running_LDADD = $(tls_libs) $(CMOCKA_LIBS)
+tests_conformance_test_tls_running_LDADD = libtlstest.a $(tls_libs) $(CMOCKA_LIBS)
 check_PROGRAMS += tests/conformance/test_tls_pool
-tests_conformance_test_tls_pool_SOURCES = tests/conformance/test_tls_pool.c $(tls_test_sources)
+tests_conformance_test_tls_pool_SOURCES = tests/conformance/test_tls_pool.c
 tests_conformance_test_tls_pool_CPPFLAGS = $(tls_test_cppflags)
-tests_conformance_test_tls_pool_LDADD = $(tls_libs) $(CMOCKA_LIBS)
+tests_conformance_test_tls_pool_LDADD = libtlstest.a $(tls_libs) $(CMOCKA_LIBS)
 endif
 endif

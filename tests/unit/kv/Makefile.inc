@@ -3,17 +3,17 @@ tests_unit_kv_test_command_SOURCES = tests/unit/kv/test_command.c
 tests_unit_kv_test_command_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/kv/test_machine
-tests_unit_kv_test_machine_SOURCES = tests/unit/kv/test_machine.c tests/lib/fake_store.c tests/lib/fake_store.h
+tests_unit_kv_test_machine_SOURCES = tests/unit/kv/test_machine.c
 tests_unit_kv_test_machine_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_machine_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/kv/test_snapshot
-tests_unit_kv_test_snapshot_SOURCES = tests/unit/kv/test_snapshot.c tests/lib/fake_store.c tests/lib/fake_store.h
+tests_unit_kv_test_snapshot_SOURCES = tests/unit/kv/test_snapshot.c
 tests_unit_kv_test_snapshot_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_snapshot_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/kv/test_own_key
-tests_unit_kv_test_own_key_SOURCES = tests/unit/kv/test_own_key.c tests/lib/fake_store.c tests/lib/fake_store.h
+tests_unit_kv_test_own_key_SOURCES = tests/unit/kv/test_own_key.c
 tests_unit_kv_test_own_key_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_own_key_LDADD = $(UNIT_LIBS)
 
