@@ -20,7 +20,10 @@ run_stage() {
 
 # await_stage NAME: returns at once if it is not selected.
 await_stage() {
-    while is_selected "$1" && [ ! -e "$state/$1.verdict" ]; do sleep 1; done
+    while is_selected "$1" && [ ! -e "$state/$1.verdict" ]; do
+        kill -0 "$$" 2>/dev/null || exit 1
+        sleep 1
+    done
 }
 
 # run_lane STEP...: a step is a stage, build:STAGE for its build alone, or after:STAGE to wait for it.
@@ -63,7 +66,8 @@ check_verdicts() {
 run_stages() {
     lanes=()
     trap stop_lanes EXIT
-    trap 'exit 130' INT TERM HUP
+    # A second signal must not interrupt stop_lanes.
+    trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
     start_lane 0 main gcc asan tsan fuzz long
     # The tests of main and gcc run make in their build directory, so other users of it wait for them.
     start_lane 0 containers after:main after:gcc clients packages mutants
