@@ -38,5 +38,16 @@ if ! MAKEFLAGS='' make -s -k -O -j"$(nproc)" -C "$builddir" -o Makefile -f Makef
     sed -e '/ generated\.$/d' -e "s|$srcdir/||" "$scratch/said" >>"$findings"
 fi
 lint_result "clang-tidy finds nothing in $(wc -l <"$scratch/files") files"
+
+# A mistake in .clang-tidy can make clang-tidy pass everything.
+if [ $# = 0 ]; then
+    printf '#include <stdlib.h>\nint main(void) { return malloc(1) == 0; }\n' >"$scratch/leak.c"
+    if "$tidy" --quiet --config-file=.clang-tidy "$scratch/leak.c" -- >"$scratch/said" 2>&1 ||
+        ! grep -q 'error: .*unix.Malloc' "$scratch/said"; then
+        status=1
+        { echo "a memory leak goes unnoticed" && cat "$scratch/said"; } >>"$findings"
+    fi
+    lint_result "clang-tidy finds a planted leak"
+fi
 echo "1..$tests_count"
 exit "$status"
