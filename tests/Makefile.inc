@@ -53,7 +53,9 @@ unit: tests/unit/$(T)
 	@test -f 'tests/unit/$(T)' || { echo 'usage: make unit T=DIRECTORY/test_NAME, as in tests/unit' >&2; exit 64; }
 	@! grep -q -w -e plugin_folder -e cache_fixture '$(srcdir)/tests/unit/$(T).c' || \
 	  $(MAKE) $(AM_MAKEFLAGS) -s tests/plugindir/.stamp
-	@$(AM_TESTS_ENVIRONMENT) unset CMOCKA_MESSAGE_OUTPUT; 'tests/unit/$(T)'
+	@$(AM_TESTS_ENVIRONMENT) unset CMOCKA_MESSAGE_OUTPUT; log='tests/unit/$(T).log'; \
+	  'tests/unit/$(T)' >"$$log" 2>&1; rc=$$?; grep -a -v '^[0-9-]*T[0-9:.]*Z ' "$$log"; \
+	  [ $$rc = 0 ] || echo "the output with the nodes' log lines is in $$PWD/$$log"; exit $$rc
 
 CLEANFILES += $(EXTRA_PROGRAMS)
 clean-local:
