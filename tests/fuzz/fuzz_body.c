@@ -8,6 +8,7 @@
 
 #include "api_world.h"
 #include "base/assert.h"
+#include "base/typed.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -17,6 +18,18 @@ static const struct dkv_slice nothing = {NULL, 0};
 static int ask(struct api_world *w, const char *method, const char *target, struct dkv_slice body)
 {
     return api_world_ask(w, method, slice_of(target), admin, body);
+}
+
+static json_t *load(struct dkv_slice body)
+{
+    struct buf room = {0};
+    struct dkv_slice text = typed_decode(body, &room);
+    json_t *json = typed_trim(text).len == 0
+                       ? json_object()
+                       : json_loadb(text.data, text.len, JSON_ALLOW_NUL, NULL);
+
+    buf_fini(&room);
+    return json;
 }
 
 /* --- PUT /access/tokens/NAME --- */
@@ -35,6 +48,11 @@ static void forget(json_t *token, bool has_secret)
         json_object_set_new(token, "keep_secret", json_true());
 }
 
+static const char *text_of(const json_t *rule)
+{
+    return json_string_value(json_is_object(rule) ? json_object_get(rule, "literal") : rule);
+}
+
 /* By the words of the document: what one rule denies no other can allow. */
 static bool may_read(const json_t *rules, const char *key)
 {
@@ -44,7 +62,7 @@ static bool may_read(const json_t *rules, const char *key)
 
     json_array_foreach(rules, i, rule)
     {
-        const char *text = json_string_value(rule);
+        const char *text = text_of(rule);
         bool allows = strncmp(text, "allow read ", 11) == 0;
         const char *prefix = text + (allows ? 11 : 10);
 
@@ -66,7 +84,7 @@ static bool has_right(const json_t *rules, const char *rule_begin)
 
     json_array_foreach(rules, i, rule)
     {
-        if (strncmp(json_string_value(rule), rule_begin, strlen(rule_begin)) == 0)
+        if (strncmp(text_of(rule), rule_begin, strlen(rule_begin)) == 0)
             return true;
     }
     return false;
@@ -85,8 +103,7 @@ static void check_secret(struct api_world *w, const char *secret, const json_t *
 
 static void check_taken(struct api_world *w, struct dkv_slice body)
 {
-    json_t *wish = json_loadb(body.data, body.len, 0, NULL), *made = api_world_json(w), *shown,
-           *again;
+    json_t *wish = load(body), *made = api_world_json(w), *shown, *again;
     const json_t *rules = json_object_get(made, "rules");
     const char *secret = json_string_value(json_object_get(made, "token"));
     char *text;
@@ -153,7 +170,7 @@ static void post_pairs(struct api_world *w, struct dkv_slice body)
     dkv_assert(status == 200 || w->ask.store->index == before);
     if (status != 200)
         return;
-    pairs = json_loadb(body.data, body.len, JSON_ALLOW_NUL, NULL);
+    pairs = load(body);
     dkv_assert(json_is_object(pairs) && w->ask.store->index == before + json_object_size(pairs));
     json_object_foreach(pairs, key, value)
     {
@@ -191,9 +208,9 @@ static void check_text(const json_t *body, const char *field, const char *got,
 {
     const json_t *text = field == NULL ? NULL : json_object_get(body, field);
 
-    dkv_assert(text == NULL ? strcmp(got, otherwise) == 0
-                            : json_string_length(text) == strlen(got) &&
-                                  strcmp(json_string_value(text), got) == 0);
+    dkv_assert(text == NULL || json_is_null(text) ? strcmp(got, otherwise) == 0
+                                                  : json_string_length(text) == strlen(got) &&
+                                                        strcmp(json_string_value(text), got) == 0);
 }
 
 static void post_members(struct api_world *w, const struct members_path *path,
@@ -208,7 +225,7 @@ static void post_members(struct api_world *w, const struct members_path *path,
             (void)api_world_problem(w);
         return;
     }
-    json = body.len == 0 ? json_object() : json_loadb(body.data, body.len, JSON_ALLOW_NUL, NULL);
+    json = load(body);
     dkv_assert(json != NULL);
     check_text(json, path->old, w->change.old, "");
     check_text(json, path->name, w->change.name, w->change.old);
