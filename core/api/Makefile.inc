@@ -4,6 +4,7 @@ libdkvcore_a_SOURCES += \
     core/api/body.h core/api/body.c \
     core/api/call.h core/api/call.c \
     core/api/cluster.h core/api/cluster.c \
+    core/api/conflict.h core/api/conflict.c \
     core/api/count.c \
     core/api/health.c \
     core/api/hraftd.c \

@@ -316,6 +316,7 @@ void call_ask_barrier(struct call *call, void (*done)(struct request *request),
 
     call->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
     call->barrier.wait_max_us = wait_max_us;
+    call->barrier.ignores_fence = false;
     backend->ops->ask(backend, &call->barrier.head);
 }
 
@@ -366,6 +367,10 @@ void call_when_readable(struct call *call, void (*proceed)(struct call *call))
         struct node_view view;
 
         backend->ops->node_view(backend, &view);
+        if (view.conflict.is_fenced) {
+            reply_status(call, REQUEST_EFENCED);
+            return;
+        }
         if (view.content != VIEW_CONTENT_THERE) {
             reply_no_content(call, &view);
             return;

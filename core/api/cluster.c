@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "api/conflict.h"
 #include "api/reply.h"
 #include "api/routes.h"
 #include "base/list.h"
@@ -165,6 +166,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     body = json_object();
     json_object_set_new(body, "name", json_string(view.name));
     json_object_set_new(body, "cluster_id", hex(view.cluster_id, sizeof(view.cluster_id)));
+    conflict_add_fields(body, &view);
     json_object_set_new(body, "role", json_string(role_names[view.role]));
     json_object_set_new(body, "term", number(view.term));
     json_object_set_new(body, "leader", name_or_null(view.leader));
@@ -285,6 +287,7 @@ void cluster_ask(struct call *call, cluster_done_fn *done)
 
 static void show_cluster(struct call *call, int status, const struct cluster_view *view)
 {
+    struct node_view node;
     json_t *body;
 
     if (status != DKV_OK) {
@@ -293,6 +296,8 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
     }
     body = json_object();
     json_object_set_new(body, "cluster_id", hex(view->cluster_id, sizeof(view->cluster_id)));
+    call->api->backend->ops->node_view(call->api->backend, &node);
+    conflict_add_fields(body, &node);
     json_object_set_new(body, "leader", cluster_leader(view));
     json_object_set_new(body, "term", number(view->term));
     json_object_set_new(body, "commit_index", number(view->commit_index));

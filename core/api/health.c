@@ -139,6 +139,8 @@ static const char *why_no_read(struct call *call, int status)
     struct node_view view;
 
     call->api->backend->ops->node_view(call->api->backend, &view);
+    if (status == REQUEST_EFENCED)
+        return "the cluster is fenced, because an older one has its name: see GET /cluster";
     /* Without content nobody was asked; with DKV_EUNCERTAIN a leader has answered. */
     return view.content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN
                ? "waits for the storage of this node"

@@ -52,10 +52,13 @@ static void free_change(struct call *call)
 
 void members_ask(struct call *call, const struct request_members *wish, members_done_fn *done)
 {
-    static const char *const actions[] = {
-        [MEMBER_ADD] = "member.add",         [MEMBER_PROMOTE] = "member.promote",
-        [MEMBER_DEMOTE] = "member.demote",   [MEMBER_REMOVE] = "member.remove",
-        [MEMBER_REPLACE] = "member.replace", [MEMBER_LEAD] = "member.lead"};
+    static const char *const actions[] = {[MEMBER_ADD] = "member.add",
+                                          [MEMBER_PROMOTE] = "member.promote",
+                                          [MEMBER_DEMOTE] = "member.demote",
+                                          [MEMBER_REMOVE] = "member.remove",
+                                          [MEMBER_REPLACE] = "member.replace",
+                                          [MEMBER_LEAD] = "member.lead",
+                                          [MEMBER_LIFT_FENCE] = "cluster.lift_fence"};
     struct change *c = xmalloc(sizeof(*c));
 
     dkv_assert(call->is_free || (call->rights & ACCESS_ADMIN) != 0);
@@ -540,4 +543,13 @@ void route_leader(struct call *call, struct dkv_slice rest)
     (void)rest;
     if (is_plain(call, HTTP_POST, nothing))
         ask_change(call, &wish, fields, read_leader);
+}
+
+void route_conflict(struct call *call, struct dkv_slice rest)
+{
+    struct request_members wish = {.action = MEMBER_LIFT_FENCE};
+
+    (void)rest;
+    if (is_plain(call, HTTP_DELETE, force) && take_force(call, &wish.is_forced))
+        ask_change(call, &wish, nothing, NULL);
 }

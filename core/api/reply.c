@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "access/secret.h"
+#include "api/conflict.h"
 #include "api/text.h"
 #include "base/assert.h"
 
@@ -57,6 +58,8 @@ const struct problem problem_no_tokens = {503, "no_tokens",
 static const struct problem problem_behind = {503, "behind", "This node is behind", OUTCOME_NONE};
 static const struct problem problem_away = {503, "storage_away",
                                             "This node's storage does not answer", OUTCOME_NONE};
+static const struct problem problem_conflict = {503, "cluster_conflict",
+                                                "An older cluster has this name", OUTCOME_NONE};
 const struct problem problem_stopping = {503, "stopping", "The node is stopping", OUTCOME_NONE};
 const struct problem problem_timeout = {504, "timeout", "No answer in time", OUTCOME_UNKNOWN};
 const struct problem problem_disk_full = {507, "disk_full", "No room for more", OUTCOME_NONE};
@@ -117,6 +120,8 @@ static void send_problem(struct call *call, const struct problem *problem,
         call->api->backend->ops->node_view(call->api->backend, &view);
         json_object_set_new(body, "leader",
                             view.leader[0] == '\0' ? json_null() : json_string(view.leader));
+        if (view.conflict.exists)
+            conflict_add_fields(body, &view);
     }
     if (problem->status == 503 || problem->status == 429 || problem->status == 507)
         fields->retry_after_s = RETRY_AFTER_S;
@@ -232,6 +237,17 @@ static void reply_full(struct call *call, const struct node_view *view)
             where[0] != '\0' ? where : "the leader or on most nodes, see /readyz of each");
 }
 
+static void reply_conflict(struct call *call, const struct problem *problem)
+{
+    char text[CONFLICT_TEXT_SIZE] = "the cluster is fenced; see GET /cluster";
+    struct node_view view;
+
+    call->api->backend->ops->node_view(call->api->backend, &view);
+    if (view.conflict.exists)
+        conflict_explain(&view, text);
+    reply_problem(call, problem, "%s", text);
+}
+
 static void reply_no_leader(struct call *call)
 {
     struct node_view view;
@@ -241,7 +257,9 @@ static void reply_no_leader(struct call *call)
         return;
     }
     call->api->backend->ops->node_view(call->api->backend, &view);
-    if (view.is_disk_full)
+    if (view.conflict.exists)
+        reply_conflict(call, &problem_no_leader);
+    else if (view.is_disk_full)
         reply_problem(call, &problem_no_leader,
                       "no leader was found in time, and this node's disk is full: free space in "
                       "node.data_dir");
@@ -263,6 +281,9 @@ void reply_status(struct call *call, int status)
         reply_problem(call, &problem_no_tokens,
                       "the tokens have changed since this node let the request in; nothing was "
                       "done, try again");
+        break;
+    case REQUEST_EFENCED:
+        reply_conflict(call, &problem_conflict);
         break;
     case API_EAWAY:
         reply_away(call);

@@ -45,6 +45,7 @@ static const struct route routes[] = {
     {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
     {"/cluster/replace", ROUTE_EXACT, route_replace, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
     {"/cluster/leader", ROUTE_EXACT, route_leader, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
+    {"/cluster/conflict", ROUTE_EXACT, route_conflict, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
     {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN},
     {"/livez", ROUTE_PARTS, route_livez, NEEDS_NOTHING, NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, NEEDS_NOTHING, NEEDS_NOTHING},

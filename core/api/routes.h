@@ -20,13 +20,14 @@ struct route {
 
 const struct route *route_at(size_t i); /* NULL behind the last */
 
-void route_key(struct call *call, struct dkv_slice rest);        /* /kv/{key} */
-void route_list(struct call *call, struct dkv_slice rest);       /* /kv/ */
-void route_count(struct call *call);                             /* /kv/?count=1 */
-void route_node(struct call *call, struct dkv_slice rest);       /* /node */
-void route_cluster(struct call *call, struct dkv_slice rest);    /* /cluster */
-void route_members(struct call *call, struct dkv_slice rest);    /* /cluster/members… */
-void route_replace(struct call *call, struct dkv_slice rest);    /* /cluster/replace */
+void route_key(struct call *call, struct dkv_slice rest);     /* /kv/{key} */
+void route_list(struct call *call, struct dkv_slice rest);    /* /kv/ */
+void route_count(struct call *call);                          /* /kv/?count=1 */
+void route_node(struct call *call, struct dkv_slice rest);    /* /node */
+void route_cluster(struct call *call, struct dkv_slice rest); /* /cluster */
+void route_members(struct call *call, struct dkv_slice rest); /* /cluster/members… */
+void route_replace(struct call *call, struct dkv_slice rest); /* /cluster/replace */
+void route_conflict(struct call *call, struct dkv_slice rest);
 void route_leader(struct call *call, struct dkv_slice rest);     /* /cluster/leader */
 void route_livez(struct call *call, struct dkv_slice rest);      /* /livez and /livez/NAME */
 void route_readyz(struct call *call, struct dkv_slice rest);     /* /readyz and /readyz/NAME */

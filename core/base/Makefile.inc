@@ -4,6 +4,7 @@ libdkvcore_a_SOURCES += \
     core/base/blob.h \
     core/base/buf.h core/base/buf.c \
     core/base/clock.h core/base/clock.c \
+    core/base/cluster_identity.h core/base/cluster_identity.c \
     core/base/codec.h \
     core/base/env.h core/base/fs.h core/base/fs_posix.c \
     core/base/error.h core/base/error.c \

@@ -2,5 +2,6 @@ libdkvcore_a_SOURCES += \
     core/datadir/datadir.h core/datadir/datadir.c core/datadir/files.c core/datadir/internal.h \
     core/datadir/exposure.h core/datadir/exposure.c \
     core/datadir/fs_kind.h core/datadir/fs_kind.c \
+    core/datadir/identity_file.h core/datadir/identity_file.c \
     core/datadir/known_peers.h core/datadir/known_peers.c \
     core/datadir/ownership.h core/datadir/ownership.c

@@ -1,5 +1,6 @@
 libdkvcore_a_SOURCES += \
     core/net/links.h core/net/links.c \
+    core/net/claim.h \
     core/net/frame.h core/net/frame.c \
     core/net/hello.h core/net/hello.c \
     core/net/inbound.h core/net/inbound.c \

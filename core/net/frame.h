@@ -37,7 +37,9 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_JOINER = 16,       /* somebody wants to be a member */
                   FRAME_ENTRY_WANTED = 17, /* the sender's copy of an entry is damaged */
                   FRAME_ENTRY = 18,
-                  FRAME_DIGEST = 21, /* what the sender has at an index; it asks for the same */
+                  FRAME_IDENTITY = 19, /* the sender has learned the identity of its cluster */
+                  FRAME_RIVAL = 20,    /* the sender has met another cluster */
+                  FRAME_DIGEST = 21,   /* what the sender has at an index; it asks for the same */
                   FRAME_DIGEST_ANSWER = 22,
                   FRAME_VOUCH_WANTED = 25, /* is this node a member? */
                   FRAME_VOUCH = 26,

@@ -27,6 +27,10 @@ void net_hello_encode(struct buf *to, const struct net_hello *hello)
     buf_add_string(to, hello->cluster);
     buf_add_string(to, hello->peer);
     buf_add_u64(to, hello->members_index);
+    if (!hello->claim.is_present)
+        return;
+    claim_encode(to, &hello->claim);
+    buf_add_string(to, hello->to_name);
 }
 
 /* Bytes after the known fields are a later version's and are ignored. */
@@ -67,6 +71,10 @@ int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_ou
         (void)decoder_string(&d, h.peer, sizeof(h.peer));
         h.members_index = decoder_u64(&d);
     }
+    if (decoder_left(&d) > 0) {
+        claim_decode(&d, &h.claim);
+        (void)decoder_string(&d, h.to_name, sizeof(h.to_name));
+    }
     if (d.failed)
         return DKV_EINVAL;
     *hello_out = h;
@@ -78,28 +86,42 @@ void net_hello_answer_encode(struct buf *to, const struct net_hello_answer *answ
     buf_add_u32(to, answer->verdict);
     buf_add_string(to, answer->why);
     buf_add_u8(to, answer->has_cluster);
-    if (answer->verdict != NET_JOINED)
+    if (answer->verdict == NET_JOINED) {
+        buf_add(to, answer->cluster_id, sizeof(answer->cluster_id));
+        buf_add_u64(to, answer->members_index);
+        buf_add_string(to, answer->members);
+    }
+    if (!answer->claim.is_present)
         return;
-    buf_add(to, answer->cluster_id, sizeof(answer->cluster_id));
-    buf_add_u64(to, answer->members_index);
-    buf_add_string(to, answer->members);
+    claim_encode(to, &answer->claim);
+    buf_add_string(to, answer->name);
+}
+
+static void decode_joined(struct decoder *d, struct net_hello_answer *answer_out)
+{
+    const uint8_t *id = decoder_bytes(d, sizeof(answer_out->cluster_id));
+
+    if (id != NULL)
+        memcpy(answer_out->cluster_id, id, sizeof(answer_out->cluster_id));
+    answer_out->members_index = decoder_u64(d);
+    (void)decoder_string(d, answer_out->members, sizeof(answer_out->members));
 }
 
 int net_hello_answer_decode(const uint8_t *data, size_t len, struct net_hello_answer *answer_out)
 {
     struct decoder d;
-    const uint8_t *id;
 
     decoder_init(&d, data, len);
     answer_out->verdict = decoder_u32(&d);
     (void)decoder_string(&d, answer_out->why, sizeof(answer_out->why));
     answer_out->has_cluster = decoder_left(&d) > 0 && decoder_u8(&d) != 0;
-    if (answer_out->verdict != NET_JOINED)
-        return d.failed ? DKV_EINVAL : DKV_OK;
-    id = decoder_bytes(&d, sizeof(answer_out->cluster_id));
-    if (id != NULL)
-        memcpy(answer_out->cluster_id, id, sizeof(answer_out->cluster_id));
-    answer_out->members_index = decoder_u64(&d);
-    (void)decoder_string(&d, answer_out->members, sizeof(answer_out->members));
+    if (answer_out->verdict == NET_JOINED)
+        decode_joined(&d, answer_out);
+    answer_out->claim = (struct cluster_claim){0};
+    answer_out->name[0] = '\0';
+    if (decoder_left(&d) > 0) {
+        claim_decode(&d, &answer_out->claim);
+        (void)decoder_string(&d, answer_out->name, sizeof(answer_out->name));
+    }
     return d.failed ? DKV_EINVAL : DKV_OK;
 }

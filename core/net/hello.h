@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/codec.h"
 #include "base/limits.h"
+#include "net/claim.h"
 
 #define NET_NAME_MAX    64 /* bytes with the NUL, as everywhere below */
 #define NET_ADDRESS_MAX 262
@@ -40,6 +41,9 @@ struct net_hello {
     char peer[NET_ADDRESS_MAX]; /* where the other nodes reach the sender */
     uint64_t
         members_index; /* the newest entry about members that is committed and has the sender among them */
+    /* Since 0.3. */
+    struct cluster_claim claim;
+    char to_name[NET_NAME_MAX]; /* whom the sender expects at this address */
 };
 
 enum net_verdict { /* append-only: on the wire */
@@ -53,7 +57,9 @@ enum net_verdict { /* append-only: on the wire */
                    NET_ASKED = 6,        /* it asks to join, and is no member yet */
                    NET_JOINED = 7,  /* it asks to join, and is a member: the rest says of what */
                    NET_REMOVED = 8, /* it was a member, and is none any more */
-                   NET_LATER = 9    /* who answers has just become a member, and begins */
+                   NET_LATER = 9,   /* who answers has just become a member, and begins */
+                   NET_CONFLICT =
+                       10 /* of another cluster that has a member in common with the caller's */
 };
 
 /* Not let in, and nothing is wrong. */
@@ -71,6 +77,9 @@ struct net_hello_answer {
     uint8_t cluster_id[16];
     uint64_t members_index;
     char members[NET_MEMBERS_MAX]; /* as the data directory keeps them */
+    /* Since 0.3. */
+    struct cluster_claim claim;
+    char name[NET_NAME_MAX]; /* of the node that answers */
 };
 
 void net_hello_encode(struct buf *to, const struct net_hello *hello);

@@ -22,8 +22,8 @@
 
 enum {
     RETRY_FIRST_MS = 20,
-    RETRY_MAX_MS = 1000,     /* a peer that comes back is found within a second */
-    RETRY_JOIN_MS = 400,     /* a request that lets a node in waits until it asks again */
+    RETRY_JOIN_MS = 400, /* a request that lets a node in waits until it asks again */
+    RETRY_REFUSED_MS = 1000,
     AHEAD_BYTES = 128 << 10, /* on their way to the socket, before more is added */
     PART_BYTES = 64 << 10,
     ANSWER_BYTES_MAX = 16 << 10
@@ -63,7 +63,8 @@ static void retry_later(struct link *link)
     uint32_t ms = link->retry_ms / 2 + jitter;
     struct timeval tv = {.tv_sec = ms / 1000, .tv_usec = (ms % 1000) * 1000};
 
-    link->retry_ms = link->retry_ms * 2 > RETRY_MAX_MS ? RETRY_MAX_MS : link->retry_ms * 2;
+    link->retry_ms =
+        link->retry_ms * 2 > LINK_RETRY_MAX_MS ? LINK_RETRY_MAX_MS : link->retry_ms * 2;
     link->state = LINK_WAITING;
     (void)event_add(link->timer, &tv);
 }
@@ -156,6 +157,9 @@ static void say_hello(struct link *link)
     struct buf payload = {0};
 
     hello.to = link->config.is_joining ? 0 : link->config.peer_id;
+    snprintf(hello.to_name, sizeof(hello.to_name), "%s", link->peer_name);
+    if (link->config.claim != NULL)
+        link->config.claim(link->config.ctx, &hello.claim);
     net_hello_encode(&payload, &hello);
     frame_add(bufferevent_get_output(link->bev), FRAME_HELLO, &payload);
     buf_fini(&payload);
@@ -173,10 +177,12 @@ static void limit_unsent(struct link *link)
                      sizeof(bytes));
 }
 
-static void on_answer(struct link *link, const struct net_hello_answer *answer)
+static void on_answer(struct link *link, struct net_hello_answer *answer)
 {
+    if (answer->verdict == NET_WELCOME && link->config.check_welcome != NULL)
+        link->config.check_welcome(link->config.ctx, link->config.peer_id, answer);
     if (answer->verdict != NET_WELCOME) {
-        link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_MAX_MS;
+        link->retry_ms = link->config.is_joining ? RETRY_JOIN_MS : RETRY_REFUSED_MS;
         link->config.refused(link->config.ctx, link->config.peer_id, answer);
         drop(link, answer->why);
         return;

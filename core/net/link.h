@@ -16,6 +16,9 @@ struct event_base;
 struct evbuffer;
 struct link;
 
+/* A peer that does not listen is called again after so long at most. */
+enum { LINK_RETRY_MAX_MS = 600 };
+
 struct link_config {
     struct env *env;
     struct event_base *base;
@@ -29,6 +32,10 @@ struct link_config {
     size_t queue_bytes_max;
     uint64_t connect_timeout_us; /* for each address, until the peer has answered our hello */
     void *ctx;
+    /* What a hello says of this node's cluster at this moment.  Optional. */
+    void (*claim)(void *ctx, struct cluster_claim *claim_out);
+    /* May turn a welcome into a refusal, before anything is sent to the peer.  Optional. */
+    void (*check_welcome)(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
     void (*ready)(void *ctx, uint64_t peer_id);
     void (*lost)(void *ctx, uint64_t peer_id);
     /* The peer does not want us: it says why, and the link tries again later. */

@@ -30,7 +30,12 @@ struct links {
     struct link *probe; /* NULL: none runs */
     bool probe_is_answered;
     uint32_t probe_verdict;
+    struct link *calls[MEMBERS_MAX]; /* of links_call */
+    uint32_t calls_count;
 };
+
+/* No node has this id, so none lets such a call in. */
+#define NOBODY UINT64_MAX
 
 static void on_link_note(void *ctx, uint64_t peer_id, const char *text)
 {
@@ -47,6 +52,22 @@ static struct peer *find(const struct links *links, uint64_t peer_id)
             return (struct peer *)(uintptr_t)&links->peers[i];
     }
     return NULL;
+}
+
+static void on_claim(void *ctx, struct cluster_claim *claim_out)
+{
+    struct links *links = ctx;
+
+    if (links->config.claim != NULL)
+        links->config.claim(links->config.ctx, claim_out);
+}
+
+static void on_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer)
+{
+    struct links *links = ctx;
+
+    if (links->config.check_welcome != NULL)
+        links->config.check_welcome(links->config.ctx, peer_id, answer);
 }
 
 static void on_ready(void *ctx, uint64_t peer_id)
@@ -125,6 +146,7 @@ void links_close(struct links **links)
     for (uint32_t i = 0; i < c->count; i++)
         link_free(&c->peers[i].link);
     link_free(&c->probe);
+    links_end_calls(c);
     event_free(c->check_names);
     inbound_close(&c->inbound);
     free(c);
@@ -144,6 +166,8 @@ static struct link_config configure_link(struct links *links, uint64_t peer_id, 
                                 .queue_bytes_max = links->config.queue_bytes_max,
                                 .connect_timeout_us = links->config.connect_timeout_us,
                                 .ctx = links,
+                                .claim = on_claim,
+                                .check_welcome = on_welcome,
                                 .ready = on_ready,
                                 .lost = on_lost,
                                 .refused = on_refused,
@@ -155,10 +179,50 @@ void links_add(struct links *links, uint64_t peer_id, const char *name, const ch
 {
     struct link_config link = configure_link(links, peer_id, name, address);
 
-    link.other_address = other_address;
     dkv_assert(links->count < LINKS_MAX);
     dkv_assert(find(links, peer_id) == NULL);
+    link.other_address = other_address;
     links->peers[links->count++] = (struct peer){.id = peer_id, .link = link_new(&link)};
+}
+
+static void decline_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer)
+{
+    (void)ctx;
+    (void)peer_id;
+    answer->verdict = NET_LATER;
+}
+
+static void on_call_answered(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer)
+{
+    struct links *links = ctx;
+
+    (void)peer_id;
+    links->config.refused(links->config.ctx, 0, answer);
+}
+
+static void ignore_note(void *ctx, uint64_t peer_id, const char *text)
+{
+    (void)ctx;
+    (void)peer_id;
+    (void)text;
+}
+
+void links_call(struct links *links, const char *name, const char *address)
+{
+    struct link_config link = configure_link(links, NOBODY, name, address);
+
+    if (links->calls_count == MEMBERS_MAX)
+        return;
+    link.check_welcome = decline_welcome;
+    link.refused = on_call_answered;
+    link.note = ignore_note;
+    links->calls[links->calls_count++] = link_new(&link);
+}
+
+void links_end_calls(struct links *links)
+{
+    while (links->calls_count > 0)
+        link_free(&links->calls[--links->calls_count]);
 }
 
 void links_move(struct links *links, uint64_t peer_id, const char *address)

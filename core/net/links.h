@@ -23,6 +23,8 @@ struct links_config {
     uint32_t members_count; /* that there may be, for the limit of connections that others make */
     bool is_joining;        /* as in net/link.h */
     void *ctx;
+    void (*claim)(void *ctx, struct cluster_claim *claim_out); /* these four as in net/link.h */
+    void (*check_welcome)(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
     void (*ready)(void *ctx, uint64_t peer_id);
     void (*lost)(void *ctx, uint64_t peer_id);
     void (*refused)(void *ctx, uint64_t peer_id, const struct net_hello_answer *answer);
@@ -44,6 +46,10 @@ void links_move(struct links *links, uint64_t peer_id, const char *address); /* 
 void links_remove(struct links *links, uint64_t peer_id);
 bool links_has(const struct links *links, uint64_t peer_id);
 uint64_t links_peer_at(const struct links *links, uint32_t i); /* 0 behind the last one */
+/* Calls a node that is no member again and again, only to exchange hellos: `refused` gets the answers,
+ * with 0 as the id.  Nothing is logged.  Beyond MEMBERS_MAX such nodes, it does nothing. */
+void links_call(struct links *links, const char *name, const char *address);
+void links_end_calls(struct links *links); /* not from inside a callback */
 /* How many peers gave this verdict last. */
 uint32_t links_refusals(const struct links *links, uint32_t verdict);
 

@@ -116,6 +116,16 @@ int identity_write_members(char text[DATADIR_MEMBERS_TEXT_MAX],
     return used < DATADIR_MEMBERS_TEXT_MAX ? DKV_OK : DKV_ETOOBIG;
 }
 
+static void add_addresses(struct identity *identity, const struct conf_peer_list *peers)
+{
+    for (size_t i = 0; i < peers->count && i < MEMBERS_MAX; i++) {
+        struct replica_member *m = &identity->addresses[identity->addresses_count++];
+
+        snprintf(m->name, sizeof(m->name), "%s", peers->items[i].name);
+        snprintf(m->address, sizeof(m->address), "%s", peers->items[i].address.text);
+    }
+}
+
 int identity_init(struct identity *identity, const struct settings *settings, uint64_t random,
                   struct dkv_error *err)
 {
@@ -130,8 +140,11 @@ int identity_init(struct identity *identity, const struct settings *settings, ui
     status = add_members(identity, &settings->cluster.peers, err);
     if (status != DKV_OK)
         return status;
-    dir->is_joining =
-        settings->cluster.join.count > 0 || settings->cluster.self == settings->cluster.peers.count;
+    add_addresses(identity, &settings->cluster.peers);
+    add_addresses(identity, &settings->cluster.join);
+    dir->is_joining = settings->cluster.join.count > 0 ||
+                      settings->cluster.self == settings->cluster.peers.count ||
+                      (!settings->cluster.bootstrap && !settings->dev);
     if (dir->is_joining)
         return DKV_OK; /* it learns later which cluster it is in */
     make_cluster_id(identity);
@@ -242,8 +255,6 @@ int identity_adopt_members(struct identity *identity, const char *path, struct d
 
         if (member != NULL)
             memcpy(member->address, now->address, sizeof(now->address));
-        else if (identity->stranger[0] == '\0')
-            memcpy(identity->stranger, now->name, sizeof(now->name));
     }
     /* Who joined begins with the members that it got then, and has no vote until the log says so. */
     for (size_t i = 0; i < count; i++)

@@ -9,10 +9,11 @@
 struct identity {
     struct datadir_identity dir; /* names, ids, incarnation; corrected by the data directory */
     raft_id self;
-    bool is_joining;                /* no cluster has this node yet */
-    char stranger[MEMBER_NAME_MAX]; /* the first in cluster.peers who is no member; "": all are */
+    bool is_joining; /* no cluster has this node yet */
     struct replica_member members[MEMBERS_MAX];
     size_t members_count;
+    struct replica_member addresses[2 * MEMBERS_MAX]; /* of cluster.peers, then cluster.join */
+    size_t addresses_count;
 };
 
 /* A node's id, made from its name; never 0. */

@@ -35,7 +35,9 @@ enum {
     SPARE_SEGMENTS = 3,               /* log files made ahead; two are a reserve */
     STORAGE_CHECK_BYTES = 4 << 20     /* read at once, to look for damage */
 };
-#define HOLD_US          ((uint64_t)2 * 1000 * 1000)
+#define HOLD_US ((uint64_t)2 * 1000 * 1000)
+/* An empty node founds nothing before every member of an existing cluster has had time to call it. */
+#define LISTEN_US        ((uint64_t)(LINK_RETRY_MAX_MS + 200) * 1000)
 #define STORAGE_CHECK_US ((uint64_t)24 * 3600 * 1000 * 1000)
 
 static int fail(struct node *n, int status, struct dkv_error *err)
@@ -76,12 +78,48 @@ static void tell_alone(const struct node *n)
             "cluster.peers is not set: a cluster of this node alone begins, and no other node can "
             "reach it",
             LOG_END);
-    if (n->identity.stranger[0] != '\0')
+}
+
+static bool has_member(const struct node *n, const char *name)
+{
+    const struct replica_member *m;
+
+    for (size_t i = 0; (m = replica_member_at(n->replica, i)) != NULL; i++) {
+        if (strcmp(m->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void tell_unknown_peer(const struct node *n)
+{
+    const struct conf_peer_list *peers = &n->settings->cluster.peers;
+    size_t i = 0;
+
+    while (i < peers->count && has_member(n, peers->items[i].name))
+        i++;
+    if (i < peers->count && !replica_has_old_members(n->replica, n->identity.dir.joined_index))
         log_warn(
             "node", "node.stranger",
             "cluster.peers names a node that is no member of this node's cluster: it asks to join "
             "when it is started, but not if it has data of its own",
-            LOG_STR("peer", n->identity.stranger), LOG_END);
+            LOG_STR("peer", peers->items[i].name), LOG_END);
+}
+
+/* Before the data directory is made: a volume may just not be mounted. */
+static int check_bootstrap(struct node *n, struct dkv_error *err)
+{
+    const struct settings *s = n->settings;
+    char name[DATADIR_NAME_MAX];
+
+    if (s->cluster.bootstrap || s->dev || s->peer.listen.host != NULL ||
+        datadir_find_name(s->node.data_dir, name, sizeof(name)))
+        return DKV_OK;
+    return dkv_error_set(err, DKV_EINVAL,
+                         "data directory %s has no data, cluster.bootstrap = no forbids founding a "
+                         "cluster, and no other node is configured: check node.data_dir, set "
+                         "cluster.join, or set cluster.bootstrap = yes",
+                         s->node.data_dir);
 }
 
 static int adopt_members(struct node *n, struct dkv_error *err)
@@ -95,9 +133,10 @@ static int adopt_members(struct node *n, struct dkv_error *err)
                              datadir_path(n->datadir), status_text(status));
     n->forgets_cluster = false;
     status = identity_adopt_members(&n->identity, datadir_path(n->datadir), err);
-    if (status == DKV_OK)
-        tell_alone(n);
-    return status;
+    if (status != DKV_OK)
+        return status;
+    tell_alone(n);
+    return node__read_cluster_identity(n, err);
 }
 
 static int open_data(struct node *n)
@@ -111,6 +150,8 @@ static int open_data(struct node *n)
         return fail(n, DKV_EIO, &err);
     }
     status = identity_init(&n->identity, n->settings, random, &err);
+    if (status == DKV_OK)
+        status = check_bootstrap(n, &err);
     if (status != DKV_OK)
         return fail(n, status, &err);
     if (n->settings->dev)
@@ -127,6 +168,16 @@ static int open_data(struct node *n)
     return status == DKV_OK ? DKV_OK : fail(n, status, &err);
 }
 
+/* It counts only while the log is empty. */
+static uint64_t hold_us(const struct node *n)
+{
+    if (!n->is_held)
+        return 0;
+    if (!n->settings->cluster.bootstrap && !n->settings->dev)
+        return UINT64_MAX / 2;
+    return n->identity.members_count > 1 ? HOLD_US : LISTEN_US;
+}
+
 void node__configure_replica(const struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
@@ -138,11 +189,16 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .incarnation = n->identity.dir.incarnation,
                                  .members = n->identity.members,
                                  .members_count = n->identity.members_count,
+                                 .addresses = n->identity.addresses,
+                                 .addresses_count = n->identity.addresses_count,
+                                 .identity = n->cluster.stored,
+                                 .wall_clock_us = (uint64_t)clock_wall_us(),
                                  .has_company = n->identity.dir.has_company,
                                  .alone_term = n->identity.dir.alone_term,
                                  .is_joining = n->identity.is_joining,
                                  .auto_join = s->cluster.auto_join,
-                                 .hold_us = n->is_held ? HOLD_US : 0,
+                                 .hold_us = hold_us(n),
+                                 .listen_us = LISTEN_US,
                                  .http_address = s->http.advertise.text,
                                  .storage_name = s->storage.plugin,
                                  .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
@@ -184,8 +240,8 @@ static int open_replica(struct node *n)
     struct dkv_error err = {0};
     int status;
 
-    n->is_held = !n->identity.dir.has_log && !n->identity.is_joining &&
-                 n->identity.members_count > 1 && n->identity.dir.joined_index == 0;
+    n->is_held = !n->identity.is_joining && n->identity.dir.joined_index == 0 &&
+                 n->settings->peer.listen.host != NULL;
     node__configure_replica(n, &config);
     notify_status("recovering the log and restoring the content");
     status = replica_open(&config, node__restore, &n->replica, &err);
@@ -195,6 +251,7 @@ static int open_replica(struct node *n)
         return fail(n, status, &err);
     if (n->datadir == NULL || n->identity.is_joining)
         return DKV_OK;
+    tell_unknown_peer(n);
     status = datadir_note_log(n->datadir, &n->identity.dir);
     if (status == DKV_OK)
         return DKV_OK;

@@ -167,7 +167,7 @@ void node__watch_access(struct node *n)
         clock_now_us() < n->access_ask_us)
         return;
     n->access_is_asking = true;
-    n->access_barrier =
-        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = barrier_done}};
+    n->access_barrier = (struct request_barrier){
+        .head = {.kind = REQUEST_BARRIER, .done = barrier_done}, .ignores_fence = true};
     replica_ask(n->replica, &n->access_barrier.head);
 }

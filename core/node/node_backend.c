@@ -21,6 +21,7 @@ static void local_ask(struct api_backend *backend, struct request *request)
 static void view_node(const struct node *n, struct node_view *view_out)
 {
     replica_node_view(n->replica, view_out);
+    replica_view_identity(n->replica, view_out);
     if (n->links != NULL)
         links_tell_lost(n->links, view_out->lost_peers, sizeof(view_out->lost_peers));
 }

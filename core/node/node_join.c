@@ -10,6 +10,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "datadir/identity_file.h"
 #include "node/node_private.h"
 
 /* --- the node that wants to join --- */
@@ -29,6 +30,53 @@ void node__ask_to_join(struct node *n)
              LOG_END);
 }
 
+static bool is_asked(const struct node *n, const struct net_hello *hello)
+{
+    const struct conf_peer_list *peers = &n->settings->cluster.peers;
+
+    for (size_t i = 0; i < peers->count; i++) {
+        if (strcmp(peers->items[i].name, hello->name) == 0 &&
+            strcmp(peers->items[i].address.text, hello->peer) == 0)
+            return true;
+    }
+    for (uint32_t i = 0; i < n->sponsors_count; i++) {
+        if (strcmp(n->sponsors[i].name, hello->name) == 0 &&
+            strcmp(n->sponsors[i].address, hello->peer) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The configuration of an emptied node may name nobody who is still a member.  Release 0.2 does not
+ * say which name it calls. */
+static void note_sponsor(struct node *n, const struct net_hello *hello)
+{
+    const char *name = n->identity.dir.node_name;
+    bool is_meant = hello->claim.is_present
+                        ? hello->claim.has_data && hello->claim.state != CLAIM_FENCED &&
+                              strcmp(hello->to_name, name) == 0
+                        : hello->to == identity_node_id(name);
+    struct node_sponsor *sponsor = &n->sponsors[n->sponsors_count];
+
+    if (!is_meant || strcmp(hello->cluster, n->settings->cluster.name) != 0 ||
+        hello->peer[0] == '\0' || !identity_is_valid(hello->name, hello->peer) ||
+        n->sponsors_count == NODE_SPONSORS_MAX || is_asked(n, hello))
+        return;
+    memcpy(sponsor->name, hello->name, sizeof(sponsor->name));
+    memcpy(sponsor->address, hello->peer, sizeof(sponsor->address));
+    n->sponsors_count++;
+}
+
+void node__ask_sponsors(struct node *n)
+{
+    for (; n->sponsors_asked < n->sponsors_count; n->sponsors_asked++) {
+        const struct node_sponsor *sponsor = &n->sponsors[n->sponsors_asked];
+
+        links_add(n->links, MEMBERS_MAX + 1 + n->sponsors_asked, sponsor->name, sponsor->address,
+                  NULL);
+    }
+}
+
 static void join(struct node *n, const struct net_hello_answer *answer)
 {
     struct datadir_identity *dir = &n->identity.dir;
@@ -45,7 +93,9 @@ static void join(struct node *n, const struct net_hello_answer *answer)
     memcpy(dir->members, answer->members, sizeof(dir->members));
     dir->joined_index = answer->members_index;
     dir->is_joining = false;
-    status = datadir_write_identity(datadir_fs(n->datadir), dir);
+    status = identity_file_write(datadir_fs(n->datadir), &answer->claim.identity);
+    if (status == DKV_OK)
+        status = datadir_write_identity(datadir_fs(n->datadir), dir);
     if (status != DKV_OK) {
         log_fatal("node", "node.not_joined", "this node cannot write down which cluster it is in",
                   LOG_STR("err", status_text(status)), LOG_END);
@@ -60,12 +110,12 @@ static void join(struct node *n, const struct net_hello_answer *answer)
 /* A node that has never had an entry may have been configured for a new cluster while there is one already, or
  * had its data directory emptied.  Either way nothing of it is lost when it joins that cluster instead.  The
  * nodes that it calls may have been replaced too, and then have other ids than their names give. */
-static void join_instead(struct node *n, const struct net_hello_answer *answer)
+static void join_instead(struct node *n, const char *why)
 {
     log_warn(
         "node", "node.joins_instead",
         "there is a cluster already, and this node is not the one that it knows: it asks to join",
-        LOG_STR("err", answer->why), LOG_END);
+        LOG_STR("err", why), LOG_END);
     n->forgets_cluster = true;
     replica_was_refused(n->replica);
     node__begin_again(n);
@@ -75,6 +125,20 @@ static void join_instead(struct node *n, const struct net_hello_answer *answer)
 static bool has_only_begun(const struct node *n)
 {
     return n->datadir != NULL && n->identity.dir.joined_index == 0 && replica_is_new(n->replica);
+}
+
+void node__join_caller(struct node *n, const struct net_hello *hello)
+{
+    char why[NET_WHY_MAX];
+
+    if (n->identity.is_joining) {
+        note_sponsor(n, hello);
+        return;
+    }
+    if (n->stop != NODE_RUNNING || !has_only_begun(n))
+        return;
+    snprintf(why, sizeof(why), "node %s has called, and has data of this cluster", hello->name);
+    join_instead(n, why);
 }
 
 bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer)
@@ -89,14 +153,14 @@ bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer
     if (answer->has_cluster && has_only_begun(n) &&
         (answer->verdict == NET_WRONG_CLUSTER || answer->verdict == NET_OTHER_INCARNATION ||
          answer->verdict == NET_REMOVED || answer->verdict == NET_WRONG_NODE)) {
-        join_instead(n, answer);
+        join_instead(n, answer->why);
         return true;
     }
-    if (answer->verdict != NET_REMOVED)
+    if (answer->verdict != NET_REMOVED || !replica_believes(n->replica, &answer->claim))
         return false;
     log_warn("node", "node.removed",
-             "this node was removed from the cluster, and stops; to let it join anew, empty its "
-             "data directory first",
+             "this node was removed from the cluster, and stops; to let it join again, move its "
+             "data directory aside and start it",
              LOG_END);
     replica_was_refused(n->replica);
     node__stop(n, EXIT_CODE_OK);
@@ -160,6 +224,12 @@ void node__greet_joiner(struct node *n, const struct net_hello *hello,
                  "node %s holds shorter keys or values than the cluster has: it needs "
                  "cluster.key_max = %u and cluster.value_max = %u",
                  hello->name, n->key_max, n->value_max);
+    } else if (!node__admits_joiner_version(n, hello, answer_out)) {
+        return;
+    } else if (replica_is_fenced(n->replica)) {
+        snprintf(answer_out->why, sizeof(answer_out->why),
+                 "node %s is of a cluster that is fenced, because an older one has its name",
+                 n->identity.dir.node_name);
     } else if (n->identity.is_joining || !replica_members_are_settled(n->replica, &index)) {
         snprintf(answer_out->why, sizeof(answer_out->why),
                  "node %s is in no cluster itself, or knows no leader now",

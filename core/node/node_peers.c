@@ -149,10 +149,8 @@ static void hear_of_self(struct node *n, const struct net_known *self)
                                                                   .index = self->acked_index});
 }
 
-/* The first member of which the caller knows another data directory; NULL if there is none.  Who is no member any
- * more has no say. */
-static const struct net_known *find_contradiction(const struct node *n,
-                                                  const struct net_hello *hello)
+/* Who is no member any more has no say. */
+const struct net_known *node__contradiction(const struct node *n, const struct net_hello *hello)
 {
     for (uint32_t i = 0; i < hello->known_count; i++) {
         if (replica_member(n->replica, hello->known[i].id) != NULL &&
@@ -188,6 +186,7 @@ static void welcome(struct node *n, const struct net_hello *hello)
     }
     replica_peer_http(n->replica, hello->from, hello->http, hello->storage);
     replica_peer_reads(n->replica, hello->from, 1 + hello->features);
+    replica_peer_claims(n->replica, hello->from, &hello->claim);
 }
 
 static void refuse_hello(struct net_hello_answer *answer, uint32_t verdict, const char *fmt, ...)
@@ -275,18 +274,16 @@ static void refuse_wrong_node(const struct node *n, const struct net_hello *hell
                      name, hello->name);
 }
 
-static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out)
+static void greet_member(struct node *n, const struct net_hello *hello,
+                         struct net_hello_answer *answer_out)
 {
-    struct node *n = ctx;
     const struct datadir_identity *us = &n->identity.dir;
-    const struct net_known *other = find_contradiction(n, hello);
+    const struct net_known *other = node__contradiction(n, hello);
+    struct replica_contact caller = node__describe_caller(n, hello);
 
-    answer_out->has_cluster = !n->identity.is_joining && !replica_is_new(n->replica);
-    if (hello->to == 0)
-        node__greet_joiner(n, hello, answer_out);
-    else if (n->identity.is_joining)
-        answer_out->verdict = NET_LATER;
-    else if (memcmp(hello->cluster_id, us->cluster_id, sizeof(us->cluster_id)) != 0)
+    if (!node__admits_cluster(n, hello, &caller, answer_out))
+        return;
+    if (!caller.has_same_cluster_id)
         refuse_hello(
             answer_out, NET_WRONG_CLUSTER,
             "node %s is of cluster %s with another list of first members; cluster.name and "
@@ -299,7 +296,8 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
     else if (hello->from == n->identity.self)
         refuse_hello(answer_out, NET_UNKNOWN_NODE, "the caller says that it is node %s itself",
                      us->node_name);
-    else if (replica_was_removed(n->replica, hello->from, hello->members_index))
+    else if (!caller.knows_other_data &&
+             replica_was_removed(n->replica, hello->from, hello->members_index))
         refuse_hello(answer_out, NET_REMOVED, "node %s was removed from the cluster", hello->name);
     else if (replica_member(n->replica, hello->from) == NULL && !admits_stranger(n, hello))
         refuse_hello(answer_out, NET_UNKNOWN_NODE,
@@ -316,8 +314,8 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
         refuse_hello(
             answer_out, NET_OTHER_INCARNATION,
             "node %s and node %s have met different data directories of node %s, which was "
-            "emptied in between: they may have acknowledged different writes. Keep the data of "
-            "one of them, set the other nodes up anew",
+            "emptied in between: they may have acknowledged different writes. Keep all data "
+            "directories, and see \"Two clusters\" in docs/recovery.md",
             hello->name, us->node_name, replica_member(n->replica, other->id)->name);
     else if (!limits_fit(n, hello))
         refuse_hello(
@@ -330,6 +328,23 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
             (unsigned long long)n->settings->cluster.value_max);
     else
         welcome(n, hello);
+}
+
+static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_answer *answer_out)
+{
+    struct node *n = ctx;
+
+    answer_out->has_cluster = !n->identity.is_joining && !replica_is_new(n->replica);
+    if (hello->to == 0) {
+        node__greet_joiner(n, hello, answer_out);
+    } else if (n->identity.is_joining || n->forgets_cluster) {
+        node__join_caller(n, hello);
+        answer_out->verdict = NET_LATER;
+    } else {
+        greet_member(n, hello, answer_out);
+    }
+    replica_claim(n->replica, &answer_out->claim);
+    snprintf(answer_out->name, sizeof(answer_out->name), "%s", n->identity.dir.node_name);
 }
 
 /* --- from net --- */
@@ -361,7 +376,7 @@ static void on_ready(void *ctx, uint64_t peer_id)
     log_info("net", "net.connected", "connected to a peer",
              LOG_STR("peer", m == NULL ? "" : m->name), LOG_END);
     replica_peer_ready(n->replica, peer_id);
-    if (n->is_held && are_all_ready(n)) {
+    if (n->is_held && n->settings->cluster.bootstrap && are_all_ready(n)) {
         n->is_held = false;
         replica_release(n->replica);
     }
@@ -391,10 +406,13 @@ static void on_refused(void *ctx, uint64_t peer_id, const struct net_hello_answe
 {
     struct node *n = ctx;
 
-    (void)peer_id;
-    if (node__hear_of_cluster(n, answer))
+    if (answer->verdict == NET_CONFLICT && !n->identity.is_joining)
+        replica_hear_conflict(n->replica, answer->name, &answer->claim);
+    if (peer_id == 0 || node__hear_of_cluster(n, answer))
         return;
-    if (answer->verdict != NET_OTHER_INCARNATION && !is_the_odd_one(n))
+    if ((answer->verdict != NET_OTHER_INCARNATION ||
+         !replica_believes(n->replica, &answer->claim)) &&
+        !is_the_odd_one(n))
         return; /* said by the link's note, and tried again */
     if (n->stop != NODE_RUNNING)
         return; /* another peer said so first */
@@ -475,9 +493,12 @@ void node__follow_members(struct node *n)
     const struct replica_member *m;
     raft_index index;
 
-    if (n->identity.is_joining)
+    if (n->identity.is_joining) {
+        node__ask_sponsors(n);
         return;
+    }
     node__note_members(n);
+    node__follow_cluster(n);
     if (n->links == NULL)
         return;
     if (replica_members_are_settled(n->replica, &index) &&
@@ -513,6 +534,8 @@ int node__open_peers(struct node *n, struct dkv_error *err)
                                       (uint32_t)n->identity.members_count + NODE_MORE_MEMBERS,
                                   .is_joining = n->identity.is_joining,
                                   .ctx = n,
+                                  .claim = node__claim,
+                                  .check_welcome = node__check_welcome,
                                   .ready = on_ready,
                                   .lost = on_lost,
                                   .refused = on_refused,

@@ -16,6 +16,7 @@
 #include "node/node.h"
 #include "node/opener.h"
 #include "node/plugins.h"
+#include "replica/identity/identity.h"
 #include "replica/replica.h"
 #include "node/rest.h"
 #include "node/status_board.h"
@@ -33,10 +34,30 @@ enum node_stop {
 
 enum { NODE_STRANGERS_MAX = 16 };
 
+/* A member of an existing cluster that has called this node while it was in none. */
+struct node_sponsor {
+    char name[NET_NAME_MAX];
+    char address[NET_ADDRESS_MAX];
+};
+enum { NODE_SPONSORS_MAX = 16 };
+
+/* Of node_cluster.c. */
+struct node_cluster {
+    struct cluster_identity stored, writing; /* in the file IDENTITY; on its way there */
+    struct env_job job;
+    bool is_busy;
+    int status;
+    uint64_t write_again_us;
+    uint64_t calls_version; /* of the configuration whose former members are called */
+};
+
 struct node {
     struct conf *conf;
     const struct settings *settings;
     struct identity identity;
+    struct node_cluster cluster;
+    struct node_sponsor sponsors[NODE_SPONSORS_MAX];
+    uint32_t sponsors_count, sponsors_asked;
     char cluster_text[33]; /* its id, for plugins */
 
     struct datadir *datadir; /* NULL with --dev */
@@ -180,9 +201,27 @@ void node__follow_members(struct node *n); /* connects to who came, forgets who 
 /* node_probe.c */
 int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);
 void node__end_probe(void *ctx);
+/* The first member of which the caller knows another data directory; NULL if there is none. */
+const struct net_known *node__contradiction(const struct node *n, const struct net_hello *hello);
+
+/* node_cluster.c */
+int node__read_cluster_identity(struct node *n, struct dkv_error *err); /* at the start */
+void node__follow_cluster(struct node *n);                              /* each turn of the loop */
+struct replica_contact node__describe_caller(const struct node *n, const struct net_hello *hello);
+/* These two fill in the answer if they return false. */
+bool node__admits_cluster(struct node *n, const struct net_hello *hello,
+                          const struct replica_contact *caller, struct net_hello_answer *answer);
+bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
+                                 struct net_hello_answer *answer);
+/* For struct links_config; ctx is the node. */
+void node__claim(void *ctx, struct cluster_claim *claim_out);
+void node__check_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
 
 /* node_join.c */
-void node__ask_to_join(struct node *n); /* those that the configuration tells of */
+/* An empty node is called by a member of an existing cluster: it founds none, and asks to join. */
+void node__join_caller(struct node *n, const struct net_hello *hello);
+void node__ask_sponsors(struct node *n); /* each turn of the loop, while it is joining */
+void node__ask_to_join(struct node *n);  /* those that the configuration tells of */
 void node__greet_joiner(struct node *n, const struct net_hello *hello,
                         struct net_hello_answer *answer_out);
 /* False if a refusal is as for every other node. */

@@ -135,8 +135,9 @@ static void explain(const struct survivor *s, FILE *to)
         "lost        Writes that were acknowledged are lost if this node does not have them.  "
         "Writes that\n            got no answer may be done.\n"
         "never       Never start one of the others again with the data that it has now: %s.\n"
-        "            They could go on as a second cluster.  Empty their data directories first; "
-        "then they\n            ask to join this one.\n\n"
+        "            With a majority they are the older cluster, and this one stops serving when "
+        "they meet.\n            Move their data directories aside first; then they ask to join "
+        "this one.\n\n"
         "Type yes if node %s shall go on alone: ",
         s->path, others, name);
     fflush(to);
@@ -166,11 +167,10 @@ static int write_down(struct survivor *s, FILE *to)
         fprintf(to, "data directory %s: file NODE: %s\n", s->path, status_text(status));
         return exit_code_of(status);
     }
-    fprintf(
-        to,
-        "Written down.  Start node %s now, and see that it has what you expect.  Then empty the "
-        "other nodes,\nstart them, and let them join.\n",
-        dir->node_name);
+    fprintf(to,
+            "Written down.  Start node %s now, and see that it has what you expect.  Then move the "
+            "data\ndirectories of the other nodes aside, start them, and let them join.\n",
+            dir->node_name);
     return EXIT_CODE_OK;
 }
 

@@ -9,6 +9,8 @@
  * leader that is no voter any more leads until somebody else can. */
 #include "raft/core.h"
 
+#include <string.h>
+
 #include "base/blob.h"
 
 static bool is_changing(const struct raft *r)
@@ -31,6 +33,15 @@ static int append_members(struct raft *r, const struct raft_members *members)
     return DKV_OK;
 }
 
+static int set_context(struct raft_members *members, const void *context, uint32_t len)
+{
+    if (len > RAFT_CONTEXT_MAX)
+        return DKV_ETOOBIG;
+    members->context_len = (uint16_t)len;
+    memcpy(members->context, context, len);
+    return raft_members_check(members);
+}
+
 int raft__change(struct raft *r, const struct raft_event *event)
 {
     struct raft_members next;
@@ -42,6 +53,8 @@ int raft__change(struct raft *r, const struct raft_event *event)
         (!raft__commit_is_current(r) && !MUTANT(9)))
         return RAFT_EBUSY;
     rc = raft_members_change(raft__members(r), event->change.changes, event->change.count, &next);
+    if (rc == DKV_OK && event->change.context != NULL)
+        rc = set_context(&next, event->change.context, event->change.context_len);
     if (rc == DKV_OK && !raft_members_equal(&next, raft__members(r)))
         rc = append_members(r, &next);
     if (rc == DKV_OK && event->change.index_out != NULL)
@@ -74,7 +87,7 @@ void raft__change_poll(struct raft *r)
     if (r->confs[r->confs_count - 1].index > r->commit || !raft__commit_is_current(r))
         return;
     if (r->quorum.outgoing != 0 && !MUTANT(45)) {
-        struct raft_members next; /* 33 KiB, which are cleared: not in every turn */
+        struct raft_members next; /* 37 KiB, which are cleared: not in every turn */
 
         raft_members_leave(raft__members(r), &next);
         (void)append_members(r, &next); /* without memory, the next turn tries again */

@@ -83,6 +83,7 @@ static void mix_members(uint64_t *h, const struct raft_members *m)
         mix(h, m->member[i].flags);
         mix_bytes(h, m->member[i].info, m->member[i].info_len);
     }
+    mix_bytes(h, m->context, m->context_len);
 }
 
 static void mix_reads(uint64_t *h, const struct raft *r)

@@ -7,9 +7,10 @@
 #include "dkv/types.h"
 #include "base/mutant.h"
 
-#define MEMBERS_VERSION 1
-#define HEADER_BYTES    4
-#define MEMBER_BYTES    12
+#define VERSION_PLAIN        1
+#define VERSION_WITH_CONTEXT 2
+#define HEADER_BYTES         4
+#define MEMBER_BYTES         12
 
 static bool flags_are_valid(uint8_t flags)
 {
@@ -162,6 +163,8 @@ int raft_members_change(const struct raft_members *m, const struct raft_change *
 void raft_members_leave(const struct raft_members *joint, struct raft_members *next_out)
 {
     next_out->count = 0;
+    next_out->context_len = joint->context_len;
+    memcpy(next_out->context, joint->context, joint->context_len);
     for (uint32_t i = 0; i < joint->count; i++) {
         const struct raft_member *member = &joint->member[i];
 
@@ -176,7 +179,8 @@ void raft_members_leave(const struct raft_members *joint, struct raft_members *n
 
 bool raft_members_equal(const struct raft_members *a, const struct raft_members *b)
 {
-    if (a->count != b->count)
+    if (a->count != b->count || a->context_len != b->context_len ||
+        memcmp(a->context, b->context, a->context_len) != 0)
         return false;
     for (uint32_t i = 0; i < a->count; i++) {
         const struct raft_member *x = &a->member[i], *y = &b->member[i];
@@ -193,7 +197,7 @@ int raft_members_check(const struct raft_members *m)
     raft_id before = 0;
     bool has_voter = false;
 
-    if (m->count > MEMBERS_MAX)
+    if (m->count > MEMBERS_MAX || m->context_len > RAFT_CONTEXT_MAX)
         return DKV_EINVAL;
     for (uint32_t i = 0; i < m->count; i++) {
         const struct raft_member *member = &m->member[i];
@@ -211,7 +215,7 @@ int raft_members_check(const struct raft_members *m)
 
 size_t raft_members_size(const struct raft_members *m)
 {
-    size_t size = HEADER_BYTES;
+    size_t size = HEADER_BYTES + (m->context_len > 0 ? 2u + m->context_len : 0);
 
     for (uint32_t i = 0; i < m->count; i++)
         size += MEMBER_BYTES + m->member[i].info_len;
@@ -222,7 +226,7 @@ size_t raft_members_encode(const struct raft_members *m, uint8_t *to)
 {
     uint8_t *at = to;
 
-    at[0] = MEMBERS_VERSION;
+    at[0] = m->context_len > 0 ? VERSION_WITH_CONTEXT : VERSION_PLAIN;
     at[1] = 0;
     put_u16(at + 2, (uint16_t)m->count);
     at += HEADER_BYTES;
@@ -235,6 +239,11 @@ size_t raft_members_encode(const struct raft_members *m, uint8_t *to)
         put_u16(at + 10, member->info_len);
         memcpy(at + MEMBER_BYTES, member->info, member->info_len);
         at += MEMBER_BYTES + member->info_len;
+    }
+    if (m->context_len > 0) {
+        put_u16(at, m->context_len);
+        memcpy(at + 2, m->context, m->context_len);
+        at += 2 + m->context_len;
     }
     return (size_t)(at - to);
 }
@@ -256,6 +265,19 @@ static void decode_member(struct decoder *d, struct raft_member *member)
         memcpy(member->info, info, member->info_len);
 }
 
+static void decode_context(struct decoder *d, struct raft_members *m)
+{
+    uint16_t len = decoder_u16(d);
+    const uint8_t *context = decoder_bytes(d, len);
+
+    if (context == NULL || len == 0 || len > RAFT_CONTEXT_MAX) {
+        d->failed = true;
+        return;
+    }
+    m->context_len = len;
+    memcpy(m->context, context, len);
+}
+
 int raft_members_decode(const void *data, size_t len, struct raft_members *members_out)
 {
     struct raft_members m;
@@ -269,12 +291,14 @@ int raft_members_decode(const void *data, size_t len, struct raft_members *membe
     m.count = decoder_u16(&d);
     if (d.failed || version == 0)
         return DKV_ECORRUPT;
-    if (version > MEMBERS_VERSION)
+    if (version > VERSION_WITH_CONTEXT)
         return DKV_ENOTSUP;
     if (m.count > MEMBERS_MAX)
         return DKV_ECORRUPT;
     for (uint32_t i = 0; i < m.count; i++)
         decode_member(&d, &m.member[i]);
+    if (version == VERSION_WITH_CONTEXT)
+        decode_context(&d, &m);
     if (d.failed || decoder_left(&d) != 0 || raft_members_check(&m) != DKV_OK)
         return DKV_ECORRUPT;
     *members_out = m;

@@ -160,6 +160,8 @@ struct raft_event {
         struct {
             const struct raft_change *changes; /* together, or not at all */
             uint32_t count;
+            const void *context; /* replaces that of the configuration; NULL: it stays */
+            uint32_t context_len;
             raft_index *index_out; /* of the entry with them, or with what is so already */
         } change;                  /* RAFT_ENOTLEADER, RAFT_EBUSY, or as raft_members_change() */
         uint64_t ticket;           /* PERSISTED, VOTE_PERSISTED */

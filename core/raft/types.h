@@ -62,6 +62,7 @@ struct raft_run {
 };
 
 #define RAFT_MEMBER_INFO_MAX 512
+#define RAFT_CONTEXT_MAX     4096
 /* Of raft_members_encode(): a snapshot and the base of the log have room for so many. */
 #define RAFT_MEMBERS_BYTES_MAX (16u << 10)
 
@@ -80,11 +81,14 @@ struct raft_member {
     uint8_t info[RAFT_MEMBER_INFO_MAX]; /* opaque here: the node keeps name and addresses in it */
 };
 
-/* A configuration, sorted by id.  A plain value: copy it by assignment.  It is about 33 KiB, so
+/* A configuration, sorted by id.  A plain value: copy it by assignment.  It is about 37 KiB, so
  * keep it off deep stacks. */
 struct raft_members {
     uint32_t count;
     struct raft_member member[MEMBERS_MAX];
+    /* Opaque here, and kept by every change: what the cluster records of itself. */
+    uint16_t context_len;
+    uint8_t context[RAFT_CONTEXT_MAX];
 };
 
 /* Adds a member or replaces the one of the same id.  DKV_EINVAL: id 0 or bad flags; DKV_ETOOBIG:
@@ -126,9 +130,10 @@ void raft_members_leave(const struct raft_members *joint, struct raft_members *n
 int raft_members_check(const struct raft_members *m);
 
 /* Payload of a CONFIG entry: u8 version (1), u8 0, u16 count, then for each member u64 id, u8 flags,
- * u8 0, u16 length, that many bytes; little-endian.  encode writes raft_members_size() bytes and
- * returns that number.  decode checks everything; DKV_ENOTSUP: newer version, DKV_ECORRUPT: the
- * rest; members_out is untouched on failure. */
+ * u8 0, u16 length, that many bytes; little-endian.  With a context the version is 2, and u16 length
+ * and the context follow.  encode writes raft_members_size() bytes and returns that number.  decode
+ * checks everything; DKV_ENOTSUP: newer version, DKV_ECORRUPT: the rest; members_out is untouched on
+ * failure. */
 size_t raft_members_size(const struct raft_members *m);
 size_t raft_members_encode(const struct raft_members *m, uint8_t *to);
 int raft_members_decode(const void *data, size_t len, struct raft_members *members_out);

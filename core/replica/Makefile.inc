@@ -5,6 +5,9 @@ libdkvcore_a_SOURCES += \
     core/replica/forward.c \
     core/replica/full.c \
     core/replica/hand_over.c \
+    core/replica/identity/api.h core/replica/identity/identity.h core/replica/identity/state.h \
+    core/replica/identity/conflict.c core/replica/identity/contacts.c core/replica/identity/founding.c \
+    core/replica/identity/record.h core/replica/identity/record.c \
     core/replica/internal.h core/replica/invariants.c \
     core/replica/log.c \
     core/replica/memory.c \

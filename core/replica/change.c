@@ -16,6 +16,7 @@
 #include "base/mutant.h"
 #include "base/name.h"
 #include "base/site.h"
+#include "replica/identity/api.h"
 
 enum { HEIR_START_US = 5 * 1000 * 1000 }; /* for a node that was let in, until it answers */
 
@@ -124,6 +125,7 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
 int replica__propose_change(struct replica *r, const struct raft_change *changes, uint32_t count)
 {
     struct raft_event event = {.type = RAFT_CHANGE};
+    const struct buf *context = identity__context_after(r, changes, count);
     raft_index index;
 
     if (!replica__all_know_changes(r))
@@ -131,6 +133,8 @@ int replica__propose_change(struct replica *r, const struct raft_change *changes
     site_pass("members.accepted");
     event.change.changes = changes;
     event.change.count = count;
+    event.change.context = context == NULL ? NULL : context->data;
+    event.change.context_len = context == NULL ? 0 : (uint32_t)context->len;
     event.change.index_out = &index;
     return replica__step(r, &event);
 }
@@ -361,7 +365,7 @@ static int demote(struct replica *r, struct request_members *q)
     return put(r, q, &m, RAFT_CHANGE_LEARNER);
 }
 
-/* The cluster keeps no names of former members, so only the request can know that it was one.  If it does not
+/* The cluster keeps only some names of former members, so the request must know that it was one.  If it does not
  * know, and an earlier leader had it, the name may be wrong, or that leader may have done it. */
 static int has_left(struct request_members *q, const char *name)
 {
@@ -500,12 +504,17 @@ static int lead(struct replica *r, struct request_members *q)
 int replica__change(struct replica *r, struct request_members *request)
 {
     static int (*const steps[])(struct replica * r, struct request_members * q) = {
-        [MEMBER_ADD] = add,           [MEMBER_PROMOTE] = promote, [MEMBER_DEMOTE] = demote,
-        [MEMBER_REMOVE] = remove_all, [MEMBER_REPLACE] = replace, [MEMBER_LEAD] = lead};
+        [MEMBER_ADD] = add,
+        [MEMBER_PROMOTE] = promote,
+        [MEMBER_DEMOTE] = demote,
+        [MEMBER_REMOVE] = remove_all,
+        [MEMBER_REPLACE] = replace,
+        [MEMBER_LEAD] = lead,
+        [MEMBER_LIFT_FENCE] = identity__lift_fence};
     raft_index index;
     int status;
 
-    dkv_assert(request->action >= MEMBER_ADD && request->action <= MEMBER_LEAD);
+    dkv_assert(request->action >= MEMBER_ADD && request->action <= MEMBER_LIFT_FENCE);
     status = steps[request->action](r, request);
     /* What is so already may not be committed yet. */
     return status == DKV_OK && !replica_members_are_settled(r, &index) && !MUTANT(91) ? DKV_PENDING

@@ -115,7 +115,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     (void)decoder_string(&d, q->peer, sizeof(q->peer));
     (void)decoder_string(&d, q->old, sizeof(q->old));
     q->head.tokens_revision = decoder_left(&d) > 0 ? decoder_u64(&d) : 0;
-    if (d.failed || q->action < MEMBER_ADD || q->action > MEMBER_LEAD ||
+    if (d.failed || q->action < MEMBER_ADD || q->action > MEMBER_LIFT_FENCE ||
         r->changes_count >= CHANGES_MAX) {
         r->frames_refused++;
         free(f);

@@ -93,7 +93,8 @@ struct replica {
     bool is_failed;  /* fail_stop was called (it returns only in tests) */
     bool is_stopping, is_resigning;
     uint64_t held_until_us; /* 0: it takes part in elections */
-    bool was_refused;       /* by the others, which it needs to find a leader */
+    uint64_t listens_until_us;
+    bool was_refused; /* by the others, which it needs to find a leader */
 
     /* What Raft last said. */
     uint32_t role; /* enum raft_role */
@@ -118,6 +119,7 @@ struct replica {
     struct joiners joiners;
     struct vouched vouched[VOUCHED_MAX];
     struct probe probe;
+    struct identity_state *identity;
 
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -239,8 +241,11 @@ int replica__starting_members(const struct replica_config *config,
                               const struct wal_recovery *recovery, struct raft_members *members_out,
                               struct dkv_error *err);
 /* This node as the only one, as the log knows it.  DKV_ECORRUPT: it does not know it. */
-int replica__members_alone(const struct replica_config *config, const struct wal_recovery *recovery,
+int replica__members_alone(struct replica *r, const struct wal_recovery *recovery,
                            struct raft_members *members_out, struct dkv_error *err);
+/* As the log has it, but at the address that the local configuration gives, if it gives one. */
+void replica__locate_member(const struct replica_config *config, const struct raft_member *member,
+                            struct replica_member *member_out);
 /* Makes the list that of Raft's configuration.  What is known of those that stay is kept. */
 void replica__follow_members(struct replica *r, const struct raft_members *members);
 void replica__encode_member(struct buf *to, const struct replica_member *m); /* as Raft keeps it */

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/identity/api.h"
 
 /* --- what Raft keeps of a member: name, address; since 0.2 maybe u8 1 = stays a learner, u64 whom it replaces --- */
 
@@ -44,6 +45,7 @@ static void decode_member(const struct raft_member *member, struct replica_membe
 static void first_members(const struct replica_config *config, struct raft_members *members_out)
 {
     members_out->count = 0;
+    members_out->context_len = 0;
     for (size_t i = 0; i < config->members_count; i++) {
         const struct replica_member *m = &config->members[i];
         uint8_t flags = m->is_learner ? RAFT_MEMBER_LEARNER : RAFT_MEMBER_VOTER;
@@ -77,6 +79,19 @@ int replica__starting_members(const struct replica_config *config,
     return status == DKV_OK ? DKV_OK : unreadable(status, err);
 }
 
+static int newest_members(const struct replica_config *config, const struct wal_recovery *log,
+                          struct raft_members *members_out, struct dkv_error *err)
+{
+    const struct raft_entry *latest;
+    int status = replica__starting_members(config, log, members_out, err);
+
+    if (status != DKV_OK || log->configs_count == 0)
+        return status;
+    latest = &log->configs[log->configs_count - 1];
+    status = raft_members_decode(latest->data, latest->len, members_out);
+    return status == DKV_OK ? DKV_OK : unreadable(status, err);
+}
+
 int replica_members_in_log(const struct replica_member *first, size_t first_count,
                            const struct wal_recovery *log,
                            struct replica_member members_out[MEMBERS_MAX], size_t *count_out,
@@ -84,15 +99,8 @@ int replica_members_in_log(const struct replica_member *first, size_t first_coun
 {
     const struct replica_config config = {.members = first, .members_count = first_count};
     struct raft_members *members = xcalloc(1, sizeof(*members));
-    int status = replica__starting_members(&config, log, members, err);
+    int status = newest_members(&config, log, members, err);
 
-    if (status == DKV_OK && log->configs_count > 0) {
-        const struct raft_entry *latest = &log->configs[log->configs_count - 1];
-
-        status = raft_members_decode(latest->data, latest->len, members);
-        if (status != DKV_OK)
-            (void)unreadable(status, err);
-    }
     *count_out = 0;
     for (uint32_t i = 0; i < members->count && status == DKV_OK; i++)
         decode_member(&members->member[i], &members_out[(*count_out)++]);
@@ -100,27 +108,26 @@ int replica_members_in_log(const struct replica_member *first, size_t first_coun
     return status;
 }
 
-int replica__members_alone(const struct replica_config *config, const struct wal_recovery *recovery,
+int replica__members_alone(struct replica *r, const struct wal_recovery *recovery,
                            struct raft_members *members_out, struct dkv_error *err)
 {
-    struct replica_member *known = xcalloc(MEMBERS_MAX, sizeof(*known));
-    struct replica_config alone = {.members = NULL};
-    size_t count;
-    int status = replica_members_in_log(config->members, config->members_count, recovery, known,
-                                        &count, err);
+    struct raft_members *before = xcalloc(1, sizeof(*before));
+    const struct raft_member *logged;
+    struct replica_member self;
+    int status = newest_members(&r->config, recovery, before, err);
 
-    for (size_t i = 0; i < count; i++) {
-        if (known[i].id != config->self)
-            continue;
-        known[i].is_learner = known[i].stays_learner = false;
-        known[i].replaces = 0;
-        alone = (struct replica_config){.members = &known[i], .members_count = 1};
+    logged = raft_members_find(before, r->config.self);
+    if (status == DKV_OK && logged == NULL) {
+        status = dkv_error_set(err, DKV_ECORRUPT,
+                               "this node was to go on alone, but is no member where its log ends");
+    } else if (status == DKV_OK) {
+        replica__locate_member(&r->config, logged, &self);
+        self.is_learner = self.stays_learner = false;
+        self.replaces = 0;
+        first_members(&(struct replica_config){.members = &self, .members_count = 1}, members_out);
+        identity__fork(r, before, members_out);
     }
-    first_members(&alone, members_out);
-    free(known);
-    if (status == DKV_OK && alone.members_count == 0)
-        return dkv_error_set(err, DKV_ECORRUPT,
-                             "this node was to go on alone, but is no member where its log ends");
+    free(before);
     return status;
 }
 
@@ -214,28 +221,44 @@ bool replica_keeps_guest(const struct replica *replica, raft_id id)
 
 /* Addresses may change between two starts: what the configuration file says comes first, as long as the log
  * tells nothing new. */
-static const char *address_in(const struct replica_config *config, raft_id id)
+static const char *configured_address(const struct replica_config *config,
+                                      const struct replica_member *m)
 {
+    for (size_t i = 0; i < config->addresses_count; i++) {
+        if (strcmp(config->addresses[i].name, m->name) == 0)
+            return config->addresses[i].address;
+    }
+    /* A node that has joined got newer addresses than the beginning of the log has. */
     for (size_t i = 0; i < config->members_count; i++) {
-        if (config->members[i].id == id)
+        if (config->members[i].id == m->id)
             return config->members[i].address;
     }
     return NULL;
 }
 
-static void meet(const struct replica_config *config, const struct raft_member *member,
-                 struct replica_peer *peer_out)
+void replica__locate_member(const struct replica_config *config, const struct raft_member *member,
+                            struct replica_member *member_out)
 {
-    const char *address = address_in(config, member->id);
-    struct replica_member *m = &peer_out->member;
+    struct replica_member *m = member_out;
+    const char *address;
 
-    *peer_out = (struct replica_peer){0};
     decode_member(member, m);
-    snprintf(peer_out->logged_address, sizeof(peer_out->logged_address), "%s", m->address);
+    address = configured_address(config, m);
     if (address != NULL && strcmp(address, m->address) != 0) {
         snprintf(m->other_address, sizeof(m->other_address), "%s", m->address);
         snprintf(m->address, sizeof(m->address), "%s", address);
     }
+}
+
+static void meet(const struct replica_config *config, const struct raft_member *member,
+                 struct replica_peer *peer_out)
+{
+    struct replica_member *m = &peer_out->member;
+
+    *peer_out = (struct replica_peer){0};
+    replica__locate_member(config, member, m);
+    snprintf(peer_out->logged_address, sizeof(peer_out->logged_address), "%s",
+             m->other_address[0] != '\0' ? m->other_address : m->address);
     if (member->id == config->self) {
         snprintf(peer_out->http, sizeof(peer_out->http), "%s", config->http_address);
         snprintf(peer_out->storage, sizeof(peer_out->storage), "%s", config->storage_name);
@@ -308,4 +331,5 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
         replica__expire_joiners(r); /* else an old request could let a removed member in again */
     }
     free(next);
+    identity__follow(r, members);
 }

@@ -7,11 +7,37 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
 
 static void complete(struct request_barrier *barrier, int status)
 {
     list_remove(&barrier->head.link);
     request_answer(&barrier->head, status);
+}
+
+static bool is_fenced_off(const struct replica *r, const struct request_barrier *barrier)
+{
+    return replica_is_fenced(r) && !barrier->ignores_fence && !MUTANT(613);
+}
+
+/* A follower may learn of a fence only from the entries that the barrier waits for. */
+static void pass(const struct replica *r, struct request_barrier *barrier)
+{
+    complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
+}
+
+static void refuse_fenced(struct replica *r)
+{
+    struct list *at = r->barriers_new.next;
+
+    while (at != &r->barriers_new) {
+        struct request_barrier *barrier = container_of(at, struct request_barrier, head.link);
+
+        at = at->next;
+        if (is_fenced_off(r, barrier))
+            complete(barrier, REQUEST_EFENCED);
+    }
 }
 
 void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
@@ -43,11 +69,14 @@ void replica__ask_reads(struct replica *r)
     SCRATCH struct raft_event event;
     struct read_batch *batch;
 
+    if (replica_is_fenced(r))
+        refuse_fenced(r);
     if (r->lacks_content || (r->is_damaged && !MUTANT(87))) { /* another node has it */
         expire(&r->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
-    if (list_is_empty(&r->barriers_new) || r->leader == 0 || r->now_us < r->reads_pause_us)
+    if (list_is_empty(&r->barriers_new) || r->leader == 0 || r->now_us < r->reads_pause_us ||
+        identity__must_wait(r))
         return;
     batch = xmalloc(sizeof(*batch));
     batch->id = r->next_batch++;
@@ -101,7 +130,7 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
 
         barrier->index = index;
         if (index <= (MUTANT(85) ? r->commit_index : r->state.index))
-            complete(barrier, DKV_OK);
+            pass(r, barrier);
         else
             wait_for(r, barrier);
     }
@@ -131,7 +160,7 @@ void replica__release_barriers(struct replica *r)
 
         if (first->index > r->state.index + MUTANT(86))
             return;
-        complete(first, DKV_OK);
+        pass(r, first);
     }
 }
 

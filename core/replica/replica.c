@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/identity/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -106,6 +107,9 @@ static void take_role(struct replica *r, const struct raft_output *out)
 {
     raft_id old_leader = r->leader;
 
+    /* The next step of a founding is due as soon as the one before is committed. */
+    if (out->commit != r->commit_index && out->role == RAFT_LEADER && identity__is_founding(r))
+        r->needs_turn = true;
     r->commit_index = out->commit;
     if (!out->role_changed)
         return;
@@ -276,6 +280,7 @@ void replica_turn(struct replica *replica)
     replica__repair(r);
     replica__compare(r);
     tick(r);
+    identity__turn(r);
     replica__watch_tokens(r);
     replica__propose(r);
     replica__ask_reads(r);
@@ -350,8 +355,10 @@ bool replica_resign(struct replica *replica)
 
 void replica_release(struct replica *replica)
 {
-    replica->needs_turn = replica->needs_turn || replica->held_until_us != 0;
-    replica->held_until_us = 0;
+    if (replica->held_until_us == 0)
+        return;
+    replica->held_until_us = replica->listens_until_us;
+    replica->needs_turn = true;
 }
 
 void replica_was_refused(struct replica *replica)
@@ -404,7 +411,7 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
         return;
     }
     if (message.type == RAFT_MSG_APPEND)
-        replica_release(r); /* there is a leader */
+        r->held_until_us = 0; /* there is a leader */
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
     event.message = &message;
@@ -415,7 +422,13 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
 {
     (void)replica__now(replica);
+    if (identity__is_foreign(replica, from))
+        return;
     switch (type) {
+    case FRAME_IDENTITY:
+    case FRAME_RIVAL:
+        identity__on_frame(replica, from, type, payload);
+        break;
     case FRAME_RAFT:
         on_raft(replica, from, payload);
         break;
@@ -480,6 +493,8 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
 
 void replica_peer_ready(struct replica *replica, raft_id peer)
 {
+    (void)replica__now(replica);
+    identity__peer_ready(replica, peer);
     replica__repeat_info(replica, peer);
     replica->needs_turn = true;
 }

@@ -12,6 +12,7 @@
 
 #include "replica/request.h"
 #include "base/blob.h"
+#include "base/cluster_identity.h"
 #include "base/env.h"
 #include "net/frame.h"
 #include "replica/apply_job.h"
@@ -68,9 +69,15 @@ struct replica_config {
     void *ctx; /* of ops and restore */
     raft_id self;
     uint8_t cluster_id[16];
+    struct cluster_identity
+        identity;           /* as the data directory has it; the log may have a newer one */
+    uint64_t wall_clock_us; /* at the start, since 1970: dates a new identity */
     uint64_t incarnation;
     const struct replica_member *members; /* of the first start; this node among them */
     size_t members_count;
+    /* Where the local configuration says that members are reached: only name and address count. */
+    const struct replica_member *addresses;
+    size_t addresses_count;
     bool has_company; /* others have joined since */
     /* An operator has said that the others are lost for good, and that this node goes on alone.  It does so once:
      * from then on the log has entries of this term, or of a later one.  0: no. */
@@ -88,6 +95,8 @@ struct replica_config {
     /* So long after the first start no leader is elected, unless replica_release() comes: one of the first nodes
      * may be away that would say that there is a cluster already. */
     uint64_t hold_us;
+    /* So long not even replica_release() ends that: members of an existing cluster may call. */
+    uint64_t listen_us;
     struct kv_state state;  /* what the storage holds */
     unsigned entry_version; /* the newest entries that this build reads: KV_COMMAND_VERSION */
 

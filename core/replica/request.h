@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 
+#include "base/cluster_identity.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "kv/reader.h"
@@ -22,7 +23,7 @@ struct blob;
 enum request_kind { REQUEST_WRITE, REQUEST_BARRIER, REQUEST_CLUSTER, REQUEST_MEMBERS };
 
 /* A status beside those of the ABI. */
-enum { REQUEST_EOUTDATED = -2302 };
+enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310 };
 
 /* The head of every request: what the threads on its way need of it.
  *
@@ -35,7 +36,8 @@ enum { REQUEST_EOUTDATED = -2302 };
  *   DKV_ENOTSUP     a member runs a dkvd that cannot read this; certainly not done
  *   DKV_ENOMEM      too much is waiting already; certainly not done
  *   DKV_ECANCELED   the node is stopping; certainly not done
- *   REQUEST_EOUTDATED  the tokens that let it in were old; certainly not done */
+ *   REQUEST_EOUTDATED  the tokens that let it in were old; certainly not done
+ *   REQUEST_EFENCED    this cluster has met an older one, and refuses clients; certainly not done */
 struct request {
     struct list link; /* of the thread that has it */
     enum request_kind kind;
@@ -76,6 +78,7 @@ struct request_write {
 struct request_barrier {
     struct request head;
     uint64_t wait_max_us; /* in: less than http.request_timeout; 0 for just that */
+    bool ignores_fence;   /* in: for the node's own use, not for a client */
     uint64_t index;       /* out */
 };
 
@@ -135,6 +138,22 @@ struct member_report {
     char version[MEMBER_VERSION_MAX]; /* "" before 0.3, and until the member has sent it */
 };
 
+enum view_other {
+    VIEW_OTHER_UNREACHABLE,
+    VIEW_OTHER_NO_QUORUM,
+    VIEW_OTHER_SERVING,
+    VIEW_OTHER_FENCED
+};
+
+/* Another cluster of this name, which has a member in common with this one. */
+struct conflict_view {
+    bool exists;
+    bool is_fenced; /* this cluster is, and refuses clients */
+    struct cluster_identity other;
+    enum view_other other_state;
+    char node[MEMBER_NAME_MAX]; /* of the other cluster, which was met */
+};
+
 struct member_view {
     char name[MEMBER_NAME_MAX];
     char peer[MEMBER_ADDRESS_MAX];
@@ -155,6 +174,8 @@ struct node_view {
     char leader[MEMBER_NAME_MAX]; /* "" if unknown */
     char storage[MEMBER_STORAGE_MAX];
     uint8_t cluster_id[16];
+    struct cluster_identity identity; /* core/node adds this and the conflict */
+    struct conflict_view conflict;
     enum view_role role;
     uint64_t term, commit_index, applied_index, keys;
     uint64_t snapshot_index;  /* of the newest snapshot file; 0: none */
@@ -201,7 +222,8 @@ enum member_action { /* append-only: on the wire */
                      MEMBER_DEMOTE = 3,  /* the voter becomes a learner, and stays one */
                      MEMBER_REMOVE = 4,
                      MEMBER_REPLACE = 5,
-                     MEMBER_LEAD = 6 /* leadership is handed over */
+                     MEMBER_LEAD = 6,      /* leadership is handed over */
+                     MEMBER_LIFT_FENCE = 7 /* a fenced cluster serves again */
 };
 
 /* Members come and go, or one of them leads.  Asked of any node; the leader does it, and it is done when a

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/identity/api.h"
 #include "replica/wire.h"
 
 bool replica__is_alone(const struct replica_config *config)
@@ -351,7 +352,7 @@ static int find_forced_members(struct replica *r, const struct wal_recovery *rec
         "this node goes on without the other members, as was confirmed with dkvd --recover-alone",
         LOG_U64("last_index", recovery->last_index), LOG_END);
     *forced_out = xcalloc(1, sizeof(**forced_out));
-    return replica__members_alone(&r->config, recovery, *forced_out, err);
+    return replica__members_alone(r, recovery, *forced_out, err);
 }
 
 static void follow_newest_members(struct replica *r)
@@ -424,13 +425,16 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     r->env = config->env;
     r->state = config->state;
     init_lists(r);
+    identity__open(r);
     replica__snapshots_init(r);
     status = config->is_volatile ? DKV_OK : open_folder(r->env->fs, err);
     if (status == DKV_OK)
         status = recover(r, restore, err);
     if (status == DKV_OK) {
-        if (config->hold_us != 0 && replica_is_new(r))
+        if (config->hold_us != 0 && replica_is_new(r)) {
             r->held_until_us = replica__now(r) + config->hold_us;
+            r->listens_until_us = r->now_us + config->listen_us;
+        }
         want_file_if_none(r);
         replica__recall_damage(r);
         *replica_out = r;
@@ -459,6 +463,7 @@ void replica_close(struct replica **replica)
     replica_cancel(r);
     replica__snapshots_fini(r);
     replica__check_fini(r);
+    identity__close(r);
     replica__close_log(r);
     raft_free(&r->raft);
     for (size_t i = 0; i < r->entries_job.batch.count; i++)

@@ -10,6 +10,8 @@
 #include "base/mutant.h"
 #include "base/site.h"
 #include "kv/command.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
@@ -134,8 +136,17 @@ static void propose_as_leader(struct replica *r)
     r->needs_turn = r->needs_turn || !list_is_empty(&r->writes_new);
 }
 
+static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status);
+
+static bool waits_for_identity(const struct replica *r)
+{
+    return (identity__is_founding(r) && !MUTANT(602)) || identity__must_wait(r);
+}
+
 void replica__propose(struct replica *r)
 {
+    if (replica_is_fenced(r))
+        expire_list(r, &r->writes_new, UINT64_MAX, REQUEST_EFENCED);
     if (r->role == RAFT_LEADER)
         replica__refuse_outdated(r);
     if (list_is_empty(&r->writes_new))
@@ -144,7 +155,7 @@ void replica__propose(struct replica *r)
         return;
     if (r->role == RAFT_LEADER && replica__cannot_judge(r))
         return; /* it cannot judge them, and hands over */
-    if (r->role == RAFT_LEADER && replica__writes_wait_for_tokens(r))
+    if (r->role == RAFT_LEADER && (replica__writes_wait_for_tokens(r) || waits_for_identity(r)))
         return;
     if (r->role == RAFT_LEADER && r->refuses_values != NULL)
         refuse_values(r);
@@ -250,7 +261,7 @@ static int held_for(const struct replica *r)
     if (r->storage_is_full)
         return DKV_ENOSPC;
     /* DKV_ENOMEM: too much is not committed yet. */
-    return replica__writes_wait_for_tokens(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
+    return replica__writes_wait_for_tokens(r) || waits_for_identity(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
 }
 
 void replica__expire_writes(struct replica *r)

@@ -5,7 +5,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/addresses.sh tests/integration/damage.sh tests/integration/storage_away.sh tests/integration/backends.sh \
     tests/integration/lost.sh tests/integration/upgrade.sh tests/integration/tokens.sh tests/integration/operator.sh \
     tests/integration/malformed.sh tests/integration/options.sh tests/integration/members.sh \
-    tests/integration/alone.sh tests/integration/recovery_manual.sh
+    tests/integration/alone.sh tests/integration/two_clusters.sh tests/integration/recovery_manual.sh
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
 dist_check_SCRIPTS += tests/integration/moves.sh

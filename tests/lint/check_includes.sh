@@ -14,6 +14,7 @@ core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
 core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
 core/replica base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/identity base/ replica/ net/claim.h
 core/datadir base/ datadir/ dkv/types.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/

@@ -14,7 +14,7 @@ static void store_becomes(struct host *h, struct fake_store *store)
     h->store = store;
 }
 
-void host_init(struct host *h, bool is_in_memory)
+void host_create(struct host *h, bool is_in_memory)
 {
     *h = (struct host){.is_in_memory = is_in_memory,
                        .entry_version = KV_COMMAND_VERSION,

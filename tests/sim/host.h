@@ -72,7 +72,7 @@ struct host {
     int lasting_queue;
 };
 
-void host_init(struct host *h, bool is_in_memory);
+void host_create(struct host *h, bool is_in_memory);
 void host_fini(struct host *h); /* it does not run */
 
 /* Of the node with this number, from 0.  The settings that all worlds share: the caller adds ops and members. */

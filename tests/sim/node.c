@@ -358,7 +358,7 @@ struct node *node_new(struct world *w, uint32_t number)
     n->turn_us = n->next_us = NEVER;
     list_init(&n->applied);
     n->host = &w->hosts[number];
-    host_init(n->host, w->plan->settings.in_memory != 0);
+    host_create(n->host, w->plan->settings.in_memory != 0);
     n->host->owner = n;
     host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;

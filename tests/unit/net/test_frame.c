@@ -78,7 +78,7 @@ static void test_a_hello_survives_and_any_cut_is_refused(void **state)
     struct net_hello hello = {.features = 1, .from = 2, .to = 3, .incarnation = 4};
     struct net_hello back;
     struct buf b = {0};
-    size_t first_version;
+    size_t first_version, second_version;
 
     (void)state;
     strcpy(hello.name, "n1");
@@ -88,12 +88,20 @@ static void test_a_hello_survives_and_any_cut_is_refused(void **state)
     strcpy(hello.peer, "10.0.0.1:8300");
     hello.members_index = 5;
     net_hello_encode(&b, &hello);
+    second_version = b.len;
+    buf_reset(&b);
+    hello.claim.is_present = hello.claim.has_data = hello.claim.identity.is_adopted = true;
+    hello.claim.state = CLAIM_SERVING;
+    hello.claim.identity.id[15] = 6;
+    hello.claim.identity.created_us = 7;
+    strcpy(hello.to_name, "n2");
+    net_hello_encode(&b, &hello);
     assert_int_equal(net_hello_decode(b.data, b.len, &back), DKV_OK);
     assert_memory_equal(&back, &hello, sizeof(hello));
-    first_version = b.len - (2 + strlen(hello.cluster)) - (2 + strlen(hello.peer)) - 8;
+    first_version = second_version - (2 + strlen(hello.cluster)) - (2 + strlen(hello.peer)) - 8;
     for (size_t len = 0; len < b.len; len++)
         assert_int_equal(net_hello_decode(b.data, len, &back),
-                         len == first_version ? DKV_OK : DKV_EINVAL);
+                         len == first_version || len == second_version ? DKV_OK : DKV_EINVAL);
     buf_add_text(&b, "a later version's field");
     assert_int_equal(net_hello_decode(b.data, b.len, &back), DKV_OK);
     buf_fini(&b);

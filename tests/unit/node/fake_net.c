@@ -118,6 +118,8 @@ struct link *link_new(const struct link_config *config)
 
 void link_free(struct link **link)
 {
+    if (*link == NULL)
+        return;
     list_remove(&(*link)->in_net);
     free(*link);
     *link = NULL;

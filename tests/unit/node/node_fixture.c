@@ -45,7 +45,7 @@ static struct conf *conf_of(const struct node_fixture *f)
                                 "peer.insecure=yes",
                                 "node.data_dir=/nonexistent",
                                 "cluster.value_max=1KiB",
-                                "wal.segment_size=64KiB"};
+                                "wal.segment_size=68KiB"};
     struct conf **conf = &all[f->kind][f->auto_join];
 
     if (*conf == NULL) {

@@ -37,7 +37,6 @@ static void test_members_stay_whatever_the_configuration_names(void **state)
     assert_string_equal(identity.members[1].name, "n2");
     assert_string_equal(identity.members[0].address, "h:0");
     assert_string_equal(identity.members[1].address, "b:2");
-    assert_string_equal(identity.stranger, "n4");
     assert_true(identity.self == identity_node_id("n1"));
 }
 

@@ -237,7 +237,7 @@ static void write_some(struct replicas *all)
     all->nodes[0].fs = fs_mem_new();
     all->nodes[0].has_log = false;
     replicas_start(all, 0);
-    for (int i = 0; i < 14; i++) {
+    for (int i = 0; i < 12; i++) {
         struct client_write w;
         char key[8];
 

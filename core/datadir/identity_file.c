@@ -1,0 +1,68 @@
+#include "datadir/identity_file.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "datadir/internal.h"
+
+#define FILE_NAME "IDENTITY"
+
+enum { TEXT_SIZE = 128 };
+
+static void format(const struct cluster_identity *identity, char text_out[TEXT_SIZE])
+{
+    char id[CLUSTER_IDENTITY_TEXT_SIZE];
+
+    cluster_identity_format(identity, id);
+    (void)snprintf(text_out, TEXT_SIZE, "%s %llu %s\n", id,
+                   (unsigned long long)identity->created_us,
+                   identity->is_adopted ? "adopted" : "founded");
+}
+
+/* Only a text that would be written back byte for byte is accepted. */
+static bool parse(const char *text, struct cluster_identity *identity_out)
+{
+    char again[TEXT_SIZE], *rest;
+
+    if (strlen(text) < CLUSTER_IDENTITY_TEXT_SIZE)
+        return false;
+    for (size_t i = 0; i < sizeof(identity_out->id); i++) {
+        const char digits[] = {text[2 * i], text[2 * i + 1], '\0'};
+
+        identity_out->id[i] = (uint8_t)strtoul(digits, NULL, 16);
+    }
+    identity_out->created_us = strtoull(text + CLUSTER_IDENTITY_TEXT_SIZE, &rest, 10);
+    identity_out->is_adopted = strcmp(rest, " adopted\n") == 0;
+    format(identity_out, again);
+    return strcmp(text, again) == 0;
+}
+
+int identity_file_read(struct fs *fs, struct cluster_identity *identity_out)
+{
+    struct cluster_identity identity = {0};
+    char text[TEXT_SIZE];
+    int status = datadir__read_text(fs, FILE_NAME, text, sizeof(text));
+
+    *identity_out = identity;
+    if (status == DKV_ENOENT)
+        return DKV_OK;
+    if (status == DKV_ETOOBIG || (status == DKV_OK && !parse(text, &identity)))
+        return DKV_ECORRUPT;
+    *identity_out = identity;
+    return status;
+}
+
+int identity_file_write(struct fs *fs, const struct cluster_identity *identity)
+{
+    char text[TEXT_SIZE];
+    int status;
+
+    if (!cluster_identity_is_set(identity)) {
+        status = fs->ops->remove(fs, FILE_NAME);
+        return status == DKV_ENOENT ? DKV_OK : status;
+    }
+    format(identity, text);
+    status = datadir__write_text(fs, "FORMAT", "dkv data 2\n");
+    return status == DKV_OK ? datadir__write_text(fs, FILE_NAME, text) : status;
+}

@@ -1,0 +1,36 @@
+/* What a node says of its cluster in a hello and in the answer to one.  A plain value. */
+#ifndef NET_CLAIM_H
+#define NET_CLAIM_H
+
+#include "base/cluster_identity.h"
+
+/* On the wire: append, never renumber. */
+enum claim_state {
+    CLAIM_NO_QUORUM = 0,
+    CLAIM_SERVING = 1, /* it leads, or hears its leader */
+    CLAIM_FENCED = 2   /* it has met an older cluster, and refuses clients */
+};
+
+struct cluster_claim {
+    bool is_present; /* false: the node runs 0.2 or older, which makes no claim */
+    bool has_data;   /* its log has more than the first entries of a new cluster */
+    uint8_t state;   /* enum claim_state */
+    struct cluster_identity identity;
+};
+
+static inline void claim_encode(struct buf *to, const struct cluster_claim *claim)
+{
+    cluster_identity_encode(to, &claim->identity);
+    buf_add_u8(to, claim->has_data);
+    buf_add_u8(to, claim->state);
+}
+
+static inline void claim_decode(struct decoder *d, struct cluster_claim *claim_out)
+{
+    claim_out->is_present = true;
+    cluster_identity_decode(d, &claim_out->identity);
+    claim_out->has_data = decoder_u8(d) != 0;
+    claim_out->state = decoder_u8(d);
+}
+
+#endif

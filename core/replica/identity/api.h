@@ -1,0 +1,33 @@
+/* What the other parts of the replica ask of the cluster identity. */
+#ifndef REPLICA_IDENTITY_API_H
+#define REPLICA_IDENTITY_API_H
+
+#include "replica/internal.h"
+
+void identity__open(struct replica *r);
+void identity__close(struct replica *r);
+
+/* The newest configuration in the log has changed. */
+void identity__follow(struct replica *r, const struct raft_members *members);
+/* Gives `alone`, the configuration that --recover-alone forces, a new identity. */
+void identity__fork(struct replica *r, const struct raft_members *before,
+                    struct raft_members *alone);
+/* Adds the names of the members that these changes remove.  The result is borrowed until the next
+ * call; NULL: the context of the configuration stays as it is. */
+const struct buf *identity__context_after(struct replica *r, const struct raft_change *changes,
+                                          uint32_t count);
+
+/* In each turn, before writes are proposed. */
+void identity__turn(struct replica *r);
+void identity__peer_ready(struct replica *r, raft_id peer);
+void identity__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+bool identity__is_foreign(const struct replica *r, raft_id peer);
+
+/* A new cluster takes no write before it has its identity. */
+bool identity__is_founding(const struct replica *r);
+/* Another cluster may still serve, and the next contact will tell.  Requests wait until then. */
+bool identity__must_wait(const struct replica *r);
+/* One step of MEMBER_LIFT_FENCE, as replica__change. */
+int identity__lift_fence(struct replica *r, struct request_members *request);
+
+#endif

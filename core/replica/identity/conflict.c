@@ -1,0 +1,315 @@
+/* Split brain: two clusters with a member in common have met, and at most one may serve.
+ *
+ * The younger one fences itself when it hears that the older one has a quorum.  The node that had
+ * the contact tells all members, and the leader records the fence in the log, where it stays until
+ * an operator lifts it.  A cluster without a quorum fences nobody. */
+#include "replica/identity/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+
+enum {
+    RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
+    FORGET_US = 30 * 1000 * 1000, /* so long a rival is shown after the last contact */
+    FLAG_RESOLVED = 1,
+    FLAG_FENCES = 2
+};
+
+#define KEEP_BOTH "Both keep their data. See \"Two clusters\" in docs/recovery.md"
+
+static bool is_met_within(const struct replica *r, const struct rival *rival, uint64_t us)
+{
+    return rival->met_us != 0 && r->now_us < rival->met_us + us;
+}
+
+static bool has_quorum(const struct replica *r)
+{
+    return r->role == RAFT_LEADER ||
+           (r->leader != 0 &&
+            r->now_us < raft_leader_contact_us(r->raft) + 2 * r->config.election_us);
+}
+
+static const struct fence *find_fence(const struct identity_state *s)
+{
+    if (s->record.fence.is_set)
+        return &s->record.fence;
+    if (s->pending_fence.is_set && s->pending_fences_lifted >= s->record.fences_lifted)
+        return &s->pending_fence;
+    return NULL;
+}
+
+bool replica_is_fenced(const struct replica *replica)
+{
+    return find_fence(replica->identity) != NULL;
+}
+
+uint8_t identity__claim_state(const struct replica *r)
+{
+    if (replica_is_fenced(r))
+        return CLAIM_FENCED;
+    return has_quorum(r) ? CLAIM_SERVING : CLAIM_NO_QUORUM;
+}
+
+/* At the last contact the rival heard that this cluster had no quorum, so it has gone on. */
+bool identity__must_wait(const struct replica *r)
+{
+    for (size_t i = 0; i < RIVALS_MAX && !MUTANT(608); i++) {
+        const struct rival *rival = &r->identity->rivals[i];
+
+        if (!is_met_within(r, rival, RECENT_US) || rival->is_resolved)
+            continue;
+        if (rival->claim.state == CLAIM_SERVING ||
+            (rival->claim.state == CLAIM_NO_QUORUM && r->leader_since_us >= rival->met_us))
+            return true;
+    }
+    return false;
+}
+
+/* --- what is known of rivals --- */
+
+static struct rival *slot_for(struct identity_state *s, const struct cluster_identity *identity)
+{
+    struct rival *oldest = &s->rivals[0];
+
+    for (struct rival *rival = s->rivals; rival < s->rivals + RIVALS_MAX; rival++) {
+        if (rival->met_us != 0 && cluster_identity_equal(&rival->claim.identity, identity))
+            return rival;
+        if (rival->met_us < oldest->met_us)
+            oldest = rival;
+    }
+    oldest->met_us = 0;
+    return oldest;
+}
+
+static void remember(struct replica *r, const struct rival *news)
+{
+    struct rival *rival = slot_for(r->identity, &news->claim.identity);
+    char own[CLUSTER_IDENTITY_TEXT_SIZE], other[CLUSTER_IDENTITY_TEXT_SIZE];
+
+    if (rival->met_us > news->met_us)
+        return;
+    if (!is_met_within(r, rival, FORGET_US)) {
+        cluster_identity_format(&r->identity->own, own);
+        cluster_identity_format(&news->claim.identity, other);
+        log_error(
+            "raft", "cluster.conflict",
+            "a second cluster of this name was met, and they exchange no entries. If both "
+            "have a quorum, only the older one serves. " KEEP_BOTH,
+            LOG_STR("peer", news->node), LOG_STR("identity", own), LOG_STR("other_identity", other),
+            LOG_STR("older", cluster_identity_is_older(&r->identity->own, &news->claim.identity)
+                                 ? "this"
+                                 : "other"),
+            LOG_END);
+    }
+    *rival = *news;
+    r->needs_turn = true;
+}
+
+static void fence(struct replica *r, const struct rival *rival, uint32_t fences_lifted)
+{
+    struct identity_state *s = r->identity;
+
+    if (!cluster_identity_is_older(&rival->claim.identity, &s->own) ||
+        fences_lifted < s->record.fences_lifted || replica_is_fenced(r))
+        return;
+    s->pending_fence = (struct fence){.is_set = true, .rival = rival->claim.identity};
+    memcpy(s->pending_fence.node, rival->node, sizeof(rival->node));
+    s->pending_fences_lifted = fences_lifted;
+}
+
+static void share(struct replica *r, raft_id peer, const struct rival *rival)
+{
+    const struct identity_state *s = r->identity;
+    bool fences = find_fence(s) == &s->pending_fence &&
+                  cluster_identity_equal(&s->pending_fence.rival, &rival->claim.identity);
+
+    if (!fences && !is_met_within(r, rival, FORGET_US))
+        return;
+    buf_reset(&r->frame);
+    claim_encode(&r->frame, &rival->claim);
+    buf_add_string(&r->frame, rival->node);
+    buf_add_u64(&r->frame, r->now_us - rival->met_us);
+    buf_add_u8(&r->frame,
+               (uint8_t)((rival->is_resolved ? FLAG_RESOLVED : 0) | (fences ? FLAG_FENCES : 0)));
+    buf_add_u32(&r->frame, s->pending_fences_lifted);
+    (void)replica__send(r, peer, FRAME_RIVAL, &r->frame);
+}
+
+void identity__share_rivals(struct replica *r, raft_id peer)
+{
+    for (size_t i = 0; i < RIVALS_MAX; i++) {
+        if (r->identity->rivals[i].met_us != 0)
+            share(r, peer, &r->identity->rivals[i]);
+    }
+}
+
+void identity__meet_rival(struct replica *r, const char *node, const struct cluster_claim *claim,
+                          bool will_hear_answer)
+{
+    struct identity_state *s = r->identity;
+    struct rival rival = {.claim = *claim, .met_us = r->now_us};
+    bool serves = identity__claim_state(r) == CLAIM_SERVING;
+
+    (void)snprintf(rival.node, sizeof(rival.node), "%s", node);
+    /* A younger caller fences itself when it reads the answer. */
+    if (will_hear_answer && serves && cluster_identity_is_older(&s->own, &claim->identity))
+        rival.claim.state = CLAIM_FENCED;
+    rival.is_resolved = serves && rival.claim.state != CLAIM_SERVING;
+    if ((rival.claim.state == CLAIM_SERVING || MUTANT(609)) && !MUTANT(610))
+        fence(r, &rival, s->record.fences_lifted);
+    remember(r, &rival);
+    for (size_t i = 0; i < r->peers_count && !MUTANT(611); i++) {
+        if (r->peers[i].member.id != r->config.self)
+            share(r, r->peers[i].member.id, &rival);
+    }
+}
+
+void identity__on_rival(struct replica *r, const struct blob *payload)
+{
+    struct rival rival = {0};
+    struct decoder d;
+    uint64_t age_us;
+    uint32_t fences_lifted;
+    uint8_t flags;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    claim_decode(&d, &rival.claim);
+    (void)decoder_string(&d, rival.node, sizeof(rival.node));
+    age_us = decoder_u64(&d);
+    flags = decoder_u8(&d);
+    fences_lifted = decoder_u32(&d);
+    if (d.failed) {
+        r->frames_refused++;
+        return;
+    }
+    rival.met_us = age_us < r->now_us ? r->now_us - age_us : 1;
+    rival.is_resolved = (flags & FLAG_RESOLVED) != 0;
+    if ((flags & FLAG_FENCES) != 0)
+        fence(r, &rival, fences_lifted);
+    remember(r, &rival);
+}
+
+/* --- the fence in the log --- */
+
+static void report(struct replica *r, const struct fence *fence)
+{
+    char other[CLUSTER_IDENTITY_TEXT_SIZE];
+
+    r->identity->reported_fenced = fence != NULL;
+    if (fence == NULL) {
+        log_warn("raft", "cluster.unfenced", "the fence was lifted: this cluster serves again",
+                 LOG_END);
+        return;
+    }
+    cluster_identity_format(&fence->rival, other);
+    log_error("raft", "cluster.fenced",
+              "an older cluster of this name has a quorum, so this one refuses reads and writes "
+              "until an operator decides. " KEEP_BOTH,
+              LOG_STR("peer", fence->node), LOG_STR("other_identity", other), LOG_END);
+}
+
+void identity__record_fence(struct replica *r)
+{
+    struct identity_state *s = r->identity;
+    const struct fence *fence = find_fence(s);
+    struct cluster_record *record;
+
+    if (s->reported_fenced != (fence != NULL))
+        report(r, fence);
+    if (fence != &s->pending_fence || r->role != RAFT_LEADER || !s->record.is_confirmed ||
+        MUTANT(612))
+        return;
+    record = identity__copy_record(r);
+    record->fence = *fence;
+    (void)identity__propose(r, record); /* the next turn tries again */
+    free(record);
+}
+
+static const struct rival *find_serving_rival(const struct replica *r)
+{
+    for (size_t i = 0; i < RIVALS_MAX; i++) {
+        const struct rival *rival = &r->identity->rivals[i];
+
+        if (is_met_within(r, rival, RECENT_US) && rival->claim.state == CLAIM_SERVING)
+            return rival;
+    }
+    return NULL;
+}
+
+int identity__lift_fence(struct replica *r, struct request_members *request)
+{
+    const struct rival *rival = find_serving_rival(r);
+    bool ends_calls = request->is_forced && replica_member_to_call(r, 0) != NULL;
+    struct cluster_record *record;
+
+    dkv_assert(r->role == RAFT_LEADER);
+    if (!r->identity->record.is_confirmed || (!replica_is_fenced(r) && !ends_calls))
+        return DKV_OK;
+    if (request->has_begun && request->step_term == r->term)
+        return DKV_OK;
+    if (rival != NULL && !request->is_forced) {
+        (void)snprintf(request->why, sizeof(request->why),
+                       "the other cluster still has a quorum, as node %s says, and would fence "
+                       "this one again: stop its nodes first",
+                       rival->node);
+        request->if_late = DKV_EINVAL;
+        return DKV_PENDING;
+    }
+    record = identity__copy_record(r);
+    record->fence.is_set = false;
+    record->fences_lifted++;
+    for (uint32_t i = 0; i < record->former_count && request->is_forced; i++)
+        record->former[i].address[0] = '\0';
+    if (identity__propose(r, record) == DKV_OK) {
+        request->has_begun = true;
+        request->step_term = r->term;
+    }
+    free(record);
+    return DKV_PENDING;
+}
+
+/* --- for clients --- */
+
+static const struct rival *find_rival(const struct replica *r, const struct fence *fence)
+{
+    const struct rival *newest = NULL;
+
+    for (size_t i = 0; i < RIVALS_MAX; i++) {
+        const struct rival *rival = &r->identity->rivals[i];
+
+        if (!is_met_within(r, rival, FORGET_US) ||
+            (fence != NULL && !cluster_identity_equal(&fence->rival, &rival->claim.identity)))
+            continue;
+        if (newest == NULL || rival->met_us > newest->met_us)
+            newest = rival;
+    }
+    return newest;
+}
+
+void replica_view_identity(const struct replica *replica, struct node_view *view)
+{
+    const struct fence *fence = find_fence(replica->identity);
+    const struct rival *rival = find_rival(replica, fence);
+    struct conflict_view *conflict = &view->conflict;
+
+    view->identity = replica->identity->own;
+    *conflict = (struct conflict_view){.exists = fence != NULL || rival != NULL,
+                                       .is_fenced = fence != NULL};
+    if (!conflict->exists)
+        return;
+    conflict->other = rival != NULL ? rival->claim.identity : fence->rival;
+    memcpy(conflict->node, rival != NULL ? rival->node : fence->node, sizeof(conflict->node));
+    if (rival == NULL || !is_met_within(replica, rival, RECENT_US))
+        conflict->other_state = VIEW_OTHER_UNREACHABLE;
+    else if (rival->claim.state == CLAIM_SERVING)
+        conflict->other_state = VIEW_OTHER_SERVING;
+    else if (rival->claim.state == CLAIM_FENCED)
+        conflict->other_state = VIEW_OTHER_FENCED;
+    else
+        conflict->other_state = VIEW_OTHER_NO_QUORUM;
+}

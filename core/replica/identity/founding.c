@@ -1,0 +1,260 @@
+/* How a cluster gets its identity: when it is founded, when its last member has been upgraded, or
+ * when --recover-alone forks it.
+ *
+ * The leader appends the identity twice: as a proposal, and as confirmed once that is committed.
+ * So any log that has the second entry proves the identity, also before a leader has said what is
+ * committed.  A new cluster takes its first write only behind that entry. */
+#include "replica/identity/state.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+
+void identity__open(struct replica *r)
+{
+    dkv_assert(r->identity == NULL);
+    r->identity = xcalloc(1, sizeof(*r->identity));
+    r->identity->own = r->config.identity;
+    r->identity->opened_us = replica__now(r);
+}
+
+void identity__close(struct replica *r)
+{
+    buf_fini(&r->identity->context);
+    free(r->identity);
+    r->identity = NULL;
+}
+
+const struct cluster_identity *replica_identity(const struct replica *replica)
+{
+    return &replica->identity->own;
+}
+
+uint64_t replica_configurations(const struct replica *replica)
+{
+    return replica->identity->configurations;
+}
+
+/* --- what the log says --- */
+
+/* A node that joins after --recover-alone gets the whole log, which begins with the old identity. */
+static bool is_outdated(const struct identity_state *s)
+{
+    if (!cluster_identity_is_set(&s->own) || cluster_identity_equal(&s->record.identity, &s->own))
+        return false;
+    return !s->record.is_confirmed ||
+           (s->record.identity.created_us < s->own.created_us && !MUTANT(600));
+}
+
+void identity__follow(struct replica *r, const struct raft_members *members)
+{
+    struct identity_state *s = r->identity;
+    char text[CLUSTER_IDENTITY_TEXT_SIZE];
+
+    s->configurations++;
+    s->was_new = s->was_new || replica_is_new(r);
+    if (!cluster_record_decode(members->context, members->context_len, &s->record))
+        r->frames_refused++;
+    if (is_outdated(s))
+        memset(&s->record, 0, sizeof(s->record));
+    if (!s->record.is_confirmed || cluster_identity_equal(&s->record.identity, &s->own))
+        return;
+    s->own = s->record.identity;
+    cluster_identity_format(&s->own, text);
+    log_info("raft", "cluster.identity", "this node has learned the identity of its cluster",
+             LOG_STR("identity", text), LOG_END);
+    identity__announce(r);
+}
+
+/* Each leader begins with an empty entry, so a log with one entry in each term has nothing else. */
+static bool has_only_empty_entries(const struct replica *r)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (status.compacted != 0 || status.hard.cut_index != 0)
+        return false;
+    for (raft_index i = 2; i <= status.last; i++) {
+        if (raft_term_at(r->raft, i) == raft_term_at(r->raft, i - 1))
+            return false;
+    }
+    return true;
+}
+
+bool identity__has_data(const struct replica *r)
+{
+    const struct identity_state *s = r->identity;
+
+    if (cluster_identity_is_set(&s->own))
+        return true;
+    if (cluster_identity_is_set(&s->record.identity))
+        return s->record.identity.is_adopted;
+    return !has_only_empty_entries(r);
+}
+
+/* --- the leader --- */
+
+static struct cluster_identity new_identity(struct replica *r, uint64_t after_us)
+{
+    struct cluster_identity identity = {.created_us = r->config.wall_clock_us + r->now_us -
+                                                      r->identity->opened_us};
+
+    put_u64(identity.id, r->env->ops->random(r->env));
+    put_u64(identity.id + 8, r->env->ops->random(r->env) | 1);
+    if (identity.created_us <= after_us)
+        identity.created_us = after_us + 1;
+    return identity;
+}
+
+struct cluster_record *identity__copy_record(const struct replica *r)
+{
+    struct cluster_record *record = xmalloc(sizeof(*record));
+
+    *record = r->identity->record;
+    return record;
+}
+
+int identity__propose(struct replica *r, const struct cluster_record *record)
+{
+    struct buf *context = &r->identity->context;
+    struct raft_event event = {.type = RAFT_CHANGE};
+
+    dkv_assert(r->role == RAFT_LEADER);
+    cluster_record_encode(context, record);
+    event.change.context = context->data;
+    event.change.context_len = (uint32_t)context->len;
+    return replica__step(r, &event);
+}
+
+/* A first member that has not been started yet must not keep a new cluster from its identity.  In
+ * an existing cluster, a member that is down may still run the old version. */
+static bool do_all_read_it(const struct replica *r, bool is_new_cluster)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+        raft_id id = peer->member.id;
+
+        if (id == r->config.self || (is_new_cluster && peer->entry_version == 0) || MUTANT(601))
+            continue;
+        if (identity__claimant(r, id) == NULL || (!is_new_cluster && !replica__runs(r, peer)))
+            return false;
+    }
+    return true;
+}
+
+bool identity__is_founding(const struct replica *r)
+{
+    const struct identity_state *s = r->identity;
+
+    if (s->record.is_confirmed)
+        return false;
+    if (cluster_identity_is_set(&s->record.identity))
+        return !s->record.identity.is_adopted;
+    return s->was_new && !cluster_identity_is_set(&s->own) && do_all_read_it(r, true) &&
+           has_only_empty_entries(r);
+}
+
+/* Raft takes a change only when the one before is committed, and that makes the confirmation true. */
+static void establish(struct replica *r)
+{
+    bool is_proposed = cluster_identity_is_set(&r->identity->record.identity);
+    bool is_founding = identity__is_founding(r);
+    struct cluster_record *record;
+
+    if (!is_proposed && !is_founding &&
+        (cluster_identity_is_set(&r->identity->own) || !do_all_read_it(r, false)))
+        return;
+    record = identity__copy_record(r);
+    record->is_confirmed = is_proposed;
+    if (!is_proposed) {
+        record->identity = new_identity(r, 0);
+        record->identity.is_adopted = !is_founding;
+    }
+    (void)identity__propose(r, record); /* the next turn tries again */
+    free(record);
+}
+
+void identity__turn(struct replica *r)
+{
+    if (r->role == RAFT_LEADER && !r->identity->record.is_confirmed && !replica__is_full(r))
+        establish(r);
+    identity__record_fence(r);
+}
+
+/* --- former members --- */
+
+void identity__fork(struct replica *r, const struct raft_members *before,
+                    struct raft_members *alone)
+{
+    struct cluster_record *record = xmalloc(sizeof(*record));
+    struct buf *context = &r->identity->context;
+    uint64_t after_us = r->identity->own.created_us;
+
+    (void)cluster_record_decode(before->context, before->context_len, record);
+    if (record->identity.created_us > after_us)
+        after_us = record->identity.created_us;
+    record->identity = new_identity(r, after_us);
+    record->is_confirmed = true;
+    record->fence.is_set = false;
+    for (uint32_t i = 0; i < before->count && !MUTANT(603); i++) {
+        struct replica_member m;
+
+        replica__locate_member(&r->config, &before->member[i], &m);
+        if (m.id != r->config.self)
+            cluster_record_add_former(record, m.name, m.address);
+    }
+    cluster_record_encode(context, record);
+    alone->context_len = (uint16_t)context->len;
+    memcpy(alone->context, context->data, context->len);
+    free(record);
+}
+
+const struct buf *identity__context_after(struct replica *r, const struct raft_change *changes,
+                                          uint32_t count)
+{
+    struct cluster_record *record = NULL;
+
+    for (uint32_t i = 0; i < count && r->identity->record.is_confirmed; i++) {
+        const struct replica_member *m = replica_member(r, changes[i].id);
+
+        if (changes[i].to != RAFT_CHANGE_GONE || m == NULL)
+            continue;
+        if (record == NULL)
+            record = identity__copy_record(r);
+        cluster_record_add_former(record, m->name, "");
+    }
+    if (record == NULL)
+        return NULL;
+    cluster_record_encode(&r->identity->context, record);
+    free(record);
+    return &r->identity->context;
+}
+
+static bool is_called_as_member(const struct replica *r, const struct former_member *former)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+
+        if (strcmp(peer->member.address, former->address) == 0 ||
+            strcmp(peer->logged_address, former->address) == 0)
+            return true;
+    }
+    return false;
+}
+
+const struct former_member *replica_member_to_call(const struct replica *replica, size_t i)
+{
+    const struct cluster_record *record = &replica->identity->record;
+
+    for (uint32_t k = 0; k < record->former_count; k++) {
+        const struct former_member *former = &record->former[k];
+
+        if (former->address[0] != '\0' && !is_called_as_member(replica, former) && i-- == 0)
+            return former;
+    }
+    return NULL;
+}

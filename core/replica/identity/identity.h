@@ -1,0 +1,69 @@
+/* Which cluster a replica belongs to, and what it does when it meets another one.
+ *
+ * The owner of the connections shows the replica every hello and every answer to one, and does
+ * what it says.  docs/decisions/0039-cluster-identity.md has the rules.  Raft thread; pure. */
+#ifndef REPLICA_IDENTITY_IDENTITY_H
+#define REPLICA_IDENTITY_IDENTITY_H
+
+#include "net/claim.h"
+#include "replica/replica.h"
+
+/* The node at the other end of a connection.  It has this node's cluster.name. */
+struct replica_contact {
+    raft_id id;
+    const char *name;
+    struct cluster_claim claim;
+    bool has_same_cluster_id; /* its cluster was founded from the same cluster.peers */
+    bool calls_this_name;     /* a present or former member of its cluster has this node's name */
+    bool calls_other_id;      /* and another id than this node */
+    bool knows_other_data;    /* it has met this node, or a member, with another data directory */
+};
+
+enum replica_verdict {
+    VERDICT_COMPATIBLE, /* the checks for members decide */
+    VERDICT_JOIN,       /* this node is empty and the cluster exists: it must ask to join */
+    VERDICT_LATER,      /* this node is empty, and another cluster has reached it first */
+    VERDICT_TOO_OLD,    /* the contact cannot read a log that has an identity */
+    VERDICT_UNRELATED,  /* another cluster, with no member in common */
+    VERDICT_CONFLICT    /* another cluster, with a member in common: at most one may serve */
+};
+
+/* What this node says in hellos and answers. */
+void replica_claim(const struct replica *replica, struct cluster_claim *claim_out);
+
+/* Judges a hello.  VERDICT_CONFLICT may fence this cluster, so the answer's claim is taken after. */
+enum replica_verdict replica_judge_caller(struct replica *replica,
+                                          const struct replica_contact *caller);
+/* Judges the answer of a node that has let this one in. */
+enum replica_verdict replica_judge_welcome(const struct replica *replica,
+                                           const struct replica_contact *callee);
+/* The node that was called has answered VERDICT_CONFLICT. */
+void replica_hear_conflict(struct replica *replica, const char *name,
+                           const struct cluster_claim *claim);
+/* Whether "you were removed" or "your data directory is the wrong one" from that node counts. */
+bool replica_believes(const struct replica *replica, const struct cluster_claim *claim);
+
+/* Frames of this node are let in from now on. */
+void replica_peer_claims(struct replica *replica, raft_id peer, const struct cluster_claim *claim);
+/* A connected peer has turned out to be of another cluster.  Its frames are dropped, and the owner
+ * closes its connections and calls replica_peer_closed.  0: there is none. */
+raft_id replica_foreign_peer(const struct replica *replica);
+void replica_peer_closed(struct replica *replica, raft_id peer);
+
+/* Members that --recover-alone has dropped, and that have not joined again.  They are called, so
+ * that they join when they come back empty.  NULL behind the last one. */
+struct former_member {
+    char name[MEMBER_NAME_MAX];
+    char address[MEMBER_ADDRESS_MAX]; /* "": it was removed in the ordinary way */
+};
+const struct former_member *replica_member_to_call(const struct replica *replica, size_t i);
+/* Grows with each configuration in the log, which may change that list. */
+uint64_t replica_configurations(const struct replica *replica);
+
+/* Borrowed until the next turn.  Not set while the cluster has none, or this node does not know it. */
+const struct cluster_identity *replica_identity(const struct replica *replica);
+bool replica_is_fenced(const struct replica *replica);
+/* Fills in what the view says of the identity and of other clusters. */
+void replica_view_identity(const struct replica *replica, struct node_view *view);
+
+#endif

@@ -1,0 +1,64 @@
+/* Private to this folder: the state of the cluster identity, and what its files call of each other. */
+#ifndef REPLICA_IDENTITY_STATE_H
+#define REPLICA_IDENTITY_STATE_H
+
+#include "replica/identity/api.h"
+#include "replica/identity/record.h"
+
+enum { RIVALS_MAX = 4, CLAIMANTS_MAX = 2 * MEMBERS_MAX };
+
+/* Another cluster that has a member in common with this one, as of the last contact. */
+struct rival {
+    struct cluster_claim claim;
+    char node[MEMBER_NAME_MAX];
+    uint64_t met_us;  /* 0: the slot is free */
+    bool is_resolved; /* this cluster had a quorum then, and the other one does not serve */
+};
+
+/* A connected peer of 0.3 or later, and the identity that it has named, if any. */
+struct claimant {
+    raft_id id;
+    struct cluster_identity identity;
+};
+
+struct identity_state {
+    struct cluster_record record; /* of the newest configuration in the log */
+    struct cluster_identity own;  /* the confirmed one: from the record, or the data directory */
+    /* Without an identity, this node listens only to the first cluster that names one. */
+    struct cluster_identity expected;
+    bool was_new; /* the log was empty at the start */
+    uint64_t opened_us;
+    uint64_t configurations;
+
+    struct claimant claimants[CLAIMANTS_MAX];
+    uint32_t claimants_count, foreign_count;
+
+    struct rival rivals[RIVALS_MAX];
+    /* A fence holds from the contact on, before the log has it.  Lifting a fence outdates this. */
+    struct fence pending_fence;
+    uint32_t pending_fences_lifted;
+    bool reported_fenced;
+
+    struct buf context; /* scratch */
+};
+
+/* founding.c */
+bool identity__has_data(const struct replica *r);
+/* Proposes the record as the context of the configuration; errors as RAFT_CHANGE. */
+int identity__propose(struct replica *r, const struct cluster_record *record);
+struct cluster_record *identity__copy_record(const struct replica *r); /* gives */
+
+/* contacts.c */
+const struct claimant *identity__claimant(const struct replica *r, raft_id peer); /* or NULL */
+void identity__announce(struct replica *r); /* this node has an identity now */
+void identity__on_announcement(struct replica *r, raft_id from, const struct blob *payload);
+
+/* conflict.c */
+uint8_t identity__claim_state(const struct replica *r);
+void identity__meet_rival(struct replica *r, const char *node, const struct cluster_claim *claim,
+                          bool will_hear_answer);
+void identity__share_rivals(struct replica *r, raft_id peer);
+void identity__on_rival(struct replica *r, const struct blob *payload);
+void identity__record_fence(struct replica *r);
+
+#endif
