@@ -8,15 +8,15 @@
 #include "base/mem.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
-#include "node/check_config.h"
-#include "node/check_recovery.h"
+#include "tools/check_config.h"
+#include "tools/check_recovery.h"
 #include "node/core_dumps.h"
 #include "node/first_token.h"
-#include "node/health_probe.h"
+#include "tools/health_probe.h"
 #include "node/node.h"
 #include "node/plain_peers.h"
 #include "node/plugins.h"
-#include "node/recover_alone.h"
+#include "tools/recover_alone.h"
 
 extern char **environ;
 

@@ -7,7 +7,7 @@
 #define API_BACKEND_H
 
 #include "access/guard.h"
-#include "api/access.h"
+#include "api/origins.h"
 #include "kv/reader.h"
 #include "replica/request.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "api/body.h"
-#include "api/members.h"
+#include "api/native/members.h"
 #include "api/reply.h"
 #include "api/text.h"
 #include "base/blob.h"

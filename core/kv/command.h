@@ -22,7 +22,7 @@ struct blob;
 #define KV_VALUE_BYTES_MAX (8u << 20)
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
- * that: a leader proposes it when all members read it (core/replica/versions.c). */
+ * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
 #define KV_COMMAND_VERSION 2u
 
 /* The daemon's own keys. */

@@ -8,19 +8,19 @@
 
 #include "conf/conf.h"
 #include "net/links.h"
-#include "node/applier.h"
+#include "node/storage/applier.h"
 #include "node/daemon_env.h"
 #include "datadir/datadir.h"
 #include "node/identity.h"
 #include "datadir/known_peers.h"
 #include "node/node.h"
-#include "node/opener.h"
+#include "node/storage/opener.h"
 #include "node/plugins.h"
 #include "replica/identity/identity.h"
 #include "replica/replica.h"
-#include "node/rest.h"
-#include "node/status_board.h"
-#include "node/worker.h"
+#include "node/serve/rest.h"
+#include "node/serve/status_board.h"
+#include "node/serve/worker.h"
 
 enum { NODE_MORE_MEMBERS = 8 /* that may join in one life, with descriptors for all */ };
 enum { NODE_WORKERS_MAX = 64, NODE_SIGNALS = 4 /* TERM, INT, USR1, HUP */ };
@@ -107,7 +107,7 @@ struct node {
     struct conf *reload_conf, *latest; /* being judged; the last that was adopted, NULL: n->conf */
     bool reload_is_wanted, reload_is_busy;
 
-    /* Of the transports; see node_keys.c. */
+    /* Of the transports; see node_certificates.c. */
     struct node_keys {
         struct env_job job;
         struct event *timer;
@@ -188,7 +188,7 @@ void node__keep(struct node *n,
                 struct conf *latest); /* what an earlier life has adopted; takes it */
 void node__set_log_levels(const struct conf_log_levels *levels);
 
-/* node_keys.c */
+/* node_certificates.c */
 void node__watch_keys(struct node *n);
 /* Beside the loop.  With the options in conf, which gets the errors; NULL: only if the files have changed. */
 void node__read_keys(struct node *n, struct conf *conf);

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "kv/command.h"
 #include "kv/record.h"
-#include "node/absent_store.h"
+#include "node/storage/absent_store.h"
 #include "node/node_private.h"
 
 /* A storage that takes longer to open is waited for while the node takes part in the cluster. */

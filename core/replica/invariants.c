@@ -1,7 +1,7 @@
 /* What holds whenever a turn has ended.  A replica that goes on without it could give a wrong
  * answer, or none, so it stops.  Each check is cheap, because this runs in every turn. */
 #include "base/assert.h"
-#include "replica/snapshots.h"
+#include "replica/snapshot/snapshots.h"
 
 static struct request *first_of(const struct list *requests)
 {

@@ -1,5 +1,5 @@
 /* From what is on disk to a replica that runs, and back. */
-#include "replica/snapshots.h"
+#include "replica/snapshot/snapshots.h"
 
 #include <stdio.h>
 #include <stdlib.h>

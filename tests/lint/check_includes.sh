@@ -14,13 +14,22 @@ core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
 core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
 core/replica base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/status base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/repair base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/snapshot base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/members base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
+core/replica/client base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
 core/replica/identity base/ replica/ net/claim.h
 core/datadir base/ datadir/ dkv/types.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/api     base/ api/ access/ http/ kv/reader.h kv/command.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/native base/ api/ access/ http/ kv/reader.h kv/command.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
-core/main.c  base/ conf/ datadir/ node/ dkv/ event2/
+core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/
+core/node/serve base/ conf/ http/ api/ node/serve/ dkv/ event2/
+core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h node/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/main.c  tools/ base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "api/access.h"
+#include "api/origins.h"
 
 static bool host(const struct api_access *access, const char *text)
 {

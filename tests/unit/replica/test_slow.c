@@ -11,7 +11,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "replica/phases.h"
+#include "replica/client/phases.h"
 #include "replicas.h"
 
 enum { MS = 1000 };

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "fs_mem.h"
-#include "replica/snapshot_folder.h"
+#include "replica/snapshot/folder.h"
 
 static void publish(struct fs *fs, raft_index index, raft_term term, raft_index keep_from)
 {

@@ -14,7 +14,7 @@
 #include "datadir/datadir.h"
 #include "fs_mem_states.h"
 #include "raft/core.h"
-#include "replica/snapshots.h"
+#include "replica/snapshot/snapshots.h"
 
 enum { ENTRIES_MAX = 4096, TERMS_MAX = 6, INCARNATION = 77, HALF_STARTS = 4 };
 

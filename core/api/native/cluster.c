@@ -1,0 +1,313 @@
+/* GET /node and GET /cluster: what this node knows of itself, what the leader knows of all. */
+#include "api/native/cluster.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "api/conflict.h"
+#include "api/reply.h"
+#include "api/routes.h"
+#include "base/list.h"
+#include "base/mem.h"
+#include "base/clock.h"
+#include "base/refusals.h"
+
+static const char *const role_names[] = {
+    [VIEW_ROLE_FOLLOWER] = "follower",
+    [VIEW_ROLE_PRE_CANDIDATE] = "pre-candidate",
+    [VIEW_ROLE_CANDIDATE] = "candidate",
+    [VIEW_ROLE_LEADER] = "leader",
+};
+
+static const char *const content_names[] = {
+    [VIEW_CONTENT_THERE] = "ok",
+    [VIEW_CONTENT_BEHIND] = "starting",
+    [VIEW_CONTENT_LOST] = "rebuilding",
+};
+
+static const char *const health_names[] = {
+    [VIEW_HEALTH_OK] = "ok",
+    [VIEW_HEALTH_STORAGE_AWAY] = "storage_away",
+    [VIEW_HEALTH_DAMAGED] = "damaged",
+    [VIEW_HEALTH_NO_CONTENT] = "no_content",
+    [VIEW_HEALTH_RESTORING] = "restoring",
+    [VIEW_HEALTH_RECOVERING] = "recovering",
+    [VIEW_HEALTH_STARTING] = "starting",
+    [VIEW_HEALTH_DIVERGED] = "diverged",
+    [VIEW_HEALTH_FULL] = "full",
+    [VIEW_HEALTH_STOPPING] = "stopping",
+    [VIEW_HEALTH_OTHER] = "not_ready",
+};
+
+static const char *const access_names[] = {
+    [VIEW_ACCESS_UNKNOWN] = "",
+    [VIEW_ACCESS_OFF] = "off",
+    [VIEW_ACCESS_TOKEN] = "token",
+};
+
+static const char *const digest_names[] = {
+    [VIEW_DIGEST_NONE] = "none",
+    [VIEW_DIGEST_OK] = "ok",
+    [VIEW_DIGEST_UNDECIDED] = "undecided",
+    [VIEW_DIGEST_DIFFERS] = "differs",
+};
+
+static const char *const check_names[] = {
+    [VIEW_CHECK_NONE] = "none",
+    [VIEW_CHECK_RUNNING] = "running",
+    [VIEW_CHECK_OK] = "ok",
+    [VIEW_CHECK_FAILED] = "failed",
+};
+
+static bool is_plain_read(struct call *call)
+{
+    static const char *const no_parameters[] = {NULL};
+
+    if (call->request->method == HTTP_GET || call->request->method == HTTP_HEAD)
+        return call_check_query(call, no_parameters);
+    reply_method_not_allowed(call, "GET, HEAD");
+    return false;
+}
+
+static json_t *hex(const uint8_t *bytes, size_t len)
+{
+    char text[65];
+
+    for (size_t i = 0; i < len; i++)
+        snprintf(text + i * 2, 3, "%02x", bytes[i]);
+    return json_string(text);
+}
+
+static json_t *name_or_null(const char *name)
+{
+    return name[0] == '\0' ? json_null() : json_string(name);
+}
+
+static json_t *number(uint64_t n)
+{
+    return json_integer((json_int_t)n);
+}
+
+static json_t *digest(const struct kv_digest *d)
+{
+    char text[33];
+
+    snprintf(text, sizeof(text), "%016llx%016llx", (unsigned long long)d->high,
+             (unsigned long long)d->low);
+    return json_string(text);
+}
+
+static json_t *storage_check(const struct storage_check_view *check)
+{
+    json_t *object = json_object();
+
+    json_object_set_new(object, "result", json_string(check_names[check->result]));
+    if (check->result != VIEW_CHECK_OK && check->result != VIEW_CHECK_FAILED)
+        return object;
+    json_object_set_new(object, "index", number(check->index));
+    json_object_set_new(object, "duration_ms", number(check->duration_us / 1000));
+    json_object_set_new(object, "age_s", number(check->age_us / 1000000));
+    return object;
+}
+
+static void add_stat(void *ctx, const char *name, uint64_t value)
+{
+    json_object_set_new(ctx, name, number(value));
+}
+
+static json_t *storage_stats(const struct kv_reader *reader)
+{
+    json_t *object = json_object();
+
+    kv_reader_stats(reader, add_stat, object);
+    return object;
+}
+
+static json_t *refused(void)
+{
+    json_t *object = json_object();
+
+    for (int i = 0; i < REFUSALS; i++)
+        json_object_set_new(object, refusal_names[i], number(refusals_sum((enum refusal)i)));
+    return object;
+}
+
+static json_t *time_or_null(time_t at)
+{
+    char text[40];
+    struct tm parts;
+
+    if (at == 0 || gmtime_r(&at, &parts) == NULL ||
+        strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+        return json_null();
+    return json_string(text);
+}
+
+static void add_certificate(json_t *body, struct api_backend *backend)
+{
+    enum { SOON_S = 14 * 24 * 3600 };
+    int64_t at = backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
+
+    json_object_set_new(body, "certificate_expires", time_or_null((time_t)at));
+    json_object_set_new(body, "certificate_expires_soon",
+                        json_boolean(at != 0 && at - clock_wall_s() < SOON_S));
+}
+
+void route_node(struct call *call, struct dkv_slice rest)
+{
+    struct node_view view;
+    json_t *body;
+
+    (void)rest;
+    if (!is_plain_read(call))
+        return;
+    call->api->backend->ops->node_view(call->api->backend, &view);
+    body = json_object();
+    json_object_set_new(body, "name", json_string(view.name));
+    json_object_set_new(body, "cluster_id", hex(view.cluster_id, sizeof(view.cluster_id)));
+    conflict_add_fields(body, &view);
+    json_object_set_new(body, "role", json_string(role_names[view.role]));
+    json_object_set_new(body, "term", number(view.term));
+    json_object_set_new(body, "leader", name_or_null(view.leader));
+    json_object_set_new(body, "commit_index", number(view.commit_index));
+    json_object_set_new(body, "applied_index", number(view.applied_index));
+    json_object_set_new(body, "snapshot_index", number(view.snapshot_index));
+    json_object_set_new(body, "keys", number(view.keys));
+    json_object_set_new(body, "storage", json_string(view.storage));
+    json_object_set_new(body, "version", json_string(PACKAGE_VERSION));
+    json_object_set_new(body, "digest", digest(&view.digest));
+    json_object_set_new(body, "digest_check", json_string(digest_names[view.digest_check]));
+    json_object_set_new(body, "agreed_index", number(view.agreed_index));
+    json_object_set_new(body, "content", json_string(content_names[view.content]));
+    json_object_set_new(body, "state", json_string(health_names[view.health]));
+    json_object_set_new(body, "recovering", json_boolean(view.is_recovering));
+    json_object_set_new(body, "only_learns", json_boolean(view.only_learns));
+    json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
+    json_object_set_new(body, "storage_check", storage_check(&view.check));
+    json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
+    json_object_set_new(
+        body, "access",
+        json_string(access_guard_is_on(call->api->backend->guard) ? "token" : "off"));
+    add_certificate(body, call->api->backend);
+    json_object_set_new(body, "refused", refused());
+    reply_json(call, body);
+}
+
+static const char *member_state(const struct member_view *m)
+{
+    if (m->is_joining)
+        return "ok";
+    if (!m->is_reachable && !m->is_leader)
+        return "unreachable";
+    if (m->is_recovering)
+        return "recovering";
+    if (m->is_sending_snapshot)
+        return "snapshot";
+    return health_names[m->report.health];
+}
+
+static const char *member_role(const struct member_view *m)
+{
+    if (m->is_joining)
+        return "joining";
+    if (m->is_leader)
+        return "leader";
+    return m->is_voter ? "voter" : "learner";
+}
+
+static json_t *member(const struct member_view *m)
+{
+    json_t *object = json_object();
+
+    json_object_set_new(object, "name", json_string(m->name));
+    json_object_set_new(object, "peer", json_string(m->peer));
+    json_object_set_new(object, "http", name_or_null(m->http));
+    json_object_set_new(object, "role", json_string(member_role(m)));
+    if (!m->is_joining && !m->is_voter && !m->is_leader)
+        json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));
+    json_object_set_new(object, "state", json_string(member_state(m)));
+    json_object_set_new(object, "only_learns", json_boolean(!m->is_voter || m->has_lost_votes));
+    json_object_set_new(object, "match_index", number(m->match_index));
+    json_object_set_new(object, "applied_index", number(m->applied_index));
+    json_object_set_new(object, "lag", number(m->lag));
+    json_object_set_new(object, "storage", name_or_null(m->storage));
+    json_object_set_new(object, "version", name_or_null(m->report.version));
+    json_object_set_new(object, "access", name_or_null(access_names[m->report.access]));
+    return object;
+}
+
+json_t *cluster_members(const struct cluster_view *view, bool with_joining)
+{
+    json_t *members = json_array();
+
+    for (uint32_t i = 0; i < view->members_count; i++) {
+        if (with_joining || !view->members[i].is_joining)
+            json_array_append_new(members, member(&view->members[i]));
+    }
+    return members;
+}
+
+json_t *cluster_leader(const struct cluster_view *view)
+{
+    return name_or_null(view->leader);
+}
+
+struct asking {
+    struct request_cluster query;
+    struct call *call;
+    cluster_done_fn *done;
+};
+
+static void asked(struct request *request)
+{
+    const struct asking *asking = container_of(request, struct asking, query.head);
+
+    asking->done(asking->call, request->status, &asking->query.view);
+}
+
+static void free_asking(struct call *call)
+{
+    free(call->state);
+}
+
+void cluster_ask(struct call *call, cluster_done_fn *done)
+{
+    struct asking *asking = xcalloc(1, sizeof(*asking));
+
+    if (call->cleanup != NULL)
+        call->cleanup(call);
+    asking->call = call;
+    asking->done = done;
+    asking->query.head = (struct request){.kind = REQUEST_CLUSTER, .done = asked};
+    call->state = asking;
+    call->cleanup = free_asking;
+    call->api->backend->ops->ask(call->api->backend, &asking->query.head);
+}
+
+static void show_cluster(struct call *call, int status, const struct cluster_view *view)
+{
+    struct node_view node;
+    json_t *body;
+
+    if (status != DKV_OK) {
+        reply_status(call, status);
+        return;
+    }
+    body = json_object();
+    json_object_set_new(body, "cluster_id", hex(view->cluster_id, sizeof(view->cluster_id)));
+    call->api->backend->ops->node_view(call->api->backend, &node);
+    conflict_add_fields(body, &node);
+    json_object_set_new(body, "leader", cluster_leader(view));
+    json_object_set_new(body, "term", number(view->term));
+    json_object_set_new(body, "commit_index", number(view->commit_index));
+    json_object_set_new(body, "members", cluster_members(view, false));
+    reply_json(call, body);
+}
+
+void route_cluster(struct call *call, struct dkv_slice rest)
+{
+    (void)rest;
+    if (is_plain_read(call))
+        cluster_ask(call, show_cluster);
+}

@@ -1,0 +1,555 @@
+/* /cluster/members, /cluster/replace and /cluster/leader: an operator changes who belongs to the cluster, and who
+ * leads it.  The replica decides what is possible (replica/request.h); here it gets its words, and the next step. */
+#include "api/native/members.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/body.h"
+#include "api/native/cluster.h"
+#include "api/reply.h"
+#include "api/routes.h"
+#include "base/address.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/name.h"
+
+static const char *const nothing[] = {NULL};
+static const char *const force[] = {"force", NULL};
+
+/* --- asking --- */
+
+struct change {
+    struct request_members request;
+    struct call *call;
+    members_done_fn *done;
+};
+
+static void changed(struct request *request)
+{
+    const struct change *c = container_of(request, struct change, request.head);
+    struct call *call = c->call;
+
+    /* It may wait for a joiner for seconds, and a change of another token must not end it. */
+    if (request->status == REQUEST_EOUTDATED) {
+        if (!rights_admit(call, NEEDS_ADMIN_OF_ALL))
+            return;
+        if (call->tokens_revision > request->tokens_revision) {
+            request->tokens_revision = call->tokens_revision;
+            call->api->backend->ops->ask(call->api->backend, request);
+            return;
+        }
+    }
+    c->done(call, &c->request);
+}
+
+static void free_change(struct call *call)
+{
+    free(call->state);
+}
+
+void members_ask(struct call *call, const struct request_members *wish, members_done_fn *done)
+{
+    static const char *const actions[] = {[MEMBER_ADD] = "member.add",
+                                          [MEMBER_PROMOTE] = "member.promote",
+                                          [MEMBER_DEMOTE] = "member.demote",
+                                          [MEMBER_REMOVE] = "member.remove",
+                                          [MEMBER_REPLACE] = "member.replace",
+                                          [MEMBER_LEAD] = "member.lead",
+                                          [MEMBER_LIFT_FENCE] = "cluster.lift_fence"};
+    struct change *c = xmalloc(sizeof(*c));
+
+    dkv_assert(call->is_free || (call->rights & ACCESS_ADMIN) != 0);
+    rights_audit(call, actions[wish->action],
+                 wish->action == MEMBER_REPLACE ? wish->old : wish->name);
+    *c = (struct change){.request = *wish, .call = call, .done = done};
+    c->request.head = (struct request){
+        .kind = REQUEST_MEMBERS, .tokens_revision = call->tokens_revision, .done = changed};
+    call->state = c;
+    call->cleanup = free_change;
+    call->api->backend->ops->ask(call->api->backend, &c->request.head);
+}
+
+bool members_set_name(char to[MEMBER_NAME_MAX], struct dkv_slice name)
+{
+    if (!name_is_valid(name, MEMBER_NAME_MAX - 1))
+        return false;
+    memcpy(to, name.data, name.len);
+    to[name.len] = '\0';
+    return true;
+}
+
+const char *members_set_peer(char to[MEMBER_ADDRESS_MAX], struct dkv_slice address)
+{
+    struct address parts;
+    const char *wrong;
+
+    if (address.len >= MEMBER_ADDRESS_MAX || memchr(address.data, '\0', address.len) != NULL)
+        return "is not an address; write HOST:PORT";
+    memcpy(to, address.data, address.len);
+    to[address.len] = '\0';
+    if (strstr(to, "://") != NULL)
+        return "is a URL; write HOST:PORT, with the port for nodes";
+    wrong = address_parse(to, &parts);
+    if (wrong == NULL && address_is_any(parts.host))
+        wrong = "is no address that other nodes can connect to; write HOST:PORT";
+    if (wrong == NULL && parts.port == 0)
+        wrong = "has port 0, where nobody can be reached";
+    return wrong;
+}
+
+/* --- answering --- */
+
+static void show_members(struct call *call, int status, const struct cluster_view *view)
+{
+    json_t *body;
+
+    if (status != DKV_OK) {
+        reply_status(call, status);
+        return;
+    }
+    body = json_object();
+    json_object_set_new(body, "leader", cluster_leader(view));
+    json_object_set_new(body, "members", cluster_members(view, true));
+    reply_json(call, body);
+}
+
+/* It is done, also if nobody can tell in time how things are now. */
+static void show_done(struct call *call, int status, const struct cluster_view *view)
+{
+    json_t *body = json_object();
+    bool is_known = status == DKV_OK;
+
+    json_object_set_new(body, "outcome", json_string("done"));
+    json_object_set_new(body, "leader", is_known ? cluster_leader(view) : json_null());
+    json_object_set_new(body, "members", is_known ? cluster_members(view, true) : json_null());
+    reply_json(call, body);
+}
+
+/* Such a node has nobody left to ask. */
+static bool has_removed_itself(const struct call *call, const struct request_members *request)
+{
+    struct api_backend *backend = call->api->backend;
+    struct node_view node;
+
+    backend->ops->node_view(backend, &node);
+    return (request->action == MEMBER_REMOVE && strcmp(request->name, node.name) == 0) ||
+           (request->action == MEMBER_REPLACE && strcmp(request->old, node.name) == 0);
+}
+
+static const char *reason(const struct request_members *request, const char *otherwise)
+{
+    return request->why[0] != '\0' ? request->why : otherwise;
+}
+
+/* For cluster.join of a new node: as many members as a line holds. */
+static void list_peers(const struct call *call, char *to, size_t size)
+{
+    struct cluster_view *known = xcalloc(1, sizeof(*known));
+    size_t used = 0;
+
+    call->api->backend->ops->members(call->api->backend, known);
+    for (uint32_t i = 0; i < known->members_count; i++) {
+        const struct member_view *m = &known->members[i];
+
+        if (!m->is_joining && used + strlen(m->name) + strlen(m->peer) + sizeof(", =") <= size)
+            used += (size_t)snprintf(to + used, size - used, "%s%s=%s", used > 0 ? ", " : "",
+                                     m->name, m->peer);
+    }
+    if (used == 0)
+        snprintf(to, size, "NAME=HOST:PORT of a member");
+    free(known);
+}
+
+static bool find_member(const struct call *call, const char *name, struct member_view *member_out)
+{
+    struct cluster_view *known = xcalloc(1, sizeof(*known));
+    bool is_found = false;
+
+    call->api->backend->ops->members(call->api->backend, known);
+    for (uint32_t i = 0; i < known->members_count && !is_found; i++) {
+        *member_out = known->members[i];
+        is_found = strcmp(member_out->name, name) == 0;
+    }
+    free(known);
+    return is_found;
+}
+
+/* A new node has to ask first: the next step is on that machine. */
+static void refuse_absent(struct call *call, const struct request_members *request)
+{
+    struct member_view old;
+    bool lacks_new_node = request->action == MEMBER_ADD || (request->action == MEMBER_REPLACE &&
+                                                            find_member(call, request->old, &old));
+    char why[100], peers[160];
+
+    snprintf(why, sizeof(why), "there is no node %s", request->name);
+    if (!lacks_new_node) {
+        reply_problem(call, &problem_not_found, "%s; GET /cluster/members shows who is there",
+                      reason(request, why));
+        return;
+    }
+    list_peers(call, peers, sizeof(peers));
+    reply_problem(call, &problem_not_found,
+                  "%s; GET /cluster/members shows who is there and who asks to join. A new node "
+                  "asks when dkvd is started there with node.name = %s, peer.advertise = "
+                  "ITS-ADDRESS:8300 and cluster.join = %s; its log says whom it reaches",
+                  reason(request, why), request->name, peers);
+}
+
+static void refuse_for_now(struct call *call, const struct request_members *request)
+{
+    struct api_backend *backend = call->api->backend;
+    struct node_view node;
+
+    backend->ops->node_view(backend, &node);
+    if (request->why[0] == '\0' && node.leader[0] == '\0')
+        reply_status(call, DKV_EUNAVAIL);
+    else
+        reply_problem(call, &problem_not_now, "%s; try again",
+                      reason(request, "another change of the members has not ended in time"));
+}
+
+static void refuse_change(struct call *call, const struct request_members *request)
+{
+    bool can_be_forced = request->action == MEMBER_REMOVE || request->action == MEMBER_DEMOTE ||
+                         request->action == MEMBER_REPLACE;
+
+    switch (request->head.status) {
+    case DKV_ENOENT:
+        refuse_absent(call, request);
+        break;
+    case DKV_EINVAL:
+        reply_problem(
+            call, &problem_not_possible, "%s",
+            reason(request, "the members do not allow this; GET /cluster/members shows them"));
+        break;
+    case DKV_EPERM:
+        reply_problem(call, &problem_majority, "%s; start the nodes that are down first%s",
+                      reason(request, "too few voters that can be reached would be left"),
+                      can_be_forced ? ", or remove them first if they are lost for good. With "
+                                      "?force=yes the cluster stops until they are back"
+                                    : "");
+        break;
+    case DKV_ENOTSUP:
+        reply_problem(call, &problem_upgrade, "%s; upgrade all nodes",
+                      reason(request, "a member runs an older dkvd, whose members cannot change"));
+        break;
+    case DKV_EUNCERTAIN:
+        reply_problem(call, &problem_timeout,
+                      "%s: it may have happened, or may happen yet; GET /cluster/members shows it, "
+                      "and this can be repeated safely",
+                      reason(request, "the change was sent, but its result did not come in time"));
+        break;
+    case DKV_EUNAVAIL:
+        refuse_for_now(call, request);
+        break;
+    default:
+        reply_status(call, request->head.status);
+        break;
+    }
+}
+
+static void answer(struct call *call, const struct request_members *request)
+{
+    if (request->head.status != DKV_OK)
+        refuse_change(call, request);
+    else if (has_removed_itself(call, request))
+        show_done(call, DKV_EUNAVAIL, NULL);
+    else
+        cluster_ask(call, show_done);
+}
+
+/* --- what is asked --- */
+
+/* False, and answered, unless the request is of the one method, and has nothing that would be overlooked. */
+static bool is_plain(struct call *call, enum http_method method, const char *const *parameters)
+{
+    if (call->request->method != method) {
+        reply_method_not_allowed(call, http_method_text(method));
+        return false;
+    }
+    if (call_has_condition(call)) {
+        reply_problem(call, &problem_bad_header,
+                      "members have no ETag; If-Match and If-None-Match are for /kv/KEY");
+        return false;
+    }
+    return call_check_query(call, parameters);
+}
+
+static bool take_force(struct call *call, bool *is_forced_out)
+{
+    struct dkv_slice value = call_query(call, "force");
+
+    *is_forced_out = value.data != NULL && http_query_is(value, "yes");
+    if (value.data == NULL || *is_forced_out || http_query_is(value, "no"))
+        return true;
+    reply_problem(call, &problem_bad_query, "force takes yes or no (the default)");
+    return false;
+}
+
+/* Names, addresses and roles never begin or end with white space.  data is NULL if it is no string. */
+static struct dkv_slice trimmed(const json_t *string)
+{
+    const char *text = json_string_value(string);
+    size_t len = json_string_length(string);
+
+    for (; len > 0 && isspace((unsigned char)text[0]); len--)
+        text++;
+    while (len > 0 && isspace((unsigned char)text[len - 1]))
+        len--;
+    return (struct dkv_slice){text, len};
+}
+
+static bool is_text(const json_t *string, const char *text)
+{
+    struct dkv_slice s = trimmed(string);
+
+    return s.data != NULL && s.len == strlen(text) && memcmp(s.data, text, s.len) == 0;
+}
+
+static const char *what_is_wrong_with_name(const json_t *name)
+{
+    if (name == NULL)
+        return "it is missing";
+    if (!json_is_string(name))
+        return "it is not a string";
+    if (strpbrk(json_string_value(name), ":=") != NULL)
+        return "it contains an address";
+    return "it is no name";
+}
+
+static bool take_name(struct call *call, const json_t *body, const char *field,
+                      char to[MEMBER_NAME_MAX])
+{
+    const json_t *name = json_object_get(body, field);
+
+    if (members_set_name(to, trimmed(name)))
+        return true;
+    reply_problem(call, &problem_bad_body,
+                  "%s: write the name of a node, such as {\"%s\": \"n4\"}; %s. A name has 1 to %d "
+                  "letters, digits, dots, dashes or underscores",
+                  field, field, what_is_wrong_with_name(name), MEMBER_NAME_MAX - 1);
+    return false;
+}
+
+typedef bool read_fn(struct call *call, const json_t *body, struct request_members *wish);
+
+/* read() answers if it returns false; NULL if the body has nothing to say. */
+static void ask_change(struct call *call, struct request_members *wish, const char *const *fields,
+                       read_fn *read)
+{
+    struct dkv_error err = {0};
+    json_t *body = body_read(call->request->body, fields, &err);
+
+    if (body == NULL)
+        reply_problem(call, &problem_bad_body, "%s", err.text);
+    else if (read == NULL || read(call, body, wish))
+        members_ask(call, wish, answer);
+    json_decref(body);
+}
+
+static bool read_peer(struct call *call, const json_t *peer, struct request_members *wish)
+{
+    const char *wrong;
+
+    if (peer == NULL)
+        return true;
+    if (!json_is_string(peer)) {
+        reply_problem(call, &problem_bad_body,
+                      "peer: write where the other nodes reach it, such as \"10.0.0.4:8300\"");
+        return false;
+    }
+    wrong = members_set_peer(wish->peer, trimmed(peer));
+    if (wrong != NULL)
+        reply_problem(call, &problem_bad_body, "peer: \"%.100s\" %s", json_string_value(peer),
+                      wrong);
+    return wrong == NULL;
+}
+
+static bool is_leader(const struct call *call, const char *name)
+{
+    struct node_view node;
+
+    call->api->backend->ops->node_view(call->api->backend, &node);
+    return strcmp(node.leader, name) == 0;
+}
+
+/* Also as GET shows them: a learner that is catching up must not be made to stay one. */
+static bool read_role(struct call *call, const json_t *body, struct request_members *wish)
+{
+    const json_t *role = json_object_get(body, "role"),
+                 *becomes = json_object_get(body, "becomes_voter");
+    bool is_learner = is_text(role, "learner");
+
+    if (role != NULL && !is_learner && !is_text(role, "voter") && !is_text(role, "joining") &&
+        !(is_text(role, "leader") && is_leader(call, wish->name))) {
+        reply_problem(
+            call, &problem_bad_body,
+            "role: write \"voter\" (the default), which votes as soon as it has caught up, "
+            "or \"learner\", which never does%s",
+            is_text(role, "leader") ? "; POST /cluster/leader chooses the leader" : "");
+        return false;
+    }
+    if (becomes != NULL && !json_is_true(becomes) && !(json_is_false(becomes) && is_learner)) {
+        reply_problem(call, &problem_bad_body,
+                      "becomes_voter: write true, or false with the role \"learner\"");
+        return false;
+    }
+    wish->stays_learner = is_learner && !json_is_true(becomes);
+    wish->is_to_vote = (role != NULL || becomes != NULL) && !wish->stays_learner;
+    return true;
+}
+
+/* It is the one read-only field that looks as if it could be changed here. */
+static bool check_http(struct call *call, const json_t *http, const char *name)
+{
+    struct member_view known;
+
+    if (http == NULL || json_is_null(http) ||
+        (find_member(call, name, &known) && (known.http[0] == '\0' || is_text(http, known.http))))
+        return true;
+    reply_problem(call, &problem_bad_body,
+                  "http: it cannot be set here; set http.advertise on node %s. The address for "
+                  "other nodes is \"peer\"",
+                  name);
+    return false;
+}
+
+static bool read_add(struct call *call, const json_t *body, struct request_members *wish)
+{
+    return take_name(call, body, "name", wish->name) &&
+           read_peer(call, json_object_get(body, "peer"), wish) && read_role(call, body, wish) &&
+           check_http(call, json_object_get(body, "http"), wish->name);
+}
+
+static void route_all(struct call *call)
+{
+    /* All that GET shows of a member, so that a client can send it back. */
+    static const char *const fields[] = {
+        "name",        "peer",          "role", "http",    "becomes_voter", "state",  "only_learns",
+        "match_index", "applied_index", "lag",  "storage", "version",       "access", NULL};
+    struct request_members wish = {.action = MEMBER_ADD};
+    enum http_method method = call->request->method;
+
+    if (method == HTTP_GET || method == HTTP_HEAD) {
+        if (call_check_query(call, nothing))
+            cluster_ask(call, show_members);
+    } else if (method != HTTP_POST) {
+        reply_method_not_allowed(call, "GET, HEAD, POST");
+    } else if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced)) {
+        ask_change(call, &wish, fields, read_add);
+    }
+}
+
+/* What one member takes. */
+static const struct step {
+    const char *path; /* behind its name */
+    enum http_method method;
+    enum member_action action;
+    const char *const *parameters;
+} steps[] = {
+    {"", HTTP_DELETE, MEMBER_REMOVE, force},
+    {"/promote", HTTP_POST, MEMBER_PROMOTE, nothing},
+    {"/demote", HTTP_POST, MEMBER_DEMOTE, force},
+};
+enum { STEPS = sizeof(steps) / sizeof(steps[0]) };
+
+static const struct step *find_step(struct dkv_slice path)
+{
+    for (size_t i = 0; i < STEPS; i++) {
+        if (path.len == strlen(steps[i].path) && memcmp(path.data, steps[i].path, path.len) == 0)
+            return &steps[i];
+    }
+    return NULL;
+}
+
+/* Decoded once. */
+static bool take_path_name(struct call *call, struct dkv_slice part, char to[MEMBER_NAME_MAX])
+{
+    char name[MEMBER_NAME_MAX * 3]; /* every byte may be encoded */
+    size_t len;
+
+    if (part.len <= sizeof(name) && http_decode(part, name, &len) == DKV_OK &&
+        members_set_name(to, (struct dkv_slice){name, len}))
+        return true;
+    reply_problem(call, &problem_not_found,
+                  "no member has such a name; names have 1 to %d letters, digits, dots, dashes or "
+                  "underscores",
+                  MEMBER_NAME_MAX - 1);
+    return false;
+}
+
+void route_members(struct call *call, struct dkv_slice rest)
+{
+    struct request_members wish = {0};
+    const struct step *step;
+    struct dkv_slice name;
+    const char *end, *slash;
+
+    if (rest.len == 0) {
+        route_all(call);
+        return;
+    }
+    end = (const char *)rest.data + rest.len;
+    name.data = (const char *)rest.data + 1;
+    slash = memchr(name.data, '/', rest.len - 1);
+    name.len = (size_t)((slash == NULL ? end : slash) - (const char *)name.data);
+    step =
+        find_step((struct dkv_slice){(const char *)name.data + name.len, rest.len - 1 - name.len});
+    if (step == NULL) {
+        reply_problem(call, &problem_no_route,
+                      "there is nothing at this path; a member has /promote and /demote");
+        return;
+    }
+    wish.action = step->action;
+    if (is_plain(call, step->method, step->parameters) && take_path_name(call, name, wish.name) &&
+        take_force(call, &wish.is_forced))
+        ask_change(call, &wish, nothing, NULL);
+}
+
+static bool read_replace(struct call *call, const json_t *body, struct request_members *wish)
+{
+    if (!take_name(call, body, "old", wish->old))
+        return false;
+    if (json_object_get(body, "new") != NULL)
+        return take_name(call, body, "new", wish->name);
+    memcpy(wish->name, wish->old, sizeof(wish->name));
+    return true;
+}
+
+void route_replace(struct call *call, struct dkv_slice rest)
+{
+    static const char *const fields[] = {"old", "new", NULL};
+    struct request_members wish = {.action = MEMBER_REPLACE};
+
+    (void)rest;
+    if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced))
+        ask_change(call, &wish, fields, read_replace);
+}
+
+static bool read_leader(struct call *call, const json_t *body, struct request_members *wish)
+{
+    return json_object_size(body) == 0 || take_name(call, body, "name", wish->name);
+}
+
+void route_leader(struct call *call, struct dkv_slice rest)
+{
+    static const char *const fields[] = {"name", NULL};
+    struct request_members wish = {.action = MEMBER_LEAD};
+
+    (void)rest;
+    if (is_plain(call, HTTP_POST, nothing))
+        ask_change(call, &wish, fields, read_leader);
+}
+
+void route_conflict(struct call *call, struct dkv_slice rest)
+{
+    struct request_members wish = {.action = MEMBER_LIFT_FENCE};
+
+    (void)rest;
+    if (is_plain(call, HTTP_DELETE, force) && take_force(call, &wish.is_forced))
+        ask_change(call, &wish, nothing, NULL);
+}

@@ -1,0 +1,330 @@
+#include "node/serve/rest.h"
+
+#include <event2/event.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/api.h"
+#include "base/address.h"
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/list.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "http/http.h"
+
+struct rest {
+    struct rest_config config;
+    struct api_backend backend;
+    struct api *api;
+    struct api_access *access;
+    struct http_server *server;
+    struct event *turn, *sweep;
+    uint64_t turn_us; /* not before */
+};
+
+/* A list or a long body may take long to answer.  If Raft runs on the same thread, it gets as much time
+ * before the next one as the last one took.  After a short one there is no pause, because the shortest
+ * pause of the event loop is a millisecond. */
+enum { TURN_LONG_US = 8 * 1000, TURN_PAUSE_MAX_US = 25 * 1000 };
+/* Requests of many clients at once: what does not fit waits for the next turn. */
+enum { READ_TURN_US = 2 * 1000, SWEEP_US = 250 * 1000 };
+
+/* A timer, because libevent runs an event that is made active still within the same turn. */
+static void arm_turn(struct rest *rest)
+{
+    uint64_t now_us = clock_now_us();
+    struct timeval wait = {0, 0};
+
+    if (rest->turn_us > now_us)
+        wait.tv_usec = (suseconds_t)(rest->turn_us - now_us);
+    (void)event_add(rest->turn, &wait);
+}
+
+/* One that is due already must not be put off: on a busy node it would always be. */
+static void turn_wanted(struct api_backend *backend)
+{
+    struct rest *rest = container_of(backend, struct rest, backend);
+
+    if (!evtimer_pending(rest->turn, NULL))
+        arm_turn(rest);
+}
+
+static void on_turn(evutil_socket_t fd, short what, void *arg)
+{
+    struct rest *rest = arg;
+    uint64_t since_us = clock_now_us(), now_us, took_us;
+
+    (void)fd;
+    (void)what;
+    api_turn(rest->api);
+    now_us = clock_now_us();
+    took_us = now_us - since_us;
+    if (rest->config.has_company && took_us >= TURN_LONG_US)
+        rest->turn_us = now_us + (took_us < TURN_PAUSE_MAX_US ? took_us : TURN_PAUSE_MAX_US);
+    if (evtimer_pending(rest->turn, NULL))
+        arm_turn(rest); /* after the pause */
+}
+
+/* The storage may keep the answers to reads for itself. */
+static void arm_sweep(struct rest *rest)
+{
+    const struct timeval pause = {.tv_usec = SWEEP_US};
+
+    (void)event_add(rest->sweep, &pause);
+}
+
+static void sweep_wanted(struct api_backend *backend)
+{
+    arm_sweep(container_of(backend, struct rest, backend));
+}
+
+static void on_sweep(evutil_socket_t fd, short what, void *arg)
+{
+    struct rest *rest = arg;
+
+    (void)fd;
+    (void)what;
+    if (api_sweep(rest->api))
+        arm_sweep(rest);
+}
+
+void *rest_ctx(struct api_backend *backend)
+{
+    return container_of(backend, struct rest, backend)->config.ctx;
+}
+
+static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
+                struct bufferevent **bev_out, struct dkv_error *err)
+{
+    struct dkv_transport *transport = ctx;
+
+    return transport->ops->wrap(transport, base, fd, DKV_ROLE_HTTP_SERVER, NULL, bev_out, err);
+}
+
+static void flush(void *ctx, struct bufferevent *bev)
+{
+    struct dkv_transport *transport = ctx;
+
+    (void)transport->ops->flush(transport, bev);
+}
+
+static int end(void *ctx, struct bufferevent *bev)
+{
+    struct dkv_transport *transport = ctx;
+
+    return transport->ops->end(transport, bev);
+}
+
+static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX])
+{
+    struct dkv_transport *transport = ctx;
+    struct dkv_peer peer = {.flags = 0};
+
+    if (transport->ops->peer(transport, bev, &peer) != DKV_OK)
+        return false;
+    if ((peer.flags & DKV_PEER_VERIFIED) != 0)
+        snprintf(name_out, HTTP_IDENTITY_MAX, "%s", peer.name);
+    return true;
+}
+
+static void explain(void *ctx, struct bufferevent *bev, struct dkv_error *why_out)
+{
+    struct dkv_transport *transport = ctx;
+
+    transport->ops->explain(transport, bev, why_out);
+}
+
+static void warn(void *ctx, const char *text)
+{
+    (void)ctx;
+    log_warn("http", "http.warning", "the HTTP server has something to say", LOG_STR("err", text),
+             LOG_END);
+}
+
+/* Without what is private: of the path the first part, and a hash of the rest. */
+static void slow(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us)
+{
+    const char *path = req->path.data, *second;
+    size_t len = req->path.len;
+    char first[16], id[17];
+
+    (void)ctx;
+    second = len > 1 ? memchr(path + 1, '/', len - 1) : NULL;
+    if (second != NULL)
+        len = (size_t)(second - path) + 1;
+    (void)snprintf(first, sizeof(first), "%.*s", (int)len, path);
+    (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)req->id);
+    log_warn("http", "http.slow_request",
+             status == 0 ? "a client left a slow request" : "a request took long",
+             LOG_STR("method", http_method_text(req->method)), LOG_STR("path", first),
+             LOG_KEY("key", ((struct dkv_slice){path + len, req->path.len - len})),
+             LOG_U64("bytes", req->body.len), LOG_I64("status", status),
+             LOG_MS("dur_ms", elapsed_us), LOG_STR("req", id), LOG_END);
+}
+
+static void limit(struct http_config *http, const struct rest_limits *limits)
+{
+    http->pipeline_max = (uint32_t)limits->pipelined_max;
+    http->in_flight_max = (uint32_t)limits->requests_in_flight_max;
+    http->in_flight_bytes_max = limits->bytes_in_flight_max;
+    http->header_timeout_ms = (uint32_t)(limits->header_timeout_us / 1000);
+    http->body_timeout_ms = (uint32_t)(limits->body_timeout_us / 1000);
+    http->idle_timeout_ms = (uint32_t)(limits->idle_timeout_us / 1000);
+    http->write_timeout_ms = (uint32_t)(limits->write_timeout_us / 1000);
+    http->slow_us = limits->slow_request_us;
+}
+
+static void configure(const struct rest_config *config, struct http_config *http)
+{
+    const struct settings_http *s = &config->settings->http;
+
+    http_config_init(http);
+    limit(http, &config->limits);
+    http->connections_max = config->connections_max;
+    http->connections_per_ip_max = (uint32_t)s->max_connections_per_ip;
+    http->reuse_port = config->reuse_port;
+    http->turn_max_us = config->has_company ? READ_TURN_US : 0;
+    http->warn = warn;
+    http->transport = (struct http_transport){
+        .ctx = config->transport,
+        .wrap = wrap,
+        .flush = config->transport->ops->flush == NULL ? NULL : flush,
+        .end = config->transport->ops->end == NULL ? NULL : end,
+        .identify = config->transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
+        .explain = config->transport->ops->explain == NULL ? NULL : explain,
+        .is_encrypted = (config->transport->caps & DKV_CAP_ENCRYPTED) != 0};
+}
+
+static int64_t expires(struct dkv_transport *transport)
+{
+    return transport == NULL || transport->ops->expires == NULL
+               ? 0
+               : transport->ops->expires(transport);
+}
+
+/* Clients and nodes may see different certificates: the first that ends. */
+static int64_t certificate_expires(struct api_backend *backend)
+{
+    const struct rest_config *config = &container_of(backend, struct rest, backend)->config;
+    int64_t one = expires(config->transport), other = expires(config->peer_transport);
+
+    return one == 0 || (other != 0 && other < one) ? other : one;
+}
+
+static struct api_access *make_access(const struct settings *s)
+{
+    struct api_access *access = api_access_new();
+
+    for (size_t i = 0; i < s->http.allowed_hosts.count; i++)
+        api_access_add_host(access, s->http.allowed_hosts.items[i]);
+    if (s->http.allowed_hosts.count > 0)
+        api_access_narrow(access);
+    for (size_t i = 0; i < s->http.allowed_origins.count; i++)
+        api_access_add_origin(access, s->http.allowed_origins.items[i]);
+    for (size_t i = 0; i < s->http.listen.count; i++) {
+        if (!address_is_any(s->http.listen.items[i].host))
+            api_access_add_host(access, s->http.listen.items[i].host);
+    }
+    for (size_t i = 0; i < s->cluster.peers.count; i++)
+        api_access_add_host(access, s->cluster.peers.items[i].address.host);
+    api_access_add_host(access, s->http.advertise.host);
+    api_access_add_host(access, s->node.name);
+    return access;
+}
+
+int rest_open(const struct rest_config *config, struct rest **rest_out, struct dkv_error *err)
+{
+    struct rest *r = xcalloc(1, sizeof(*r));
+    struct http_config http;
+    struct http_handler handler = {.request = api_handle,
+                                   .body_limit = api_body_limit,
+                                   .is_urgent = api_is_probe,
+                                   .error_body = api_error_body,
+                                   .slow = slow};
+    int status;
+
+    r->config = *config;
+    r->backend = (struct api_backend){.ops = config->ops,
+                                      .turn_wanted = turn_wanted,
+                                      .sweep_wanted = sweep_wanted,
+                                      .certificate_expires = certificate_expires,
+                                      .key_max = config->limits.key_max,
+                                      .value_max = config->limits.value_max,
+                                      .request_timeout_us = config->limits.request_timeout_us,
+                                      .reads_max = config->limits.requests_in_flight_max / 2};
+    status = kv_reader_open(config->store, config->base, config->storage_verdict,
+                            &r->backend.reader, err);
+    if (status != DKV_OK) {
+        free(r);
+        return status;
+    }
+    r->access = make_access(config->settings);
+    r->backend.access = r->access;
+    r->backend.guard = access_guard_new(config->access);
+    r->api = api_new(&r->backend);
+    r->turn = evtimer_new(config->base, on_turn, r);
+    r->sweep = evtimer_new(config->base, on_sweep, r);
+    dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
+    handler.ctx = r->api;
+    configure(config, &http);
+    r->server = http_server_new(&http, config->base, &handler);
+    *rest_out = r;
+    return DKV_OK;
+}
+
+void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
+{
+    struct http_config http;
+
+    http_config_init(&http);
+    limit(&http, limits);
+    http_server_set_limits(rest->server, &http);
+    rest->backend.key_max = limits->key_max;
+    rest->backend.value_max = limits->value_max;
+    rest->backend.request_timeout_us = limits->request_timeout_us;
+    rest->backend.reads_max = limits->requests_in_flight_max / 2;
+}
+
+int rest_listen(struct rest *rest, struct dkv_error *err)
+{
+    const struct conf_address_list *listen = &rest->config.settings->http.listen;
+
+    for (size_t i = 0; i < listen->count; i++) {
+        int status = http_server_listen(rest->server, listen->items[i].text, err);
+
+        if (status != DKV_OK)
+            return status;
+    }
+    return DKV_OK;
+}
+
+void rest_flush(struct rest *rest)
+{
+    http_server_flush(rest->server);
+}
+
+void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx)
+{
+    http_server_drain(rest->server, done, ctx);
+}
+
+void rest_close(struct rest **rest)
+{
+    struct rest *r = *rest;
+
+    if (r == NULL)
+        return;
+    *rest = NULL;
+    api_cancel(r->api);
+    /* What the storage has under way ends here, and is answered. */
+    kv_reader_close(&r->backend.reader);
+    event_free(r->turn);
+    event_free(r->sweep);
+    http_server_free(&r->server);
+    api_free(&r->api);
+    api_access_free(&r->access);
+    access_guard_free(&r->backend.guard);
+    free(r);
+}

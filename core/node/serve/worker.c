@@ -1,0 +1,272 @@
+#include "node/serve/worker.h"
+
+#include <event2/event.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+struct worker {
+    struct request_origin origin; /* of the requests that its clients make */
+    struct worker_config config;
+    struct thread thread;
+    struct mailbox mail; /* requests that the raft thread gives back, and its orders */
+    atomic_bool is_drained;
+    sem_t halted, may_end;
+
+    /* The worker's thread. */
+    struct event_base *base;
+    struct event *mail_event;
+    struct rest *rest;
+};
+
+/* What the raft thread wants of a worker.  It has the head of a request, so that it can travel with
+ * those that are given back; done() carries it out on the worker's thread. */
+struct order {
+    struct request head;
+    struct worker *worker;
+    struct rest_limits limits;
+};
+
+static void give_order(struct worker *w, void (*carry_out)(struct request *request),
+                       const struct rest_limits *limits)
+{
+    struct order *order = xcalloc(1, sizeof(*order));
+
+    order->head.done = carry_out;
+    order->worker = w;
+    if (limits != NULL)
+        order->limits = *limits;
+    mailbox_post(&w->mail, &order->head.link);
+}
+
+/* --- the backend of this thread --- */
+
+static void on_ask(struct api_backend *backend, struct request *request)
+{
+    struct worker *w = rest_ctx(backend);
+
+    request->origin = &w->origin;
+    mailbox_post(w->config.to_raft, &request->link);
+}
+
+/* Raft thread. */
+static void give_back(struct request_origin *origin, struct request *request)
+{
+    mailbox_post(&container_of(origin, struct worker, origin)->mail, &request->link);
+}
+
+static void on_node_view(struct api_backend *backend, struct node_view *view_out)
+{
+    struct worker *w = rest_ctx(backend);
+
+    w->config.node_view(w->config.ctx, view_out);
+}
+
+static void on_members(struct api_backend *backend, struct cluster_view *view_out)
+{
+    struct worker *w = rest_ctx(backend);
+
+    w->config.members(w->config.ctx, view_out);
+}
+
+static const struct api_backend_ops worker_ops = {
+    .ask = on_ask, .node_view = on_node_view, .members = on_members};
+
+/* --- its loop --- */
+
+static void take_mail(struct worker *w)
+{
+    struct list mail;
+    struct list *node;
+
+    list_init(&mail);
+    (void)mailbox_drain(&w->mail, &mail);
+    while ((node = list_pop(&mail)) != NULL) {
+        struct request *request = container_of(node, struct request, link);
+
+        request->done(request);
+    }
+}
+
+static void on_mail(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    (void)arg; /* the loop looks at the mailbox after every pass */
+}
+
+static int begin(void *ctx, struct dkv_error *err)
+{
+    struct worker *w = ctx;
+    struct event_config *config = event_config_new();
+    struct rest_config rest = {.settings = w->config.settings,
+                               .limits = w->config.limits,
+                               .store = w->config.store,
+                               .storage_verdict = w->config.storage_verdict,
+                               .transport = w->config.transport,
+                               .peer_transport = w->config.peer_transport,
+                               .ops = &worker_ops,
+                               .access = w->config.access,
+                               .ctx = w,
+                               .connections_max = w->config.connections_max,
+                               .reuse_port = true};
+    int status;
+
+    (void)event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
+    w->base = event_base_new_with_config(config);
+    event_config_free(config);
+    if (w->base == NULL)
+        return dkv_error_set(err, DKV_ENOMEM, "make an event loop for a worker");
+    w->mail_event = event_new(w->base, mailbox_fd(&w->mail), EV_READ | EV_PERSIST, on_mail, w);
+    dkv_assert(w->mail_event != NULL);
+    (void)event_add(w->mail_event, NULL);
+    rest.base = w->base;
+    status = rest_open(&rest, &w->rest, err);
+    if (status == DKV_OK)
+        status = rest_listen(w->rest, err);
+    return status;
+}
+
+static void end(struct worker *w)
+{
+    rest_close(&w->rest);
+    if (w->mail_event != NULL)
+        event_free(w->mail_event);
+    if (w->base != NULL)
+        event_base_free(w->base);
+}
+
+static int begin_or_end(void *ctx, struct dkv_error *err)
+{
+    int status = begin(ctx, err);
+
+    if (status != DKV_OK)
+        end(ctx);
+    return status;
+}
+
+static void wait_until(sem_t *posted)
+{
+    while (sem_wait(posted) != 0)
+        ; /* a signal came */
+}
+
+static void run(void *ctx)
+{
+    struct worker *w = ctx;
+
+    while (!thread_should_stop(&w->thread)) {
+        bool can_block;
+
+        take_mail(w);
+        rest_flush(w->rest);
+        can_block = mailbox_sleep(&w->mail);
+        (void)event_base_loop(w->base, EVLOOP_ONCE | (can_block ? 0 : EVLOOP_NONBLOCK));
+    }
+    (void)sem_post(&w->halted);
+    wait_until(&w->may_end);
+    take_mail(w);
+    end(w);
+}
+
+/* --- for the raft thread --- */
+
+static void free_worker(struct worker *w)
+{
+    mailbox_close(&w->mail);
+    (void)sem_destroy(&w->halted);
+    (void)sem_destroy(&w->may_end);
+    free(w);
+}
+
+int worker_open(const struct worker_config *config, struct worker **worker_out,
+                struct dkv_error *err)
+{
+    struct worker *w = xcalloc(1, sizeof(*w));
+    char name[16];
+    int status;
+
+    w->config = *config;
+    w->origin.give_back = give_back;
+    status = mailbox_open(&w->mail, err);
+    if (status != DKV_OK) {
+        free(w);
+        return status;
+    }
+    (void)sem_init(&w->halted, 0, 0);
+    (void)sem_init(&w->may_end, 0, 0);
+    snprintf(name, sizeof(name), "dkv-worker-%d", config->number % 1000);
+    status = thread_start(&w->thread, name, begin_or_end, run, w, err);
+    if (status != DKV_OK) {
+        free_worker(w);
+        return status;
+    }
+    *worker_out = w;
+    return DKV_OK;
+}
+
+static void take_limits(struct request *request)
+{
+    struct order *order = container_of(request, struct order, head);
+
+    rest_set_limits(order->worker->rest, &order->limits);
+    free(order);
+}
+
+void worker_set_limits(struct worker *worker, const struct rest_limits *limits)
+{
+    give_order(worker, take_limits, limits);
+}
+
+static void on_drained(void *ctx)
+{
+    struct worker *w = ctx;
+
+    atomic_store(&w->is_drained, true);
+}
+
+static void begin_to_drain(struct request *request)
+{
+    struct order *order = container_of(request, struct order, head);
+
+    rest_drain(order->worker->rest, on_drained, order->worker);
+    free(order);
+}
+
+void worker_drain(struct worker *worker)
+{
+    give_order(worker, begin_to_drain, NULL);
+}
+
+bool worker_is_drained(const struct worker *worker)
+{
+    return atomic_load(&worker->is_drained);
+}
+
+/* The order only wakes the loop, which looks whether it has to stop after each pass. */
+static void wake_up(struct request *request)
+{
+    free(container_of(request, struct order, head));
+}
+
+void worker_halt(struct worker *worker)
+{
+    thread_request_stop(&worker->thread);
+    give_order(worker, wake_up, NULL);
+    wait_until(&worker->halted);
+}
+
+void worker_close(struct worker **worker)
+{
+    struct worker *w = *worker;
+
+    *worker = NULL;
+    (void)sem_post(&w->may_end);
+    thread_join(&w->thread);
+    free_worker(w);
+}

@@ -1,0 +1,265 @@
+#include "node/storage/opener.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "plugin/host.h"
+
+enum { RETRY_MS = 1000, TELL_US = 60 * 1000 * 1000, CLOSE_MS = 3000 };
+/* A server that has just come back may get its users and settings a moment later. */
+enum { MISCONFIGURED_US = 15 * 1000 * 1000 };
+
+struct opener {
+    char *name;
+    struct storage *storage;
+    struct storage_config config; /* the thread's while that runs */
+    struct thread thread;
+    int fd;
+    uint64_t reported_us;
+    uint64_t misconfigured_us; /* since when attempts fail for the configuration; 0: they do not */
+
+    pthread_mutex_t lock; /* guards the rest */
+    pthread_cond_t changed;
+    struct dkv_error err; /* of the last attempt */
+    int status;           /* DKV_PENDING while it is tried */
+    bool is_patient, begins_late, is_stopping, is_over;
+};
+
+/* --- its thread --- */
+
+static void tell(struct opener *o, const struct dkv_error *err)
+{
+    uint64_t now_us = clock_now_us();
+
+    if (o->reported_us != 0 && now_us < o->reported_us + TELL_US)
+        return;
+    o->reported_us = now_us;
+    log_warn("storage", "storage.waiting",
+             "the storage cannot be opened yet; it is tried again, and the node takes part in the "
+             "cluster without it",
+             LOG_STR("storage", o->name), LOG_STR("err", err->text), LOG_END);
+}
+
+static bool stays_misconfigured(struct opener *o, int status)
+{
+    uint64_t now_us = clock_now_us();
+
+    if (status != DKV_EINVAL && status != DKV_EPERM && status != DKV_ETOOBIG)
+        o->misconfigured_us = 0;
+    else if (o->misconfigured_us == 0)
+        o->misconfigured_us = now_us;
+    return o->misconfigured_us != 0 && now_us >= o->misconfigured_us + MISCONFIGURED_US;
+}
+
+/* True: it is tried again. */
+static bool note(struct opener *o, int status, const struct dkv_error *err)
+{
+    uint64_t one = 1;
+    bool is_final = status == DKV_OK || stays_misconfigured(o, status), goes_on;
+
+    pthread_mutex_lock(&o->lock);
+    goes_on = !is_final && !o->is_stopping && (status == DKV_EUNAVAIL || o->is_patient);
+    o->status = goes_on ? DKV_PENDING : status;
+    o->err = *err;
+    pthread_mutex_unlock(&o->lock);
+    if (write(o->fd, &one, sizeof(one)) < 0)
+        dkv_assert(errno == EAGAIN);
+    return goes_on;
+}
+
+/* One that is damaged is set aside, once. */
+static int try_once(struct opener *o, struct dkv_error *err)
+{
+    int status = storage_open(o->storage, &o->config, err);
+
+    if (status != DKV_ECORRUPT || o->config.is_anew)
+        return status;
+    log_error("storage", "storage.damaged",
+              "the storage is damaged; it is set aside, and the content is rebuilt",
+              LOG_STR("err", err->text), LOG_END);
+    o->config.is_anew = true;
+    *err = (struct dkv_error){0};
+    return storage_open(o->storage, &o->config, err);
+}
+
+/* False: the opener is closed. */
+static bool pause_a_while(struct opener *o)
+{
+    struct timespec until;
+    bool goes_on;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += RETRY_MS / 1000;
+    pthread_mutex_lock(&o->lock);
+    while (!o->is_stopping && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
+        ;
+    goes_on = !o->is_stopping;
+    pthread_mutex_unlock(&o->lock);
+    return goes_on;
+}
+
+static void run(void *ctx)
+{
+    struct opener *o = ctx;
+    struct dkv_error err = {0};
+
+    if (o->begins_late)
+        (void)pause_a_while(o);
+    while (note(o, try_once(o, &err), &err)) {
+        tell(o, &err);
+        if (!pause_a_while(o))
+            break;
+        err = (struct dkv_error){0};
+    }
+    pthread_mutex_lock(&o->lock);
+    o->is_over = true;
+    pthread_cond_broadcast(&o->changed);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* --- for the main thread --- */
+
+static void release(struct opener *o)
+{
+    if (o->storage != NULL)
+        storage_close(&o->storage);
+    (void)close(o->fd);
+    pthread_mutex_destroy(&o->lock);
+    pthread_cond_destroy(&o->changed);
+    free(o->name);
+    free(o);
+}
+
+int opener_open(const struct opener_config *config, struct opener **opener_out,
+                struct dkv_error *err)
+{
+    struct opener *o = xcalloc(1, sizeof(*o));
+    pthread_condattr_t monotonic;
+    int status;
+
+    o->name = xstrdup(config->name);
+    o->config = config->storage;
+    o->is_patient = config->is_patient;
+    o->begins_late = config->begins_late;
+    o->status = DKV_PENDING;
+    o->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    dkv_assert(o->fd >= 0); /* descriptors were reserved */
+    pthread_mutex_init(&o->lock, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&o->changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    status = storage_load(config->conf, config->name, &o->storage, err);
+    if (status == DKV_OK)
+        status = thread_start(&o->thread, "dkv-open", NULL, run, o, err);
+    if (status != DKV_OK) {
+        release(o);
+        return status;
+    }
+    *opener_out = o;
+    return DKV_OK;
+}
+
+int opener_status(struct opener *opener, struct dkv_error *err)
+{
+    struct opener *o = opener;
+    uint64_t changes;
+    int status;
+
+    if (read(o->fd, &changes, sizeof(changes)) < 0)
+        dkv_assert(errno == EAGAIN);
+    pthread_mutex_lock(&o->lock);
+    status = o->status;
+    if (status != DKV_OK)
+        *err = o->err;
+    o->is_patient = o->is_patient || status == DKV_PENDING;
+    pthread_mutex_unlock(&o->lock);
+    return status;
+}
+
+int opener_wait(struct opener *opener, uint64_t timeout_us, struct dkv_error *err)
+{
+    struct pollfd fds[2] = {{.fd = opener->fd, .events = POLLIN}, {.events = POLLIN}};
+    sigset_t stop, before;
+    bool is_asked_to_stop;
+
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGTERM);
+    sigaddset(&stop, SIGINT);
+    (void)pthread_sigmask(SIG_BLOCK, &stop, &before);
+    fds[1].fd = signalfd(-1, &stop, SFD_CLOEXEC);
+    dkv_assert(fds[1].fd >= 0);
+    while (poll(fds, 2, (int)(timeout_us / 1000)) < 0)
+        dkv_assert(errno == EINTR);
+    is_asked_to_stop = (fds[1].revents & POLLIN) != 0;
+    if (is_asked_to_stop) { /* taken, or it would end the process when it is let in again */
+        struct signalfd_siginfo info;
+
+        dkv_assert(read(fds[1].fd, &info, sizeof(info)) == (ssize_t)sizeof(info));
+    }
+    (void)close(fds[1].fd);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (is_asked_to_stop)
+        return dkv_error_set(err, DKV_ECANCELED, "stopped while the storage was opened");
+    return opener_status(opener, err);
+}
+
+int opener_fd(const struct opener *opener)
+{
+    return opener->fd;
+}
+
+struct dkv_store *opener_store(const struct opener *opener)
+{
+    return storage_store(opener->storage);
+}
+
+bool opener_began_anew(const struct opener *opener)
+{
+    return opener->config.is_anew;
+}
+
+/* The plugin looks at host->is_stopping, or has time-outs of its own. */
+static bool wait_for_its_end(struct opener *o)
+{
+    struct timespec until;
+    bool is_over;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += CLOSE_MS / 1000;
+    pthread_mutex_lock(&o->lock);
+    o->is_stopping = true;
+    pthread_cond_broadcast(&o->changed);
+    while (!o->is_over && pthread_cond_timedwait(&o->changed, &o->lock, &until) == 0)
+        ;
+    is_over = o->is_over;
+    pthread_mutex_unlock(&o->lock);
+    return is_over;
+}
+
+bool opener_close(struct opener **opener)
+{
+    struct opener *o = *opener;
+
+    if (o == NULL)
+        return true;
+    *opener = NULL;
+    if (!wait_for_its_end(o))
+        return false;
+    thread_join(&o->thread);
+    release(o);
+    return true;
+}

@@ -1,0 +1,41 @@
+/* Opens the storage on a thread of its own, and tries again where it cannot be reached, so that neither Raft
+ * nor a signal waits for a plugin that takes long.
+ *
+ * All calls are the main thread's.  The storage is closed together with the opener. */
+#ifndef NODE_STORAGE_OPENER_H
+#define NODE_STORAGE_OPENER_H
+
+#include "plugin/storage.h"
+
+struct opener;
+
+struct opener_config {
+    struct conf *conf; /* outlives the opener */
+    const char *name;  /* of the instance */
+    struct storage_config storage;
+    /* The node has run with this storage before: it can come back, and the node takes part in the
+     * cluster meanwhile.  Only an error of the configuration is final, once it has lasted. */
+    bool is_patient;
+    bool begins_late; /* it was open a moment ago, and of no use: after a pause */
+};
+
+/* Loads the plugins, and begins.  Gives an opener, closed with opener_close. */
+int opener_open(const struct opener_config *config, struct opener **opener_out,
+                struct dkv_error *err);
+
+/* Waits until the storage is open (DKV_OK), or cannot be opened (any other error), but not longer than until
+ * it is known that this takes time: DKV_PENDING, with the reason in err if there is one.  DKV_ECANCELED if
+ * SIGTERM or SIGINT came; for that no loop may handle them yet. */
+int opener_wait(struct opener *opener, uint64_t timeout_us, struct dkv_error *err);
+/* The same without waiting.  After DKV_PENDING no error is final any more. */
+int opener_status(struct opener *opener, struct dkv_error *err);
+int opener_fd(const struct opener *opener); /* readable after each change of that */
+
+struct dkv_store *opener_store(const struct opener *opener); /* after DKV_OK; borrowed */
+bool opener_began_anew(const struct opener *opener); /* what was stored is damaged, and set aside */
+
+/* Takes the opener.  False: a plugin does not return from open(), although it was asked to; then nothing is
+ * freed, and only the end of the process helps. */
+bool opener_close(struct opener **opener);
+
+#endif

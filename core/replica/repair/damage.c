@@ -1,0 +1,261 @@
+/* Content that is damaged: nobody reads it any more, and it is given up when what replaces it is complete on
+ * this node's own disk.  Not before: what others say of their content may not be true any more a moment
+ * later, and of two nodes that count on each other none would have any in the end.
+ *
+ * What replaces it is the whole log, or a snapshot that lies in the log and was read to its end.  If there
+ * is none, the leader is asked for one.
+ *
+ * A file beside the snapshots says so to the next start, which would show the same content again.  A start
+ * with a storage that is empty removes it.
+ *
+ * Content that differs from that of the majority is damaged too, but the node's own snapshots and its own log
+ * may have the same error, with correct checksums.  Only a snapshot of the leader replaces it, and a second
+ * file says that until the snapshot is there. */
+#include "replica/snapshot/snapshots.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/exit_codes.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "kv/snapshot.h"
+
+enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
+#define NOTE         SNAPSHOT_DIR "/storage-is-damaged"
+#define DIFFERS_NOTE SNAPSHOT_DIR "/content-differs"
+
+/* A node that is alone has nothing to wait for. */
+static void keep_damaged(struct replica *r)
+{
+    if (r->peers_count < 2) {
+        replica__fail(r, EXIT_CODE_DAMAGE,
+                      "the storage is damaged (%s), and this node has neither all of its log nor a "
+                      "snapshot to rebuild it from.  Put back a copy of the whole data directory",
+                      r->damage);
+        return;
+    }
+    if (r->now_us < r->reported_damaged_us)
+        return;
+    r->reported_damaged_us = r->now_us + TELL_US;
+    log_error("storage", "storage.damaged_kept",
+              "the storage is damaged: this node answers no reads, and keeps what it has until "
+              "another node has sent it the content",
+              LOG_STR("err", r->damage), LOG_END);
+}
+
+static void purge(struct env_job *job)
+{
+    const struct replica *r = container_of(job, struct replica, purge_job);
+    struct fs *fs = r->env->fs;
+
+    if (!MUTANT(181))
+        snapshot__remove_before(fs, r->replacement);
+    (void)fs->ops->remove(fs, DIFFERS_NOTE);
+    (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
+}
+
+static void purged(struct env_job *job)
+{
+    struct replica *r = container_of(job, struct replica, purge_job);
+
+    r->config.ops->begin_anew(r->config.ctx);
+}
+
+void replica__begin_anew(struct replica *r)
+{
+    if (r->begins_anew)
+        return;
+    r->begins_anew = r->is_stopping = true;
+    log_error("storage", "storage.damaged",
+              "the storage is damaged; the node begins anew, and rebuilds its content",
+              LOG_STR("err", r->damage), LOG_END);
+    replica_cancel(r);
+    if (r->differs) {
+        r->replacement = r->snapshots->startable;
+        r->purge_job = (struct env_job){.work = purge, .done = purged};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->purge_job);
+    } else {
+        r->config.ops->begin_anew(r->config.ctx);
+    }
+}
+
+/* --- a snapshot on the own disk, which may have lain there for long --- */
+
+static void verify_work(struct env_job *job)
+{
+    struct snapshots *s = container_of(job, struct snapshots, verify_job);
+
+    s->verify_status =
+        snapshot__verify(s->verify_owner->env->fs, &s->verified, &s->is_stopping, &s->verify_err);
+}
+
+static void verify_done(struct env_job *job)
+{
+    struct snapshots *s = container_of(job, struct snapshots, verify_job);
+    struct replica *r = s->verify_owner;
+
+    s->is_verifying = false;
+    if (s->verify_status == DKV_ECANCELED || r->begins_anew)
+        return;
+    if (s->verify_status == DKV_OK) {
+        if (s->startable == s->verified.index) /* else a newer one came, which is read too */
+            replica__begin_anew(r);
+        return;
+    }
+    log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
+              LOG_STR("err", s->verify_err.text), LOG_END);
+    snapshot__distrust(r, &s->verified);
+}
+
+static void verify(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+
+    s->is_verifying = true;
+    s->verify_owner = r;
+    s->verified = (struct snapshot_file){s->startable, raft_term_at(r->raft, s->startable)};
+    s->verify_job = (struct env_job){.work = verify_work, .done = verify_done};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->verify_job);
+}
+
+/* --- the next step --- */
+
+static bool is_startable_suspect(const struct replica *r)
+{
+    return r->differs && (r->replacement == 0 || r->snapshots->startable < r->replacement) &&
+           !MUTANT(182);
+}
+
+void replica__replace_damaged(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    struct raft_status status;
+
+    if (!r->is_damaged || r->begins_anew || r->is_failed || s->is_verifying)
+        return;
+    raft_status(r->raft, &status);
+    /* A file that is being restored belongs to that job, and is known to be startable already. */
+    if (!s->is_rebuilding && s->content.index != 0 && s->content.index <= status.durable) {
+        snapshot__note_startable(r, s->content.index);
+        s->content.index = 0;
+    }
+    if ((status.compacted == 0 || r->lacks_content) && (!r->differs || MUTANT(183))) {
+        replica__begin_anew(r);
+    } else if (s->startable >= status.compacted && !is_startable_suspect(r)) {
+        verify(r);
+    } else {
+        keep_damaged(r);
+        if (r->role != RAFT_LEADER && s->content.index == 0)
+            replica__ask_for_content(r);
+    }
+}
+
+/* --- from one start to the next --- */
+
+static bool has_note(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+
+    if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
+        return false;
+    (void)fs->ops->close(file);
+    return true;
+}
+
+static void write_note(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+
+    if (fs->ops->open(fs, path, FS_WRITE | FS_CREATE, &file) != DKV_OK)
+        return; /* it is there, or the disk is full: then the next start finds the damage again */
+    (void)fs->ops->close(file);
+    (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
+}
+
+static void write_notes(struct env_job *job)
+{
+    const struct replica *r = container_of(job, struct replica, damage_job);
+
+    if (r->differs && !MUTANT(184))
+        write_note(r->env->fs, DIFFERS_NOTE);
+    write_note(r->env->fs, NOTE);
+}
+
+static void notes_written(struct env_job *job)
+{
+    (void)job;
+}
+
+static void distrust(struct replica *r, const char *what)
+{
+    r->is_damaged = true;
+    snprintf(r->damage, sizeof(r->damage), "%s", what);
+    r->config.ops->storage_damaged(r->config.ctx);
+}
+
+void replica__recall_damage(struct replica *r)
+{
+    struct fs *fs = r->env->fs;
+
+    if (r->config.is_volatile)
+        return;
+    if (has_note(fs, DIFFERS_NOTE)) {
+        replica__content_differs(r);
+        return;
+    }
+    if (!has_note(fs, NOTE))
+        return;
+    if (r->config.state.index == 0)
+        (void)fs->ops->remove(fs, NOTE);
+    else
+        distrust(r, "it was found before the last stop");
+}
+
+/* What is read or applied from now on could be wrong, and so could the results that are on their way: there
+ * are none any more, also while the content is kept because nobody else has it. */
+void replica_storage_damaged(struct replica *replica, const char *what)
+{
+    struct replica *r = replica;
+
+    if (r->is_damaged || r->is_failed)
+        return;
+    distrust(r, what);
+    if (!r->config.is_volatile) {
+        r->damage_job = (struct env_job){.work = write_notes, .done = notes_written};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->damage_job);
+    }
+    replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
+    replica__refuse_reads(r);
+    replica__replace_damaged(r);
+}
+
+/* --- content that differs --- */
+
+void replica__content_differs(struct replica *r)
+{
+    raft_index saved = r->snapshots->startable; /* after a power cut the storage may have less */
+    raft_index suspect = r->state.index > saved ? r->state.index : saved;
+
+    r->differs = true;
+    r->differs_us = r->now_us;
+    if (r->repair.content_least < suspect)
+        r->repair.content_least = suspect;
+    replica_storage_damaged(r, "its content differs from that of the majority");
+}
+
+/* The new content can only come from a leader.  If the others cannot elect one by themselves, this node helps:
+ * a vote is about the log, not about the content. */
+bool replica__abstains(const struct replica *r, const struct raft_message *m)
+{
+    uint64_t since_us = r->leader_since_us > r->differs_us ? r->leader_since_us : r->differs_us;
+
+    if (!r->differs || MUTANT(185))
+        return false;
+    if (r->leader == 0 && r->now_us >= since_us + ABSTAIN_ELECTIONS * r->config.election_us &&
+        !MUTANT(186))
+        return false;
+    return m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE ||
+           (m->type == RAFT_MSG_TIMEOUT_NOW && m->to == r->config.self);
+}

@@ -1,0 +1,96 @@
+/* Reads the log and the snapshot that a start would use, once a day, so that damage is found while other nodes
+ * still have a copy.  A start has just read both, so the first time is a day after it. */
+#include "replica/snapshot/snapshots.h"
+
+#include "base/log.h"
+
+enum { STEP_BYTES = 400 << 10 }; /* in each tenth of a second */
+
+struct scrub {
+    struct replica *replica;
+    uint64_t next_us;
+    raft_index next, last; /* entries that are still to be read; next 0: no pass is under way */
+    bool is_busy;
+    struct wal_read read;
+    struct env_job job;
+    struct snapshot_file file;
+    struct dkv_error err;
+    int status;
+};
+
+static void on_read(struct wal_read *read)
+{
+    struct scrub *s = container_of(read, struct scrub, read);
+
+    s->is_busy = false;
+    s->next = read->first + (read->count > 0 ? read->count : 1);
+    replica__note_read(s->replica, read);
+    free(read->entries);
+    blob_unref(read->payload);
+}
+
+static void verify_work(struct env_job *job)
+{
+    struct scrub *s = container_of(job, struct scrub, job);
+
+    s->status = snapshot__verify(s->replica->env->fs, &s->file, &s->replica->snapshots->is_stopping,
+                                 &s->err);
+}
+
+static void verify_done(struct env_job *job)
+{
+    struct scrub *s = container_of(job, struct scrub, job);
+
+    s->is_busy = false;
+    if ((s->status != DKV_ECORRUPT && s->status != DKV_EIO && s->status != DKV_ENOENT) ||
+        s->file.index != s->replica->snapshots->startable)
+        return;
+    log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged; another one is made",
+              LOG_STR("err", s->err.text), LOG_END);
+    snapshot__distrust(s->replica, &s->file);
+}
+
+static void end_with_snapshot(struct replica *r, struct scrub *s)
+{
+    s->next = 0;
+    s->next_us = r->now_us + r->config.check_interval_us;
+    s->file.index = r->snapshots->startable;
+    s->file.term = raft_term_at(r->raft, s->file.index);
+    if (s->file.term == 0)
+        return;
+    s->is_busy = true;
+    s->job = (struct env_job){.work = verify_work, .done = verify_done};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+}
+
+void replica__scrub(struct replica *r)
+{
+    struct scrub *s = r->scrub;
+    struct raft_status status;
+
+    if (r->config.check_interval_us == 0 || r->config.is_volatile || r->is_stopping)
+        return;
+    if (s == NULL) {
+        s = r->scrub = xcalloc(1, sizeof(*s));
+        s->replica = r;
+        s->next_us = r->now_us + r->config.check_interval_us;
+    }
+    if (s->is_busy || r->now_us < s->next_us)
+        return;
+    raft_status(r->raft, &status);
+    if (s->next == 0 || s->last > status.durable)
+        s->last = status.durable;
+    if (s->next <= status.compacted)
+        s->next = status.compacted + 1;
+    if (s->next > s->last) {
+        end_with_snapshot(r, s);
+        return;
+    }
+    s->is_busy = true;
+    s->read = (struct wal_read){.first = s->next,
+                                .last = s->last,
+                                .bytes_max = STEP_BYTES,
+                                .is_direct = true,
+                                .done = on_read};
+    wal_read(r->wal, &s->read);
+}

@@ -1,0 +1,218 @@
+/* Content that was lost while the log and the vote are whole: the storage was damaged and set aside, its
+ * folder is gone, or another plugin was configured.
+ *
+ * What the log still has is applied again.  If it begins later, the leader is asked for a snapshot that
+ * lies in this node's log.  The node votes, stores entries and acknowledges them meanwhile, for which it
+ * needs no content; it answers no reads, and if it is elected it hands over. */
+#include "replica/snapshot/snapshots.h"
+
+#include "base/codec.h"
+#include "base/log.h"
+
+enum {
+    ASK_US = 2 * 1000 * 1000,
+    GIVE_WAY_US = 1000 * 1000,
+    RETRY_US = 1000 * 1000,
+    TELL_US = 60 * 1000 * 1000
+};
+
+void replica__lose_content(struct replica *r, raft_index storage_index, raft_index log_begins)
+{
+    log_warn(
+        "storage", "storage.lacks_content",
+        "the storage is empty or too old, and the log does not go back that far: the content is "
+        "fetched from another node, and this one answers no reads until then",
+        LOG_U64("storage_index", storage_index), LOG_U64("log_begins_after", log_begins), LOG_END);
+    r->lacks_content = true;
+    r->state = (struct kv_state){0};
+}
+
+bool replica__has_content(const struct replica_peer *peer)
+{
+    bool has_said = peer->has_space || peer->is_full;
+
+    return has_said && !peer->lacks_content;
+}
+
+void replica__rebuild_later(struct replica *r, const struct snapshot_file *file)
+{
+    r->lacks_content = true;
+    r->state = (struct kv_state){0};
+    replica__rebuild_from(r, file->index, file->term);
+}
+
+static bool has_damaged_content(const struct replica_peer *peer)
+{
+    return peer->has_damage;
+}
+
+/* Others may just not have said yet what they have. */
+static void tell_that_nobody_has_it(struct replica *r)
+{
+    if (r->now_us < r->leader_since_us + 10 * r->config.election_us ||
+        r->now_us < r->reported_nobody_us)
+        return;
+    r->reported_nobody_us = r->now_us + TELL_US;
+    if (r->config.storage_is_away) { /* nothing is lost, so there is nothing to recover */
+        log_error(
+            "storage", "storage.nobody_answers",
+            "nothing can be read or written: the storage of this leader does not answer, and no "
+            "other node that runs has one that does.  All goes on when one of them is back",
+            LOG_STR("err", r->trouble), LOG_END);
+        return;
+    }
+    log_error(
+        "storage", "storage.nobody_has_content",
+        "nothing can be read or written: the storage of this leader is damaged or gone, and no "
+        "other node that runs has both its storage and the newest log.  Start the nodes that are "
+        "down; if that does not help, see RECOVERY in dkvd(8)",
+        LOG_END);
+}
+
+/* To who has it: two without content would hand over to each other for ever.  Who has none is glad of
+ * damaged content too, if there is no other: a snapshot of it is checked before it is used. */
+static void give_way(struct replica *r)
+{
+    struct raft_event event = {.type = RAFT_TRANSFER};
+    const struct replica_peer *to;
+
+    replica__tell_followers(r); /* who finds damage must not count on this node */
+    if (r->now_us < r->give_way_us)
+        return;
+    to = replica__find_heir(r, replica__has_content);
+    if (to == NULL && r->lacks_content)
+        to = replica__find_heir(r, has_damaged_content);
+    if (to == NULL) {
+        tell_that_nobody_has_it(r);
+        return;
+    }
+    r->give_way_us = r->now_us + GIVE_WAY_US;
+    log_info("storage", "storage.gives_way", "a leader without content hands over",
+             LOG_STR("to", to->member.name), LOG_END);
+    event.transfer.target = to->member.id;
+    (void)replica__step(r, &event);
+}
+
+/* Again and again: a transfer that has begun may have ended with its leader, and a leader that sends one
+ * already does not begin another. */
+void replica__ask_for_content(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    struct raft_status status;
+
+    if (r->leader == 0 || r->now_us < s->wanted_us || s->receiver.is_busy)
+        return;
+    raft_status(r->raft, &status);
+    if (snapshot__ask(r, status.compacted > r->repair.content_least ? status.compacted
+                                                                    : r->repair.content_least))
+        s->wanted_us = r->now_us + ASK_US;
+}
+
+void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct blob *payload)
+{
+    const struct replica_peer *peer = replica__peer(r, from);
+    struct decoder d;
+    raft_index least;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    least = decoder_u64(&d);
+    if (peer == NULL || d.failed) {
+        r->frames_refused++;
+        return;
+    }
+    if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
+        peer->sender == NULL)
+        snapshot__send(r, from, least, (struct dkv_slice){d.at, payload->len - sizeof(least)});
+}
+
+/* --- the way back --- */
+
+static void restored(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+    struct snapshots *s = r->snapshots;
+    struct raft_event event = {.type = RAFT_RESTORED, .index = s->content.index};
+
+    if (job->status == DKV_ECANCELED)
+        return; /* the node stops; its next start does it */
+    s->is_rebuilding = false;
+    (void)replica__now(r);
+    if (job->status == KV_EDAMAGED) {
+        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        return;
+    }
+    if (job->status != DKV_OK) {
+        log_error("storage", "storage.rebuild_failed",
+                  "the content cannot be brought back; it is tried again",
+                  LOG_STR("err", job->err.text), LOG_END);
+        r->storage_is_full = job->status == DKV_ENOSPC;
+        s->wanted_us = r->now_us + RETRY_US;
+        if (replica__may_pass(job->status))
+            return; /* the file is good */
+        snapshot__distrust(r, &s->content);
+        s->content.index = 0;
+        return;
+    }
+    if (s->install.index != 0)
+        return; /* another snapshot is replacing the log, and brings all of it */
+    r->state = job->state;
+    r->lacks_content = r->storage_is_full = false;
+    s->content.index = 0;
+    log_info("storage", "storage.rebuilt", "the content is back; the log brings it up to date",
+             LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
+    (void)replica__step(r, &event);
+    replica__tell_followers(r);
+    replica__release_barriers(r);
+}
+
+void replica__rebuild_from(struct replica *r, raft_index index, raft_term term)
+{
+    if ((!r->lacks_content && !r->is_damaged) || r->snapshots->is_rebuilding ||
+        index < r->repair.content_least)
+        return;
+    if (r->differs && !r->begins_anew)
+        r->replacement = index;
+    r->snapshots->content = (struct snapshot_file){index, term};
+    r->snapshots->wanted_us = 0;
+}
+
+/* The storage must never be ahead of the log on the disk, so it waits for that. */
+static void restore(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (s->content.index > status.durable || r->now_us < s->wanted_us)
+        return;
+    snapshot__note_startable(r, s->content.index);
+    s->is_rebuilding = true;
+    s->content_job = (struct apply_job){
+        .kind = APPLY_RESTORE, .done = restored, .owner = r, .is_cancelled = &s->is_stopping};
+    snapshot__path(s->content_job.path, &s->content);
+    r->config.ops->apply(r->config.ctx, &s->content_job);
+}
+
+void replica__rebuild(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (r->role == RAFT_LEADER && !r->begins_anew && replica__cannot_judge(r))
+        give_way(r);
+    /* What the storage has when it comes back is better than what could be fetched now. */
+    if (r->config.storage_is_away)
+        return;
+    if (r->is_damaged || !r->lacks_content || s->is_rebuilding || s->install.index != 0)
+        return;
+    if (s->content.index != 0)
+        restore(r);
+    else if (r->role != RAFT_LEADER)
+        replica__ask_for_content(r);
+}
+
+/* An entry of a later term than any that was in the log comes from a leader that had all of them that
+ * were committed. */
+bool replica__is_behind_itself(const struct replica *r)
+{
+    return r->state.index < r->shown_index && r->state.term <= r->shown_term;
+}

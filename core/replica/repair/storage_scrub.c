@@ -1,0 +1,170 @@
+/* Looks for damage in the storage before somebody reads it: soon after each start, then once a day, all
+ * records are read and compared with the digest that was kept while they were written.
+ *
+ * The view is read in the background, a part in each interval, so that neither the disk nor a core is
+ * busy with it alone. */
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "kv/check.h"
+#include "replica/snapshot/snapshots.h"
+
+enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
+
+struct storage_check {
+    struct replica *replica;
+    struct apply_job pin; /* its view is closed at the end of the check */
+    struct env_job job;
+    struct kv_check check;
+    bool is_busy; /* a job is under way */
+    size_t haste; /* how many times as much is read at once as is configured */
+    int status;
+    struct dkv_error err;
+    uint64_t next_us, started_us;
+    struct storage_check_view reported;
+};
+
+static void close_view(struct storage_check *c)
+{
+    struct dkv_snapshot *view = c->pin.view;
+
+    c->pin.view = NULL;
+    if (view != NULL)
+        view->store->ops->snapshot_close(view);
+}
+
+void replica__check_leave(struct replica *r)
+{
+    if (r->check != NULL)
+        close_view(r->check);
+}
+
+void replica__check_fini(struct replica *r)
+{
+    replica__check_leave(r);
+    free(r->check);
+    r->check = NULL;
+}
+
+/* A view that became too old for the storage is no reason never to look at much content: the next try is
+ * made twice as fast, after a rest that is as long as this one took. */
+static uint64_t rest_us(struct storage_check *c, int status)
+{
+    if (status == DKV_OK)
+        return c->replica->config.check_interval_us;
+    if (status != DKV_ECANCELED || c->haste == HASTE_MAX)
+        return AGAIN_US;
+    c->haste *= 2;
+    return c->reported.duration_us;
+}
+
+static void finish(struct storage_check *c, int status)
+{
+    struct replica *r = c->replica;
+
+    (void)replica__now(r);
+    c->reported.result = status == DKV_OK ? VIEW_CHECK_OK : VIEW_CHECK_FAILED;
+    c->reported.ended_us = r->now_us;
+    c->reported.duration_us = r->now_us - c->started_us;
+    c->next_us = r->now_us + rest_us(c, status);
+    if (status == DKV_OK)
+        log_info("storage", "storage.checked", "the storage has what it should have",
+                 LOG_U64("index", c->reported.index), LOG_U64("keys", c->reported.keys),
+                 LOG_MS("dur_ms", c->reported.duration_us), LOG_END);
+    else if (status == DKV_ECORRUPT)
+        replica_storage_damaged(r, c->err.text);
+    else /* one without snapshots never can be */
+        log_event(status == DKV_ENOTSUP ? LOG_INFO : LOG_WARN, "storage", "storage.check_failed",
+                  "the storage could not be checked", LOG_STR("err", c->err.text), LOG_END);
+}
+
+static void read_slice(struct env_job *job)
+{
+    struct storage_check *c = container_of(job, struct storage_check, job);
+
+    c->status = kv_check_step(&c->check, c->haste * c->replica->config.check_bytes, &c->err);
+    if (c->status != DKV_PENDING)
+        close_view(c);
+}
+
+static void slice_done(struct env_job *job)
+{
+    struct storage_check *c = container_of(job, struct storage_check, job);
+
+    c->is_busy = false;
+    if (c->status != DKV_PENDING)
+        finish(c, c->status);
+}
+
+static void let_go(struct env_job *job)
+{
+    close_view(container_of(job, struct storage_check, job));
+}
+
+static void gone(struct env_job *job)
+{
+    struct storage_check *c = container_of(job, struct storage_check, job);
+
+    c->is_busy = false;
+    c->reported.result = VIEW_CHECK_NONE;
+}
+
+static void pinned(struct apply_job *job)
+{
+    struct storage_check *c = container_of(job, struct storage_check, pin);
+
+    c->is_busy = false;
+    if (job->status != DKV_OK) {
+        c->err = job->err;
+        finish(c, job->status);
+        return;
+    }
+    c->reported.index = job->state.index;
+    c->reported.keys = job->state.keys;
+    kv_check_begin(&c->check, job->view, &job->state);
+}
+
+static bool has_content(const struct replica *r)
+{
+    return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged;
+}
+
+void replica__check_storage(struct replica *r)
+{
+    struct storage_check *c = r->check;
+
+    if (r->config.check_interval_us == 0)
+        return;
+    if (c == NULL) {
+        c = r->check = xcalloc(1, sizeof(*c));
+        c->replica = r;
+        c->haste = 1;
+    }
+    if (c->is_busy || (c->pin.view == NULL && (r->now_us < c->next_us || !has_content(r))))
+        return;
+    c->is_busy = true;
+    if (c->pin.view == NULL) {
+        c->started_us = r->now_us;
+        c->reported.result = VIEW_CHECK_RUNNING;
+        c->pin = (struct apply_job){.kind = APPLY_PIN, .done = pinned};
+        r->config.ops->apply(r->config.ctx, &c->pin);
+    } else {
+        /* Content that is being replaced is not worth it, and what the view keeps is room for the new one. */
+        c->job = has_content(r) ? (struct env_job){.work = read_slice, .done = slice_done}
+                                : (struct env_job){.work = let_go, .done = gone};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &c->job);
+    }
+}
+
+void replica__check_soon(struct replica *r)
+{
+    if (r->check != NULL)
+        r->check->next_us = 0;
+}
+
+void replica__check_view(const struct replica *r, struct storage_check_view *view_out)
+{
+    *view_out = r->check == NULL ? (struct storage_check_view){0} : r->check->reported;
+}

@@ -1,0 +1,338 @@
+/* The follower's side of a snapshot's transfer: writes the chunks in order and acknowledges what is
+ * written.  The last acknowledgement comes when the whole file is verified and in place. */
+#include "replica/snapshot/snapshots.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "base/site.h"
+#include "kv/snapshot_patch.h"
+
+enum { SYNC_BYTES = 512 << 10 };
+
+static void acknowledge(struct replica *r, raft_id to, uint64_t term, raft_index index,
+                        uint64_t offset, enum relay_refusal refused)
+{
+    struct relay_chunk_ack ack = {
+        .term = term, .index = index, .offset = offset, .refused = refused};
+
+    buf_reset(&r->frame);
+    relay_chunk_ack_encode(&r->frame, &ack);
+    (void)replica__send(r, to, FRAME_SNAPSHOT_ACK, &r->frame);
+}
+
+static void chunk_free(struct snapshot_chunk *chunk)
+{
+    blob_unref(chunk->payload);
+    free(chunk);
+}
+
+static void drop_chunks(struct snapshot_receiver *in)
+{
+    struct list *node;
+
+    while ((node = list_pop(&in->chunks)) != NULL)
+        chunk_free(container_of(node, struct snapshot_chunk, link));
+}
+
+static void write_next(struct replica *r);
+
+/* What cannot be used takes no space, which may be what it failed for. */
+static void discard(struct snapshot_receiver *in)
+{
+    struct fs *fs = in->fs;
+
+    if (in->file != NULL)
+        (void)fs->ops->close(in->file);
+    in->file = NULL;
+    (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
+}
+
+static void write_work(struct env_job *job)
+{
+    struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
+    struct iovec iov = {.iov_base = (void *)(uintptr_t)in->chunk->data, .iov_len = in->chunk->len};
+    struct fs *fs = in->fs;
+
+    in->status = DKV_OK;
+    if (in->chunk_offset == 0) {
+        discard(in);
+        in->status = fs->ops->open(fs, SNAPSHOT_RECV_TMP, FS_WRITE | FS_CREATE, &in->file);
+    }
+    if (in->status == DKV_OK)
+        in->status = fs->ops->write(in->file, &iov, 1, in->chunk_offset);
+    /* One sync of a large file would hold up those of the log. */
+    if (in->status == DKV_OK &&
+        in->chunk_offset / SYNC_BYTES != (in->chunk_offset + in->chunk->len) / SYNC_BYTES)
+        in->status = fs->ops->sync(in->file);
+    if (in->status != DKV_OK)
+        discard(in);
+}
+
+/* The repaired file takes the place of the patch, and is then checked as if it had been received. */
+static int apply_patch(struct snapshot_receiver *in)
+{
+    struct fs *fs = in->fs;
+    char damaged[SNAPSHOT_PATH_MAX];
+    int status;
+
+    if (in->damaged.index == 0)
+        return dkv_error_set(&in->err, DKV_EINVAL, "it is a patch that is no longer needed");
+    status = fs->ops->rename(fs, SNAPSHOT_RECV_TMP, SNAPSHOT_PATCH_TMP);
+    if (status != DKV_OK)
+        return dkv_error_set(&in->err, status, "rename the patch: %s", status_text(status));
+    snapshot__path(damaged, &in->damaged);
+    status = kv_snapshot_apply_patch(fs, damaged, SNAPSHOT_PATCH_TMP, SNAPSHOT_RECV_TMP,
+                                     in->is_stopping, &in->err);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+    return status == DKV_OK ? DKV_OK : dkv_error_wrap(&in->err, "repair %s", damaged);
+}
+
+/* Everything is checked before anything is replaced. */
+static int finish_file(struct snapshot_receiver *in)
+{
+    struct fs *fs = in->fs;
+    int status = MUTANT(148) ? DKV_OK : fs->ops->sync(in->file);
+
+    (void)fs->ops->close(in->file);
+    in->file = NULL;
+    if (status != DKV_OK)
+        return dkv_error_set(&in->err, status, "sync: %s", status_text(status));
+    in->is_patch = kv_snapshot_is_patch(fs, SNAPSHOT_RECV_TMP);
+    if (in->is_patch)
+        status = apply_patch(in);
+    if (status == DKV_OK)
+        status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info, in->is_stopping, &in->err);
+    if (status != DKV_OK)
+        return status;
+    if (in->info->index != in->what.index || in->info->term != in->what.term)
+        return dkv_error_set(&in->err, DKV_ECORRUPT, "it is not the one that was announced");
+    site_pass("receive.verified");
+    status = snapshot__publish(fs, SNAPSHOT_RECV_TMP, &in->what, in->keep_from);
+    if (status != DKV_OK)
+        return dkv_error_set(&in->err, status, "put it in place: %s", status_text(status));
+    return DKV_OK;
+}
+
+static void finish_work(struct env_job *job)
+{
+    struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
+
+    in->status = finish_file(in);
+    if (in->status != DKV_OK)
+        discard(in);
+}
+
+static void give_up(struct replica *r, enum relay_refusal refusal, const char *why)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    log_warn("snapshot", "snapshot.receive_failed", "a snapshot could not be received",
+             LOG_STR("err", why), LOG_U64("index", in->what.index), LOG_END);
+    acknowledge(r, in->from, in->term, in->what.index, 0, refusal);
+    drop_chunks(in);
+    in->what.index = 0;
+}
+
+static void tell_raft(struct replica *r)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+    struct raft_members *members = xmalloc(sizeof(*members));
+    struct raft_event event = {.type = RAFT_SNAPSHOT_RECEIVED};
+    struct raft_status status;
+    int answer;
+
+    if (raft_members_decode(in->info->members, in->info->members_len, members) != DKV_OK ||
+        memcmp(in->info->cluster_id, r->config.cluster_id, sizeof(in->info->cluster_id)) != 0) {
+        give_up(r, RELAY_REFUSED, "its members cannot be read, or it is another cluster's");
+        free(members);
+        return;
+    }
+    event.snapshot.from = in->from;
+    event.snapshot.term = in->term;
+    event.snapshot.snapshot_index = in->what.index;
+    event.snapshot.snapshot_term = in->what.term;
+    event.snapshot.members = members;
+    site_pass("receive.published");
+    snapshot__note_newest(r, &in->what);
+    answer = replica__step(r, &event);
+    raft_status(r->raft, &status);
+    if (answer == RAFT_ESTALE && in->what.index >= status.compacted &&
+        raft_term_at(r->raft, in->what.index) == in->what.term)
+        replica__rebuild_from(r, in->what.index, in->what.term);
+    if (in->what.index <= status.durable && raft_term_at(r->raft, in->what.index) == in->what.term)
+        snapshot__note_startable(r, in->what.index);
+    acknowledge(r, in->from, in->term, in->what.index, in->total, RELAY_NOT_REFUSED);
+    in->what.index = 0;
+    free(members);
+}
+
+static void finish_done(struct env_job *job)
+{
+    struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
+    struct replica *r = in->replica;
+
+    in->is_busy = in->is_finishing = false;
+    if (in->what.index == 0 || in->status == DKV_ECANCELED)
+        return;
+    /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
+    if (!MUTANT(305))
+        snapshot__note_damaged(r, NULL);
+    if (in->status != DKV_OK) {
+        give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
+        return;
+    }
+    if (in->is_patch)
+        log_info("snapshot", "snapshot.repaired",
+                 "a damaged snapshot is repaired with records from the leader",
+                 LOG_U64("index", in->what.index), LOG_U64("bytes", in->info->bytes),
+                 LOG_U64("received_bytes", in->total), LOG_END);
+    tell_raft(r);
+}
+
+static void write_done(struct env_job *job)
+{
+    struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
+    struct replica *r = in->replica;
+    uint32_t len = in->chunk->len;
+
+    in->is_busy = false;
+    chunk_free(in->chunk);
+    in->chunk = NULL;
+    if (in->is_restarted) {
+        in->is_restarted = false; /* the chunk was of a transfer that is over */
+        write_next(r);
+        return;
+    }
+    if (in->status != DKV_OK) {
+        give_up(r, RELAY_REFUSED, status_text(in->status));
+        return;
+    }
+    in->written += len;
+    site_pass("receive.chunk_written");
+    if (in->written < in->total)
+        acknowledge(r, in->from, in->term, in->what.index, in->written, RELAY_NOT_REFUSED);
+    write_next(r);
+}
+
+static void write_next(struct replica *r)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+    struct list *node;
+
+    if (in->is_busy || in->what.index == 0)
+        return;
+    if (in->written == in->total) {
+        in->is_finishing = in->is_busy = true;
+        if (in->info == NULL)
+            in->info = xmalloc(sizeof(*in->info));
+        in->keep_from = r->snapshots->startable;
+        in->damaged = r->snapshots->repair.damaged;
+        in->is_stopping = &r->snapshots->is_stopping;
+        snapshot__abandon_file(r);
+        in->job = (struct env_job){.work = finish_work, .done = finish_done};
+        r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &in->job);
+        return;
+    }
+    node = list_pop(&in->chunks);
+    if (node == NULL)
+        return;
+    in->chunk = container_of(node, struct snapshot_chunk, link);
+    in->chunk_offset = in->written;
+    in->is_busy = true;
+    in->job = (struct env_job){.work = write_work, .done = write_done};
+    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &in->job);
+}
+
+static void begin(struct replica *r, raft_id from, const struct relay_chunk *chunk)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    log_info("snapshot", "snapshot.receiving", "receiving a snapshot from the leader",
+             LOG_U64("index", chunk->index), LOG_U64("bytes", chunk->total), LOG_END);
+    drop_chunks(in);
+    in->is_restarted = in->is_busy;
+    in->replica = r;
+    in->fs = r->env->fs;
+    in->from = from;
+    in->what = (struct snapshot_file){chunk->index, chunk->snapshot_term};
+    in->total = chunk->total;
+    in->queued = in->written = 0;
+}
+
+static bool raft_wants(struct replica *r, raft_id from, const struct relay_chunk *chunk)
+{
+    struct raft_event event = {.type = RAFT_SNAPSHOT_CHUNK};
+
+    event.snapshot.from = from;
+    event.snapshot.term = chunk->term;
+    event.snapshot.snapshot_index = chunk->index;
+    event.snapshot.snapshot_term = chunk->snapshot_term;
+    return replica__step(r, &event) == DKV_OK;
+}
+
+static void queue_chunk(struct snapshot_receiver *in, struct blob *payload,
+                        const struct relay_chunk *chunk)
+{
+    struct snapshot_chunk *c = xmalloc(sizeof(*c));
+
+    *c = (struct snapshot_chunk){
+        .payload = blob_ref(payload), .data = chunk->data, .len = chunk->len};
+    list_push(&in->chunks, &c->link);
+    in->queued += chunk->len;
+}
+
+/* Else a file would be received that Raft can only refuse, and that is newer than any other. */
+static bool is_possible(const struct relay_chunk *chunk)
+{
+    return chunk->len > 0 && chunk->total <= SNAPSHOT_BYTES_MAX && chunk->index > 0 &&
+           chunk->index <= RAFT_SNAPSHOT_INDEX_MAX && chunk->snapshot_term > 0 &&
+           chunk->snapshot_term <= chunk->term;
+}
+
+void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+    struct relay_chunk chunk;
+    uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * 2 * r->config.chunk_bytes;
+
+    if (relay_chunk_decode(payload->bytes, payload->len, &chunk) != DKV_OK ||
+        !is_possible(&chunk)) {
+        r->frames_refused++;
+        return;
+    }
+    if (r->config.is_volatile || r->is_stopping || r->snapshots->install.index != 0 ||
+        !raft_wants(r, from, &chunk)) {
+        acknowledge(r, from, chunk.term, chunk.index, 0, RELAY_REFUSED);
+        return;
+    }
+    if (in->is_finishing) {
+        return; /* the answer comes with its end */
+    }
+    if (in->what.index != chunk.index || in->from != from || in->total != chunk.total) {
+        if (in->is_restarted && in->is_busy)
+            return; /* one write of an older transfer is still under way; the chunk comes again */
+        begin(r, from, &chunk);
+    }
+    in->term = chunk.term;
+    if ((chunk.offset == in->queued || MUTANT(200)) && in->queued - in->written < window)
+        queue_chunk(in, payload, &chunk);
+    else
+        acknowledge(r, from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);
+    write_next(r);
+}
+
+void snapshot__receiver_fini(struct replica *r)
+{
+    struct snapshot_receiver *in = &r->snapshots->receiver;
+
+    drop_chunks(in);
+    if (in->chunk != NULL)
+        chunk_free(in->chunk);
+    if (in->file != NULL)
+        (void)in->file->fs->ops->close(in->file);
+}

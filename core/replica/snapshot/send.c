@@ -1,0 +1,382 @@
+/* The leader's side of a snapshot's transfer: reads a file and keeps a few chunks in flight.  Lost
+ * chunks are sent again from the last acknowledgement. */
+#include "replica/snapshot/snapshots.h"
+
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "kv/snapshot_patch.h"
+
+enum { RESEND_US = 1000 * 1000, PATCH_WAIT_US = 6 * 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
+
+static void report(struct replica *r, raft_id peer, raft_index index, bool ok)
+{
+    struct raft_event event = {.type = RAFT_SNAPSHOT_SENT};
+
+    event.sent.peer = peer;
+    event.sent.index = index;
+    event.sent.ok = ok;
+    (void)replica__step(r, &event);
+}
+
+static void sender_free(struct snapshot_sender *s)
+{
+    struct replica_peer *peer = replica__peer(s->replica, s->peer);
+
+    if (peer != NULL && peer->sender == s)
+        peer->sender = NULL;
+    if (s->file != NULL)
+        (void)s->file->fs->ops->close(s->file);
+    buf_fini(&s->summary);
+    free(s->chunk);
+    free(s);
+}
+
+/* Raft hears of the end, unless it asked for it. */
+static void sender_end(struct snapshot_sender *s, bool ok, bool tell)
+{
+    struct replica_peer *peer = replica__peer(s->replica, s->peer);
+
+    if (tell)
+        report(s->replica, s->peer, s->what.index, ok);
+    if (peer != NULL && peer->sender == s)
+        peer->sender = NULL;
+    s->is_over = true;
+    atomic_store(&s->is_patch_unwanted, true);
+    if (!s->is_busy)
+        sender_free(s);
+}
+
+static void read_work(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+    struct fs *fs = s->replica->env->fs;
+    char path[SNAPSHOT_PATH_MAX];
+
+    s->status = DKV_OK;
+    if (s->file == NULL) {
+        snapshot__path(path, &s->what);
+        s->status = fs->ops->open(fs, path, FS_READ | FS_BULK, &s->file);
+    }
+    if (s->status == DKV_OK && s->file_bytes == 0)
+        s->status = fs->ops->size(s->file, &s->file_bytes);
+    s->chunk_len = 0;
+    if (s->status == DKV_OK)
+        s->status = fs->ops->read(s->file, s->chunk, s->replica->config.chunk_bytes, s->sent,
+                                  &s->chunk_len);
+    if (s->status == DKV_OK && s->chunk_len == 0)
+        s->status = DKV_EIO;
+}
+
+static void read_next(struct snapshot_sender *s);
+
+static bool send_chunk(struct snapshot_sender *s)
+{
+    struct replica *r = s->replica;
+    struct relay_chunk chunk = {.term = r->term,
+                                .index = s->what.index,
+                                .snapshot_term = s->what.term,
+                                .offset = s->sent,
+                                .total = s->total,
+                                .data = s->chunk,
+                                .len = (uint32_t)s->chunk_len};
+
+    buf_reset(&r->frame);
+    relay_chunk_encode(&r->frame, &chunk);
+    if (r->role != RAFT_LEADER || !replica__send(r, s->peer, FRAME_SNAPSHOT_CHUNK, &r->frame))
+        return false;
+    s->sent += s->chunk_len;
+    return true;
+}
+
+static void read_dropped(struct env_job *job)
+{
+    sender_free(container_of(job, struct snapshot_sender, job));
+}
+
+static void give_up_file(struct snapshot_sender *s)
+{
+    log_error("snapshot", "snapshot.read_failed", "a snapshot file cannot be read",
+              LOG_STR("err", status_text(s->status)), LOG_END);
+    if (s->status != DKV_EUNAVAIL) /* descriptors that are short pass */
+        snapshot__distrust(s->replica, &s->what);
+    sender_end(s, false, true);
+}
+
+static void read_done(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+
+    s->is_busy = false;
+    if (s->is_over) {
+        sender_free(s);
+        return;
+    }
+    if (s->status != DKV_OK) {
+        give_up_file(s);
+        return;
+    }
+    s->total = s->file_bytes;
+    if (send_chunk(s))
+        read_next(s); /* else a tick tries again: the peer is away, or its queue full */
+}
+
+static void read_next(struct snapshot_sender *s)
+{
+    uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * s->replica->config.chunk_bytes;
+
+    if (s->is_busy || s->what.index == 0 || (s->total > 0 && s->sent == s->total) ||
+        s->sent - s->acked >= window ||
+        !replica__may_share(s->replica, s->what.index, s->started_us))
+        return;
+    s->is_busy = true;
+    s->job = (struct env_job){.work = read_work, .done = read_done, .drop = read_dropped};
+    s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_BACKGROUND, &s->job);
+}
+
+/* The patch is unlinked as soon as it is open, so its space is free again however the transfer ends. */
+static void patch_work(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+    struct dkv_slice summary = {s->summary.data, s->summary.len};
+    struct fs *fs = s->replica->env->fs;
+    struct dkv_error err = {0};
+    char path[SNAPSHOT_PATH_MAX];
+
+    snapshot__path(path, &s->what);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+    s->status =
+        kv_snapshot_make_patch(fs, path, summary, SNAPSHOT_PATCH_TMP, &s->is_patch_unwanted, &err);
+    if (s->status == DKV_OK)
+        s->status = fs->ops->open(fs, SNAPSHOT_PATCH_TMP, FS_READ | FS_BULK, &s->file);
+    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+}
+
+static void do_without_patch(struct snapshot_sender *s, const char *why)
+{
+    log_info("snapshot", "snapshot.no_patch",
+             "the follower's damaged snapshot is not repaired; it gets the whole file",
+             LOG_STR("why", why), LOG_END);
+    buf_fini(&s->summary);
+}
+
+static void patch_done(struct env_job *job)
+{
+    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
+
+    s->is_busy = false;
+    if (s->is_over) {
+        sender_free(s);
+        return;
+    }
+    if (s->status == DKV_ECORRUPT) {
+        give_up_file(s);
+        return;
+    }
+    if (s->status != DKV_OK)
+        do_without_patch(s, s->status == DKV_ETOOBIG ? "most of it is lost or has changed"
+                                                     : status_text(s->status));
+    s->progress_us = replica__now(s->replica);
+    read_next(s);
+}
+
+static void make_patch(struct snapshot_sender *s)
+{
+    s->is_busy = true;
+    s->job = (struct env_job){.work = patch_work, .done = patch_done, .drop = read_dropped};
+    s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+}
+
+void snapshot__abandon_patches(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL)
+            atomic_store(&r->peers[i].sender->is_patch_unwanted, true);
+    }
+}
+
+static void start(struct snapshot_sender *s, const struct snapshot_file *file)
+{
+    struct raft_event event = {.type = RAFT_SNAPSHOT_STARTED};
+    struct replica *r = s->replica;
+
+    s->what = *file;
+    s->started_us = s->progress_us = r->now_us;
+    event.sent.peer = s->peer;
+    event.sent.index = file->index;
+    log_info("snapshot", "snapshot.sending", "sending a snapshot to a follower",
+             LOG_STR("peer", replica__peer(r, s->peer)->member.name), LOG_U64("index", file->index),
+             LOG_END);
+    (void)replica__step(r, &event);
+    replica__ask_witnesses(r);
+    if (s->summary.len != 0)
+        make_patch(s);
+    else
+        read_next(s);
+}
+
+static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
+{
+    const struct snapshots *all = r->snapshots;
+
+    return all->newest.index > 0 && (all->newest.index >= s->least || MUTANT(202)) &&
+           !all->newest_is_bad;
+}
+
+/* A patch needs a file that is not older than the damaged one. */
+static void start_or_wait(struct replica *r, struct snapshot_sender *s)
+{
+    struct snapshots *all = r->snapshots;
+    raft_index damaged =
+        kv_snapshot_summary_index((struct dkv_slice){s->summary.data, s->summary.len});
+
+    if (!is_of_use(r, s))
+        all->file_wanted = true;
+    else if (all->newest.index < damaged && damaged <= r->state.index && !MUTANT(304))
+        all->file_would_help = true;
+    else
+        start(s, &all->newest);
+}
+
+void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary)
+{
+    struct replica_peer *peer = replica__peer(r, to);
+    struct snapshot_sender *s;
+    struct raft_status status;
+
+    if (peer == NULL) {
+        report(r, to, 0, false);
+        return;
+    }
+    replica__stop_snapshot(r, to); /* Raft has forgotten the one before */
+    s = xcalloc(1, sizeof(*s));
+    s->replica = r;
+    s->peer = to;
+    s->started_us = r->now_us;
+    s->chunk = xmalloc(r->config.chunk_bytes);
+    buf_add(&s->summary, summary.data, summary.len);
+    peer->sender = s;
+    raft_status(r->raft, &status);
+    s->least = least > status.compacted ? least : status.compacted;
+    start_or_wait(r, s);
+}
+
+void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
+{
+    snapshot__send(r, to, least, (struct dkv_slice){NULL, 0});
+}
+
+void snapshot__start_waiting(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        struct snapshot_sender *s = r->peers[i].sender;
+
+        if (s != NULL && s->what.index == 0)
+            start_or_wait(r, s);
+    }
+}
+
+void replica__stop_snapshot(struct replica *r, raft_id to)
+{
+    struct replica_peer *peer = replica__peer(r, to);
+
+    if (peer != NULL && peer->sender != NULL)
+        sender_end(peer->sender, false, false);
+}
+
+void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct replica_peer *peer = replica__peer(r, from);
+    struct relay_chunk_ack ack;
+    struct snapshot_sender *s;
+
+    if (peer == NULL || relay_chunk_ack_decode(payload->bytes, payload->len, &ack) != DKV_OK) {
+        r->frames_refused++;
+        return;
+    }
+    s = peer->sender;
+    if (s == NULL || ack.index != s->what.index || ack.term != r->term || ack.offset > s->total)
+        return;
+    if (s->total == 0)
+        return; /* of an earlier transfer: nothing was sent yet */
+    s->progress_us = r->now_us;
+    if (ack.refused == RELAY_DAMAGED && s->summary.len == 0 && !MUTANT(203)) {
+        log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
+                  LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
+        snapshot__distrust(r, &s->what);
+    }
+    if (ack.refused != RELAY_NOT_REFUSED) {
+        sender_end(s, false, true);
+        return;
+    }
+    if (ack.offset == s->total) {
+        sender_end(s, true, true);
+        return;
+    }
+    if (ack.offset < s->acked && !s->is_busy)
+        s->sent = ack.offset; /* the receiver began again */
+    s->acked = ack.offset;
+    if (s->sent < s->acked && !s->is_busy)
+        s->sent = s->acked;
+    read_next(s);
+}
+
+/* If no newer file can be made, a whole older file is better than nothing. */
+static void stop_waiting_for_patch(struct replica *r, struct snapshot_sender *s)
+{
+    if (s->summary.len == 0 || r->now_us < s->started_us + PATCH_WAIT_US ||
+        r->snapshots->making == MAKING_FILE || MUTANT(306))
+        return;
+    do_without_patch(s, "this node cannot make a new snapshot now");
+    start_or_wait(r, s);
+}
+
+/* When all was sent, the follower may need a while to check the file, or to apply the patch. */
+static bool is_time_to_resend(const struct replica *r, const struct snapshot_sender *s)
+{
+    if (s->sent != s->total)
+        return r->now_us > s->progress_us + RESEND_US;
+    return r->now_us > s->progress_us + 5 * RESEND_US && r->now_us > s->resent_us + 2 * RESEND_US;
+}
+
+static void sender_tick(struct replica *r, struct snapshot_sender *s)
+{
+    if (r->role != RAFT_LEADER) { /* Raft does not know of those that a peer has asked for */
+        sender_end(s, false, false);
+        return;
+    }
+    if (s->what.index == 0)
+        stop_waiting_for_patch(r, s);
+    if (s->what.index == 0 || s->is_busy)
+        return;
+    if (r->now_us > s->progress_us + GIVE_UP_US) {
+        sender_end(s, false, true);
+        return;
+    }
+    if (is_time_to_resend(r, s)) {
+        s->sent = s->acked;
+        s->resent_us = r->now_us;
+    }
+    read_next(s);
+}
+
+void snapshot__tick(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL)
+            sender_tick(r, r->peers[i].sender);
+    }
+}
+
+void snapshot__senders_fini(struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].sender != NULL) {
+            r->peers[i].sender->is_busy = false; /* the jobs' threads are gone by now */
+            sender_free(r->peers[i].sender);
+        }
+    }
+}

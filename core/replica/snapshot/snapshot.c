@@ -1,0 +1,568 @@
+/* Making snapshots and cutting the log.
+ *
+ * Storage that survives a crash by itself is only asked how far it is durable, and the log is cut
+ * below that; a file is made when a peer needs one.  Storage in memory gets a file each time. */
+#include "replica/snapshot/snapshots.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/exit_codes.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "base/site.h"
+
+enum { RETRY_US = 5 * 1000 * 1000 };
+
+void snapshot__note_startable(struct replica *r, raft_index index)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->startable >= index)
+        return;
+    s->older = s->startable;
+    s->startable = index;
+}
+
+/* One of the same index has replaced the one before. */
+void snapshot__note_newest(struct replica *r, const struct snapshot_file *file)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->newest.index > file->index)
+        return;
+    snapshot__note_damaged(r, NULL);
+    s->newest = *file;
+    s->newest_is_bad = false;
+    s->noted_us = r->now_us;
+}
+
+/* Until there is another, a start has to do with the one before, and with the log since. */
+void snapshot__distrust(struct replica *r, const struct snapshot_file *file)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->newest.index != file->index && s->startable != file->index)
+        return;
+    if (file->index >= s->repair.damaged.index)
+        snapshot__note_damaged(r, file);
+    s->newest_is_bad = s->newest_is_bad || s->newest.index == file->index;
+    s->file_wanted = true;
+    if (s->startable != file->index)
+        return;
+    s->startable = s->older;
+    s->older = 0;
+}
+
+void replica__snapshots_init(struct replica *r)
+{
+    struct snapshots *s = xcalloc(1, sizeof(*s));
+
+    list_init(&s->receiver.chunks);
+    r->snapshots = s;
+}
+
+void snapshot__abandon_file(struct replica *r)
+{
+    atomic_store(&r->snapshots->is_file_unwanted, true);
+}
+
+void replica__snapshots_stop(struct replica *r)
+{
+    snapshot__abandon_file(r);
+    snapshot__abandon_patches(r);
+    atomic_store(&r->snapshots->is_stopping, true);
+}
+
+static void let_view_go(struct snapshots *s)
+{
+    struct dkv_snapshot *view = s->apply_job.view;
+
+    s->apply_job.view = NULL;
+    if (view != NULL)
+        view->store->ops->snapshot_close(view);
+}
+
+void replica_leave_storage(struct replica *replica)
+{
+    replica__check_leave(replica);
+    let_view_go(replica->snapshots); /* pinned, but the node stops before it is written */
+}
+
+void replica__snapshots_fini(struct replica *r)
+{
+    snapshot__senders_fini(r);
+    snapshot__receiver_fini(r);
+    replica_leave_storage(r);
+    buf_fini(&r->snapshots->repair.summary);
+    free(r->snapshots->info);
+    free(r->snapshots->receiver.info);
+    free(r->snapshots->install_members);
+    free(r->snapshots);
+    r->snapshots = NULL;
+}
+
+/* --- cutting the log --- */
+
+_Static_assert(RAFT_MEMBERS_BYTES_MAX <= KV_SNAPSHOT_MEMBERS_MAX, "the members fit in a snapshot");
+_Static_assert(RAFT_MEMBERS_BYTES_MAX <= WAL_BASE_DATA_MAX, "the members fit in the base");
+
+static uint32_t encode_members(const struct raft_members *members, uint8_t **to)
+{
+    size_t size = raft_members_size(members);
+
+    dkv_assert(size <= KV_SNAPSHOT_MEMBERS_MAX);
+    *to = xrealloc(*to, size);
+    return (uint32_t)raft_members_encode(members, *to);
+}
+
+static raft_index least(raft_index a, raft_index b)
+{
+    return a < b ? a : b;
+}
+
+/* The first entry that a peer that lives still needs, or will when it has the snapshot that is made for
+ * it. */
+static raft_index first_wanted(const struct replica *r)
+{
+    const struct snapshots *s = r->snapshots;
+    bool is_made = s->making == MAKING_PIN || s->making == MAKING_FILE;
+    raft_index first = raft_retain_from(r->raft);
+
+    return s->file_wanted && is_made && s->pinned < first ? s->pinned + 1 : first;
+}
+
+/* Up to where the log can be cut without harm to others, as long as that is within limits. */
+static raft_index harmless_cut(const struct replica *r)
+{
+    raft_index wanted = first_wanted(r);
+
+    if (replica__is_full(r) || wal_bytes_after(r->wal, wanted - 1) > r->config.log_catch_up_bytes)
+        return UINT64_MAX;
+    return wanted > r->repair.forget ? wanted - 1
+                                     : r->repair.forget; /* nobody can be sent a hole */
+}
+
+/* Up to where the log has to be cut for its files to keep within limits, whatever else would like to
+ * have it longer; 0: they do.  On a full disk, as far as a file can be gained. */
+static raft_index needed_cut(const struct replica *r)
+{
+    uint64_t limit = 2 * r->config.log_bytes_max + 3 * r->config.segment_bytes;
+    raft_index cut = wal_cut_for(r->wal, wal_is_full(r->wal) ? 0 : limit);
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    if (r->repair.forget > status.compacted && r->repair.forget > cut)
+        return r->repair.forget;
+    if (cut == status.compacted) /* of a file that was the last one then, and so had to stay */
+        return cut;
+    cut = least(cut, harmless_cut(r));
+    return cut > status.compacted ? cut : 0;
+}
+
+/* The last entry that this node itself can do without: a start has it from elsewhere (`safe`), the
+ * storage has applied it, and nobody is reading it. */
+static raft_index last_dispensable(const struct replica *r, raft_index safe, raft_index durable)
+{
+    raft_index last = least(safe, r->state.index);
+
+    last = MUTANT(204) ? last : least(last, durable); /* the own disk may be behind the storage */
+    return least(last, replica__first_fetched(r) - 1);
+}
+
+/* The last entry that followers can do without.  snapshot.keep_size of the log stays for those that are
+ * slow: less if the log would not keep within its limits, more for one that is catching up. */
+static raft_index last_not_kept(const struct replica *r, const struct raft_status *status)
+{
+    uint64_t bytes = wal_bytes_after(r->wal, status->compacted);
+    uint64_t bytes_per_entry = bytes / (status->last - status->compacted) + 1;
+    uint64_t kept = r->config.log_keep_bytes / bytes_per_entry;
+    raft_index last = status->last - least(kept, status->last), needed = needed_cut(r);
+
+    return least(last > needed ? last : needed, harmless_cut(r));
+}
+
+/* The entry up to which the log can be cut now; 0: it stays as it is. */
+static raft_index cut_point(const struct replica *r, raft_index safe)
+{
+    SCRATCH struct raft_status status;
+    raft_index cut;
+
+    raft_status(r->raft, &status);
+    if (status.last <= status.compacted)
+        return 0;
+    cut = least(last_dispensable(r, safe, status.durable), last_not_kept(r, &status));
+    if (cut > status.compacted)
+        return cut;
+    /* The log begins there already, but a file is left that can go now. */
+    return cut == status.compacted && cut == needed_cut(r) ? cut : 0;
+}
+
+/* Who is sent a snapshot while more is written than may be kept would never catch up, and nobody would know
+ * why. */
+static void tell_if_harmful(const struct replica *r, raft_index cut)
+{
+    if (r->role != RAFT_LEADER || cut < first_wanted(r) || cut <= r->repair.forget)
+        return;
+    log_warn(
+        "snapshot", "snapshot.log_given_up",
+        "the log is cut although a node that catches up needs it: that node gets another snapshot",
+        LOG_STR("why", replica__is_full(r) ? "the disk is full"
+                                           : "it is longer than snapshot.catch_up_size"),
+        LOG_U64("index", cut), LOG_END);
+}
+
+static void cut_log(struct replica *r, raft_index safe)
+{
+    struct raft_event event = {.type = RAFT_COMPACTED};
+    raft_index *later = &r->snapshots->cut_later, cut;
+    uint8_t *members = NULL;
+    uint32_t members_len;
+
+    if (r->is_damaged) /* the snapshot that replaces the content has to lie in the log */
+        return;
+    if (wal_is_cutting(r->wal)) {
+        *later = *later > safe ? *later : safe;
+        return;
+    }
+    *later = 0;
+    cut = cut_point(r, safe);
+    if (cut == 0)
+        return;
+    tell_if_harmful(r, cut);
+    event.compacted.index = cut;
+    event.compacted.term = raft_term_at(r->raft, cut);
+    members_len = encode_members(raft_members_at(r->raft, cut), &members);
+    wal_compact(r->wal, cut, event.compacted.term, members, members_len);
+    free(members);
+    if (replica__step(r, &event) != DKV_OK)
+        replica__fail(r, EXIT_CODE_DAMAGE, "Raft refused to forget the log up to %llu",
+                      (unsigned long long)cut);
+}
+
+/* --- making a file: pin on the home thread, write in the background --- */
+
+static void made_nothing(struct replica *r, const char *why)
+{
+    r->snapshots->making = MAKING_NOTHING;
+    r->snapshots->retry_us = replica__now(r) + RETRY_US;
+    log_warn("snapshot", "snapshot.failed", "no snapshot could be made; trying again later",
+             LOG_STR("err", why), LOG_END);
+}
+
+/* A peer that waited for it gets one from the next leader, and a disk that is full is left alone. */
+static void note_space(struct replica *r, int status)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->is_optional && status != DKV_OK)
+        return;
+    s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
+    if (status == DKV_ENOSPC)
+        s->noted_us = r->now_us;
+    if (!s->lacks_space || r->role == RAFT_LEADER || !r->config.storage_is_durable ||
+        s->newest_is_bad)
+        return;
+    s->file_wanted = s->lacks_space = false;
+}
+
+static void save_work(struct env_job *job)
+{
+    struct snapshots *s = container_of(job, struct snapshots, save_job);
+    struct fs *fs = s->fs;
+    struct snapshot_file file = {s->info->index, s->info->term};
+
+    (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+    s->status = kv_snapshot_save(fs, SNAPSHOT_SAVE_TMP, s->info, s->apply_job.view,
+                                 &s->is_file_unwanted, &s->err);
+    let_view_go(s);
+    if (s->status != DKV_OK) {
+        (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+        return;
+    }
+    s->status = snapshot__publish(fs, SNAPSHOT_SAVE_TMP, &file, s->save_keep_from);
+    if (s->status != DKV_OK)
+        (void)dkv_error_set(&s->err, s->status, "put the snapshot in place: %s",
+                            status_text(s->status));
+}
+
+static void save_done(struct env_job *job)
+{
+    struct snapshots *s = container_of(job, struct snapshots, save_job);
+    struct replica *r = s->apply_job.owner;
+    struct snapshot_file file = {s->info->index, s->info->term};
+
+    if (s->status == DKV_ECANCELED && atomic_load(&s->is_file_unwanted)) {
+        s->making = MAKING_NOTHING;
+        return;
+    }
+    note_space(r, s->status);
+    if (s->status != DKV_OK) {
+        made_nothing(r, s->err.text);
+        if (s->status == DKV_ECORRUPT)
+            replica_storage_damaged(r, s->err.text);
+        return;
+    }
+    s->making = MAKING_NOTHING;
+    snapshot__note_newest(r, &file); /* unless the leader's came in the meantime */
+    s->file_wanted = s->newest_is_bad;
+    s->file_would_help = false;
+    log_info("snapshot", "snapshot.made", "a snapshot is complete",
+             LOG_U64("index", s->info->index), LOG_U64("keys", s->info->keys), LOG_END);
+    snapshot__note_startable(r, s->info->index);
+    if (!r->config.storage_is_durable)
+        cut_log(r, MUTANT(145) ? s->startable : s->older);
+    snapshot__start_waiting(r);
+}
+
+static void pin_done(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+    struct snapshots *s = r->snapshots;
+    const struct raft_members *members;
+    struct raft_status status;
+    uint8_t *encoded = NULL;
+
+    if (job->status != DKV_OK) {
+        s->is_impossible = job->status == DKV_ENOTSUP;
+        s->file_wanted = s->file_wanted && (!s->is_impossible || r->role == RAFT_LEADER);
+        if (s->is_impossible)
+            s->noted_us = r->now_us; /* the schedule need not try each few seconds */
+        made_nothing(r, job->err.text);
+        if (job->status == DKV_ECORRUPT)
+            replica_storage_damaged(r, job->err.text);
+        return;
+    }
+    raft_status(r->raft, &status);
+    /* The leader's snapshot overtook this one, or nobody is going to wait for it; or the log's disk is
+     * behind, and a start uses no file of an entry that the log does not have. */
+    if (job->state.index < status.compacted || job->state.index > status.durable ||
+        r->is_stopping || r->differs) {
+        let_view_go(s);
+        s->making = MAKING_NOTHING;
+        s->file_would_help = s->file_would_help || s->is_optional; /* it was not tried */
+        return;
+    }
+    if (s->info == NULL)
+        s->info = xmalloc(sizeof(*s->info));
+    members = raft_members_at(r->raft, job->state.index);
+    memcpy(s->info->cluster_id, r->config.cluster_id, sizeof(s->info->cluster_id));
+    s->info->index = job->state.index;
+    s->info->term = raft_term_at(r->raft, job->state.index);
+    s->info->digest = job->state.digest;
+    s->info->chunk_bytes = r->config.file_chunk_bytes;
+    s->info->keys = job->state.keys;
+    s->info->members_len = encode_members(members, &encoded);
+    memcpy(s->info->members, encoded, s->info->members_len);
+    free(encoded);
+    s->making = MAKING_FILE;
+    s->fs = r->env->fs;
+    s->save_keep_from = s->startable;
+    atomic_store(&s->is_file_unwanted, false);
+    s->save_job = (struct env_job){.work = save_work, .done = save_done};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->save_job);
+}
+
+static void sync_done(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+
+    r->snapshots->making = MAKING_NOTHING;
+    r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
+    if (MUTANT(201))
+        cut_log(r, r->state.index);
+    if (job->status == DKV_ECORRUPT)
+        replica_storage_damaged(r, "a commit found a damaged page");
+    if (job->status != DKV_OK)
+        return;
+    r->snapshots->synced = job->durable_index;
+    cut_log(r, job->durable_index);
+}
+
+static void post(struct replica *r, enum apply_kind kind, enum snapshot_making making,
+                 void (*done)(struct apply_job *job))
+{
+    struct snapshots *s = r->snapshots;
+
+    s->making = making;
+    s->apply_job = (struct apply_job){.kind = kind, .done = done, .owner = r};
+    r->config.ops->apply(r->config.ctx, &s->apply_job);
+}
+
+/* Storage in memory: as long as a restart would have to read, and less with the next file.  Storage
+ * that keeps its content: as long as it can be made shorter. */
+static bool log_is_long(const struct replica *r)
+{
+    raft_index from = r->snapshots->newest.index;
+    SCRATCH struct raft_status status;
+
+    if (r->config.storage_is_durable) {
+        raft_status(r->raft, &status);
+        from = status.compacted;
+    } else if (r->state.index <= from) {
+        return false;
+    }
+    return (wal_bytes_after(r->wal, from) > r->config.log_bytes_max || needed_cut(r) != 0) &&
+           (!r->config.storage_is_durable || cut_point(r, r->state.index) != 0);
+}
+
+/* Storage in memory: files were made so slowly that the log behind the older one is out of
+ * proportion.  All of it goes at once, because each cut is a sync. */
+static bool is_older_too_old(const struct replica *r)
+{
+    raft_index newest = r->snapshots->startable;
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    return newest != 0 && wal_bytes_after(r->wal, status.compacted) > 3 * r->config.log_bytes_max &&
+           cut_point(r, newest) == newest;
+}
+
+/* Without waiting for what a full disk may not let happen.  For storage in memory it costs what the
+ * older of its two files is kept for. */
+static void cut_what_can_go(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    raft_index needed = needed_cut(r);
+
+    if (wal_is_cutting(r->wal))
+        return;
+    if (!r->config.storage_is_durable && is_older_too_old(r))
+        cut_log(r, s->startable);
+    else if (needed == 0)
+        return;
+    else if (!r->config.storage_is_durable)
+        cut_log(r, s->older >= needed ? s->older : s->startable);
+    else if (wal_is_full(r->wal))
+        cut_log(r, s->synced);
+}
+
+/* One that cannot be made for lack of space waits for its next turn: nobody needs it. */
+static bool is_due(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->noted_us == 0)
+        s->noted_us = r->now_us;
+    return r->config.snapshot_interval_us != 0 && r->state.index > s->newest.index &&
+           r->now_us >= s->noted_us + r->config.snapshot_interval_us;
+}
+
+void replica__maybe_compact(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    bool is_long, is_needed;
+
+    if (r->config.is_volatile || r->is_stopping || s->install.index != 0 || r->state.index == 0)
+        return;
+    if (s->cut_later != 0 && !wal_is_cutting(r->wal))
+        cut_log(r, s->cut_later);
+    cut_what_can_go(r);
+    if (s->making != MAKING_NOTHING || s->retry_us > r->now_us || r->differs)
+        return;
+    is_long = log_is_long(r);
+    s->pinned = r->state.index;
+    is_needed = s->file_wanted || (is_long && !r->config.storage_is_durable);
+    s->is_optional = s->file_would_help && !is_needed;
+    s->file_would_help = false;
+    /* The schedule comes last: the log is cut also where its snapshots fail. */
+    if (is_needed || s->is_optional)
+        post(r, APPLY_PIN, MAKING_PIN, pin_done);
+    else if (is_long)
+        post(r, APPLY_SYNC, MAKING_SYNC, sync_done);
+    else if (is_due(r))
+        post(r, APPLY_PIN, MAKING_PIN, pin_done);
+}
+
+/* --- installing one that came from the leader --- */
+
+static void restore_done(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+    struct snapshots *s = r->snapshots;
+    struct raft_event event = {.type = RAFT_SNAPSHOT_INSTALLED};
+
+    if (job->status == DKV_ECANCELED)
+        return; /* the node stops; its next start does it */
+    if (replica__may_pass(job->status)) {
+        log_error("snapshot", "snapshot.restore_failed",
+                  "the storage cannot take the leader's snapshot; it is tried again",
+                  LOG_STR("err", job->err.text), LOG_END);
+        r->storage_is_full = job->status == DKV_ENOSPC;
+        s->restore_again_us = replica__now(r) + RETRY_US / 5;
+        return;
+    }
+    if (job->status == KV_EDAMAGED) {
+        /* The snapshot is complete on this disk, and the restart restores it. */
+        replica_storage_damaged(r, "the restore of a snapshot found a damaged page");
+        replica__begin_anew(r);
+        return;
+    }
+    if (job->status != DKV_OK) {
+        replica__fail(r, EXIT_CODE_IO, "%s", job->err.text);
+        return;
+    }
+    r->state = job->state;
+    r->is_restoring = r->storage_is_full = r->lacks_content = false;
+    site_pass("install.restored");
+    event.index = s->install.index;
+    s->install.index = 0;
+    log_info("snapshot", "snapshot.installed", "the leader's snapshot is in place",
+             LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
+    (void)replica__step(r, &event);
+    replica__answer_overtaken(r);
+    replica__release_barriers(r);
+}
+
+void replica__retry_restore(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+
+    if (s->restore_again_us == 0 || s->restore_again_us > r->now_us)
+        return;
+    s->restore_again_us = 0;
+    r->config.ops->apply(r->config.ctx, &s->restore_job);
+}
+
+void replica__log_was_reset(struct replica *r)
+{
+    struct snapshots *s = r->snapshots;
+    struct snapshot_file file = {s->install.index, s->install.term};
+    struct raft_event event = {.type = RAFT_SNAPSHOT_STORED, .index = file.index};
+
+    /* The one before was at the start, for a storage that was ahead of the log. */
+    if (file.index == 0 || wal_is_resetting(r->wal))
+        return;
+    site_pass("install.log_reset");
+    snapshot__note_startable(r, file.index);
+    (void)replica__step(r, &event);
+    if (r->is_damaged) { /* nothing is written into it: the next start restores the snapshot */
+        replica__begin_anew(r);
+        return;
+    }
+    s->restore_job = (struct apply_job){
+        .kind = APPLY_RESTORE, .done = restore_done, .owner = r, .is_cancelled = &s->is_stopping};
+    snapshot__path(s->restore_job.path, &file);
+    r->config.ops->apply(r->config.ctx, &s->restore_job);
+}
+
+/* First the log, in one atomic step, then the storage: a crash in between leaves a log that begins
+ * after the snapshot, and a start that finds the storage behind restores it from the file.  So the log
+ * takes entries while the storage is restored. */
+void replica__install(struct replica *r, const struct raft_install *install)
+{
+    struct snapshots *s = r->snapshots;
+
+    dkv_assert(s->install.index == 0);
+    s->install = *install;
+    r->is_restoring = true;
+    snapshot__abandon_file(r);
+    replica__abandon_retry(r); /* the snapshot has those entries, and Raft goes on behind it */
+    s->install_members_len = encode_members(install->members, &s->install_members);
+    replica__reset_log(r, install->index, install->term, s->install_members,
+                       s->install_members_len);
+}

@@ -1,0 +1,158 @@
+/* Private to core/replica: snapshot files, their making, sending and receiving. */
+#ifndef REPLICA_SNAPSHOT_SNAPSHOTS_H
+#define REPLICA_SNAPSHOT_SNAPSHOTS_H
+
+#include "replica/internal.h"
+#include "replica/snapshot/folder.h"
+
+#define SNAPSHOT_BYTES_MAX (1ull << 46) /* a peer that says more is not to be believed */
+enum { SNAPSHOT_WINDOW_CHUNKS = 4 };
+
+enum snapshot_making { MAKING_NOTHING, MAKING_SYNC, MAKING_PIN, MAKING_FILE };
+
+/* The leader's side of one transfer. */
+struct snapshot_sender {
+    struct replica *replica;
+    raft_id peer;
+    struct snapshot_file what; /* index 0: waits for a file to be made */
+    raft_index least;          /* an older file is of no use to the peer */
+    struct env_job job;
+    bool is_busy, is_over; /* over: freed when the job comes back */
+    struct fs_file *file;
+    uint64_t total, acked, sent; /* total 0: not known yet */
+    uint64_t started_us, progress_us, resent_us;
+    uint8_t *chunk;
+    uint64_t file_bytes; /* as the job found it; its done() makes it the total */
+    size_t chunk_len;
+    struct buf summary; /* of the peer's damaged file: it gets a patch; empty: the whole file */
+    atomic_bool is_patch_unwanted;
+    int status;
+};
+
+/* A chunk that waits for those before it to be written. */
+struct snapshot_chunk {
+    struct list link;
+    struct blob *payload;
+    const uint8_t *data;
+    uint32_t len;
+};
+
+/* The follower's side. */
+struct snapshot_receiver {
+    struct replica *replica;
+    struct fs *fs;
+    raft_id from;
+    raft_term term;
+    struct snapshot_file what; /* index 0: nothing is received */
+    uint64_t total, queued, written;
+    struct list chunks;
+    struct env_job job;
+    raft_index keep_from;         /* startable when the finishing job was submitted */
+    struct snapshot_file damaged; /* likewise: what a patch would be for */
+    bool is_patch;                /* as that job has found */
+    const atomic_bool *is_stopping;
+    bool is_busy, is_finishing;
+    bool is_restarted; /* the write under way belongs to a transfer that is over */
+    struct fs_file *file;
+    struct snapshot_chunk *chunk; /* being written, */
+    uint64_t chunk_offset;        /* at this place; `written` may be another transfer's by then */
+    struct kv_snapshot_info *info;
+    struct dkv_error err;
+    int status;
+};
+
+/* A damaged file of this node, whose intact chunks need not be sent again. */
+struct snapshot_repair {
+    struct replica *replica;
+    struct snapshot_file damaged;    /* index 0: none */
+    struct snapshot_file summarized; /* this and the next two are the job's while it is busy */
+    struct buf summary;
+    int status;
+    struct env_job job;
+    bool is_busy;
+    raft_term asked_term; /* the summary was sent to its leader; 0: not yet */
+    uint64_t first_asked_us, again_us;
+};
+
+struct snapshots {
+    struct snapshot_file newest;
+    bool newest_is_bad;   /* until there is another */
+    raft_index startable; /* of the newest that a start could begin with, because it lies in the log
+                             as that is on disk; 0: none */
+    raft_index older;     /* the startable one before it, should that be found damaged; 0: none */
+    raft_index synced;    /* a storage that is durable has everything up to here for certain */
+
+    enum snapshot_making making;
+    bool file_wanted;     /* a peer needs one */
+    bool file_would_help; /* to make a patch: it is tried once */
+    bool is_optional;     /* the one that is being made is only for that */
+    bool lacks_space;     /* the last one could not be made for lack of it */
+    uint64_t noted_us;  /* when the newest came, or the node began: the schedule counts from then */
+    bool is_impossible; /* the storage plugin has no snapshots */
+    raft_index pinned;  /* what the file that is made has, at least */
+    raft_index cut_later; /* the log can be cut up to here once nobody reads it; 0 = no */
+    uint64_t retry_us;
+    struct apply_job apply_job; /* sync and pin */
+    struct env_job save_job;
+    atomic_bool is_file_unwanted; /* the one that is being written */
+    atomic_bool is_stopping;      /* files that are verified or restored are left as they are */
+    raft_index save_keep_from;    /* startable when the job was submitted */
+    struct fs *fs;
+    struct kv_snapshot_info *info;
+    struct dkv_error err;
+    int status;
+
+    struct snapshot_receiver receiver;
+    struct snapshot_repair repair;
+
+    struct raft_install install; /* index 0: none under way */
+    uint8_t *install_members;
+    uint32_t install_members_len;
+    struct apply_job restore_job;
+    uint64_t restore_again_us; /* 0: no */
+
+    /* Content that was lost. */
+    struct snapshot_file content; /* that brings it back; index 0: none yet */
+    struct apply_job content_job;
+    bool is_rebuilding; /* the job is at work */
+    uint64_t wanted_us; /* when the leader is asked next, or the file is tried again */
+
+    /* Content that is damaged: what would replace it is read first. */
+    struct snapshot_file verified;
+    struct replica *verify_owner;
+    struct env_job verify_job;
+    bool is_verifying;
+    int verify_status;
+    struct dkv_error verify_err;
+};
+
+/* snapshot.c */
+void snapshot__note_startable(struct replica *r, raft_index index);
+void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
+/* It was found damaged or cannot be read: another is made. */
+void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
+/* The file that is being written is of no use any more: what waits for the queue need not wait for its
+ * end. */
+void snapshot__abandon_file(struct replica *r);
+
+/* rebuild.c */
+/* At a start: the content is restored from a file of this node while it takes part in all else. */
+void replica__rebuild_later(struct replica *r, const struct snapshot_file *file);
+
+/* patch.c */
+void snapshot__note_damaged(struct replica *r,
+                            const struct snapshot_file *file); /* NULL: none is of use */
+/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not now; the caller tries again. */
+bool snapshot__ask(struct replica *r, raft_index least);
+
+/* send.c */
+/* As replica__send_snapshot, but a patch if the summary, which is borrowed, allows one. */
+void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary);
+void snapshot__abandon_patches(struct replica *r);
+void snapshot__start_waiting(struct replica *r); /* a file is there for those that wait */
+void snapshot__senders_fini(struct replica *r);
+
+/* receive.c */
+void snapshot__receiver_fini(struct replica *r);
+
+#endif

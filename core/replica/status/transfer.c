@@ -1,0 +1,160 @@
+/* A leader that cannot do its work gives way to a member that can.  Where its own disk is full, every
+ * write of the cluster is refused, though others may have space.  Where its storage does not answer,
+ * entries are committed, but no client hears of it. */
+#include "replica/snapshot/snapshots.h"
+
+#include "base/log.h"
+
+/* One that got leadership and lost it again is not asked at once: hand-overs stop writes. */
+enum { HAND_OVER_INTERVAL_US = 15 * 1000 * 1000 };
+/* Nor often for a snapshot, for which perhaps nobody has room. */
+enum { SNAPSHOT_INTERVAL_US = 600 * 1000 * 1000 };
+
+bool replica__is_stuck(const struct replica *r)
+{
+    return r->is_applying && !r->is_restoring && !r->is_damaged &&
+           r->now_us >= r->applying_since_us + r->config.disk_stall_us;
+}
+
+static void tell_if_stuck(struct replica *r)
+{
+    bool is_stuck = replica__is_stuck(r) && !r->storage_is_full;
+
+    if (is_stuck && !r->reported_stuck)
+        log_warn("raft", "raft.storage_stuck",
+                 "the storage of this node does not answer: reads that ask for the newest state "
+                 "get 503 until it does",
+                 LOG_STR("storage", r->config.storage_name),
+                 LOG_U64("applied_index", r->state.index), LOG_END);
+    else if (!is_stuck && r->reported_stuck)
+        log_info("raft", "raft.storage_answers", "the storage of this node answers again",
+                 LOG_U64("applied_index", r->state.index), LOG_END);
+    r->reported_stuck = is_stuck;
+}
+
+const struct replica_peer *replica__find_heir(struct replica *r,
+                                              bool (*may_lead)(const struct replica_peer *peer))
+{
+    const struct replica_peer *best = NULL;
+    raft_index most = 0;
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < status.peers_count; i++) {
+        const struct raft_peer_status *p = &status.peers[i];
+        const struct replica_peer *peer = replica__peer(r, p->id);
+
+        if (peer == NULL || p->id == r->config.self || (p->flags & RAFT_MEMBER_LEARNER) != 0 ||
+            p->is_recovering || !may_lead(peer) ||
+            !r->config.ops->is_reachable(r->config.ctx, p->id) || p->match < most ||
+            p->match < status.compacted)
+            continue;
+        best = peer;
+        most = p->match;
+    }
+    return best;
+}
+
+/* As it has said. */
+static bool can_store_and_apply(const struct replica_peer *peer)
+{
+    return peer->has_space && !peer->is_stuck;
+}
+
+bool replica__has_heir(const struct replica *r)
+{
+    if (!replica__majority_has_space(r))
+        return false;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+
+        if (peer->member.id != r->config.self && !peer->member.is_learner &&
+            can_store_and_apply(peer) &&
+            r->config.ops->is_reachable(r->config.ctx, peer->member.id))
+            return true;
+    }
+    return false;
+}
+
+static bool has_been_full(struct replica *r)
+{
+    if (replica__takes_values(r)) {
+        r->full_since_us = 0;
+        return false;
+    }
+    if (r->full_since_us == 0)
+        r->full_since_us = r->now_us;
+    return r->now_us >= r->full_since_us + r->config.disk_stall_us;
+}
+
+/* And is not the one that waits for it. */
+static bool can_make_a_snapshot(const struct replica_peer *peer)
+{
+    return can_store_and_apply(peer) && peer->sender == NULL;
+}
+
+static void hand_over(struct replica *r, const struct replica_peer *to)
+{
+    struct raft_event event = {.type = RAFT_TRANSFER};
+
+    r->hand_over_us = r->now_us + HAND_OVER_INTERVAL_US;
+    event.transfer.target = to->member.id;
+    (void)replica__step(r, &event);
+}
+
+/* Whether the others can make one is known when they try. */
+static void give_way_for_snapshot(struct replica *r)
+{
+    const struct snapshots *s = r->snapshots;
+    const struct replica_peer *to;
+    bool is_needed = s->lacks_space || (s->is_impossible && s->file_wanted);
+
+    if (!is_needed || r->now_us < r->hand_over_us || r->now_us < r->snapshot_way_us)
+        return;
+    to = replica__find_heir(r, can_make_a_snapshot);
+    if (to == NULL)
+        return;
+    r->snapshot_way_us = r->now_us + SNAPSHOT_INTERVAL_US;
+    if (s->lacks_space)
+        log_warn("raft", "raft.disk_full",
+                 "the disk of this leader has no room for a snapshot that another node needs; "
+                 "handing over to a node that may have",
+                 LOG_STR("to", to->member.name), LOG_END);
+    else
+        log_warn("raft", "raft.gives_way",
+                 "the storage plugin of this leader cannot make the snapshot that another node "
+                 "needs; handing over to a node whose plugin may",
+                 LOG_STR("to", to->member.name), LOG_END);
+    hand_over(r, to);
+}
+
+void replica__give_way(struct replica *r)
+{
+    const struct replica_peer *to;
+    bool is_full;
+
+    tell_if_stuck(r);
+    if (r->role != RAFT_LEADER) {
+        r->full_since_us = 0;
+        return;
+    }
+    is_full = has_been_full(r) && replica__majority_has_space(r);
+    if (!is_full && !replica__is_stuck(r))
+        give_way_for_snapshot(r);
+    if ((!is_full && !replica__is_stuck(r)) || r->now_us < r->hand_over_us)
+        return;
+    to = replica__find_heir(r, can_store_and_apply);
+    if (to == NULL)
+        return;
+    if (is_full)
+        log_warn(
+            "raft", "raft.disk_full",
+            "the disk or the storage of this leader is full; handing over to a node that has space",
+            LOG_STR("to", to->member.name), LOG_END);
+    else
+        log_warn("raft", "raft.gives_way",
+                 "the storage of this leader does not answer; handing over to a node whose storage "
+                 "does",
+                 LOG_STR("to", to->member.name), LOG_END);
+    hand_over(r, to);
+}

@@ -1,0 +1,436 @@
+/* What this node tells: its own view, and the leader's view of all members. */
+#include "replica/snapshot/snapshots.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+
+enum { ELECTIONS_LONG = 3 };
+
+static void copy_text(char *to, size_t size, const char *from)
+{
+    size_t len = strlen(from);
+
+    if (len >= size)
+        len = size - 1;
+    memcpy(to, from, len);
+    to[len] = '\0';
+}
+
+/* A removed node runs until its removal is committed, and leads until then if it did. */
+static const char *name_of(const struct replica *r, raft_id id)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id == id)
+            return r->peers[i].member.name;
+    }
+    if (id == r->removed_leader.id)
+        return r->removed_leader.name;
+    for (size_t i = 0; i < r->config.members_count; i++) {
+        if (r->config.members[i].id == id)
+            return r->config.members[i].name;
+    }
+    return "";
+}
+
+static uint64_t contact_age_us(const struct replica *r)
+{
+    uint64_t heard_us = raft_leader_contact_us(r->raft);
+
+    if (r->role == RAFT_LEADER)
+        return 0;
+    if (heard_us < r->led_until_us)
+        heard_us = r->led_until_us;
+    return heard_us == 0 ? UINT64_MAX : r->now_us - heard_us;
+}
+
+static void name_trouble(const struct replica *r, char *to, size_t size)
+{
+    if (r->trouble[0] != '\0')
+        (void)snprintf(to, size, "%s", r->trouble);
+    else if (replica__is_stuck(r) && !r->storage_is_full)
+        (void)snprintf(to, size, "it has not answered for %u s",
+                       (unsigned)((r->now_us - r->applying_since_us) / 1000000));
+}
+
+bool replica_is_new(const struct replica *replica)
+{
+    struct raft_status status;
+
+    raft_status(replica->raft, &status);
+    return status.last == 0 && (status.hard.cut_index == 0 || MUTANT(252));
+}
+
+static bool only_learns(const struct replica *r)
+{
+    const struct replica_member *self = replica_member(r, r->config.self);
+
+    return r->config.is_joining || self == NULL || self->is_learner || r->has_lost_votes;
+}
+
+void replica_node_view(const struct replica *replica, struct node_view *view_out)
+{
+    const struct replica *r = replica;
+
+    memset(view_out, 0, sizeof(*view_out));
+    copy_text(view_out->name, sizeof(view_out->name), name_of(r, r->config.self));
+    copy_text(view_out->leader, sizeof(view_out->leader), name_of(r, r->leader));
+    copy_text(view_out->storage, sizeof(view_out->storage), r->config.storage_name);
+    memcpy(view_out->cluster_id, r->config.cluster_id, sizeof(view_out->cluster_id));
+    view_out->role = r->role == RAFT_LEADER         ? VIEW_ROLE_LEADER
+                     : r->role == RAFT_CANDIDATE    ? VIEW_ROLE_CANDIDATE
+                     : r->role == RAFT_PRECANDIDATE ? VIEW_ROLE_PRE_CANDIDATE
+                                                    : VIEW_ROLE_FOLLOWER;
+    view_out->term = r->term;
+    view_out->commit_index = r->commit_index;
+    view_out->applied_index = r->state.index;
+    view_out->keys = r->state.keys;
+    view_out->digest = r->state.digest;
+    view_out->digest_check = replica__compare_view(r);
+    view_out->agreed_index = r->compare.agreed_index;
+    view_out->contact_age_us = contact_age_us(r);
+    replica__check_view(r, &view_out->check);
+    view_out->check.age_us = r->now_us - view_out->check.ended_us;
+    view_out->content = replica__content(r);
+    view_out->health = replica__health(r);
+    view_out->is_stopping = r->is_stopping;
+    view_out->is_restoring = r->is_restoring;
+    view_out->is_disk_full = replica__is_full(r);
+    view_out->snapshot_index = r->snapshots->newest.index;
+    view_out->lacks_snapshot_space = r->snapshots->lacks_space;
+    view_out->damaged_entries = wal_holes_count(r->wal);
+    view_out->is_recovering = r->is_recovering || view_out->damaged_entries > 0;
+    view_out->only_learns = only_learns(r);
+    copy_text(view_out->full, sizeof(view_out->full),
+              r->refuses_values == NULL ? "" : r->refuses_values);
+    name_trouble(r, view_out->storage_trouble, sizeof(view_out->storage_trouble));
+    replica__name_the_full(r, view_out->full_members, sizeof(view_out->full_members));
+}
+
+void replica_members(const struct replica *replica, struct cluster_view *view_out)
+{
+    const struct replica *r = replica;
+
+    memset(view_out, 0, sizeof(*view_out));
+    memcpy(view_out->cluster_id, r->config.cluster_id, sizeof(view_out->cluster_id));
+    copy_text(view_out->leader, sizeof(view_out->leader), name_of(r, r->leader));
+    view_out->term = r->term;
+    view_out->commit_index = r->commit_index;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+        struct member_view *m = &view_out->members[view_out->members_count++];
+
+        copy_text(m->name, sizeof(m->name), peer->member.name);
+        copy_text(m->peer, sizeof(m->peer), peer->member.address);
+        copy_text(m->http, sizeof(m->http), peer->http);
+        copy_text(m->storage, sizeof(m->storage), peer->storage);
+        m->is_leader = peer->member.id == r->leader;
+        m->is_voter = !peer->member.is_learner;
+        m->stays_learner = peer->member.stays_learner;
+        m->applied_index = peer->applied_index;
+        m->report = peer->member.id == r->config.self ? replica__report(r) : peer->report;
+    }
+}
+
+static void add_progress(const struct replica *r, struct cluster_view *view,
+                         const struct raft_status *status)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        struct member_view *m = &view->members[i];
+
+        if (r->peers[i].member.id == r->config.self) {
+            m->match_index = status->durable;
+            m->applied_index = r->state.index;
+            m->is_reachable = true;
+            m->is_recovering = r->is_recovering;
+            m->has_lost_votes = r->has_lost_votes;
+        }
+        for (uint32_t n = 0; n < status->peers_count; n++) {
+            const struct raft_peer_status *p = &status->peers[n];
+
+            if (p->id != r->peers[i].member.id)
+                continue;
+            m->match_index = p->match;
+            m->is_sending_snapshot = p->state == RAFT_PEER_SNAPSHOT;
+            m->is_recovering = p->is_recovering;
+            m->has_lost_votes = p->has_lost_votes;
+            m->is_reachable = r->config.ops->is_reachable(r->config.ctx, p->id) &&
+                              r->now_us < p->contact_us + 2 * r->config.election_us;
+        }
+        m->lag = status->commit > m->match_index ? status->commit - m->match_index : 0;
+    }
+}
+
+static void add_joiners(const struct replica *r, struct cluster_view *view)
+{
+    for (size_t i = 0; i < r->joiners.count && view->members_count < MEMBERS_MAX; i++) {
+        const struct replica_member *joiner = &r->joiners.at[i].member;
+        struct member_view *m = &view->members[view->members_count];
+
+        if (replica_member(r, joiner->id) != NULL || !replica__is_asking(r, &r->joiners.at[i]))
+            continue;
+        view->members_count++;
+        copy_text(m->name, sizeof(m->name), joiner->name);
+        copy_text(m->peer, sizeof(m->peer), joiner->address);
+        m->is_joining = true;
+    }
+}
+
+static void leader_view(const struct replica *r, struct cluster_view *view_out)
+{
+    struct raft_status status;
+
+    raft_status(r->raft, &status);
+    replica_members(r, view_out);
+    add_progress(r, view_out, &status);
+    add_joiners(r, view_out);
+}
+
+/* --- over the network --- */
+
+static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_view *view)
+{
+    buf_add_u64(to, ticket);
+    buf_add_u64(to, view->term);
+    buf_add_u64(to, view->commit_index);
+    buf_add_string(to, view->leader);
+    buf_add_u32(to, view->members_count);
+    for (uint32_t i = 0; i < view->members_count; i++) {
+        const struct member_view *m = &view->members[i];
+
+        buf_add_string(to, m->name);
+        buf_add_string(to, m->peer);
+        buf_add_string(to, m->http);
+        buf_add_string(to, m->storage);
+        buf_add_u8(to,
+                   (uint8_t)(m->is_voter | m->is_leader << 1 | m->is_reachable << 2 |
+                             m->is_sending_snapshot << 3 | m->is_recovering << 4 |
+                             m->is_joining << 5 | m->stays_learner << 6 | m->has_lost_votes << 7));
+        buf_add_u64(to, m->match_index);
+        buf_add_u64(to, m->applied_index);
+        buf_add_u64(to, m->lag);
+    }
+    /* Nodes before 0.3 do not read this far. */
+    for (uint32_t i = 0; i < view->members_count; i++)
+        relay_report_encode(to, &view->members[i].report);
+}
+
+static void decode_member(struct decoder *d, struct member_view *m)
+{
+    uint8_t flags;
+
+    (void)decoder_string(d, m->name, sizeof(m->name));
+    (void)decoder_string(d, m->peer, sizeof(m->peer));
+    (void)decoder_string(d, m->http, sizeof(m->http));
+    (void)decoder_string(d, m->storage, sizeof(m->storage));
+    flags = decoder_u8(d);
+    m->is_voter = flags & 1;
+    m->is_leader = flags & 2;
+    m->is_reachable = flags & 4;
+    m->is_sending_snapshot = flags & 8;
+    m->is_recovering = flags & 16;
+    m->is_joining = flags & 32;
+    m->stays_learner = flags & 64;
+    m->has_lost_votes = flags & 128;
+    m->match_index = decoder_u64(d);
+    m->applied_index = decoder_u64(d);
+    m->lag = decoder_u64(d);
+}
+
+/* A leader before 0.3 sends no reports, but this node knows its own. */
+static void decode_reports(const struct replica *r, struct decoder *d, struct cluster_view *view)
+{
+    bool has_reports = decoder_left(d) > 0;
+
+    for (struct member_view *m = view->members; m < view->members + view->members_count; m++) {
+        if (has_reports)
+            relay_report_decode(d, &m->report);
+        else if (!m->is_joining && strcmp(m->name, name_of(r, r->config.self)) == 0)
+            m->report = replica__report(r);
+    }
+}
+
+static bool decode_view(const struct replica *r, struct decoder *d, struct cluster_view *view_out)
+{
+    memset(view_out, 0, sizeof(*view_out));
+    view_out->term = decoder_u64(d);
+    view_out->commit_index = decoder_u64(d);
+    (void)decoder_string(d, view_out->leader, sizeof(view_out->leader));
+    view_out->members_count = decoder_u32(d);
+    if (d->failed || view_out->members_count > MEMBERS_MAX)
+        return false;
+    for (uint32_t i = 0; i < view_out->members_count; i++)
+        decode_member(d, &view_out->members[i]);
+    decode_reports(r, d, view_out);
+    return !d->failed;
+}
+
+static void complete(struct request_cluster *query, int status)
+{
+    list_remove(&query->head.link);
+    request_answer(&query->head, status);
+}
+
+/* --- queries --- */
+
+static void ask(struct replica *r, struct request_cluster *query)
+{
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, query->ticket);
+    query->is_asked = r->leader != 0 && replica__send(r, r->leader, FRAME_CLUSTER_QUERY, &r->frame);
+}
+
+void replica__ask_cluster(struct replica *r, struct request_cluster *query)
+{
+    query->head.deadline_us = r->now_us + r->config.request_timeout_us;
+    query->ticket = r->next_query++;
+    query->is_asked = false;
+    list_push(&r->queries, &query->head.link);
+    r->needs_turn = true;
+}
+
+void replica__answer_queries(struct replica *r)
+{
+    struct list *at = r->queries.next;
+
+    while (at != &r->queries) {
+        struct request_cluster *query = container_of(at, struct request_cluster, head.link);
+
+        at = at->next;
+        if (r->role == RAFT_LEADER) {
+            leader_view(r, &query->view);
+            complete(query, DKV_OK);
+        } else if (query->head.deadline_us <= r->now_us) {
+            complete(query, DKV_EUNAVAIL);
+        } else if (!query->is_asked) {
+            ask(r, query);
+        }
+    }
+}
+
+void replica__cancel_queries(struct replica *r)
+{
+    while (!list_is_empty(&r->queries))
+        complete(container_of(r->queries.next, struct request_cluster, head.link), DKV_ECANCELED);
+}
+
+void replica__on_query(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct decoder d;
+    uint64_t ticket;
+    struct cluster_view view;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    ticket = decoder_u64(&d);
+    if (d.failed || r->role != RAFT_LEADER)
+        return; /* the asker has a deadline */
+    leader_view(r, &view);
+    buf_reset(&r->frame);
+    encode_view(&r->frame, ticket, &view);
+    (void)replica__send(r, from, FRAME_CLUSTER_ANSWER, &r->frame);
+}
+
+void replica__on_query_answer(struct replica *r, const struct blob *payload)
+{
+    struct decoder d;
+    uint64_t ticket;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    ticket = decoder_u64(&d);
+    for (struct list *at = r->queries.next; at != &r->queries; at = at->next) {
+        struct request_cluster *query = container_of(at, struct request_cluster, head.link);
+
+        if (query->ticket != ticket)
+            continue;
+        if (decode_view(r, &d, &query->view)) {
+            memcpy(query->view.cluster_id, r->config.cluster_id, sizeof(query->view.cluster_id));
+            complete(query, DKV_OK);
+        } else {
+            r->frames_refused++;
+        }
+        return;
+    }
+}
+
+/* --- in the log --- */
+
+static uint32_t count_reachable(const struct replica *r)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        raft_id id = r->peers[i].member.id;
+
+        count += !r->peers[i].member.is_learner &&
+                 (id == r->config.self || r->config.ops->is_reachable(r->config.ctx, id));
+    }
+    return count;
+}
+
+/* Once for each leader that cannot help. */
+void replica__tell_what_recovery_needs(struct replica *r)
+{
+    struct raft_status status;
+
+    if (!r->is_recovering || r->leader == 0 || r->reported_needs_upgrade == r->leader ||
+        r->now_us < r->leader_since_us + ELECTIONS_LONG * r->config.election_us)
+        return;
+    raft_status(r->raft, &status);
+    if (!status.waits_for_upgrade)
+        return;
+    r->reported_needs_upgrade = r->leader;
+    log_warn(
+        "raft", "raft.needs_upgrade",
+        "this node lacks something that it had acknowledged, and only a leader of this version "
+        "can give it back: upgrade the leader next",
+        LOG_STR("leader", name_of(r, r->leader)), LOG_END);
+}
+
+/* An election takes its time; after a few of them the log says what the node waits for, and again
+ * when that changes.  That there is a leader again is logged where it is found. */
+void replica__tell_no_leader(struct replica *r)
+{
+    uint32_t reachable;
+    bool has_majority;
+
+    if (r->leader != 0 || r->config.is_joining) {
+        r->leaderless_us = r->reported_reachable = 0;
+        return;
+    }
+    if (r->leaderless_us == 0)
+        r->leaderless_us = r->now_us;
+    if (r->now_us < r->leaderless_us + ELECTIONS_LONG * r->config.election_us)
+        return;
+    reachable = count_reachable(r);
+    has_majority = 2 * reachable > r->voters_count;
+    if (has_majority && r->reported_reachable != 0 &&
+        2 * r->reported_reachable <= r->voters_count) {
+        r->leaderless_us = r->reported_reachable = 0; /* they elect one now */
+        return;
+    }
+    if (reachable == r->reported_reachable)
+        return;
+    r->reported_reachable = reachable;
+    if (!has_majority)
+        log_warn("raft", "raft.no_majority",
+                 "no leader: waiting until a majority of the nodes can be reached",
+                 LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
+    else if (r->is_recovering && reachable == r->voters_count)
+        log_warn(
+            "raft", "raft.waits_for_all",
+            "no leader although all nodes run, and this one has lost something. If that lasts, "
+            "too many have: see RECOVERY in dkvd(8)",
+            LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
+    else if (r->is_recovering)
+        log_warn("raft", "raft.waits_for_all",
+                 "no leader: this node has lost something, and those that are away may be the only "
+                 "ones to have it: start them, or see RECOVERY in dkvd(8)",
+                 LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
+    else
+        log_warn("raft", "raft.no_leader",
+                 "no leader, although a majority of the nodes can be reached",
+                 LOG_U64("reachable", reachable), LOG_U64("members", r->voters_count), LOG_END);
+}

@@ -1,0 +1,225 @@
+#include "tools/recover_alone.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "base/exit_codes.h"
+#include "base/mem.h"
+#include "datadir/datadir.h"
+#include "tools/check_recovery.h"
+
+struct survivor {
+    const char *path;
+    struct datadir *dir;
+    struct found_data found;
+    struct replica_member members[MEMBERS_MAX]; /* where its log ends */
+    size_t members_count;
+    struct buf others; /* their names, as text */
+};
+
+/* --- may it? --- */
+
+static int refuse(FILE *to, int exit_code, const char *why)
+{
+    fprintf(to, "%s\nNothing was changed.\n", why);
+    return exit_code;
+}
+
+static int read_data(struct survivor *s, FILE *to)
+{
+    const struct datadir_identity dir = s->found.who.dir;
+    struct dkv_error err = {0};
+    struct buf report = {0};
+    int status = found_data_read(datadir_fs(s->dir), s->path, &dir, &s->found, &report);
+
+    if (status != DKV_OK)
+        fwrite(report.data, 1, report.len, to);
+    buf_fini(&report);
+    if (status == DKV_OK) {
+        status = replica_members_in_log(s->found.who.members, s->found.who.members_count,
+                                        &s->found.log, s->members, &s->members_count, &err);
+        if (status != DKV_OK)
+            fprintf(to, "%s\n", err.text);
+    }
+    if (status == DKV_OK)
+        return EXIT_CODE_OK;
+    return refuse(
+        to, exit_code_of(status),
+        "This node cannot go on alone with data that cannot be read.  Use another node that "
+        "is left, or put back a copy of this node's own data directory.");
+}
+
+static bool needs_nobody(const struct survivor *s)
+{
+    return s->members_count == 1 && s->found.log.hard.cut_index == 0 &&
+           s->found.log.holes_count == 0;
+}
+
+static int check_members(struct survivor *s, FILE *to)
+{
+    bool is_member = false;
+
+    for (size_t i = 0; i < s->members_count; i++) {
+        if (s->members[i].id == s->found.who.self)
+            is_member = true;
+        else
+            buf_addf(&s->others, "%s%s", s->others.len == 0 ? "" : ", ", s->members[i].name);
+    }
+    buf_add_u8(&s->others, 0);
+    if (!is_member)
+        return refuse(
+            to, EXIT_CODE_DATA,
+            "This node was removed from the cluster before its log ends.  Use another node "
+            "that is left.");
+    if (s->found.log.last_index == 0 && s->found.log.hard.cut_index == 0)
+        return refuse(
+            to, EXIT_CODE_DATA,
+            "This node never had an entry, so there is nothing to go on with.  Use another "
+            "node that is left.");
+    if (needs_nobody(s))
+        return refuse(to, EXIT_CODE_OK,
+                      "This node is the only member already.  It needs no other node: start it.");
+    return EXIT_CODE_OK;
+}
+
+/* --- what it means --- */
+
+static void explain_data(const struct survivor *s, FILE *to)
+{
+    const struct wal_recovery *log = &s->found.log;
+
+    fprintf(to, "this node   its log ends at entry %llu, term %llu\n",
+            (unsigned long long)log->last_index,
+            (unsigned long long)wal_recovery_term(log, log->last_index));
+    if (log->tail_unknown || log->hard.lost_term != 0)
+        fprintf(to,
+                "            CAREFUL: it lacks entries that it once had.  Another node may have "
+                "them.\n");
+    if (log->cut[0] != '\0')
+        fprintf(to, "            CAREFUL: %s\n", log->cut);
+    if (log->holes_count > 0)
+        fprintf(to,
+                "            CAREFUL: entry %llu is damaged.  If neither the storage nor a "
+                "snapshot has it,\n            it is lost with all entries behind it.\n",
+                (unsigned long long)log->first_hole);
+    if (s->found.snapshots.damaged[0] != '\0')
+        fprintf(to, "            CAREFUL: %s\n", s->found.snapshots.damage.text);
+    if (log->base_index > s->found.snapshots.newest.index)
+        fprintf(
+            to,
+            "            Only its storage has what was before entry %llu.  If that is lost too, "
+            "the start says so.\n",
+            (unsigned long long)log->base_index + 1);
+}
+
+static void explain(const struct survivor *s, FILE *to)
+{
+    const char *name = s->found.who.dir.node_name, *others = (const char *)s->others.data;
+
+    fprintf(to,
+            "Node %s of cluster %s can go on without the other members: %s.\n\n"
+            "when        Only if so many of them are lost for good that no majority can be started "
+            "any more.\n"
+            "            Else start them: nothing is lost then.\n",
+            name, s->found.who.dir.cluster_name, others);
+    explain_data(s, to);
+    fprintf(
+        to,
+        "which node  Only one can go on: the one that has most.  Stop all nodes that are left, "
+        "and run there\n"
+        "              dkvd --check-recovery %s\n"
+        "            The highest term at the end of the log has most; of those with the same "
+        "term, the\n            highest entry.\n"
+        "lost        Writes that were acknowledged are lost if this node does not have them.  "
+        "Writes that\n            got no answer may be done.\n"
+        "never       Never start one of the others again with the data that it has now: %s.\n"
+        "            With a majority they are the older cluster, and this one stops serving when "
+        "they meet.\n            Move their data directories aside first; then they ask to join "
+        "this one.\n\n"
+        "Type yes if node %s shall go on alone: ",
+        s->path, others, name);
+    fflush(to);
+}
+
+static bool reads_yes(FILE *in)
+{
+    char line[16];
+
+    if (fgets(line, sizeof(line), in) == NULL)
+        return false;
+    line[strcspn(line, "\r\n")] = '\0';
+    return strcmp(line, "yes") == 0;
+}
+
+/* --- the decision --- */
+
+/* The next start carries it out: only then is it known what the storage has. */
+static int write_down(struct survivor *s, FILE *to)
+{
+    struct datadir_identity *dir = &s->found.who.dir;
+    int status;
+
+    dir->alone_term = s->found.log.hard.term + 1;
+    status = datadir_write_identity(datadir_fs(s->dir), dir);
+    if (status != DKV_OK) {
+        fprintf(to, "data directory %s: file NODE: %s\n", s->path, status_text(status));
+        return exit_code_of(status);
+    }
+    fprintf(to,
+            "Written down.  Start node %s now, and see that it has what you expect.  Then move the "
+            "data\ndirectories of the other nodes aside, start them, and let them join.\n",
+            dir->node_name);
+    return EXIT_CODE_OK;
+}
+
+static int decide(struct survivor *s, FILE *in, FILE *to)
+{
+    int code = EXIT_CODE_OK;
+
+    if (s->found.who.dir.members[0] == '\0')
+        return refuse(
+            to, EXIT_CODE_DATA,
+            "No cluster has this node yet, so there is nothing to go on with.  Use another "
+            "node that is left.");
+    code = read_data(s, to);
+    if (code == EXIT_CODE_OK)
+        code = check_members(s, to);
+    if (code != EXIT_CODE_OK || needs_nobody(s))
+        return code;
+    explain(s, to);
+    if (!reads_yes(in))
+        return refuse(to, EXIT_CODE_PERMISSION, "\nThe answer was not yes.");
+    return write_down(s, to);
+}
+
+/* Looks first, because opening makes a directory where there is none. */
+static int open_data(struct survivor *s, struct dkv_error *err)
+{
+    struct datadir_identity *dir = &s->found.who.dir;
+    struct fs *fs;
+    int status = fs_posix_open(s->path, &fs, err);
+
+    if (status != DKV_OK)
+        return status;
+    status = datadir_inspect(s->path, fs, dir, err);
+    fs->ops->free(fs);
+    return status == DKV_OK ? datadir_open(s->path, true, dir, &s->dir, err) : status;
+}
+
+int recover_alone(const char *data_dir, FILE *in, FILE *to)
+{
+    struct survivor *s = xcalloc(1, sizeof(*s));
+    struct dkv_error err = {0};
+    int code, status;
+
+    s->path = data_dir;
+    status = open_data(s, &err);
+    code = status == DKV_OK ? decide(s, in, to) : refuse(to, exit_code_of(status), err.text);
+    wal_recovery_fini(&s->found.log);
+    datadir_close(&s->dir);
+    buf_fini(&s->others);
+    free(s);
+    return code;
+}
