@@ -66,7 +66,7 @@ tests_bench_slow_clients_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_slow_clients_LDADD = $(LOAD_LIBS)
 
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh
-EXTRA_DIST += tests/bench/slow.sh
+EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
 
 noinst_PROGRAMS += tests/bench/storage_bench
