@@ -92,6 +92,41 @@ echo '# 0002: Two' >"$tree/docs/decisions/0002-two.md"
 echo '# 0002: Again' >"$tree/docs/decisions/0002-again.md"
 catches check_style.sh "two decisions with one number"
 
+# A tree with one event and one link, for the checks of the documents.
+# shellcheck disable=SC2016
+add_documents()
+{
+    mkdir "$tree/docs"
+    printf 'log_warn(\n    "raft", "raft.slow", "slow", LOG_END);\n' >>"$tree/core/raft/good.c"
+    printf '# Log events\n\n| `raft.slow` | warn | Slow. | |\n' >"$tree/docs/log-events.md"
+    echo '[events](docs/log-events.md#log-events)' >"$tree/README.md"
+}
+
+add_documents
+passes check_log_events.sh
+passes check_links.sh
+echo 'log_info("raft", "raft.new", "new", LOG_END);' >>"$tree/core/raft/good.c"
+catches check_log_events.sh "an event that is not listed"
+add_documents
+# shellcheck disable=SC2016
+echo '| `raft.gone` | warn | Gone. | |' >>"$tree/docs/log-events.md"
+catches check_log_events.sh "an event that is not logged"
+add_documents
+sed -i 's/log_warn/log_error/' "$tree/core/raft/good.c"
+catches check_log_events.sh "a wrong level"
+add_documents
+echo 'log_info("raft", event, "new", LOG_END);' >>"$tree/core/raft/good.c"
+catches check_log_events.sh "an event in a variable"
+add_documents
+echo '[gone](docs/gone.md)' >>"$tree/README.md"
+catches check_links.sh "a link to a missing page"
+add_documents
+echo '[gone](docs/log-events.md#gone)' >>"$tree/README.md"
+catches check_links.sh "a link to a missing heading"
+add_documents
+echo '/* See docs/gone.md. */' >>"$tree/core/raft/good.c"
+catches check_links.sh "a comment that cites a missing page"
+
 if [ -f "$tree/.clang-format" ]; then
     passes check_format.sh
     echo 'int  badly( int n );' >>"$tree/core/raft/good.c"

@@ -1,0 +1,31 @@
+#!/bin/sh
+# Links between documents lead to a file and a heading, and the pages that the code cites exist.
+. "$(dirname "$0")/lib.sh"
+
+# anchors FILE: the headings outside of code blocks, as link targets
+anchors()
+{
+    awk '/^ *```/ { in_code = !in_code }
+        !in_code && sub(/^#+ /, "") { gsub(/[^A-Za-z0-9_ -]/, ""); gsub(/ /, "-"); print tolower($0) }' "$1"
+}
+
+{
+    find . -maxdepth 1 -name '*.md'
+    find docs plugins -name '*.md'
+} | sort | xargs -r grep -Ho '\]([^): ]*)' | sed 's/:\](/ /; s/)$//' | sort -u >"$scratch/links"
+while read -r file link; do
+    target=${link%%#*}
+    path=${file%/*}/${target:-${file##*/}}
+    if [ ! -e "$path" ]; then
+        echo "$file: $link does not exist"
+    elif [ "$target" != "$link" ] && ! anchors "$path" | grep -qxF -e "${link#*#}"; then
+        echo "$file: $link is not a heading"
+    fi
+done <"$scratch/links" >>"$findings"
+lint_result "every link has its target"
+
+c_files | xargs -r grep -HoE 'docs/[a-z0-9/-]+\.md' | sort -u | while IFS=: read -r file page; do
+    [ -e "$page" ] || echo "$file cites $page, which does not exist"
+done >>"$findings"
+lint_result "every page that the code cites exists"
+lint_done
