@@ -106,6 +106,16 @@ on 1 replace
 expect_members "it replaces a dead one" "n1:voter n2:voter n4:voter"
 check "with the keys" is_stored 4 c three
 
+for i in 1 2 4; do node_stop "$i"; done
+base=$(free_ports 4) || give_up "no free ports"
+for i in 1 2 4; do peer[i]=127.0.0.1:$((base + i - 1)); done
+line="peers = n1=${peer[1]}, n2=${peer[2]}, n4=${peer[4]}"
+sed -i -E "s/^(peers|join) .*/$line/; /^advertise/d" "$work"/n[124].conf
+for i in 1 2 4; do on "$i" first-start; done
+check "all members move at once" is_stored 4 c three
+on 1 change-address "\"n3\",\"peer\":\"${peer[13]}" "\"n4\",\"peer\":\"${peer[4]}"
+check "and an address is recorded afterwards" printed '^n4'
+
 # --- one node grows to three ---
 
 for i in 1 2 3 4; do

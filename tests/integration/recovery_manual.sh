@@ -2,8 +2,9 @@
 # Every procedure of docs/recovery.md, with the commands of that page, on every storage plugin.
 #
 # There is one round for each plugin. In a round, n3 is the node that fails and n1 the one that
-# survives; the plugins rotate, so that each has both parts once. STORAGES="redis" runs one round,
-# with that plugin on every node.
+# survives; the plugins rotate, so that each has both parts once. Rounds mostly wait, so they run
+# side by side: the script starts itself with the number of a round. STORAGES="redis" runs one
+# round, with that plugin on every node.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
@@ -15,8 +16,11 @@ read -ra storages <<<"${STORAGES:-memory trie lmdb redis cache}"
 for plugin in "${storages[@]}"; do
     [ -e "$DKV_PLUGIN_PATH/$plugin.so" ] || skip_all "the storage plugin $plugin is not built"
 done
+rounds=()
 cleanup() {
-    [ "$BASHPID" != "$lib_shell" ] || redis_stop
+    [ "$BASHPID" = "$lib_shell" ] || return 0
+    [ ${#rounds[@]} = 0 ] || kill "${rounds[@]}" 2>/dev/null
+    redis_stop
     lib_cleanup
 }
 trap cleanup EXIT
@@ -209,21 +213,57 @@ manual_text 1 dkv-copy.py
 printf %s "$text" >"$work/dkv-copy.py"
 
 count=${#storages[@]}
-for ((round = 0; round < count; round++)); do
-    survivor=${storages[round]} failing=${storages[(round + 2) % count]}
-    begin_cluster "$survivor" "${storages[(round + 1) % count]}" "$failing"
-    one_node_fails "$failing"
-    majority_fails "$survivor"
-    single_node_fails "$survivor"
+round=${1:-0}
+for ((i = 1; $# == 0 && i < count; i++)); do
+    "$0" "$i" >"$work/round$i" 2>&1 &
+    rounds[i]=$!
 done
+survivor=${storages[round]} failing=${storages[(round + 2) % count]}
+begin_cluster "$survivor" "${storages[(round + 1) % count]}" "$failing"
+one_node_fails "$failing"
+majority_fails "$survivor"
+single_node_fails "$survivor"
+[ $# = 0 ] || finish
 
-# --- export from the last plugin, and import into lmdb ---
+# --- two clusters: n1 bootstraps a second one while the others are down ---
+
+is_fenced() { look "$1" /node && [[ $look_body = *'"fenced":true'* ]]; }
+is_other_gone() { look 1 /node && [[ $look_body != *'"other_state":"serving"'* ]]; }
+begin_cluster "${storages[count - 1]}" "${storages[0]}" "${storages[2 % count]}"
+for i in 2 3; do node_kill "$i"; done
+set_aside 1
+cp n1.conf first.conf
+sed -i "s/^peers = .*/peers = n1=${peer[1]}/" n1.conf
+node_start 1
+must "a second cluster is ready" wait_for 60 is_ready 1
+must "it takes a write" put_settled 1 young kept
+for i in 2 3; do node_start "$i"; done
+must "the younger cluster is fenced" wait_for 60 is_fenced 1
+on 1 show-conflict
+check "a node shows its side of a conflict" printed '"fenced":true'
+for i in 2 3; do node_stop "$i"; done
+must "the older cluster is gone" wait_for 60 is_other_gone
+on 1 lift-fence
+must "the fence is lifted" printed '^done$'
+on 1 export
+mv first.conf n1.conf
+set_aside 1
+printf '[cluster]\nbootstrap = no\n' >>n1.conf
+cluster_start
+must "n1 asks to join" wait_for 60 members_are 2 "n1:joining n1:voter n2:voter n3:voter"
+on 2 replace-itself n3 n1
+must "it replaces itself" wait_for 60 members_are 2 "$THREE"
+healed "two clusters become one"
+on 2 import
+check "with the keys of both" is_stored 1 young kept
+
+# --- export, and import into a new cluster ---
 
 must "a binary key" put_settled 1 '%FF%2F' value
 on 1 export
 begin_cluster lmdb
 on 1 import
-check "exported keys are imported" is_stored 1 newest again
+check "exported keys are imported" is_stored 1 young kept
 check "binary ones too" is_stored 1 '%FF%2F' value
 
 # --- lmdb is full, and its file is read without dkv ---
@@ -247,4 +287,10 @@ else
     manual_text 1 mdb-dump
     ok "mdb_dump shows the keys # SKIP mdb_dump (lmdb-utils) is not installed"
 fi
+
+for i in "${!rounds[@]}"; do
+    check "round $i" wait "${rounds[i]}"
+    unset 'rounds[i]'
+    sed 's/^/# /' "$work/round$i"
+done
 manual_finish
