@@ -35,6 +35,19 @@ static bool read_number(const char *at, uint64_t *number_out)
     return at[DIGITS] == ' ';
 }
 
+/* A node that waits to join has a cluster id of zeros, which changes when it is let in. */
+static bool is_same_joiner(struct dkv_slice stored, const char *owner)
+{
+    static const char no_cluster[] = "00000000000000000000000000000000 ";
+    const size_t name_at = sizeof(no_cluster) - 1;
+    const char *text = stored.data;
+
+    if (stored.len != strlen(owner) || stored.len < name_at ||
+        memcmp(text + name_at, owner + name_at, stored.len - name_at) != 0)
+        return false;
+    return memcmp(text, no_cluster, name_at) == 0 || memcmp(owner, no_cluster, name_at) == 0;
+}
+
 enum meta_kind meta_read(struct dkv_slice text, const char *owner, struct moment *moment_out)
 {
     const char *at = text.data;
@@ -46,6 +59,8 @@ enum meta_kind meta_read(struct dkv_slice text, const char *owner, struct moment
     if (!read_number(at + EPOCH_AT, &moment_out->epoch) ||
         !read_number(at + INDEX_AT, &moment_out->index))
         return META_FOREIGN;
+    if (moment_out->index == 0 && is_same_joiner(meta_owner(text), owner))
+        return META_OURS;
     return text.len - OWNER_AT == strlen(owner) &&
                    memcmp(at + OWNER_AT, owner, text.len - OWNER_AT) == 0
                ? META_OURS
