@@ -38,7 +38,6 @@ members() { # members NODE: "n1 n2+", + learner, ? asks to join
 }
 members_are() { [ "$(members "$1" 2>/dev/null)" = "$2" ]; }
 is_noted() { ! grep -q '^alone = ' "$work/n1/NODE"; }
-has_ended() { ! kill -0 "${pids[$1]}" 2>/dev/null; }
 
 cluster_new 3 lmdb
 cluster_start
@@ -93,12 +92,11 @@ check "it was told so once" wait_for 60 is_noted
 
 mv "$work/old" "$work/n2"
 node_start 2
-wait_for 60 has_ended 2 || give_up "an old member ends"
-rc=0
-wait "${pids[2]}" || rc=$?
-pids[2]=
-is "an old member that comes back with its old data stops" 0 "$rc"
-check "and says why" logged 2 node.removed
+check "an old member that comes back with its old data reports the conflict" \
+    wait_for 60 logged 2 cluster.conflict
+check "the new cluster goes on" put_settled 1 newer more
+is "and the old member does not serve" 503 "$(status_of "http://${http[2]}/readyz")"
+check "it runs until it is stopped" node_stop 2
 
 for i in 2 3; do
     rm -rf "${work:?}/n$i"
