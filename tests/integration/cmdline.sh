@@ -132,7 +132,7 @@ ok "and those in the options of all plugins with them" $?
 printf '[storage]\nplugin = tcp\n[storage "lmdb"]\nmap_size = 1G\n' >kind.conf
 echo "kind.conf:2:10: error: storage.plugin 'tcp': no such storage plugin in $dir/plugins (have: lmdb, memory)" >expected
 echo 'dkvd: 1 error, 0 warnings in 1 file' >>expected
-run 78 --check-config --config kind.conf && cmp -s err expected
+DKV_NODE_DATA_DIR=$dir/data DKV_NODE_ALLOW_ANY_FILESYSTEM=yes run 78 --check-config --config kind.conf && cmp -s err expected
 ok "a plugin of the other kind is told once, with its place and those that fit" $?
 
 cat >dkv.conf <<END
