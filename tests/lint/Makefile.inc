@@ -1,11 +1,13 @@
 dist_check_SCRIPTS += tests/lint/check_conf_docs.sh tests/lint/check_unit.sh
 dist_check_SCRIPTS += \
     tests/lint/check_abi.sh \
+    tests/lint/check_advice.sh \
     tests/lint/check_build.sh \
     tests/lint/check_format.sh \
     tests/lint/check_guide.sh \
     tests/lint/check_includes.sh \
     tests/lint/check_languages.sh \
+    tests/lint/check_links.sh tests/lint/check_log_events.sh \
     tests/lint/check_musl.sh \
     tests/lint/check_purity.sh \
     tests/lint/check_rest_docs.sh tests/lint/check_rules.sh \
