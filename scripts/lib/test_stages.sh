@@ -12,7 +12,8 @@ run_gcc_suite() {
 }
 
 stage_main() {
-    run_gcc_suite main
+    # The simulator gets a quarter of the seeds that it has in the stage gcc.
+    DKV_SIM_RUNS=${DKV_SIM_RUNS:-50} run_gcc_suite main
 }
 
 stage_gcc() {

@@ -3,7 +3,7 @@
 
 # The stage main has every test program, the simulator and the conformance suite. Of the other scripts it has these.
 main_scripts='/(sim|conformance)/|/integration/(cmdline|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
-main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs)\.sh'
+main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages)\.sh'
 
 # Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
 # finds planted bugs. They see the cache and the storage `delay` over one storage each.
