@@ -210,9 +210,11 @@ static bool is_origin(const char *text)
     if (scheme_end == NULL || scheme_end == text || text[0] == '[')
         return false;
     host = scheme_end + 3;
+    /* The schemes of applications need no host name, as in file:// and app://. */
+    if (strncasecmp(text, "http", 4) != 0)
+        return strpbrk(host, "/?#@") == NULL;
     snprintf(with_port, sizeof(with_port), "%s:1", host);
-    /* Some applications send an origin without a host, such as file://. */
-    return host[0] == '\0' || address_parse(with_port, &address) == NULL ||
+    return address_parse(with_port, &address) == NULL ||
            (strchr(host, ':') != NULL && address_parse(host, &address) == NULL);
 }
 

@@ -224,7 +224,7 @@ static void put_content(struct conf *conf, const struct conf_scope *scope, const
         len--;
     item.text = conf__strndup(conf, text, len);
     /* A password in a file is taken byte for byte. */
-    item.is_literal = scope->name != NULL && item.text[0] != '/';
+    item.is_literal = scope->name != NULL && !conf__is_path(key, item.text);
     put_item(conf, scope, key, &item);
 }
 

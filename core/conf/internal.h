@@ -110,6 +110,7 @@ struct conf_section *conf__section(struct conf *conf, const char *kind, const ch
 bool conf__is_plugin_kind(const char *section);
 
 struct dkv_slice conf__slice(const char *text);
+bool conf__is_path(const char *key, const char *text);
 /* For a known key or a plugin's option; false after complaining. */
 bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
                        const struct conf_entry *entry);

@@ -1,5 +1,6 @@
 /* Values that the grammar accepts, but that hardly mean what was typed.  Double quotes in a file
  * say that a value is meant as it stands. */
+#include <ctype.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -11,30 +12,43 @@ struct dkv_slice conf__slice(const char *text)
     return (struct dkv_slice){text, strlen(text)};
 }
 
+/* The plugins are not loaded yet, so the name has to tell which options hold arbitrary text. */
+bool conf__is_path(const char *key, const char *text)
+{
+    static const char *const others[] = {"passw", "passphrase", "secret", "token", "prefix"};
+    bool names_file = strstr(key, "file") != NULL || strstr(key, "path") != NULL;
+
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]) && !names_file; i++) {
+        if (strstr(key, others[i]) != NULL)
+            return false;
+    }
+    return text[0] == '/';
+}
+
 /* "/data# second disk", "/data;", "/data // second disk" */
-static bool has_glued_comment(const char *text)
+static bool has_glued_comment(const char *text, bool is_path)
 {
     const char *last = text[0] == '\0' ? text : text + strlen(text) - 1;
 
     return strstr(text, "# ") != NULL || strstr(text, "; ") != NULL || strstr(text, " #") != NULL ||
            strstr(text, " //") != NULL || *last == ';' || *last == '#' ||
-           (text[0] == '/' && strchr(text + strcspn(text, "#;"), ' ') != NULL);
+           (is_path && strchr(text + strcspn(text, "#;"), ' ') != NULL);
 }
 
 /* A missing CREDENTIALS_DIRECTORY has an error of its own. */
-static bool has_variable(const char *text)
+static bool has_variable(const char *text, bool is_path)
 {
     const char *found = strstr(text, "${") != NULL ? strstr(text, "${") : strstr(text, "$(");
 
     if (strstr(text, "${CREDENTIALS_DIRECTORY}") != NULL)
         return false;
-    if (text[0] == '/')
+    if (is_path)
         return found != NULL || strstr(text, "/$") != NULL;
     return found == text && strchr("})", text[strlen(text) - 1]) != NULL;
 }
 
 /* NULL, or what is wrong.  It does not quote the text, which may be a password. */
-static const char *find_typo(struct conf *conf, const char *text)
+static const char *find_typo(struct conf *conf, const char *text, bool is_path)
 {
     struct dkv_slice all = conf__slice(text);
     uint32_t invisible = typed_find_invisible(all);
@@ -44,20 +58,21 @@ static const char *find_typo(struct conf *conf, const char *text)
                             (unsigned)invisible);
     if (typed_trim(all).len != all.len)
         return "has a space at its beginning or end";
-    if (typed_is_quoted(all) || (text[0] == '/' && typed_ends_with_quote(all)))
+    if (typed_is_quoted(all) || (is_path && typed_ends_with_quote(all)))
         return "has quotes that would be part of it";
-    if (has_variable(text))
+    if (has_variable(text, is_path))
         return "has a variable, which is not expanded";
-    if (has_glued_comment(text))
+    if (has_glued_comment(text, is_path))
         return "has a #, ; or // that begins no comment";
-    if (text[0] == '/' && text[all.len - 1] == '\\')
+    if (is_path && text[all.len - 1] == '\\')
         return "ends in a backslash, which continues no line";
     return NULL;
 }
 
 bool conf__needs_quotes(struct conf *conf, const char *text)
 {
-    return text[0] == '\0' || strpbrk(text, ",#;\"\\\n\t") != NULL || find_typo(conf, text) != NULL;
+    return text[0] == '\0' || strpbrk(text, ",#;\"\\\n\t") != NULL ||
+           find_typo(conf, text, text[0] == '/') != NULL;
 }
 
 /* What stands in one item of a list although it is several. */
@@ -77,7 +92,7 @@ static const char *find_list_typo(const struct conf_item *item)
 }
 
 static bool check_item(struct conf *conf, const char *name, const struct conf_key *key,
-                       const struct conf_item *item)
+                       const struct conf_item *item, bool is_path)
 {
     const char *wrong = key != NULL && conf_type_is_list(key->type) ? find_list_typo(item) : NULL;
     const char *advice = "";
@@ -87,18 +102,27 @@ static bool check_item(struct conf *conf, const char *name, const struct conf_ke
                    wrong);
         return false;
     }
-    wrong = item->is_literal ? NULL : find_typo(conf, item->text);
+    wrong = item->is_literal ? NULL : find_typo(conf, item->text, is_path);
     if (wrong == NULL)
         return true;
     if (key == NULL || key->type == CONF_TYPE_TEXT)
         advice = "; if that is meant, write it in a file, in plain double quotes";
     /* A password may look like anything, and one that is in use must go on working. */
-    if (key == NULL && item->text[0] != '/' &&
-        (item->origin.layer != CONF_FILE || has_glued_comment(item->text))) {
+    if (key == NULL && !is_path &&
+        (item->origin.layer != CONF_FILE || has_glued_comment(item->text, false))) {
         conf_warning(conf, &item->origin, "%s: the value %s%s", name, wrong, advice);
         return true;
     }
     conf_error(conf, &item->origin, "%s: the value %s%s", name, wrong, advice);
+    return false;
+}
+
+static bool has_port(const char *text)
+{
+    for (text = strchr(text, ':'); text != NULL; text = strchr(text + 1, ':')) {
+        if (isdigit((unsigned char)text[1]))
+            return true;
+    }
     return false;
 }
 
@@ -115,8 +139,7 @@ static bool is_item_in_comment(struct conf *conf, const struct conf_key *key,
     if (len == 0)
         return false;
     if (key->type == CONF_TYPE_PEER_LIST)
-        return (strchr(word, '=') != NULL && strchr(word, ':') != NULL) ||
-               (rest[0] == '=' && strchr(rest, ':') != NULL);
+        return (strchr(word, '=') != NULL && has_port(word)) || (rest[0] == '=' && has_port(rest));
     if (rest[0] != '\0' && strchr(",;#", rest[0]) == NULL)
         return false;
     if (key->type == CONF_TYPE_ADDRESS_LIST)
@@ -144,8 +167,11 @@ bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
     snprintf(name, sizeof(name), "%s.%s%s%s", scope->kind, key == NULL ? scope->name : "",
              key == NULL ? "." : "", entry->key);
     for (size_t i = 0; i < entry->count; i++) {
-        entry->items[i].is_refused = !check_item(conf, name, key, &entry->items[i]);
-        is_good = is_good && !entry->items[i].is_refused;
+        struct conf_item *item = &entry->items[i];
+
+        item->is_refused =
+            !check_item(conf, name, key, item, conf__is_path(entry->key, item->text));
+        is_good = is_good && !item->is_refused;
     }
     if (!is_good)
         return false;

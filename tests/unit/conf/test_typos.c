@@ -16,7 +16,11 @@ static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
         {"[cluster]\npeers = box=a:1 ; b=b:1", "semicolon"},
         {"[cluster]\npeers = box=a:1; b=b:1", "semicolon"},
         {"[cluster]\njoin = a=a:1 ;b = b:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; b=http://b:1", "semicolon"},
         {"[http]\nlisten = a:1 ; b:1", "semicolon"},
+        {"[storage \"lmdb\"]\npath = /data;", "begins no comment"},
+        {"[storage \"redis\"]\npassword = ${WORD}", "not expanded"},
+        {"[http]\nallowed_origins = app://a/", "no origin"},
         {"[http]\nallowed_hosts = a.example ; b.example", "semicolon"},
         {"[log]\nlevel = info ; raft=debug", "semicolon"},
         {"[cluster]\npeers = \"box=a:1, b=b:1\"", "in quotes"},
@@ -67,6 +71,37 @@ static void test_comments_and_quoted_values_keep_their_meaning(void **state)
     write_text("dkv.conf", "[http]\nallowed_hosts = kv1 ; kv2\nallowed_origins = file://\n");
     assert_false(conf_failed(load(*state)));
     assert_reported(*state, "kv1 ; kv2", "is a comment");
+}
+
+static void test_values_that_only_resemble_a_typo_are_taken(void **state)
+{
+    static const char *const files[] = {"[storage \"redis\"]\npassword = /k3J;",
+                                        "[storage \"redis\"]\npassword = /$k3J",
+                                        "[storage \"redis\"]\npassword = /k3J'",
+                                        "[storage \"redis\"]\npassword = /k3J\\",
+                                        "[storage \"redis\"]\nprefix = /dkv/n1#",
+                                        "[cluster]\npeers = box=a:1 ; NAME=HOST:PORT, ...",
+                                        "[cluster]\npeers = box=a:1 ; name = host:port",
+                                        "[http]\nallowed_origins = app://., app://1234"};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < COUNT(files); i++) {
+        write_text("dkv.conf", files[i]);
+        if (conf_failed(load(f)))
+            fail_msg("%s: %s", files[i], f->report);
+    }
+}
+
+static void test_a_password_from_a_file_may_begin_with_a_slash(void **state)
+{
+    static const char *const environment[] = {"DKV_STORAGE_REDIS_PASSWORD_FILE=secret", NULL};
+    struct fixture *f = *state;
+
+    write_text("dkv.conf", "[storage]\nplugin = redis\n");
+    write_text("secret", "/k3J#\n");
+    f->input.environment = environment;
+    assert_false(conf_failed(load(f)));
+    assert_null(strstr(f->report, "warning:"));
 }
 
 static void test_variables_and_set_are_checked_too(void **state)
@@ -143,6 +178,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_mistyped_file_is_refused_with_the_cause, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_comments_and_quoted_values_keep_their_meaning, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_values_that_only_resemble_a_typo_are_taken, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_password_from_a_file_may_begin_with_a_slash, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_variables_and_set_are_checked_too, setup, teardown),
         cmocka_unit_test_setup_teardown(test_files_from_windows_are_read, setup, teardown),
