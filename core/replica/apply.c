@@ -1,4 +1,7 @@
-/* Committed entries on their way through the applier, one run at a time. */
+/* Committed entries on their way through the applier, one run at a time.
+ *
+ * Only this file sets r->state, in batch_applied and in apply__content_replaced. Whatever has to
+ * hear of every change of the content is called from these two. */
 #include "replica/internal.h"
 
 #include <stdio.h>
@@ -10,21 +13,38 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/client/api.h"
+#include "replica/repair/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
 
+struct apply_state {
+    struct apply_job entries_job;
+    bool is_applying;
+    uint64_t applying_since_us;
+    struct raft_entry *entries; /* of the job, with a reference each */
+    struct kv_result *entry_results;
+    uint64_t *entry_marks;
+    size_t entries_cap;
+    uint64_t retry_apply_us; /* 0: no */
+
+    struct apply_job look_job;
+    bool is_looking;
+    uint64_t look_us; /* when the storage is asked again */
+};
+
 static void drop_entries(struct replica *r)
 {
-    for (size_t i = 0; i < r->entries_job.batch.count; i++)
-        blob_unref(r->entries[i].owner);
-    r->entries_job.batch.count = 0;
+    for (size_t i = 0; i < r->apply->entries_job.batch.count; i++)
+        blob_unref(r->apply->entries[i].owner);
+    r->apply->entries_job.batch.count = 0;
 }
 
 /* A storage that is away comes back; anything else could make replicas differ. */
 static void on_failed(struct replica *r, int status)
 {
-    raft_index first = r->entries[0].index;
-    raft_index last = r->entries[r->entries_job.batch.count - 1].index;
+    raft_index first = r->apply->entries[0].index;
+    raft_index last = r->apply->entries[r->apply->entries_job.batch.count - 1].index;
 
     if (status == DKV_ECORRUPT)
         replica__fail(
@@ -43,14 +63,14 @@ bool replica__may_pass(int status)
 
 static void abandon(struct replica *r)
 {
-    r->retry_apply_us = 0;
-    r->is_applying = r->storage_is_full = false;
+    r->apply->retry_apply_us = 0;
+    r->apply->is_applying = r->storage_is_full = false;
     drop_entries(r);
 }
 
 void replica__abandon_retry(struct replica *r)
 {
-    if (r->retry_apply_us != 0)
+    if (r->apply->retry_apply_us != 0)
         abandon(r);
 }
 
@@ -82,7 +102,7 @@ static void looked(struct apply_job *job)
 {
     struct replica *r = job->owner;
 
-    r->is_looking = false;
+    r->apply->is_looking = false;
     if (job->err.status == DKV_EINVAL) {
         replica__fail(r, EXIT_CODE_CONFIG, "the storage is misconfigured: %s", job->err.text);
         return;
@@ -95,42 +115,28 @@ static void looked(struct apply_job *job)
 /* Also once after the start, before anybody writes. */
 void replica__look_at_storage(struct replica *r)
 {
-    bool wants = r->look_us == 0 || r->refuses_values != NULL || r->config.storage_explains;
+    bool wants = r->apply->look_us == 0 || r->refuses_values != NULL || r->config.storage_explains;
 
-    if (r->is_looking || r->now_us < r->look_us || !wants)
+    if (r->apply->is_looking || r->now_us < r->apply->look_us || !wants)
         return;
-    r->look_us = r->now_us + LOOK_US;
-    r->is_looking = true;
-    r->look_job = (struct apply_job){.kind = APPLY_LOOK, .done = looked, .owner = r};
-    r->config.ops->apply(r->config.ctx, &r->look_job);
+    r->apply->look_us = r->now_us + LOOK_US;
+    r->apply->is_looking = true;
+    r->apply->look_job = (struct apply_job){.kind = APPLY_LOOK, .done = looked, .owner = r};
+    r->config.ops->apply(r->config.ctx, &r->apply->look_job);
 }
 
-static void on_applied(struct apply_job *job)
+void apply__content_replaced(struct replica *r, const struct kv_state *state)
 {
-    struct replica *r = container_of(job, struct replica, entries_job);
+    r->state = state != NULL ? *state : (struct kv_state){0};
+    r->lacks_content = state == NULL;
+    if (state != NULL)
+        r->storage_is_full = false;
+}
+
+static void batch_applied(struct replica *r, const struct apply_job *job)
+{
     struct raft_event event = {.type = RAFT_APPLIED};
 
-    if (r->is_restoring && (replica__may_pass(job->status) || job->status == KV_EDAMAGED)) {
-        abandon(r); /* the snapshot has them, and replaces what is damaged */
-        return;
-    }
-    if (replica__may_pass(job->status)) {
-        /* Once more: the storage answers a batch that it has already with DKV_OK. */
-        r->retry_apply_us = replica__now(r) + 100000;
-        r->storage_is_full = job->status == DKV_ENOSPC;
-        return;
-    }
-    if (job->status == KV_EDAMAGED) {
-        replica_storage_damaged(r, "a record that a write needs is damaged");
-        r->retry_apply_us = replica__now(r) + 100000;
-        return;
-    }
-    r->is_applying = false;
-    if (job->status != DKV_OK) {
-        on_failed(r, job->status);
-        drop_entries(r);
-        return;
-    }
     r->storage_is_full = false;
     replica__note_marks(r, &job->batch);
     r->state = job->state;
@@ -144,14 +150,44 @@ static void on_applied(struct apply_job *job)
     replica__release_barriers(r);
 }
 
+static void on_applied(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+
+    if (r->is_restoring && (replica__may_pass(job->status) || job->status == KV_EDAMAGED)) {
+        abandon(r); /* the snapshot has them, and replaces what is damaged */
+        return;
+    }
+    if (replica__may_pass(job->status)) {
+        /* Once more: the storage answers a batch that it has already with DKV_OK. */
+        r->apply->retry_apply_us = replica__now(r) + 100000;
+        r->storage_is_full = job->status == DKV_ENOSPC;
+        return;
+    }
+    if (job->status == KV_EDAMAGED) {
+        replica_storage_damaged(r, "a record that a write needs is damaged");
+        r->apply->retry_apply_us = replica__now(r) + 100000;
+        return;
+    }
+    r->apply->is_applying = false;
+    if (job->status != DKV_OK) {
+        on_failed(r, job->status);
+        drop_entries(r);
+        return;
+    }
+    batch_applied(r, job);
+}
+
 static void reserve_entries(struct replica *r, size_t count)
 {
-    if (count <= r->entries_cap)
+    if (count <= r->apply->entries_cap)
         return;
-    r->entries = xreallocarray(r->entries, count, sizeof(*r->entries));
-    r->entry_results = xreallocarray(r->entry_results, count, sizeof(*r->entry_results));
-    r->entry_marks = xreallocarray(r->entry_marks, count, sizeof(*r->entry_marks));
-    r->entries_cap = count;
+    r->apply->entries = xreallocarray(r->apply->entries, count, sizeof(*r->apply->entries));
+    r->apply->entry_results =
+        xreallocarray(r->apply->entry_results, count, sizeof(*r->apply->entry_results));
+    r->apply->entry_marks =
+        xreallocarray(r->apply->entry_marks, count, sizeof(*r->apply->entry_marks));
+    r->apply->entries_cap = count;
 }
 
 void replica__apply(struct replica *r, raft_index first, raft_index last)
@@ -160,32 +196,68 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
 
     if (r->is_damaged)
         return; /* results could be wrong; the next start applies them */
-    dkv_assert(!r->is_applying);
+    dkv_assert(!r->apply->is_applying);
     reserve_entries(r, count);
     for (size_t i = 0; i < count; i++) {
         const struct raft_entry *entry = raft_entry_at(r->raft, first + i);
 
         dkv_assert(entry != NULL);
-        r->entries[i] = *entry;
+        r->apply->entries[i] = *entry;
         if (entry->owner != NULL)
             (void)blob_ref(entry->owner);
     }
-    r->entries_job.kind = APPLY_ENTRIES;
-    r->entries_job.done = on_applied;
-    r->entries_job.batch = (struct kv_batch){.entries = r->entries,
-                                             .count = count,
-                                             .results = r->entry_results,
-                                             .marks = r->entry_marks};
+    r->apply->entries_job.kind = APPLY_ENTRIES;
+    r->apply->entries_job.done = on_applied;
+    r->apply->entries_job.owner = r;
+    r->apply->entries_job.batch = (struct kv_batch){.entries = r->apply->entries,
+                                                    .count = count,
+                                                    .results = r->apply->entry_results,
+                                                    .marks = r->apply->entry_marks};
     site_pass("apply.committed");
-    r->is_applying = true;
-    r->applying_since_us = r->now_us;
-    r->config.ops->apply(r->config.ctx, &r->entries_job);
+    r->apply->is_applying = true;
+    r->apply->applying_since_us = r->now_us;
+    r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
 }
 
 void replica__retry_apply(struct replica *r)
 {
-    if (r->retry_apply_us == 0 || r->retry_apply_us > r->now_us || r->is_damaged)
+    if (r->apply->retry_apply_us == 0 || r->apply->retry_apply_us > r->now_us || r->is_damaged)
         return;
-    r->retry_apply_us = 0;
-    r->config.ops->apply(r->config.ctx, &r->entries_job);
+    r->apply->retry_apply_us = 0;
+    r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
+}
+
+bool apply__is_busy(const struct replica *r)
+{
+    return r->apply->is_applying;
+}
+
+uint64_t apply__busy_since_us(const struct replica *r)
+{
+    return r->apply->applying_since_us;
+}
+
+void apply__open(struct replica *r)
+{
+    r->apply = xcalloc(1, sizeof(*r->apply));
+    apply__content_replaced(r, &r->config.state);
+}
+
+void apply__close(struct replica *r)
+{
+    drop_entries(r);
+    free(r->apply->entries);
+    free(r->apply->entry_results);
+    free(r->apply->entry_marks);
+    free(r->apply);
+    r->apply = NULL;
+}
+
+/* Only what is committed is applied, and no more than one batch at a time. */
+void apply__check(const struct replica *r)
+{
+    dkv_assert(r->state.index <= r->commit_index);
+    dkv_assert(!r->lacks_content || r->state.index == 0);
+    dkv_assert(r->apply->is_applying == (r->apply->entries_job.batch.count > 0));
+    dkv_assert(r->apply->retry_apply_us == 0 || r->apply->is_applying);
 }

@@ -9,6 +9,14 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/internal.h"
+#include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
+
+struct log_state {
+    struct raft_entry *appended; /* scratch of replica__log */
+    size_t appended_cap;
+    struct list fetches; /* of old entries, under way */
+};
 
 static void on_durable(void *ctx, uint64_t ticket)
 {
@@ -76,6 +84,8 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .on_reset = on_reset};
     int status;
 
+    r->log = xcalloc(1, sizeof(*r->log));
+    list_init(&r->log->fetches);
     memcpy(config.identity.cluster_id, c->cluster_id, sizeof(config.identity.cluster_id));
     status = wal_open(&config, &r->wal, recovery_out, err);
     if (status == DKV_OK)
@@ -87,18 +97,22 @@ void replica__close_log(struct replica *r)
 {
     if (r->wal != NULL)
         wal_close(&r->wal);
-    free(r->appended);
+    if (r->log != NULL)
+        free(r->log->appended);
+    free(r->log);
+    r->log = NULL;
 }
 
 static const struct raft_entry *appended_entries(struct replica *r, const struct raft_output *out)
 {
-    if (out->append_count > r->appended_cap) {
-        r->appended = xreallocarray(r->appended, out->append_count, sizeof(*r->appended));
-        r->appended_cap = out->append_count;
+    if (out->append_count > r->log->appended_cap) {
+        r->log->appended =
+            xreallocarray(r->log->appended, out->append_count, sizeof(*r->log->appended));
+        r->log->appended_cap = out->append_count;
     }
     for (uint32_t i = 0; i < out->append_count; i++)
-        r->appended[i] = *raft_entry_at(r->raft, out->append_first + i);
-    return r->appended;
+        r->log->appended[i] = *raft_entry_at(r->raft, out->append_first + i);
+    return r->log->appended;
 }
 
 void replica__log(struct replica *r, const struct raft_output *out)
@@ -152,7 +166,7 @@ void replica__fetch(struct replica *r, const struct raft_want_fetch *want)
     f->peer = want->peer;
     f->read = (struct wal_read){
         .first = want->first, .last = want->last, .bytes_max = want->bytes_max, .done = on_fetched};
-    list_push(&r->fetches, &f->link);
+    list_push(&r->log->fetches, &f->link);
     wal_read(r->wal, &f->read);
 }
 
@@ -160,7 +174,7 @@ raft_index replica__first_fetched(const struct replica *r)
 {
     raft_index first = UINT64_MAX;
 
-    for (const struct list *at = r->fetches.next; at != &r->fetches; at = at->next) {
+    for (const struct list *at = r->log->fetches.next; at != &r->log->fetches; at = at->next) {
         const struct fetch *f = container_of(at, struct fetch, link);
 
         if (f->read.first < first)

@@ -1,5 +1,5 @@
 /* What nodes tell each other besides Raft: forwarded writes and their results, snapshot chunks,
- * and what a member says about itself.  The view of the cluster is in view.c.
+ * and what a member says about itself.  The view of the cluster is in status/view.c.
  *
  * Encoders append to a buffer that becomes one frame's payload; decoders borrow from the payload
  * and accept bytes after the fields they know (a later version's). */

@@ -1,6 +1,5 @@
 #include "replica/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,49 +11,16 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/client/api.h"
 #include "replica/identity/api.h"
+#include "replica/members/api.h"
+#include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
+#include "replica/status/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
 enum { EXPIRY_INTERVAL_US = 100 * 1000 };
-
-/* --- small services for the other parts --- */
-
-uint64_t replica__now(struct replica *r)
-{
-    return r->now_us = r->env->ops->now_us(r->env);
-}
-
-void replica__fail(struct replica *r, int exit_code, const char *fmt, ...)
-{
-    char why[512];
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(why, sizeof(why), fmt, ap);
-    va_end(ap);
-    r->is_failed = true;
-    r->env->ops->fail_stop(r->env, exit_code, why);
-}
-
-bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload)
-{
-    return r->config.ops->send(r->config.ctx, to, type, payload);
-}
-
-int replica__step(struct replica *r, struct raft_event *event)
-{
-    int status;
-
-    if (r->is_failed)
-        return RAFT_EFATAL;
-    event->now_us = r->now_us;
-    status = raft_step(r->raft, event);
-    /* What Raft is too busy for changes nothing and is tried in every turn, so it must not cause a turn. */
-    if (status != RAFT_EBUSY)
-        r->needs_poll = true;
-    return status;
-}
 
 /* --- what Raft asks for --- */
 
@@ -130,17 +96,8 @@ static void take_role(struct replica *r, const struct raft_output *out)
     if (r->leader != old_leader) {
         r->leader_since_us = r->now_us;
         replica__leader_changed(r);
+        status__repeat_queries(r);
     }
-}
-
-static void note_progress(struct replica *r, const struct raft_output *out)
-{
-    if (out->role_changed)
-        phases_forget(&r->phases);
-    if (out->role != RAFT_LEADER)
-        return;
-    phases_note(&r->phases, PHASE_DURABLE, out->durable, r->now_us);
-    phases_note(&r->phases, PHASE_COMMITTED, out->commit, r->now_us);
 }
 
 static void take_reads(struct replica *r, const struct raft_output *out)
@@ -177,12 +134,7 @@ static void tell_recovery(struct replica *r, const struct raft_output *out)
     bool is_recovering = out->hard.lost_term != 0;
     raft_index had = out->hard.lost_index == RAFT_NUMBER_MAX ? 0 : out->hard.lost_index;
 
-    /* Nobody knows how much this node has shown of what was cut off: all that is committed, at most. */
-    if (r->was_cut) {
-        r->shown_index = out->hard.cut_index != 0 ? RAFT_NUMBER_MAX : out->commit;
-        r->shown_term = out->term;
-    }
-    r->was_cut = r->was_cut && out->hard.cut_index != 0;
+    repair__follow_cut(r, out);
     r->has_lost_votes = out->hard.lost_term == RAFT_LOST_VOTES;
     if (is_recovering == r->is_recovering)
         return;
@@ -210,12 +162,12 @@ static void carry_out(struct replica *r, const struct raft_output *out)
     tell_recovery(r, out);
     for (uint32_t i = 0; i < snapshots_count; i++)
         snapshots[i] = out->want_snapshot[i];
-    note_progress(r, out);
+    client__note_progress(r, out);
     r->members_index = out->members_index;
     if (out->members_changed)
         replica__follow_members(r, out->members);
     if (out->transfer_failed != 0)
-        r->transfer_failed = out->transfer_failed;
+        members__note_failed_transfer(r, out->transfer_failed);
     replica__log(r, out);
     send_messages(r, out);
     if (out->members_changed && out->role == RAFT_LEADER)
@@ -309,32 +261,10 @@ uint64_t replica_deadline_us(const struct replica *replica)
     return first_us < r->expiry_us ? first_us : r->expiry_us;
 }
 
-/* The voter that has most of the log, but for those that still restore a snapshot: they have the whole
- * log, and cannot lead.  What their storage has is older than what this log begins with.  0: nobody. */
-static raft_id find_successor(struct replica *r)
-{
-    raft_id heir = 0;
-    raft_index most = 0;
-    struct raft_status status;
-
-    raft_status(r->raft, &status);
-    for (uint32_t i = 0; i < status.peers_count; i++) {
-        const struct raft_peer_status *p = &status.peers[i];
-        const struct replica_peer *peer = replica__peer(r, p->id);
-
-        if (peer == NULL || peer->applied_index < status.compacted || p->match <= most ||
-            (p->flags & RAFT_MEMBER_VOTER) == 0 || p->is_recovering ||
-            p->contact_us + r->config.election_us <= r->now_us)
-            continue;
-        heir = p->id;
-        most = p->match;
-    }
-    return heir;
-}
-
 bool replica_resign(struct replica *replica)
 {
     struct raft_event event = {.type = RAFT_TRANSFER};
+    const struct replica_peer *heir;
 
     (void)replica__now(replica);
     replica->is_stopping = true;
@@ -343,7 +273,8 @@ bool replica_resign(struct replica *replica)
         if (replica->role != RAFT_LEADER)
             return true;
         replica->is_resigning = true;
-        event.transfer.target = find_successor(replica);
+        heir = replica__find_heir(replica, status__can_succeed_at_stop);
+        event.transfer.target = heir == NULL ? 0 : heir->member.id;
         if (replica__step(replica, &event) != DKV_OK)
             return true; /* nobody to hand over to */
     }
@@ -370,11 +301,6 @@ void replica_was_refused(struct replica *replica)
 uint64_t replica_roles(const struct replica *replica)
 {
     return replica->roles;
-}
-
-bool replica_has_writes(const struct replica *replica)
-{
-    return replica->writes_count > 0;
 }
 
 /* --- from clients of this node --- */
@@ -508,6 +434,8 @@ void replica_peer_lost(struct replica *replica, raft_id peer)
     event.peer = peer;
     (void)replica__step(replica, &event);
     replica__relay_lost(replica, peer);
+    status__repeat_queries(replica);
+    replica__changes_lost(replica, peer);
     replica__repeat_info(replica, peer);
 }
 

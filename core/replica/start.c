@@ -1,5 +1,5 @@
 /* From what is on disk to a replica that runs, and back. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,13 +10,13 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/client/api.h"
 #include "replica/identity/api.h"
+#include "replica/members/api.h"
+#include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
+#include "replica/status/api.h"
 #include "replica/wire.h"
-
-bool replica__is_alone(const struct replica_config *config)
-{
-    return config->members_count < 2 && !config->has_company;
-}
 
 /* An operator has said so, and it has not begun yet.  It waits for the storage, which may have more than the log. */
 static bool begins_alone(const struct replica_config *config, const struct wal_recovery *recovery)
@@ -32,12 +32,25 @@ static bool has_company(const struct replica *r)
 
 /* --- the log and the storage must meet --- */
 
+static int restore_file(struct replica *r, const struct snapshot_file *file,
+                        replica_restore_fn *restore, struct dkv_error *err)
+{
+    struct kv_state state = r->state;
+    char path[SNAPSHOT_PATH_MAX];
+    int status;
+
+    snapshot__path(path, file);
+    status = restore(r->config.ctx, path, &state, err);
+    if (status == DKV_OK)
+        apply__content_replaced(r, &state);
+    return status;
+}
+
 static int restore_storage(struct replica *r, const struct wal_recovery *recovery,
                            replica_restore_fn *restore, struct dkv_error *err)
 {
     struct snapshot_found found = {.older = 0};
     struct snapshot_file file;
-    char path[SNAPSHOT_PATH_MAX];
     int status = DKV_OK;
 
     if (!r->config.is_volatile)
@@ -48,7 +61,8 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
         log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
                   LOG_STR("err", found.damage.text), LOG_END);
     snapshot__note_damaged(r, &found.damaged_file);
-    file = r->snapshots->newest = found.newest;
+    file = found.newest;
+    snapshot__start_with(r, &file);
     snapshot__note_startable(r, found.older);
     snapshot__note_startable(r, file.index);
     if (r->config.storage_is_away) {
@@ -80,8 +94,7 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
         replica__rebuild_later(r, &file);
         return DKV_OK;
     }
-    snapshot__path(path, &file);
-    return restore(r->config.ctx, path, &r->state, err);
+    return restore_file(r, &file, restore, err);
 }
 
 /* A snapshot has only what is committed.  Where the log ends before it and no leader will come, it is the most
@@ -90,27 +103,14 @@ static int restore_best(struct replica *r, const struct wal_recovery *recovery,
                         replica_restore_fn *restore, struct dkv_error *err)
 {
     struct snapshot_file file = {0};
-    char path[SNAPSHOT_PATH_MAX];
 
     if (r->begins_alone && !MUTANT(255))
         file = snapshot__find_behind(r->env->fs, recovery);
     if (file.index <= r->state.index)
         return restore_storage(r, recovery, restore, err);
-    r->snapshots->newest = file;
+    snapshot__start_with(r, &file);
     snapshot__note_startable(r, file.index);
-    snapshot__path(path, &file);
-    return restore(r->config.ctx, path, &r->state, err);
-}
-
-/* A storage that comes back with its content is behind by a second at most.  One in memory, or one that
- * was lost, has nothing or an old snapshot, until a leader says how much of the log is committed. */
-static void note_shown(struct replica *r, const struct wal_recovery *recovery)
-{
-    r->was_cut = recovery->hard.cut_index != 0;
-    if (r->config.storage_is_durable && r->config.state.index != 0)
-        return;
-    r->shown_index = recovery->last_index;
-    r->shown_term = wal_recovery_term(recovery, recovery->last_index);
+    return restore_file(r, &file, restore, err);
 }
 
 /* Which members are in force where the storage ends, if the log ends before.  A change of them is on the own disk
@@ -182,7 +182,7 @@ static void do_without_storage(struct replica *r, const char *why)
         "the storage has more than the log, and cannot take its place: the content is rebuilt, "
         "and this node answers no reads until then",
         LOG_STR("why", why), LOG_U64("storage_index", r->state.index), LOG_END);
-    replica__rebuild_later(r, &r->snapshots->newest); /* without one, the leader is asked */
+    replica__rebuild_later(r, snapshot__newest(r)); /* without one, the leader is asked */
 }
 
 static int check_storage(struct replica *r, const struct wal_recovery *recovery,
@@ -191,7 +191,7 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
     raft_term term;
 
     if (is_storage_past_cut(r, recovery)) {
-        r->repair.content_least = r->state.index;
+        repair__require_content_at(r, r->state.index);
         replica__lose_content(r, r->state.index, recovery->base_index);
         return DKV_OK;
     }
@@ -233,7 +233,7 @@ static int check_storage(struct replica *r, const struct wal_recovery *recovery,
 /* All of a snapshot that a start can begin with is committed. */
 static raft_index found_index(const struct replica *r, const struct wal_recovery *recovery)
 {
-    raft_index from_file = r->snapshots->content.index;
+    raft_index from_file = repair__rebuild_index(r);
 
     if (!r->lacks_content)
         return r->state.index;
@@ -320,24 +320,8 @@ static void want_file_if_none(struct replica *r)
 
     raft_status(r->raft, &status);
     if (!r->config.storage_is_durable && !r->lacks_content &&
-        r->snapshots->newest.index < status.compacted && !MUTANT(308))
-        r->snapshots->file_wanted = true;
-}
-
-static void init_lists(struct replica *r)
-{
-    list_init(&r->writes_new);
-    list_init(&r->writes_relayed);
-    list_init(&r->barriers_new);
-    list_init(&r->batches);
-    list_init(&r->barriers_waiting);
-    list_init(&r->queries);
-    list_init(&r->changes);
-    list_init(&r->fetches);
-    r->next_batch = 1;
-    /* A late answer to an earlier life of this node must not pass for one to this life. */
-    r->next_ticket = r->env->ops->random(r->env) >> 1;
-    r->next_query = r->env->ops->random(r->env) >> 1;
+        snapshot__newest(r)->index < status.compacted && !MUTANT(308))
+        snapshot__want_file(r);
 }
 
 /* The members that this node begins with when it begins alone, else NULL. */
@@ -380,7 +364,7 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         status = take_term_of_storage(r, &recovery, err);
     if (status == DKV_OK)
         status = check_storage(r, &recovery, err);
-    note_shown(r, &recovery);
+    repair__note_shown(r, &recovery);
     if (status == DKV_OK && is_storage_ahead(r, &recovery) && recovery.configs_count > 0)
         status = raft_members_decode(recovery.configs[recovery.configs_count - 1].data,
                                      recovery.configs[recovery.configs_count - 1].len, members);
@@ -391,7 +375,7 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
     /* A snapshot behind the end of a log that was cut may be the last copy of something. */
     if (status == DKV_OK && !r->config.is_volatile &&
         (recovery.hard.cut_index == 0 || r->begins_alone) &&
-        r->snapshots->newest.index <= recovery.last_index)
+        snapshot__newest(r)->index <= recovery.last_index)
         snapshot__remove_strays(r->env->fs, &recovery);
     if (status == DKV_OK)
         begin_log_after_storage(r, &recovery);
@@ -423,10 +407,13 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
 
     r->config = *config;
     r->env = config->env;
-    r->state = config->state;
-    init_lists(r);
+    apply__open(r);
+    client__open(r);
+    members__open(r);
+    status__open(r);
     identity__open(r);
-    replica__snapshots_init(r);
+    snapshots__open(r);
+    repair__open(r);
     status = config->is_volatile ? DKV_OK : open_folder(r->env->fs, err);
     if (status == DKV_OK)
         status = recover(r, restore, err);
@@ -453,6 +440,12 @@ void replica_cancel(struct replica *replica)
     replica__cancel_changes(replica);
 }
 
+void replica_leave_storage(struct replica *replica)
+{
+    replica__check_leave(replica);
+    snapshot__leave_storage(replica);
+}
+
 void replica_close(struct replica **replica)
 {
     struct replica *r = *replica;
@@ -461,24 +454,18 @@ void replica_close(struct replica **replica)
         return;
     *replica = NULL;
     replica_cancel(r);
-    replica__snapshots_fini(r);
-    replica__check_fini(r);
-    identity__close(r);
+    replica_leave_storage(r);
+    snapshots__close(r);
+    /* The log cancels the reads that are under way, and their callbacks use Raft and the repair room. */
     replica__close_log(r);
     raft_free(&r->raft);
-    for (size_t i = 0; i < r->entries_job.batch.count; i++)
-        blob_unref(r->entries[i].owner);
-    for (size_t i = 0; i < r->peers_count; i++)
-        buf_fini(&r->peers[i].results);
-    pending_fini(&r->pending);
+    repair__close(r);
+    identity__close(r);
+    status__close(r);
+    members__close(r);
+    client__close(r);
+    apply__close(r);
     wire_entries_fini(&r->received);
     buf_fini(&r->frame);
-    free(r->scrub);
-    free(r->payloads);
-    free(r->proposed);
-    free(r->entries);
-    free(r->entry_results);
-    free(r->entry_marks);
-    free(r->compare.marks);
     free(r);
 }

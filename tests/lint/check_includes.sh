@@ -13,13 +13,13 @@ core/conf    base/ conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
 core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
-core/replica base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/status base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/repair base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/snapshot base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/members base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/client base/ raft/ wal/ kv/ replica/ net/frame.h dkv/types.h
-core/replica/identity base/ replica/ net/claim.h
+core/replica base/ kv/machine.h kv/reader.h kv/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h
+core/replica/client base/ replica/client/ kv/command.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h
+core/replica/identity base/ replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/members/api.h replica/status/api.h
+core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/snapshot/api.h replica/status/api.h
+core/replica/repair base/ replica/repair/ kv/check.h kv/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
+core/replica/snapshot base/ replica/snapshot/ kv/snapshot.h kv/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
+core/replica/status base/ replica/status/ replica/internal.h replica/client/api.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h
 core/datadir base/ datadir/ dkv/types.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
@@ -74,6 +74,20 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
             print file ":" part[2] ": " folder " may not include " name
     }' >>"$findings"
 lint_result "core includes only what the table allows"
+
+# This holds whatever the table says. A header that included a state.h would pass it on to others.
+find core -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"replica/' {} /dev/null \; |
+    awk -F '[:"]' '
+    $4 ~ /\/state\.h$/ {
+        room = "core/" $4
+        sub(/state\.h$/, "", room)
+        if (index($1, room) != 1 || $1 !~ /\.c$/)
+            print $1 ":" $2 ": only the C files of " room " may include " $4
+    }
+    $4 ~ /\/(api|internal)\.h$/ && $1 !~ /^core\/replica\// {
+        print $1 ":" $2 ": only core/replica may include " $4
+    }' >>"$findings"
+lint_result "the state of a room of core/replica is private to it"
 
 # A plugin is built as a stranger would build it.
 find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' {} /dev/null \; 2>"$scratch/err" |

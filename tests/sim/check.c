@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "raft/core.h"
-#include "replica/internal.h"
+#include "replica/client/state.h"
 #include "wal/internal.h"
 
 #define U(x) ((unsigned long long)(x))
@@ -182,7 +182,7 @@ static void check_order(struct node *n, const struct raft *r)
         world_fail(w, n->number, "I-15: the log has two changes of members that are not committed");
     if (r->reads_count > r->config.reads_max ||
         r->uncommitted_bytes > r->config.uncommitted_bytes_max + (1 << 20) ||
-        n->host->replica->writes_count > n->host->replica->config.requests_pending_max)
+        n->host->replica->client->writes_count > n->host->replica->config.requests_pending_max)
         world_fail(w, n->number, "I-16: more waits than may");
 }
 

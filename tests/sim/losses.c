@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "raft/core.h"
-#include "replica/internal.h"
+#include "replica/repair/api.h"
 #include "wal/internal.h"
 #include "world.h"
 
@@ -135,7 +135,7 @@ static void rot_snapshots(struct node *n)
 
 bool losses_decide(struct node *n)
 {
-    if (!n->may_differ || !n->host->replica->compare.is_undecided || !host_has_diverged(n->host))
+    if (!n->may_differ || !repair__is_undecided(n->host->replica) || !host_has_diverged(n->host))
         return false;
     lose_storage(n);
     return true;

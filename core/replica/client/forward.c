@@ -1,6 +1,6 @@
 /* Writes on their way between a follower and its leader: sent on in one frame a turn, at most one hop,
  * and answered by the node that proposed them. */
-#include "replica/internal.h"
+#include "replica/client/state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +80,7 @@ static int judge(const struct replica *r, const struct relay_write *write)
 {
     struct kv_command command;
 
-    if (r->writes_count >= r->config.requests_pending_max)
+    if (r->client->writes_count >= r->config.requests_pending_max)
         return DKV_ENOMEM;
     if (kv_command_version(write->command, write->command_len) > r->config.entry_version)
         return DKV_ENOTSUP; /* of a node that was upgraded before this one */
@@ -110,7 +110,7 @@ void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)
         remote->write.is_relayed = true;
         remote->write.command = command;
         if (command == NULL) {
-            r->writes_count++;
+            r->client->writes_count++;
             replica__fail_write(r, &remote->write, status == DKV_OK ? DKV_ENOMEM : status);
             continue;
         }
@@ -129,14 +129,14 @@ static void relay(struct replica *r)
 
     list_init(&sent);
     buf_reset(&r->frame);
-    while (!list_is_empty(&r->writes_new)) {
+    while (!list_is_empty(&r->client->writes_new)) {
         struct request_write *write =
-            container_of(r->writes_new.next, struct request_write, head.link);
+            container_of(r->client->writes_new.next, struct request_write, head.link);
 
         if (r->frame.len > 0 && r->frame.len + write->command->len > FORWARD_BYTES_MAX)
             break;
         list_remove(&write->head.link);
-        write->ticket = r->next_ticket++;
+        write->ticket = r->client->next_ticket++;
         write->relayed_to = r->leader;
         relay_write_encode(&r->frame,
                            &(struct relay_write){write->ticket, write->command->bytes,
@@ -144,21 +144,21 @@ static void relay(struct replica *r)
         list_push(&sent, &write->head.link);
     }
     if (replica__send(r, r->leader, FRAME_FORWARD, &r->frame)) {
-        list_splice(&r->writes_relayed, &sent);
-        r->needs_turn = r->needs_turn || !list_is_empty(&r->writes_new);
+        list_splice(&r->client->writes_relayed, &sent);
+        r->needs_turn = r->needs_turn || !list_is_empty(&r->client->writes_new);
         return;
     }
     /* Not sent: back to the front, in order, to wait for the connection. */
-    list_splice(&sent, &r->writes_new);
-    list_splice(&r->writes_new, &sent);
+    list_splice(&sent, &r->client->writes_new);
+    list_splice(&r->client->writes_new, &sent);
 }
 
 /* A write has at most one hop: what a peer sent here and cannot be proposed here goes back. */
 static void return_remote(struct replica *r)
 {
-    struct list *at = r->writes_new.next;
+    struct list *at = r->client->writes_new.next;
 
-    while (at != &r->writes_new) {
+    while (at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;
@@ -171,19 +171,20 @@ static void return_remote(struct replica *r)
  * once, it would say so again. */
 static bool has_refused(const struct replica *r, raft_id peer)
 {
-    return r->refused_by == peer && r->now_us < r->refused_until_us;
+    return r->client->refused_by == peer && r->now_us < r->client->refused_until_us;
 }
 
 void replica__forward(struct replica *r)
 {
     return_remote(r);
-    if (r->leader != 0 && !list_is_empty(&r->writes_new) && !has_refused(r, r->leader))
+    if (r->leader != 0 && !list_is_empty(&r->client->writes_new) && !has_refused(r, r->leader))
         relay(r);
 }
 
 static struct request_write *find_relayed(struct replica *r, uint64_t ticket)
 {
-    for (struct list *at = r->writes_relayed.next; at != &r->writes_relayed; at = at->next) {
+    for (struct list *at = r->client->writes_relayed.next; at != &r->client->writes_relayed;
+         at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         if (write->ticket == ticket || MUTANT(77))
@@ -198,12 +199,12 @@ static struct request_write *find_relayed(struct replica *r, uint64_t ticket)
  * back are.  The time that a change of leader took from them is theirs again. */
 static void take_back(struct replica *r, struct list *returned)
 {
-    struct list *at = r->writes_new.next, *link;
+    struct list *at = r->client->writes_new.next, *link;
 
     while ((link = list_pop(returned)) != NULL) {
         struct request_write *write = container_of(link, struct request_write, head.link);
 
-        while (at != &r->writes_new &&
+        while (at != &r->client->writes_new &&
                container_of(at, struct request_write, head.link)->accepted_us <= write->accepted_us)
             at = at->next;
         list_insert_before(at, link);
@@ -226,8 +227,8 @@ void replica__on_forward_result(struct replica *r, raft_id from, const struct bl
             continue; /* answered already: its time was up */
         if (result.status == DKV_EUNAVAIL || (MUTANT(78) && result.status == DKV_EUNCERTAIN)) {
             /* Certainly not done there; somebody else may lead now. */
-            r->refused_by = from;
-            r->refused_until_us = r->now_us + r->config.heartbeat_us;
+            r->client->refused_by = from;
+            r->client->refused_until_us = r->now_us + r->config.heartbeat_us;
             list_remove(&write->head.link);
             list_push(&returned, &write->head.link);
             continue;
@@ -252,41 +253,37 @@ void replica__leader_changed(struct replica *r)
 
     if (leader != NULL)
         leader->lacks_content = leader->has_damage = false; /* it says so if it does */
-    r->refused_by = 0;
-    r->reads_pause_us = 0;
-    for (struct list *at = r->writes_relayed.next; at != &r->writes_relayed; at = at->next) {
+    r->client->refused_by = 0;
+    r->client->reads_pause_us = 0;
+    for (struct list *at = r->client->writes_relayed.next; at != &r->client->writes_relayed;
+         at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         if (write->relayed_to != r->leader && write->head.deadline_us > patience_us)
             write->head.deadline_us = patience_us;
     }
-    for (struct list *at = r->queries.next; at != &r->queries; at = at->next)
-        container_of(at, struct request_cluster, head.link)->is_asked = false;
 }
 
 /* What was on its way may have arrived and been done, or not. */
 void replica__relay_lost(struct replica *r, raft_id peer)
 {
-    struct list *at = r->writes_relayed.next;
+    struct list *at = r->client->writes_relayed.next;
 
-    while (at != &r->writes_relayed) {
+    while (at != &r->client->writes_relayed) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;
         if (write->relayed_to == peer)
             replica__fail_write(r, write, MUTANT(75) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
     }
-    for (at = r->queries.next; at != &r->queries; at = at->next)
-        container_of(at, struct request_cluster, head.link)->is_asked = false;
-    replica__changes_lost(r, peer);
 }
 
 /* Not in the order of their deadlines: see replica__leader_changed. */
 void replica__expire_forwarded(struct replica *r, uint64_t now_us)
 {
-    struct list *at = r->writes_relayed.next;
+    struct list *at = r->client->writes_relayed.next;
 
-    while (at != &r->writes_relayed) {
+    while (at != &r->client->writes_relayed) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;

@@ -1,5 +1,5 @@
 /* Barriers: one ReadIndex round for all reads of a turn, then a wait for the local apply. */
-#include "replica/internal.h"
+#include "replica/client/state.h"
 
 #include <stdlib.h>
 
@@ -29,9 +29,9 @@ static void pass(const struct replica *r, struct request_barrier *barrier)
 
 static void refuse_fenced(struct replica *r)
 {
-    struct list *at = r->barriers_new.next;
+    struct list *at = r->client->barriers_new.next;
 
-    while (at != &r->barriers_new) {
+    while (at != &r->client->barriers_new) {
         struct request_barrier *barrier = container_of(at, struct request_barrier, head.link);
 
         at = at->next;
@@ -47,7 +47,7 @@ void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
     if (barrier->wait_max_us != 0 && barrier->wait_max_us < wait_us)
         wait_us = barrier->wait_max_us;
     barrier->head.deadline_us = r->now_us + wait_us;
-    list_push(&r->barriers_new, &barrier->head.link);
+    list_push(&r->client->barriers_new, &barrier->head.link);
     r->needs_turn = true;
 }
 
@@ -72,27 +72,27 @@ void replica__ask_reads(struct replica *r)
     if (replica_is_fenced(r))
         refuse_fenced(r);
     if (r->lacks_content || (r->is_damaged && !MUTANT(87))) { /* another node has it */
-        expire(&r->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
+        expire(&r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
-    if (list_is_empty(&r->barriers_new) || r->leader == 0 || r->now_us < r->reads_pause_us ||
-        identity__must_wait(r))
+    if (list_is_empty(&r->client->barriers_new) || r->leader == 0 ||
+        r->now_us < r->client->reads_pause_us || identity__must_wait(r))
         return;
     batch = xmalloc(sizeof(*batch));
-    batch->id = r->next_batch++;
+    batch->id = r->client->next_batch++;
     list_init(&batch->barriers);
     event = (struct raft_event){.type = RAFT_READ, .read.context = batch->id};
     if (replica__step(r, &event) != DKV_OK) {
         free(batch); /* the barriers stay and are asked again next turn, until their time is up */
         return;
     }
-    list_splice(&batch->barriers, &r->barriers_new);
-    list_push(&r->batches, &batch->link);
+    list_splice(&batch->barriers, &r->client->barriers_new);
+    list_push(&r->client->batches, &batch->link);
 }
 
 static struct read_batch *take_batch(struct replica *r, uint64_t id)
 {
-    for (struct list *at = r->batches.next; at != &r->batches; at = at->next) {
+    for (struct list *at = r->client->batches.next; at != &r->client->batches; at = at->next) {
         struct read_batch *batch = container_of(at, struct read_batch, link);
 
         if (batch->id == id) {
@@ -106,9 +106,9 @@ static struct read_batch *take_batch(struct replica *r, uint64_t id)
 /* Rounds are confirmed in order, so the index almost always belongs at the end. */
 static void wait_for(struct replica *r, struct request_barrier *barrier)
 {
-    struct list *at = r->barriers_waiting.prev;
+    struct list *at = r->client->barriers_waiting.prev;
 
-    while (at != &r->barriers_waiting &&
+    while (at != &r->client->barriers_waiting &&
            container_of(at, struct request_barrier, head.link)->index > barrier->index)
         at = at->prev;
     list_insert_before(at->next, &barrier->head.link);
@@ -144,19 +144,19 @@ void replica__read_failed(struct replica *r, const struct raft_read_failed *fail
     struct read_batch *batch = take_batch(r, failed->context);
 
     if (failed->why == RAFT_WHY_REFUSED || failed->why == RAFT_WHY_LIMIT)
-        r->reads_pause_us = r->now_us + r->config.heartbeat_us;
+        r->client->reads_pause_us = r->now_us + r->config.heartbeat_us;
 
     if (batch == NULL)
         return;
-    list_splice(&r->barriers_new, &batch->barriers);
+    list_splice(&r->client->barriers_new, &batch->barriers);
     free(batch);
 }
 
 void replica__release_barriers(struct replica *r)
 {
-    while (!list_is_empty(&r->barriers_waiting)) {
+    while (!list_is_empty(&r->client->barriers_waiting)) {
         struct request_barrier *first =
-            container_of(r->barriers_waiting.next, struct request_barrier, head.link);
+            container_of(r->client->barriers_waiting.next, struct request_barrier, head.link);
 
         if (first->index > r->state.index + MUTANT(86))
             return;
@@ -166,11 +166,11 @@ void replica__release_barriers(struct replica *r)
 
 static void expire_all(struct replica *r, uint64_t now_us, int status)
 {
-    struct list *at = r->batches.next;
+    struct list *at = r->client->batches.next;
 
-    expire(&r->barriers_new, now_us, status);
-    expire(&r->barriers_waiting, now_us, status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
-    while (at != &r->batches) {
+    expire(&r->client->barriers_new, now_us, status);
+    expire(&r->client->barriers_waiting, now_us, status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
+    while (at != &r->client->batches) {
         struct read_batch *batch = container_of(at, struct read_batch, link);
 
         at = at->next;
@@ -189,7 +189,7 @@ void replica__expire_reads(struct replica *r)
 
 void replica__refuse_reads(struct replica *r)
 {
-    expire(&r->barriers_waiting, UINT64_MAX, DKV_EUNAVAIL);
+    expire(&r->client->barriers_waiting, UINT64_MAX, DKV_EUNAVAIL);
     expire_all(r, UINT64_MAX, DKV_EUNAVAIL);
 }
 

@@ -4,9 +4,10 @@
  * A node that is cut off, stands still or hears late lets requests in by an old table, and cannot know that.  So
  * each change says which table has let it in, and the leader compares.  A new leader may have a revocation in its log
  * that it has not applied yet.  It compares when it knows what its log has made of the table. */
-#include "replica/internal.h"
+#include "replica/client/state.h"
 
 #include "base/mutant.h"
+#include "replica/status/api.h"
 
 /* For requests that are on their way when the table changes.  A second change may have to wait for the first, and
  * must still be in force within a second. */
@@ -14,10 +15,10 @@ enum { GRACE_US = 400 * 1000 };
 
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
 {
-    if (revision == replica->tokens_revision)
+    if (revision == replica->client->tokens_revision)
         return;
-    replica->tokens_revision = revision;
-    replica->info_sent_to = 0; /* the leader hears it again */
+    replica->client->tokens_revision = revision;
+    status__resend_info(replica);
     replica->needs_turn = true;
 }
 
@@ -36,13 +37,13 @@ static uint64_t newest_known(const struct replica *r)
 {
     uint64_t newest = replica_newest_tokens_revision(r);
 
-    return newest > r->tokens_revision ? newest : r->tokens_revision;
+    return newest > r->client->tokens_revision ? newest : r->client->tokens_revision;
 }
 
 /* Followers hear only the leader, and the leader may be unable to apply too. */
 uint64_t replica__tokens_revision_to_tell(const struct replica *r)
 {
-    return r->role == RAFT_LEADER && !MUTANT(420) ? newest_known(r) : r->tokens_revision;
+    return r->role == RAFT_LEADER && !MUTANT(420) ? newest_known(r) : r->client->tokens_revision;
 }
 
 void replica__begin_judging(struct replica *r)
@@ -50,7 +51,7 @@ void replica__begin_judging(struct replica *r)
     struct raft_status status;
 
     raft_status(r->raft, &status);
-    r->tokens_unknown_index = MUTANT(425) ? 0 : status.last;
+    r->client->tokens_unknown_index = MUTANT(425) ? 0 : status.last;
 }
 
 /* A follower says its table together with what it has applied, so it can stand in for a leader that cannot apply. */
@@ -68,32 +69,34 @@ void replica__watch_tokens(struct replica *r)
 {
     uint64_t newest = newest_known(r);
 
-    if (newest > r->tokens_newest.revision)
-        r->tokens_newest = (struct tokens_news){newest, r->now_us + (MUTANT(421) ? 0 : GRACE_US)};
-    if (r->tokens_unknown_index != 0 && has_anybody_applied(r, r->tokens_unknown_index)) {
-        r->tokens_unknown_index = 0;
+    if (newest > r->client->tokens_newest.revision)
+        r->client->tokens_newest =
+            (struct tokens_news){newest, r->now_us + (MUTANT(421) ? 0 : GRACE_US)};
+    if (r->client->tokens_unknown_index != 0 &&
+        has_anybody_applied(r, r->client->tokens_unknown_index)) {
+        r->client->tokens_unknown_index = 0;
         /* No grace, because nobody knows how long ago an earlier leader made this table. */
         if (!MUTANT(427))
-            r->tokens_next.due_us = r->tokens_newest.due_us = 0;
+            r->client->tokens_next.due_us = r->client->tokens_newest.due_us = 0;
     }
-    if (r->now_us >= r->tokens_next.due_us && !MUTANT(424)) {
-        r->tokens_floor = r->tokens_next.revision;
-        r->tokens_next = r->tokens_newest;
+    if (r->now_us >= r->client->tokens_next.due_us && !MUTANT(424)) {
+        r->client->tokens_floor = r->client->tokens_next.revision;
+        r->client->tokens_next = r->client->tokens_newest;
     }
-    if (r->now_us >= r->tokens_newest.due_us)
-        r->tokens_floor = r->tokens_newest.revision;
+    if (r->now_us >= r->client->tokens_newest.due_us)
+        r->client->tokens_floor = r->client->tokens_newest.revision;
 }
 
 bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request)
 {
-    return request->tokens_revision != 0 && r->tokens_unknown_index != 0;
+    return request->tokens_revision != 0 && r->client->tokens_unknown_index != 0;
 }
 
 bool replica__writes_wait_for_tokens(const struct replica *r)
 {
-    const struct list *at = r->writes_new.next;
+    const struct list *at = r->client->writes_new.next;
 
-    for (; r->tokens_unknown_index != 0 && at != &r->writes_new; at = at->next) {
+    for (; r->client->tokens_unknown_index != 0 && at != &r->client->writes_new; at = at->next) {
         if (replica__must_wait_for_tokens(r, container_of(at, struct request, link)))
             return true;
     }
@@ -102,14 +105,14 @@ bool replica__writes_wait_for_tokens(const struct replica *r)
 
 bool replica__is_outdated(const struct replica *r, const struct request *request)
 {
-    return request->tokens_revision != 0 && request->tokens_revision < r->tokens_floor;
+    return request->tokens_revision != 0 && request->tokens_revision < r->client->tokens_floor;
 }
 
 void replica__refuse_outdated(struct replica *r)
 {
-    struct list *at = r->writes_new.next;
+    struct list *at = r->client->writes_new.next;
 
-    while (r->tokens_floor != 0 && at != &r->writes_new) {
+    while (r->client->tokens_floor != 0 && at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;

@@ -1,8 +1,18 @@
 /* Writes that took long: a line for the oldest of a batch, with what it waited for. */
-#include "replica/internal.h"
+#include "replica/client/state.h"
 
 #include "replica/request.h"
 #include "base/log.h"
+
+void client__note_progress(struct replica *r, const struct raft_output *out)
+{
+    if (out->role_changed)
+        phases_forget(&r->client->phases);
+    if (out->role != RAFT_LEADER)
+        return;
+    phases_note(&r->client->phases, PHASE_DURABLE, out->durable, r->now_us);
+    phases_note(&r->client->phases, PHASE_COMMITTED, out->commit, r->now_us);
+}
 
 /* The voter that has least of the log. */
 static const char *who_is_behind(struct replica *r)
@@ -31,7 +41,7 @@ bool replica__tell_if_slow(struct replica *r, const struct request_write *write,
 
     if (r->config.slow_request_us == 0 || now_us < accepted_us + r->config.slow_request_us)
         return false;
-    phases_explain(&r->phases, index, accepted_us, now_us, &t);
+    phases_explain(&r->client->phases, index, accepted_us, now_us, &t);
     log_warn("raft", "raft.slow_write", "a write took long", LOG_U64("index", index),
              LOG_U64("bytes", write->command->len), LOG_MS("dur_ms", now_us - accepted_us),
              LOG_STR("waited_for", t.waited_for), LOG_MS("queue_ms", t.queue_us),

@@ -1,6 +1,6 @@
 /* Writes: proposed by a leader, handed to forward.c by a follower, held while there is no
  * leader, and answered when they are applied, or when their time is up. */
-#include "replica/internal.h"
+#include "replica/client/state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +12,8 @@
 #include "kv/command.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
+#include "replica/members/api.h"
+#include "replica/status/api.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
@@ -23,7 +25,7 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
     blob_unref(write->command);
     write->command = NULL;
     write->result = result;
-    r->writes_count--;
+    r->client->writes_count--;
     request_answer(&write->head, status);
 }
 
@@ -36,32 +38,37 @@ void replica__ask_write(struct replica *r, struct request_write *write)
 {
     write->accepted_us = r->now_us;
     write->head.deadline_us = write->accepted_us + r->config.request_timeout_us;
-    r->writes_count++;
-    list_push(&r->writes_new, &write->head.link);
+    r->client->writes_count++;
+    list_push(&r->client->writes_new, &write->head.link);
     r->needs_turn = true;
+}
+
+bool replica_has_writes(const struct replica *replica)
+{
+    return replica->client->writes_count > 0;
 }
 
 /* --- as leader --- */
 
 static void reserve_proposal(struct replica *r)
 {
-    if (r->proposal_cap > 0)
+    if (r->client->proposal_cap > 0)
         return;
-    r->proposal_cap = PROPOSAL_MAX;
-    r->payloads = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->payloads));
-    r->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->proposed));
+    r->client->proposal_cap = PROPOSAL_MAX;
+    r->client->payloads = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->payloads));
+    r->client->proposed = xreallocarray(NULL, PROPOSAL_MAX, sizeof(*r->client->proposed));
 }
 
 static uint32_t collect(struct replica *r)
 {
     uint32_t count = 0;
 
-    for (struct list *at = r->writes_new.next; at != &r->writes_new && count < PROPOSAL_MAX;
-         at = at->next) {
+    for (struct list *at = r->client->writes_new.next;
+         at != &r->client->writes_new && count < PROPOSAL_MAX; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
-        r->proposed[count] = write;
-        r->payloads[count++] = (struct raft_payload){
+        r->client->proposed[count] = write;
+        r->client->payloads[count++] = (struct raft_payload){
             .data = write->command->bytes, .len = write->command->len, .owner = write->command};
     }
     return count;
@@ -81,27 +88,27 @@ static bool may_use_reserve(const struct request_write *write)
  * it: its deletes wait until it has handed over to a node that can. */
 static bool refuse_for_space(struct replica *r)
 {
-    struct list *at = r->writes_new.next;
+    struct list *at = r->client->writes_new.next;
     bool takes_deletes;
 
     if (!replica__lacks_space(r))
         return true;
     takes_deletes = !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_heir(r));
-    while (at != &r->writes_new) {
+    while (at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;
         if (!takes_deletes || !may_use_reserve(write))
             replica__fail_write(r, write, DKV_ENOSPC);
     }
-    return !r->storage_is_full && !list_is_empty(&r->writes_new);
+    return !r->storage_is_full && !list_is_empty(&r->client->writes_new);
 }
 
 static void refuse_values(struct replica *r)
 {
-    struct list *at = r->writes_new.next;
+    struct list *at = r->client->writes_new.next;
 
-    while (at != &r->writes_new) {
+    while (at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
         struct kv_command command;
 
@@ -112,6 +119,23 @@ static void refuse_values(struct replica *r)
     }
 }
 
+/* Refuses the new writes that some member cannot read. */
+static void refuse_unreadable(struct replica *r)
+{
+    struct list *at = r->client->writes_new.next;
+    unsigned most = members__read_by_all(r);
+
+    if (most == r->config.entry_version)
+        return; /* nobody asks for more than this node reads */
+    while (at != &r->client->writes_new) {
+        struct request_write *write = container_of(at, struct request_write, head.link);
+
+        at = at->next;
+        if (kv_command_version(write->command->bytes, write->command->len) > most)
+            replica__fail_write(r, write, DKV_ENOTSUP);
+    }
+}
+
 static void propose_as_leader(struct replica *r)
 {
     raft_index first = 0;
@@ -119,21 +143,21 @@ static void propose_as_leader(struct replica *r)
     struct raft_event event = {.type = RAFT_PROPOSE};
 
     reserve_proposal(r);
-    event.propose.payloads = r->payloads;
+    event.propose.payloads = r->client->payloads;
     event.propose.count = collect(r);
     event.propose.first_out = &first;
     event.propose.term_out = &term;
     if (replica__step(r, &event) != DKV_OK)
         return; /* they stay, and are tried again in the next turn, until their time is up */
     for (uint32_t i = 0; i < event.propose.count; i++) {
-        struct request_write *write = r->proposed[i];
+        struct request_write *write = r->client->proposed[i];
 
         list_remove(&write->head.link);
-        pending_push(&r->pending, first + i, term, write);
+        pending_push(&r->client->pending, first + i, term, write);
     }
-    phases_note(&r->phases, PHASE_PROPOSED, first + event.propose.count - 1, r->now_us);
+    phases_note(&r->client->phases, PHASE_PROPOSED, first + event.propose.count - 1, r->now_us);
     site_pass("leader.proposed");
-    r->needs_turn = r->needs_turn || !list_is_empty(&r->writes_new);
+    r->needs_turn = r->needs_turn || !list_is_empty(&r->client->writes_new);
 }
 
 static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status);
@@ -146,10 +170,10 @@ static bool waits_for_identity(const struct replica *r)
 void replica__propose(struct replica *r)
 {
     if (replica_is_fenced(r))
-        expire_list(r, &r->writes_new, UINT64_MAX, REQUEST_EFENCED);
+        expire_list(r, &r->client->writes_new, UINT64_MAX, REQUEST_EFENCED);
     if (r->role == RAFT_LEADER)
         replica__refuse_outdated(r);
-    if (list_is_empty(&r->writes_new))
+    if (list_is_empty(&r->client->writes_new))
         return;
     if (r->role == RAFT_LEADER && !refuse_for_space(r))
         return;
@@ -160,8 +184,8 @@ void replica__propose(struct replica *r)
     if (r->role == RAFT_LEADER && r->refuses_values != NULL)
         refuse_values(r);
     if (r->role == RAFT_LEADER) {
-        replica__refuse_unreadable(r);
-        if (!list_is_empty(&r->writes_new))
+        refuse_unreadable(r);
+        if (!list_is_empty(&r->client->writes_new))
             propose_as_leader(r);
         return;
     }
@@ -175,12 +199,13 @@ void replica__answer_applied(struct replica *r, const struct kv_batch *batch)
     struct pending_slot *slot;
     bool is_reported = false;
 
-    while ((slot = pending_first(&r->pending)) != NULL && slot->index <= batch->state.index) {
+    while ((slot = pending_first(&r->client->pending)) != NULL &&
+           slot->index <= batch->state.index) {
         struct pending_slot s = *slot;
         size_t i = (size_t)(s.index - batch->entries[0].index);
 
         dkv_assert(s.index >= batch->entries[0].index && i < batch->count);
-        pending_pop(&r->pending);
+        pending_pop(&r->client->pending);
         if (s.write == NULL)
             continue;
         is_reported = is_reported || replica__tell_if_slow(r, s.write, s.index);
@@ -196,10 +221,10 @@ void replica__answer_overtaken(struct replica *r)
 {
     struct pending_slot *slot;
 
-    while ((slot = pending_first(&r->pending)) != NULL && slot->index <= r->state.index) {
+    while ((slot = pending_first(&r->client->pending)) != NULL && slot->index <= r->state.index) {
         struct request_write *write = slot->write;
 
-        pending_pop(&r->pending);
+        pending_pop(&r->client->pending);
         if (write != NULL)
             replica__fail_write(r, write, DKV_EUNCERTAIN);
     }
@@ -211,11 +236,11 @@ void replica__drop_pending(struct replica *r, raft_index from, raft_term term)
 {
     struct pending_slot *slot;
 
-    while ((slot = pending_last(&r->pending)) != NULL && slot->index >= from &&
+    while ((slot = pending_last(&r->client->pending)) != NULL && slot->index >= from &&
            slot->term <= term) {
         struct request_write *write = slot->write;
 
-        pending_pop_last(&r->pending);
+        pending_pop_last(&r->client->pending);
         if (write != NULL)
             replica__fail_write(r, write, MUTANT(80) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
     }
@@ -241,8 +266,8 @@ static void expire_pending(struct replica *r, uint64_t now_us, int status)
 {
     bool is_reported = false;
 
-    for (size_t i = 0; i < r->pending.count; i++) {
-        struct pending_slot *slot = pending_at(&r->pending, i);
+    for (size_t i = 0; i < r->client->pending.count; i++) {
+        struct pending_slot *slot = pending_at(&r->client->pending, i);
         struct request_write *write = slot->write;
 
         if (write == NULL || write->head.deadline_us > now_us)
@@ -266,14 +291,14 @@ static int held_for(const struct replica *r)
 
 void replica__expire_writes(struct replica *r)
 {
-    expire_list(r, &r->writes_new, r->now_us, held_for(r));
+    expire_list(r, &r->client->writes_new, r->now_us, held_for(r));
     replica__expire_forwarded(r, r->now_us);
     expire_pending(r, r->now_us, MUTANT(82) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
 }
 
 void replica__cancel_writes(struct replica *r)
 {
-    expire_list(r, &r->writes_new, UINT64_MAX, DKV_ECANCELED);
+    expire_list(r, &r->client->writes_new, UINT64_MAX, DKV_ECANCELED);
     replica__expire_forwarded(r, UINT64_MAX);
     expire_pending(r, UINT64_MAX, DKV_EUNCERTAIN);
 }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "replica/members/api.h"
 
 void replica_claim(const struct replica *replica, struct cluster_claim *claim_out)
 {

@@ -13,6 +13,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/members/api.h"
+#include "replica/status/api.h"
 
 void identity__open(struct replica *r)
 {

@@ -3,7 +3,7 @@
  * A leader knows it, and tells all others when it loses the connection to a member, and now and then.
  * Each writes it down (file PEERS) and says it in its next greeting: a member whose disk has lost
  * something, or is an older copy, learns it before anybody can ask for its vote. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 enum { TELL_INTERVAL_US = 30 * 1000 * 1000 };
 
@@ -78,9 +78,9 @@ void replica__remember_all(struct replica *r)
 void replica__remember_tick(struct replica *r)
 {
     replica__note_acknowledged(r);
-    if (r->role != RAFT_LEADER || r->now_us < r->remember_us)
+    if (r->role != RAFT_LEADER || r->now_us < r->members->remember_us)
         return;
-    r->remember_us = r->now_us + TELL_INTERVAL_US;
+    r->members->remember_us = r->now_us + TELL_INTERVAL_US;
     tell(r, 0, true);
 }
 

@@ -3,7 +3,7 @@
  * Each turn looks at the request and at the members as they are now, and takes the next step; where there is
  * none left, it is done.  So it makes no difference whether it was asked for once or twice, or whether
  * another leader has done a part of it. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -467,6 +467,11 @@ static int replace(struct replica *r, struct request_members *q)
     return put(r, q, &m, RAFT_CHANGE_INFO);
 }
 
+void members__note_failed_transfer(struct replica *r, uint32_t why)
+{
+    r->members->transfer_failed = why;
+}
+
 static int lead(struct replica *r, struct request_members *q)
 {
     const struct replica_peer *peer = replica__named(r, q->name);
@@ -477,17 +482,17 @@ static int lead(struct replica *r, struct request_members *q)
         return unknown(q, q->name);
     if (peer != NULL && peer->member.id == r->config.self)
         return DKV_OK;
-    if (q->transfer_term == r->term && r->transfer_failed == 0)
+    if (q->transfer_term == r->term && r->members->transfer_failed == 0)
         return DKV_PENDING;
     if (q->transfer_term == r->term)
         return refuse(q, DKV_EUNAVAIL, "it did not take over: %s",
-                      raft_why_text(r->transfer_failed));
+                      raft_why_text(r->members->transfer_failed));
     if (peer != NULL && peer->member.is_learner)
         return refuse(q, DKV_EINVAL, "node %s cannot lead: it is a learner; promote it first",
                       q->name);
     if (peer != NULL && !replica__runs(r, peer)) /* writes would wait for it in vain */
         return refuse(q, DKV_EINVAL, "node %s cannot lead: it cannot be reached", q->name);
-    r->transfer_failed = 0;
+    r->members->transfer_failed = 0;
     event.transfer.target = peer == NULL ? 0 : peer->member.id;
     status = replica__step(r, &event);
     if (status == DKV_OK) {

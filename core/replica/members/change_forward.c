@@ -1,7 +1,7 @@
 /* Requests to change members, on their way to the leader and back.
  *
  * They can be repeated without harm, so one whose leader is gone is asked of the next. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/client/api.h"
+#include "replica/status/api.h"
 
 enum {
     CHANGES_MAX = 64,
@@ -32,10 +34,10 @@ static void complete(struct replica *r, struct request_members *q, int status)
 {
     if (status == DKV_OK)
         q->why[0] = '\0';
-    if (r->probe.owner == q)
+    if (r->members->probe.owner == q)
         replica__end_probe(r);
     list_remove(&q->head.link);
-    r->changes_count--;
+    r->members->changes_count--;
     request_answer(&q->head, status);
 }
 
@@ -45,14 +47,14 @@ void replica__ask_members(struct replica *r, struct request_members *request)
 
     if (q->head.deadline_us == 0)
         q->head.deadline_us = r->now_us + r->config.request_timeout_us;
-    q->ticket = r->next_query++;
+    q->ticket = status__take_ticket(r);
     q->since_us = r->now_us;
     q->asked = q->transfer_term = q->step_term = 0;
     q->has_begun = q->was_member = false;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';
-    list_push(&r->changes, &q->head.link);
-    r->changes_count++;
+    list_push(&r->members->changes, &q->head.link);
+    r->members->changes_count++;
     r->needs_turn = true;
 }
 
@@ -116,7 +118,7 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     (void)decoder_string(&d, q->old, sizeof(q->old));
     q->head.tokens_revision = decoder_left(&d) > 0 ? decoder_u64(&d) : 0;
     if (d.failed || q->action < MEMBER_ADD || q->action > MEMBER_LIFT_FENCE ||
-        r->changes_count >= CHANGES_MAX) {
+        r->members->changes_count >= CHANGES_MAX) {
         r->frames_refused++;
         free(f);
         return; /* the asker has a deadline */
@@ -144,7 +146,7 @@ void replica__on_change_answer(struct replica *r, raft_id from, const struct blo
         r->frames_refused++;
         return;
     }
-    for (struct list *at = r->changes.next; at != &r->changes; at = at->next) {
+    for (struct list *at = r->members->changes.next; at != &r->members->changes; at = at->next) {
         struct request_members *q = container_of(at, struct request_members, head.link);
 
         if (q->ticket != ticket)
@@ -239,10 +241,10 @@ static void forget_wait(struct request_members *q)
 
 void replica__answer_changes(struct replica *r)
 {
-    struct list *at = r->changes.next;
+    struct list *at = r->members->changes.next;
 
     replica__poll_probe(r);
-    while (at != &r->changes) {
+    while (at != &r->members->changes) {
         struct request_members *q = container_of(at, struct request_members, head.link);
         int status = DKV_PENDING;
 
@@ -269,9 +271,9 @@ void replica__answer_changes(struct replica *r)
 
 void replica__cancel_changes(struct replica *r)
 {
-    while (!list_is_empty(&r->changes)) {
+    while (!list_is_empty(&r->members->changes)) {
         struct request_members *q =
-            container_of(r->changes.next, struct request_members, head.link);
+            container_of(r->members->changes.next, struct request_members, head.link);
 
         complete(r, q, q->has_begun ? DKV_EUNCERTAIN : DKV_ECANCELED);
     }
@@ -280,7 +282,7 @@ void replica__cancel_changes(struct replica *r)
 /* Who was asked to hand over to anybody is not asked again: it may have done so. */
 void replica__changes_lost(struct replica *r, raft_id peer)
 {
-    for (struct list *at = r->changes.next; at != &r->changes; at = at->next) {
+    for (struct list *at = r->members->changes.next; at != &r->members->changes; at = at->next) {
         struct request_members *q = container_of(at, struct request_members, head.link);
 
         if (q->asked == peer && (q->action != MEMBER_LEAD || q->name[0] != '\0'))

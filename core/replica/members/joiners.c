@@ -2,7 +2,7 @@
  *
  * Each of them asks every node that it knows, again and again.  Those tell the leader, which lets it in when
  * somebody asks for that, or at once with cluster.auto_join. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,9 +18,9 @@ enum { SILENT_US = 2 * 1000 * 1000, FORGET_US = 10 * 1000 * 1000 };
 
 static struct joiner *find(struct replica *r, raft_id id)
 {
-    for (size_t i = 0; i < r->joiners.count; i++) {
-        if (r->joiners.at[i].member.id == id)
-            return &r->joiners.at[i];
+    for (size_t i = 0; i < r->members->joiners.count; i++) {
+        if (r->members->joiners.at[i].member.id == id)
+            return &r->members->joiners.at[i];
     }
     return NULL;
 }
@@ -30,13 +30,24 @@ bool replica__is_asking(const struct replica *r, const struct joiner *joiner)
     return r->now_us < joiner->seen_us + SILENT_US;
 }
 
+const struct replica_member *members__next_joiner(const struct replica *r, size_t *cursor)
+{
+    while (*cursor < r->members->joiners.count) {
+        const struct joiner *joiner = &r->members->joiners.at[(*cursor)++];
+
+        if (replica_member(r, joiner->member.id) == NULL && replica__is_asking(r, joiner))
+            return &joiner->member;
+    }
+    return NULL;
+}
+
 /* A node that was emptied while it waited is in the list twice, and only the new one still asks. */
 const struct joiner *replica__joiner(const struct replica *r, const char *name)
 {
     const struct joiner *found = NULL;
 
-    for (size_t i = 0; i < r->joiners.count; i++) {
-        const struct joiner *joiner = &r->joiners.at[i];
+    for (size_t i = 0; i < r->members->joiners.count; i++) {
+        const struct joiner *joiner = &r->members->joiners.at[i];
 
         if (strcmp(joiner->member.name, name) == 0 && replica__is_asking(r, joiner) &&
             (found == NULL || joiner->seen_us > found->seen_us))
@@ -53,7 +64,8 @@ static bool is_meant(const struct replica *r, const struct request_members *q,
         return false;
     if (q->peer[0] == '\0' || strcmp(joiner->member.address, q->peer) == 0)
         return true;
-    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+    for (const struct joiner *j = r->members->joiners.at;
+         j < r->members->joiners.at + r->members->joiners.count; j++) {
         if (strcmp(j->member.name, q->name) == 0 && strcmp(j->member.address, q->peer) == 0 &&
             replica__is_asking(r, j))
             return false;
@@ -72,7 +84,8 @@ static bool is_successor(const struct joiner *joiner, const struct joiner *of)
 static int check_rivals(const struct replica *r, struct request_members *q,
                         const struct joiner *chosen)
 {
-    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+    for (const struct joiner *j = r->members->joiners.at;
+         j < r->members->joiners.at + r->members->joiners.count; j++) {
         if (j == chosen || !is_meant(r, q, j) || is_successor(chosen, j) || MUTANT(662))
             continue;
         snprintf(q->why, sizeof(q->why),
@@ -95,7 +108,8 @@ int replica__choose_joiner(const struct replica *r, struct request_members *q,
     bool has_asked = false;
 
     dkv_assert(r->role == RAFT_LEADER);
-    for (const struct joiner *j = r->joiners.at; j < r->joiners.at + r->joiners.count; j++) {
+    for (const struct joiner *j = r->members->joiners.at;
+         j < r->members->joiners.at + r->members->joiners.count; j++) {
         has_asked = has_asked || strcmp(j->member.name, q->name) == 0;
         if (is_meant(r, q, j) && (j->seen_us >= q->since_us || MUTANT(661)) &&
             (chosen == NULL || j->seen_us > chosen->seen_us))
@@ -153,11 +167,11 @@ static void tell_leader(struct replica *r, const struct replica_member *who)
 /* NULL if the list is full of nodes that still ask. */
 static struct joiner *make_room(struct replica *r)
 {
-    if (r->joiners.count < JOINERS_MAX)
-        return &r->joiners.at[r->joiners.count++];
+    if (r->members->joiners.count < JOINERS_MAX)
+        return &r->members->joiners.at[r->members->joiners.count++];
     for (size_t i = 0; i < JOINERS_MAX; i++) {
-        if (!replica__is_asking(r, &r->joiners.at[i]))
-            return &r->joiners.at[i];
+        if (!replica__is_asking(r, &r->members->joiners.at[i]))
+            return &r->members->joiners.at[i];
     }
     return NULL;
 }
@@ -210,8 +224,8 @@ void replica__on_joiner(struct replica *r, const struct blob *payload)
 /* It, or another joiner of its name, is a member now.  If it still runs and is none, it asks again. */
 static bool is_answered(struct replica *r, const struct joiner *joiner)
 {
-    for (size_t i = 0; i < r->joiners.count; i++) {
-        const struct replica_member *other = &r->joiners.at[i].member;
+    for (size_t i = 0; i < r->members->joiners.count; i++) {
+        const struct replica_member *other = &r->members->joiners.at[i].member;
 
         if (strcmp(other->name, joiner->member.name) == 0 && replica__peer(r, other->id) != NULL)
             return true;
@@ -224,12 +238,13 @@ void replica__expire_joiners(struct replica *r)
     bool stays[JOINERS_MAX];
     size_t kept = 0;
 
-    for (size_t i = 0; i < r->joiners.count; i++)
-        stays[i] = r->role == RAFT_LEADER && r->now_us < r->joiners.at[i].seen_us + FORGET_US &&
-                   !is_answered(r, &r->joiners.at[i]);
-    for (size_t i = 0; i < r->joiners.count; i++) {
+    for (size_t i = 0; i < r->members->joiners.count; i++)
+        stays[i] = r->role == RAFT_LEADER &&
+                   r->now_us < r->members->joiners.at[i].seen_us + FORGET_US &&
+                   !is_answered(r, &r->members->joiners.at[i]);
+    for (size_t i = 0; i < r->members->joiners.count; i++) {
         if (stays[i])
-            r->joiners.at[kept++] = r->joiners.at[i];
+            r->members->joiners.at[kept++] = r->members->joiners.at[i];
     }
-    r->joiners.count = kept;
+    r->members->joiners.count = kept;
 }

@@ -1,6 +1,6 @@
 /* The members of the cluster.  Raft's configuration says who they are, and the list here follows it;
  * what else this process knows of a member hangs on its entry. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +12,7 @@
 #include "base/mutant.h"
 #include "base/site.h"
 #include "replica/identity/api.h"
+#include "replica/snapshot/api.h"
 
 /* --- what Raft keeps of a member: name, address; since 0.2 maybe u8 1 = stays a learner, u64 whom it replaces --- */
 
@@ -133,15 +134,6 @@ int replica__members_alone(struct replica *r, const struct wal_recovery *recover
 
 /* --- the list --- */
 
-struct replica_peer *replica__peer(struct replica *r, raft_id id)
-{
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].member.id == id)
-            return &r->peers[i];
-    }
-    return NULL;
-}
-
 const struct replica_member *replica_member(const struct replica *replica, raft_id id)
 {
     for (size_t i = 0; i < replica->peers_count; i++) {
@@ -158,7 +150,7 @@ const struct replica_member *replica_member_at(const struct replica *replica, si
 
 uint64_t replica_members_version(const struct replica *replica)
 {
-    return replica->members_version;
+    return replica->members->members_version;
 }
 
 bool replica_members_are_settled(const struct replica *replica, raft_index *index_out)
@@ -166,6 +158,11 @@ bool replica_members_are_settled(const struct replica *replica, raft_index *inde
     *index_out = replica->members_index;
     return !replica->members_are_joint && replica->members_index <= replica->commit_index &&
            replica->leader != 0;
+}
+
+const struct replica_member *members__removed_leader(const struct replica *r)
+{
+    return &r->members->removed_leader;
 }
 
 raft_id replica_leader(const struct replica *replica)
@@ -288,7 +285,7 @@ static bool update(struct replica_peer *peer, const struct raft_member *member)
 void replica__forget_peer(struct replica *r, struct replica_peer *peer)
 {
     if (peer->member.id == r->leader)
-        r->removed_leader = peer->member;
+        r->members->removed_leader = peer->member;
     replica__stop_snapshot(r, peer->member.id);
     buf_fini(&peer->results);
 }
@@ -326,7 +323,7 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
     for (size_t i = 0; i < r->peers_count; i++)
         r->voters_count += !r->peers[i].member.is_learner;
     if (!is_same) {
-        r->members_version++;
+        r->members->members_version++;
         r->members_changed = true;
         replica__expire_joiners(r); /* else an old request could let a removed member in again */
     }

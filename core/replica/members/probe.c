@@ -3,7 +3,7 @@
  * Open connections outlast a change of address, so a typo would show only at the next restart, and
  * may then cost the majority. The leader calls the address. Its own is called by the followers,
  * because a node also reaches itself at addresses that no other node can use. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,33 +16,33 @@ enum { CALL_US = 3 * 1000 * 1000 };
 
 static void stop_calling(struct replica *r)
 {
-    if (r->probe.is_calling)
+    if (r->members->probe.is_calling)
         r->config.ops->end_probe(r->config.ctx);
-    r->probe.is_calling = false;
+    r->members->probe.is_calling = false;
 }
 
 void replica__end_probe(struct replica *r)
 {
     stop_calling(r);
-    r->probe = (struct probe){0};
+    r->members->probe = (struct probe){0};
 }
 
 static void begin(struct replica *r, const struct replica_member *member)
 {
     dkv_assert(member->id != 0);
     replica__end_probe(r);
-    r->probe = (struct probe){.member = *member,
-                              .is_calling = true,
-                              .until_us = r->now_us + CALL_US,
-                              .status = DKV_PENDING,
-                              .why = "no answer in time"};
+    r->members->probe = (struct probe){.member = *member,
+                                       .is_calling = true,
+                                       .until_us = r->now_us + CALL_US,
+                                       .status = DKV_PENDING,
+                                       .why = "no answer in time"};
     r->needs_turn = true;
 }
 
 /* Nodes before 0.3 report no version, and would drop the frame. */
 static void ask_followers(struct replica *r)
 {
-    struct probe *p = &r->probe;
+    struct probe *p = &r->members->probe;
 
     buf_reset(&r->frame);
     buf_add_string(&r->frame, p->member.address);
@@ -60,7 +60,7 @@ static void ask_followers(struct replica *r)
 int replica__probe(struct replica *r, const struct request_members *owner,
                    const struct replica_member *member, const char **why_out)
 {
-    struct probe *p = &r->probe;
+    struct probe *p = &r->members->probe;
 
     dkv_assert(r->role == RAFT_LEADER && owner != NULL);
     *why_out = NULL;
@@ -78,7 +78,7 @@ int replica__probe(struct replica *r, const struct request_members *owner,
 
 static void answer_leader(struct replica *r)
 {
-    const struct probe *p = &r->probe;
+    const struct probe *p = &r->members->probe;
 
     buf_reset(&r->frame);
     buf_add_string(&r->frame, p->member.address);
@@ -89,7 +89,7 @@ static void answer_leader(struct replica *r)
 
 void replica__poll_probe(struct replica *r)
 {
-    struct probe *p = &r->probe;
+    struct probe *p = &r->members->probe;
 
     if (p->member.id == 0 || p->status != DKV_PENDING)
         return;
@@ -111,13 +111,13 @@ static void on_question(struct replica *r, const struct replica_member *leader)
     if (leader->id != r->leader)
         return;
     begin(r, leader);
-    r->probe.asker = leader->id;
+    r->members->probe.asker = leader->id;
 }
 
 /* One follower that reaches the address is enough. */
 static void on_answer(struct replica *r, raft_id from, bool is_reached, const char *why)
 {
-    struct probe *p = &r->probe;
+    struct probe *p = &r->members->probe;
 
     for (uint32_t i = 0; i < p->awaited_count && p->status == DKV_PENDING; i++) {
         if (p->awaited[i] != from)
@@ -135,7 +135,7 @@ void replica__on_probe(struct replica *r, raft_id from, uint8_t type, const stru
 {
     const struct replica_member *known = replica_member(r, from);
     struct replica_member sender = known == NULL ? (struct replica_member){0} : *known;
-    char why[sizeof(r->probe.why)] = "";
+    char why[sizeof(r->members->probe.why)] = "";
     bool is_reached = false;
     struct decoder d;
 
@@ -149,6 +149,6 @@ void replica__on_probe(struct replica *r, raft_id from, uint8_t type, const stru
         r->frames_refused++;
     else if (type == FRAME_PROBE)
         on_question(r, &sender);
-    else if (strcmp(sender.address, r->probe.member.address) == 0)
+    else if (strcmp(sender.address, r->members->probe.member.address) == 0)
         on_answer(r, from, is_reached, why);
 }

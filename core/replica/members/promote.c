@@ -3,7 +3,7 @@
  * While writes go on nobody ever has all of the log.  So it is caught up when it got, within an election
  * time-out, what the log had at the beginning of that time (dissertation 4.2.1): with its vote the cluster
  * would wait for it no longer than that. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include "base/log.h"
 #include "base/mutant.h"

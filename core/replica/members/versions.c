@@ -4,7 +4,7 @@
  * first byte of a command.  Nodes say in their hello up to which version they read, and a leader proposes
  * nothing that one of them does not.  Should a node be sent such an entry all the same, it stops before
  * anything of it is in its log: its data are whole, and the new version goes on with them. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <limits.h>
 
@@ -28,7 +28,7 @@ static unsigned version_of(const struct raft_entry *entry)
  * this version: a token has to be taken back also while a node is down. */
 enum { READ_BY_THE_UNKNOWN = 2 };
 
-static unsigned read_by_all(const struct replica *r)
+unsigned members__read_by_all(const struct replica *r)
 {
     unsigned least = r->config.entry_version;
 
@@ -45,29 +45,13 @@ static unsigned read_by_all(const struct replica *r)
 /* Version 0.1 stops when its members change. */
 bool replica__all_know_changes(const struct replica *r)
 {
-    return read_by_all(r) >= 2;
+    return members__read_by_all(r) >= 2;
 }
 
 /* Version 0.1 does not.  If a member that was not met yet is of that version, it drops the frame. */
 bool replica__knows_marks(const struct replica_peer *peer)
 {
     return peer->entry_version != 1;
-}
-
-void replica__refuse_unreadable(struct replica *r)
-{
-    struct list *at = r->writes_new.next;
-    unsigned most = read_by_all(r);
-
-    if (most == r->config.entry_version)
-        return; /* nobody asks for more than this node reads */
-    while (at != &r->writes_new) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
-        if (kv_command_version(write->command->bytes, write->command->len) > most)
-            replica__fail_write(r, write, DKV_ENOTSUP);
-    }
 }
 
 bool replica__can_read(struct replica *r, const struct raft_message *m)

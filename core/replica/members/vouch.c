@@ -1,7 +1,7 @@
 /* A caller may say that it has joined while this node was away.  Its certificate does not prove that, so the
  * members that this node knows are asked (docs/decisions/0035-strangers.md).  Only a member that knows the caller
  * answers, and the caller is let in when it calls again. */
-#include "replica/internal.h"
+#include "replica/members/state.h"
 
 #include <string.h>
 
@@ -25,7 +25,7 @@ bool replica_believes_stranger(struct replica *replica, raft_id id, const char *
     if (r->config.auto_join)
         return true;
     for (size_t i = 0; i < VOUCHED_MAX; i++) {
-        const struct vouched *v = &r->vouched[i];
+        const struct vouched *v = &r->members->vouched[i];
 
         if (v->id == id && strcmp(v->name, name) == 0 && replica__now(r) < v->until_us)
             return true;
@@ -40,11 +40,11 @@ bool replica_believes_stranger(struct replica *replica, raft_id id, const char *
 /* The place that has this node already, or else the oldest. */
 static struct vouched *place_for(struct replica *r, raft_id id)
 {
-    struct vouched *place = &r->vouched[0];
+    struct vouched *place = &r->members->vouched[0];
 
     for (size_t i = 1; i < VOUCHED_MAX && place->id != id; i++) {
-        if (r->vouched[i].id == id || r->vouched[i].until_us < place->until_us)
-            place = &r->vouched[i];
+        if (r->members->vouched[i].id == id || r->members->vouched[i].until_us < place->until_us)
+            place = &r->members->vouched[i];
     }
     return place;
 }

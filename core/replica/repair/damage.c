@@ -11,7 +11,7 @@
  * Content that differs from that of the majority is damaged too, but the node's own snapshots and its own log
  * may have the same error, with correct checksums.  Only a snapshot of the leader replaces it, and a second
  * file says that until the snapshot is there. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/repair/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +21,8 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/snapshot.h"
+#include "replica/client/api.h"
+#include "replica/snapshot/api.h"
 
 enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
 #define NOTE         SNAPSHOT_DIR "/storage-is-damaged"
@@ -33,49 +35,49 @@ static void keep_damaged(struct replica *r)
         replica__fail(r, EXIT_CODE_DAMAGE,
                       "the storage is damaged (%s), and this node has neither all of its log nor a "
                       "snapshot to rebuild it from.  Put back a copy of the whole data directory",
-                      r->damage);
+                      r->repair->damage);
         return;
     }
-    if (r->now_us < r->reported_damaged_us)
+    if (r->now_us < r->repair->reported_damaged_us)
         return;
-    r->reported_damaged_us = r->now_us + TELL_US;
+    r->repair->reported_damaged_us = r->now_us + TELL_US;
     log_error("storage", "storage.damaged_kept",
               "the storage is damaged: this node answers no reads, and keeps what it has until "
               "another node has sent it the content",
-              LOG_STR("err", r->damage), LOG_END);
+              LOG_STR("err", r->repair->damage), LOG_END);
 }
 
 static void purge(struct env_job *job)
 {
-    const struct replica *r = container_of(job, struct replica, purge_job);
+    const struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
     struct fs *fs = r->env->fs;
 
     if (!MUTANT(181))
-        snapshot__remove_before(fs, r->replacement);
+        snapshot__remove_before(fs, r->repair->replacement);
     (void)fs->ops->remove(fs, DIFFERS_NOTE);
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 
 static void purged(struct env_job *job)
 {
-    struct replica *r = container_of(job, struct replica, purge_job);
+    struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
 
     r->config.ops->begin_anew(r->config.ctx);
 }
 
 void replica__begin_anew(struct replica *r)
 {
-    if (r->begins_anew)
+    if (r->repair->begins_anew)
         return;
-    r->begins_anew = r->is_stopping = true;
+    r->repair->begins_anew = r->is_stopping = true;
     log_error("storage", "storage.damaged",
               "the storage is damaged; the node begins anew, and rebuilds its content",
-              LOG_STR("err", r->damage), LOG_END);
+              LOG_STR("err", r->repair->damage), LOG_END);
     replica_cancel(r);
     if (r->differs) {
-        r->replacement = r->snapshots->startable;
-        r->purge_job = (struct env_job){.work = purge, .done = purged};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->purge_job);
+        r->repair->replacement = snapshot__startable(r);
+        r->repair->purge_job = (struct env_job){.work = purge, .done = purged};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->repair->purge_job);
     } else {
         r->config.ops->begin_anew(r->config.ctx);
     }
@@ -85,22 +87,23 @@ void replica__begin_anew(struct replica *r)
 
 static void verify_work(struct env_job *job)
 {
-    struct snapshots *s = container_of(job, struct snapshots, verify_job);
+    struct repair_state *s = container_of(job, struct repair_state, verify_job);
 
-    s->verify_status =
-        snapshot__verify(s->verify_owner->env->fs, &s->verified, &s->is_stopping, &s->verify_err);
+    s->verify_status = snapshot__verify(s->replica->env->fs, &s->verified,
+                                        snapshot__stop_flag(s->replica), &s->verify_err);
 }
 
 static void verify_done(struct env_job *job)
 {
-    struct snapshots *s = container_of(job, struct snapshots, verify_job);
-    struct replica *r = s->verify_owner;
+    struct repair_state *s = container_of(job, struct repair_state, verify_job);
+    struct replica *r = s->replica;
 
     s->is_verifying = false;
-    if (s->verify_status == DKV_ECANCELED || r->begins_anew)
+    if (s->verify_status == DKV_ECANCELED || r->repair->begins_anew)
         return;
     if (s->verify_status == DKV_OK) {
-        if (s->startable == s->verified.index) /* else a newer one came, which is read too */
+        /* Otherwise a newer one came, which is read too. */
+        if (snapshot__startable(r) == s->verified.index)
             replica__begin_anew(r);
         return;
     }
@@ -111,11 +114,11 @@ static void verify_done(struct env_job *job)
 
 static void verify(struct replica *r)
 {
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
+    raft_index startable = snapshot__startable(r);
 
     s->is_verifying = true;
-    s->verify_owner = r;
-    s->verified = (struct snapshot_file){s->startable, raft_term_at(r->raft, s->startable)};
+    s->verified = (struct snapshot_file){startable, raft_term_at(r->raft, startable)};
     s->verify_job = (struct env_job){.work = verify_work, .done = verify_done};
     r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->verify_job);
 }
@@ -124,16 +127,17 @@ static void verify(struct replica *r)
 
 static bool is_startable_suspect(const struct replica *r)
 {
-    return r->differs && (r->replacement == 0 || r->snapshots->startable < r->replacement) &&
+    return r->differs &&
+           (r->repair->replacement == 0 || snapshot__startable(r) < r->repair->replacement) &&
            !MUTANT(182);
 }
 
 void replica__replace_damaged(struct replica *r)
 {
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
     struct raft_status status;
 
-    if (!r->is_damaged || r->begins_anew || r->is_failed || s->is_verifying)
+    if (!r->is_damaged || r->repair->begins_anew || r->is_failed || s->is_verifying)
         return;
     raft_status(r->raft, &status);
     /* A file that is being restored belongs to that job, and is known to be startable already. */
@@ -143,7 +147,7 @@ void replica__replace_damaged(struct replica *r)
     }
     if ((status.compacted == 0 || r->lacks_content) && (!r->differs || MUTANT(183))) {
         replica__begin_anew(r);
-    } else if (s->startable >= status.compacted && !is_startable_suspect(r)) {
+    } else if (snapshot__startable(r) >= status.compacted && !is_startable_suspect(r)) {
         verify(r);
     } else {
         keep_damaged(r);
@@ -176,7 +180,7 @@ static void write_note(struct fs *fs, const char *path)
 
 static void write_notes(struct env_job *job)
 {
-    const struct replica *r = container_of(job, struct replica, damage_job);
+    const struct replica *r = container_of(job, struct repair_state, damage_job)->replica;
 
     if (r->differs && !MUTANT(184))
         write_note(r->env->fs, DIFFERS_NOTE);
@@ -191,7 +195,7 @@ static void notes_written(struct env_job *job)
 static void distrust(struct replica *r, const char *what)
 {
     r->is_damaged = true;
-    snprintf(r->damage, sizeof(r->damage), "%s", what);
+    snprintf(r->repair->damage, sizeof(r->repair->damage), "%s", what);
     r->config.ops->storage_damaged(r->config.ctx);
 }
 
@@ -223,8 +227,8 @@ void replica_storage_damaged(struct replica *replica, const char *what)
         return;
     distrust(r, what);
     if (!r->config.is_volatile) {
-        r->damage_job = (struct env_job){.work = write_notes, .done = notes_written};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->damage_job);
+        r->repair->damage_job = (struct env_job){.work = write_notes, .done = notes_written};
+        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->repair->damage_job);
     }
     replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
     replica__refuse_reads(r);
@@ -235,13 +239,13 @@ void replica_storage_damaged(struct replica *replica, const char *what)
 
 void replica__content_differs(struct replica *r)
 {
-    raft_index saved = r->snapshots->startable; /* after a power cut the storage may have less */
+    raft_index saved = snapshot__startable(r); /* after a power cut the storage may have less */
     raft_index suspect = r->state.index > saved ? r->state.index : saved;
 
     r->differs = true;
-    r->differs_us = r->now_us;
-    if (r->repair.content_least < suspect)
-        r->repair.content_least = suspect;
+    r->repair->differs_us = r->now_us;
+    if (r->repair->log.content_least < suspect)
+        r->repair->log.content_least = suspect;
     replica_storage_damaged(r, "its content differs from that of the majority");
 }
 
@@ -249,7 +253,8 @@ void replica__content_differs(struct replica *r)
  * a vote is about the log, not about the content. */
 bool replica__abstains(const struct replica *r, const struct raft_message *m)
 {
-    uint64_t since_us = r->leader_since_us > r->differs_us ? r->leader_since_us : r->differs_us;
+    uint64_t since_us =
+        r->leader_since_us > r->repair->differs_us ? r->leader_since_us : r->repair->differs_us;
 
     if (!r->differs || MUTANT(185))
         return false;

@@ -3,11 +3,14 @@
  * The same entries give the same state, so the marks of two nodes at one index of the log are equal.
  * Followers compare theirs with the leader's.  A difference does not say which of the two is wrong: each
  * asks all voters about that index, and judges only itself.  The leader counts as much as any other. */
-#include "replica/internal.h"
+#include "replica/repair/state.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/members/api.h"
+#include "replica/snapshot/api.h"
+#include "replica/status/api.h"
 
 enum {
     /* Half of what is promised; the other half is for questions and answers to travel. */
@@ -22,7 +25,7 @@ enum {
 
 void replica__note_marks(struct replica *r, const struct kv_batch *batch)
 {
-    struct compare *c = &r->compare;
+    struct compare *c = &r->repair->compare;
 
     if (c->marks == NULL)
         c->marks = xreallocarray(NULL, MARKS_MAX, sizeof(*c->marks));
@@ -40,7 +43,7 @@ void replica__note_marks(struct replica *r, const struct kv_batch *batch)
 
 static struct relay_mark mark_at(const struct replica *r, raft_index index)
 {
-    const struct compare *c = &r->compare;
+    const struct compare *c = &r->repair->compare;
     const struct relay_mark none = {.index = index};
     size_t at = index % MARKS_MAX;
 
@@ -74,13 +77,13 @@ static void ask_the_silent(struct replica *r)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
         if (is_other_voter(r, &r->peers[i]) && r->peers[i].compare.poll_mark == 0)
-            send_mark(r, &r->peers[i], FRAME_DIGEST, r->compare.poll);
+            send_mark(r, &r->peers[i], FRAME_DIGEST, r->repair->compare.poll);
     }
 }
 
 static void open_poll(struct replica *r, raft_index index)
 {
-    struct compare *c = &r->compare;
+    struct compare *c = &r->repair->compare;
 
     c->poll = mark_at(r, index);
     c->poll_ends_us = r->now_us + POLL_US;
@@ -91,11 +94,11 @@ static void open_poll(struct replica *r, raft_index index)
 
 static void close_poll(struct replica *r)
 {
-    if (r->compare.is_undecided && !replica__cannot_judge(r))
+    if (r->repair->compare.is_undecided && !replica__cannot_judge(r))
         log_info("storage", "digest.decided", "the content of this node is no longer in doubt",
-                 LOG_U64("index", r->compare.poll.index), LOG_END);
-    r->compare.poll.index = 0;
-    r->compare.is_undecided = false;
+                 LOG_U64("index", r->repair->compare.poll.index), LOG_END);
+    r->repair->compare.poll.index = 0;
+    r->repair->compare.is_undecided = false;
 }
 
 static bool has_majority(const struct replica *r, uint64_t mark)
@@ -113,7 +116,7 @@ static const struct replica_peer *find_opponent(const struct replica *r)
     for (size_t i = 0; i < r->peers_count; i++) {
         uint64_t mark = r->peers[i].compare.poll_mark;
 
-        if (is_other_voter(r, &r->peers[i]) && mark != 0 && mark != r->compare.poll.mark)
+        if (is_other_voter(r, &r->peers[i]) && mark != 0 && mark != r->repair->compare.poll.mark)
             return &r->peers[i];
     }
     return NULL;
@@ -126,9 +129,9 @@ static void win(struct replica *r)
     if (opponent != NULL)
         log_warn("storage", "digest.peer_differs",
                  "another node has other content than the majority, and has to rebuild it",
-                 LOG_STR("peer", opponent->member.name), LOG_U64("index", r->compare.poll.index),
-                 LOG_END);
-    r->compare.won_index = r->compare.poll.index;
+                 LOG_STR("peer", opponent->member.name),
+                 LOG_U64("index", r->repair->compare.poll.index), LOG_END);
+    r->repair->compare.won_index = r->repair->compare.poll.index;
 }
 
 static void lose(struct replica *r)
@@ -137,8 +140,8 @@ static void lose(struct replica *r)
               "this node has other content than the majority, and may have given wrong answers: "
               "it answers no reads and does not vote until it has rebuilt its content.  Look for "
               "errors of its memory and its storage",
-              LOG_U64("index", r->compare.poll.index),
-              LOG_U64("agreed_index", r->compare.agreed_index), LOG_END);
+              LOG_U64("index", r->repair->compare.poll.index),
+              LOG_U64("agreed_index", r->repair->compare.agreed_index), LOG_END);
     replica__content_differs(r);
 }
 
@@ -147,7 +150,7 @@ static void count(struct replica *r, struct replica_peer *peer, uint64_t mark)
     peer->compare.poll_mark = mark;
     if (!has_majority(r, mark) && !(MUTANT(174) && peer->member.id == r->leader))
         return;
-    if (mark == r->compare.poll.mark)
+    if (mark == r->repair->compare.poll.mark)
         win(r);
     else
         lose(r);
@@ -164,26 +167,26 @@ static void end_without_majority(struct replica *r)
         close_poll(r);
         return;
     }
-    if (!r->compare.is_undecided) {
+    if (!r->repair->compare.is_undecided) {
         log_error("storage", "digest.undecided",
                   "this node and another have different content, and no majority says which is "
                   "right: start the nodes that are down, or see RECOVERY in dkvd(8)",
-                  LOG_STR("peer", opponent->member.name), LOG_U64("index", r->compare.poll.index),
-                  LOG_END);
+                  LOG_STR("peer", opponent->member.name),
+                  LOG_U64("index", r->repair->compare.poll.index), LOG_END);
         if (!MUTANT(175))
             replica__check_soon(r);
     }
-    r->compare.is_undecided = true;
+    r->repair->compare.is_undecided = true;
     open_poll(r, r->state.index);
 }
 
 void replica__compare_tick(struct replica *r)
 {
-    if (r->compare.poll.index == 0)
+    if (r->repair->compare.poll.index == 0)
         return;
     if (replica__cannot_judge(r))
         close_poll(r);
-    else if (r->now_us >= r->compare.poll_ends_us)
+    else if (r->now_us >= r->repair->compare.poll_ends_us)
         end_without_majority(r);
     else
         ask_the_silent(r);
@@ -195,7 +198,7 @@ void replica__compare_tick(struct replica *r)
  * that, and its content must stay, because it may be the only copy. */
 static void hear(struct replica *r, struct replica_peer *peer, struct relay_mark said)
 {
-    struct compare *c = &r->compare;
+    struct compare *c = &r->repair->compare;
     struct relay_mark own = mark_at(r, said.index);
 
     if (own.mark == 0 || (own.term != said.term && !MUTANT(187)) || !is_other_voter(r, peer))
@@ -238,7 +241,7 @@ void replica__on_digest(struct replica *r, raft_id from, uint8_t type, const str
 
 static bool is_question_due(const struct replica *r)
 {
-    const struct compare *c = &r->compare;
+    const struct compare *c = &r->repair->compare;
 
     if (c->agreed_index == r->state.index && c->agreed_roles == r->roles && !MUTANT(177))
         return false;
@@ -252,8 +255,8 @@ static void ask_leader(struct replica *r)
 
     if (leader == NULL)
         return;
-    r->compare.asked_index = r->state.index;
-    r->compare.ask_us = r->now_us + ASK_US;
+    r->repair->compare.asked_index = r->state.index;
+    r->repair->compare.ask_us = r->now_us + ASK_US;
     send_mark(r, leader, FRAME_DIGEST, mark_at(r, r->state.index));
 }
 
@@ -291,9 +294,10 @@ void replica__ask_witnesses(struct replica *r)
 
 bool replica__may_share(const struct replica *r, raft_index index, uint64_t asked_us)
 {
-    if ((r->differs || r->compare.poll.index != 0) && !MUTANT(179))
+    if ((r->differs || r->repair->compare.poll.index != 0) && !MUTANT(179))
         return false;
-    if (index <= r->compare.agreed_index || r->now_us >= asked_us + WITNESS_US || MUTANT(180))
+    if (index <= r->repair->compare.agreed_index || r->now_us >= asked_us + WITNESS_US ||
+        MUTANT(180))
         return true;
     for (size_t i = 0; i < r->peers_count; i++) {
         if (is_witness(r, &r->peers[i]))
@@ -306,7 +310,7 @@ enum view_digest replica__compare_view(const struct replica *r)
 {
     if (r->differs)
         return VIEW_DIGEST_DIFFERS;
-    if (r->compare.is_undecided)
+    if (r->repair->compare.is_undecided)
         return VIEW_DIGEST_UNDECIDED;
-    return r->compare.agreed_index == 0 ? VIEW_DIGEST_NONE : VIEW_DIGEST_OK;
+    return r->repair->compare.agreed_index == 0 ? VIEW_DIGEST_NONE : VIEW_DIGEST_OK;
 }

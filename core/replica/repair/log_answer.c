@@ -1,6 +1,6 @@
 /* What a node says to another one whose copy of an entry is damaged.  Any node answers, whether it leads or not.
  * It says "absent" only if it is sure: the other node may give the entry up because of that. */
-#include "replica/internal.h"
+#include "replica/repair/state.h"
 
 #include "base/mutant.h"
 
@@ -63,7 +63,7 @@ static void on_read(struct wal_read *read)
     struct replica_peer *peer = NULL;
 
     if (l->is_for_stranger)
-        r->repair.stranger_reads--;
+        r->repair->log.stranger_reads--;
     else if (read->status != DKV_ECANCELED)
         peer = replica__peer(r, l->peer);
     replica__note_read(r, read);
@@ -121,9 +121,9 @@ static void look_up(struct replica *r, struct replica_peer *peer)
 static void answer_stranger(struct replica *r, raft_id to, const struct raft_entry *wanted)
 {
     if (r->is_stopping || answer_at_once(r, to, wanted) ||
-        r->repair.stranger_reads == STRANGER_READS_MAX)
+        r->repair->log.stranger_reads == STRANGER_READS_MAX)
         return;
-    r->repair.stranger_reads++;
+    r->repair->log.stranger_reads++;
     read_for(r, to, wanted, true);
 }
 

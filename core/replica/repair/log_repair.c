@@ -3,12 +3,13 @@
  * If nobody sends it, there are three ways on.  An entry that this node has applied is not needed any more, and the
  * log is cut behind it.  One that is committed comes with a snapshot.  One that no majority ever had is given up.
  * In every other case the node waits, because the entry may be an acknowledged write. */
-#include "replica/internal.h"
+#include "replica/repair/state.h"
 
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/client/api.h"
 
 enum { PATIENCE_ELECTIONS = 5, TELL_US = 60 * 1000 * 1000 };
 
@@ -36,7 +37,7 @@ void replica__note_read(struct replica *r, const struct wal_read *read)
     if (wal_note_hole(r->wal, read->first, term))
         return;
     if (read->first <= r->state.index)
-        r->repair.forget = r->state.index;
+        r->repair->log.forget = r->state.index;
     else
         stop_at(r, read->first,
                 "very many others are damaged too. Look at the disk, then start dkvd again");
@@ -44,7 +45,7 @@ void replica__note_read(struct replica *r, const struct wal_read *read)
 
 static void note_count(struct replica *r, uint32_t count)
 {
-    struct repair *p = &r->repair;
+    struct repair *p = &r->repair->log;
 
     if (p->holes_count == 0)
         log_error("wal", "wal.damaged",
@@ -63,7 +64,7 @@ static void note_count(struct replica *r, uint32_t count)
 
 static void tell_raft(struct replica *r)
 {
-    struct repair *p = &r->repair;
+    struct repair *p = &r->repair->log;
     struct raft_event event = {.type = RAFT_DAMAGED};
 
     event.damaged.first = wal_hole_from(r->wal, p->settled + 1);
@@ -89,7 +90,7 @@ static bool have_all_answered(const struct replica *r)
 /* After the last hole comes a pause, and then the first one again. */
 static void ask_for_next(struct replica *r)
 {
-    struct repair *p = &r->repair;
+    struct repair *p = &r->repair->log;
 
     p->asked = wal_hole_from(r->wal, p->asked + 1);
     p->next_us = r->now_us + r->config.election_us;
@@ -139,12 +140,12 @@ void replica__on_entry(struct replica *r, raft_id from, struct blob *payload)
         r->frames_refused++;
         return;
     }
-    if (peer == NULL || entry.index != r->repair.asked ||
+    if (peer == NULL || entry.index != r->repair->log.asked ||
         entry.term != raft_term_at(r->raft, entry.index))
         return;
     peer->repair_answer = (enum repair_answer)answer;
-    if (answer == REPAIR_COMPACTED && entry.index > r->repair.settled)
-        r->repair.settled = entry.index;
+    if (answer == REPAIR_COMPACTED && entry.index > r->repair->log.settled)
+        r->repair->log.settled = entry.index;
     r->needs_turn = true;
 }
 
@@ -175,11 +176,11 @@ static bool was_never_committed(const struct replica *r)
  * Before the newest change of members another majority may have committed it. */
 static void abandon_if_uncommitted(struct replica *r)
 {
-    struct raft_event event = {.type = RAFT_ABANDON, .index = r->repair.asked};
+    struct raft_event event = {.type = RAFT_ABANDON, .index = r->repair->log.asked};
     bool hears_leader =
         raft_leader_contact_us(r->raft) + PATIENCE_ELECTIONS * r->config.election_us > r->now_us;
 
-    if (hears_leader || event.index <= r->repair.settled || event.index < r->members_index ||
+    if (hears_leader || event.index <= r->repair->log.settled || event.index < r->members_index ||
         wal_hole_from(r->wal, event.index) != event.index || !was_never_committed(r) ||
         replica__step(r, &event) != DKV_OK)
         return;
@@ -192,9 +193,10 @@ static void fetch_content(struct replica *r, raft_index least)
 {
     struct raft_event event = {.type = RAFT_STATE_LOST};
 
-    if (r->lacks_content || r->is_damaged || r->is_applying || replica__step(r, &event) != DKV_OK)
+    if (r->lacks_content || r->is_damaged || apply__is_busy(r) ||
+        replica__step(r, &event) != DKV_OK)
         return;
-    r->repair.content_least = least;
+    r->repair->log.content_least = least;
     replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
     replica__refuse_reads(r);
     replica__lose_content(r, r->state.index, least);
@@ -202,9 +204,9 @@ static void fetch_content(struct replica *r, raft_index least)
 
 static void tell_that_it_waits(struct replica *r, raft_index index)
 {
-    if (r->now_us < r->repair.reported_us)
+    if (r->now_us < r->repair->log.reported_us)
         return;
-    r->repair.reported_us = r->now_us + TELL_US;
+    r->repair->log.reported_us = r->now_us + TELL_US;
     log_error("wal", "wal.waits_for_copy",
               "no node that runs has a copy of a damaged entry, which may be an acknowledged "
               "write: start the nodes that are down, or see RECOVERY in dkvd(8)",
@@ -215,10 +217,11 @@ static void go_on_without(struct replica *r)
 {
     raft_index applied = wal_hole_until(r->wal, r->state.index);
     raft_index needed = wal_hole_from(r->wal, r->state.index + 1);
-    bool has_source = needed <= r->repair.settled || (r->leader != 0 && r->role != RAFT_LEADER);
+    bool has_source =
+        needed <= r->repair->log.settled || (r->leader != 0 && r->role != RAFT_LEADER);
 
-    if (applied > r->repair.forget)
-        r->repair.forget = applied;
+    if (applied > r->repair->log.forget)
+        r->repair->log.forget = applied;
     if (needed == 0 || r->lacks_content)
         return;
     if (has_nobody_to_ask(r))
@@ -231,7 +234,7 @@ static void go_on_without(struct replica *r)
 
 void replica__repair(struct replica *r)
 {
-    struct repair *p = &r->repair;
+    struct repair *p = &r->repair->log;
     uint32_t count = wal_holes_count(r->wal);
     bool is_overdue;
 

@@ -1,8 +1,9 @@
 /* Reads the log and the snapshot that a start would use, once a day, so that damage is found while other nodes
  * still have a copy.  A start has just read both, so the first time is a day after it. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/repair/state.h"
 
 #include "base/log.h"
+#include "replica/snapshot/api.h"
 
 enum { STEP_BYTES = 400 << 10 }; /* in each tenth of a second */
 
@@ -33,8 +34,8 @@ static void verify_work(struct env_job *job)
 {
     struct scrub *s = container_of(job, struct scrub, job);
 
-    s->status = snapshot__verify(s->replica->env->fs, &s->file, &s->replica->snapshots->is_stopping,
-                                 &s->err);
+    s->status =
+        snapshot__verify(s->replica->env->fs, &s->file, snapshot__stop_flag(s->replica), &s->err);
 }
 
 static void verify_done(struct env_job *job)
@@ -43,7 +44,7 @@ static void verify_done(struct env_job *job)
 
     s->is_busy = false;
     if ((s->status != DKV_ECORRUPT && s->status != DKV_EIO && s->status != DKV_ENOENT) ||
-        s->file.index != s->replica->snapshots->startable)
+        s->file.index != snapshot__startable(s->replica))
         return;
     log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged; another one is made",
               LOG_STR("err", s->err.text), LOG_END);
@@ -54,7 +55,7 @@ static void end_with_snapshot(struct replica *r, struct scrub *s)
 {
     s->next = 0;
     s->next_us = r->now_us + r->config.check_interval_us;
-    s->file.index = r->snapshots->startable;
+    s->file.index = snapshot__startable(r);
     s->file.term = raft_term_at(r->raft, s->file.index);
     if (s->file.term == 0)
         return;
@@ -65,13 +66,13 @@ static void end_with_snapshot(struct replica *r, struct scrub *s)
 
 void replica__scrub(struct replica *r)
 {
-    struct scrub *s = r->scrub;
+    struct scrub *s = r->repair->scrub;
     struct raft_status status;
 
     if (r->config.check_interval_us == 0 || r->config.is_volatile || r->is_stopping)
         return;
     if (s == NULL) {
-        s = r->scrub = xcalloc(1, sizeof(*s));
+        s = r->repair->scrub = xcalloc(1, sizeof(*s));
         s->replica = r;
         s->next_us = r->now_us + r->config.check_interval_us;
     }

@@ -4,10 +4,13 @@
  * What the log still has is applied again.  If it begins later, the leader is asked for a snapshot that
  * lies in this node's log.  The node votes, stores entries and acknowledges them meanwhile, for which it
  * needs no content; it answers no reads, and if it is elected it hands over. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/repair/state.h"
 
 #include "base/codec.h"
 #include "base/log.h"
+#include "replica/client/api.h"
+#include "replica/snapshot/api.h"
+#include "replica/status/api.h"
 
 enum {
     ASK_US = 2 * 1000 * 1000,
@@ -23,8 +26,7 @@ void replica__lose_content(struct replica *r, raft_index storage_index, raft_ind
         "the storage is empty or too old, and the log does not go back that far: the content is "
         "fetched from another node, and this one answers no reads until then",
         LOG_U64("storage_index", storage_index), LOG_U64("log_begins_after", log_begins), LOG_END);
-    r->lacks_content = true;
-    r->state = (struct kv_state){0};
+    apply__content_replaced(r, NULL);
 }
 
 bool replica__has_content(const struct replica_peer *peer)
@@ -36,23 +38,27 @@ bool replica__has_content(const struct replica_peer *peer)
 
 void replica__rebuild_later(struct replica *r, const struct snapshot_file *file)
 {
-    r->lacks_content = true;
-    r->state = (struct kv_state){0};
+    apply__content_replaced(r, NULL);
     replica__rebuild_from(r, file->index, file->term);
 }
 
-static bool has_damaged_content(const struct replica_peer *peer)
+static bool has_intact_content(const struct heir_candidate *c)
 {
-    return peer->has_damage;
+    return replica__has_content(c->peer) && status__can_take_over(c);
+}
+
+static bool has_damaged_content(const struct heir_candidate *c)
+{
+    return c->peer->has_damage && status__can_take_over(c);
 }
 
 /* Others may just not have said yet what they have. */
 static void tell_that_nobody_has_it(struct replica *r)
 {
     if (r->now_us < r->leader_since_us + 10 * r->config.election_us ||
-        r->now_us < r->reported_nobody_us)
+        r->now_us < r->repair->reported_nobody_us)
         return;
-    r->reported_nobody_us = r->now_us + TELL_US;
+    r->repair->reported_nobody_us = r->now_us + TELL_US;
     if (r->config.storage_is_away) { /* nothing is lost, so there is nothing to recover */
         log_error(
             "storage", "storage.nobody_answers",
@@ -77,16 +83,16 @@ static void give_way(struct replica *r)
     const struct replica_peer *to;
 
     replica__tell_followers(r); /* who finds damage must not count on this node */
-    if (r->now_us < r->give_way_us)
+    if (r->now_us < r->repair->give_way_us)
         return;
-    to = replica__find_heir(r, replica__has_content);
+    to = replica__find_heir(r, has_intact_content);
     if (to == NULL && r->lacks_content)
         to = replica__find_heir(r, has_damaged_content);
     if (to == NULL) {
         tell_that_nobody_has_it(r);
         return;
     }
-    r->give_way_us = r->now_us + GIVE_WAY_US;
+    r->repair->give_way_us = r->now_us + GIVE_WAY_US;
     log_info("storage", "storage.gives_way", "a leader without content hands over",
              LOG_STR("to", to->member.name), LOG_END);
     event.transfer.target = to->member.id;
@@ -97,14 +103,15 @@ static void give_way(struct replica *r)
  * already does not begin another. */
 void replica__ask_for_content(struct replica *r)
 {
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
     struct raft_status status;
 
-    if (r->leader == 0 || r->now_us < s->wanted_us || s->receiver.is_busy)
+    if (r->leader == 0 || r->now_us < s->wanted_us || snapshot__is_receiving(r))
         return;
     raft_status(r->raft, &status);
-    if (snapshot__ask(r, status.compacted > r->repair.content_least ? status.compacted
-                                                                    : r->repair.content_least))
+    if (snapshot__ask(r, status.compacted > r->repair->log.content_least
+                             ? status.compacted
+                             : r->repair->log.content_least))
         s->wanted_us = r->now_us + ASK_US;
 }
 
@@ -130,7 +137,7 @@ void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct b
 static void restored(struct apply_job *job)
 {
     struct replica *r = job->owner;
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
     struct raft_event event = {.type = RAFT_RESTORED, .index = s->content.index};
 
     if (job->status == DKV_ECANCELED)
@@ -153,10 +160,9 @@ static void restored(struct apply_job *job)
         s->content.index = 0;
         return;
     }
-    if (s->install.index != 0)
+    if (r->is_restoring)
         return; /* another snapshot is replacing the log, and brings all of it */
-    r->state = job->state;
-    r->lacks_content = r->storage_is_full = false;
+    apply__content_replaced(r, &job->state);
     s->content.index = 0;
     log_info("storage", "storage.rebuilt", "the content is back; the log brings it up to date",
              LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
@@ -167,19 +173,19 @@ static void restored(struct apply_job *job)
 
 void replica__rebuild_from(struct replica *r, raft_index index, raft_term term)
 {
-    if ((!r->lacks_content && !r->is_damaged) || r->snapshots->is_rebuilding ||
-        index < r->repair.content_least)
+    if ((!r->lacks_content && !r->is_damaged) || r->repair->is_rebuilding ||
+        index < r->repair->log.content_least)
         return;
-    if (r->differs && !r->begins_anew)
-        r->replacement = index;
-    r->snapshots->content = (struct snapshot_file){index, term};
-    r->snapshots->wanted_us = 0;
+    if (r->differs && !r->repair->begins_anew)
+        r->repair->replacement = index;
+    r->repair->content = (struct snapshot_file){index, term};
+    r->repair->wanted_us = 0;
 }
 
 /* The storage must never be ahead of the log on the disk, so it waits for that. */
 static void restore(struct replica *r)
 {
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
     struct raft_status status;
 
     raft_status(r->raft, &status);
@@ -187,22 +193,24 @@ static void restore(struct replica *r)
         return;
     snapshot__note_startable(r, s->content.index);
     s->is_rebuilding = true;
-    s->content_job = (struct apply_job){
-        .kind = APPLY_RESTORE, .done = restored, .owner = r, .is_cancelled = &s->is_stopping};
+    s->content_job = (struct apply_job){.kind = APPLY_RESTORE,
+                                        .done = restored,
+                                        .owner = r,
+                                        .is_cancelled = snapshot__stop_flag(r)};
     snapshot__path(s->content_job.path, &s->content);
     r->config.ops->apply(r->config.ctx, &s->content_job);
 }
 
 void replica__rebuild(struct replica *r)
 {
-    struct snapshots *s = r->snapshots;
+    struct repair_state *s = r->repair;
 
-    if (r->role == RAFT_LEADER && !r->begins_anew && replica__cannot_judge(r))
+    if (r->role == RAFT_LEADER && !r->repair->begins_anew && replica__cannot_judge(r))
         give_way(r);
     /* What the storage has when it comes back is better than what could be fetched now. */
     if (r->config.storage_is_away)
         return;
-    if (r->is_damaged || !r->lacks_content || s->is_rebuilding || s->install.index != 0)
+    if (r->is_damaged || !r->lacks_content || s->is_rebuilding || r->is_restoring)
         return;
     if (s->content.index != 0)
         restore(r);
@@ -210,9 +218,30 @@ void replica__rebuild(struct replica *r)
         replica__ask_for_content(r);
 }
 
+/* A storage that comes back with its content is behind by a second at most.  One in memory, or one that
+ * was lost, has nothing or an old snapshot, until a leader says how much of the log is committed. */
+void repair__note_shown(struct replica *r, const struct wal_recovery *recovery)
+{
+    r->repair->was_cut = recovery->hard.cut_index != 0;
+    if (r->config.storage_is_durable && r->config.state.index != 0)
+        return;
+    r->repair->shown_index = recovery->last_index;
+    r->repair->shown_term = wal_recovery_term(recovery, recovery->last_index);
+}
+
+void repair__follow_cut(struct replica *r, const struct raft_output *out)
+{
+    /* Nobody knows how much this node has shown of what was cut off: all that is committed, at most. */
+    if (r->repair->was_cut) {
+        r->repair->shown_index = out->hard.cut_index != 0 ? RAFT_NUMBER_MAX : out->commit;
+        r->repair->shown_term = out->term;
+    }
+    r->repair->was_cut = r->repair->was_cut && out->hard.cut_index != 0;
+}
+
 /* An entry of a later term than any that was in the log comes from a leader that had all of them that
  * were committed. */
 bool replica__is_behind_itself(const struct replica *r)
 {
-    return r->state.index < r->shown_index && r->state.term <= r->shown_term;
+    return r->state.index < r->repair->shown_index && r->state.term <= r->repair->shown_term;
 }

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kv/check.h"
-#include "replica/snapshot/snapshots.h"
+#include "replica/repair/state.h"
 
 enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
 
@@ -37,15 +37,15 @@ static void close_view(struct storage_check *c)
 
 void replica__check_leave(struct replica *r)
 {
-    if (r->check != NULL)
-        close_view(r->check);
+    if (r->repair->check != NULL)
+        close_view(r->repair->check);
 }
 
 void replica__check_fini(struct replica *r)
 {
     replica__check_leave(r);
-    free(r->check);
-    r->check = NULL;
+    free(r->repair->check);
+    r->repair->check = NULL;
 }
 
 /* A view that became too old for the storage is no reason never to look at much content: the next try is
@@ -133,12 +133,12 @@ static bool has_content(const struct replica *r)
 
 void replica__check_storage(struct replica *r)
 {
-    struct storage_check *c = r->check;
+    struct storage_check *c = r->repair->check;
 
     if (r->config.check_interval_us == 0)
         return;
     if (c == NULL) {
-        c = r->check = xcalloc(1, sizeof(*c));
+        c = r->repair->check = xcalloc(1, sizeof(*c));
         c->replica = r;
         c->haste = 1;
     }
@@ -160,11 +160,12 @@ void replica__check_storage(struct replica *r)
 
 void replica__check_soon(struct replica *r)
 {
-    if (r->check != NULL)
-        r->check->next_us = 0;
+    if (r->repair->check != NULL)
+        r->repair->check->next_us = 0;
 }
 
 void replica__check_view(const struct replica *r, struct storage_check_view *view_out)
 {
-    *view_out = r->check == NULL ? (struct storage_check_view){0} : r->check->reported;
+    *view_out =
+        r->repair->check == NULL ? (struct storage_check_view){0} : r->repair->check->reported;
 }

@@ -1,7 +1,7 @@
 /* A node that needs content, and has a damaged snapshot file, says what is intact in it.  The leader then
  * sends a patch in place of its whole file (kv/snapshot_patch.h).  After any error the node asks for the
  * whole file. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 
 #include "kv/snapshot_patch.h"
 

@@ -1,6 +1,6 @@
 /* The follower's side of a snapshot's transfer: writes the chunks in order and acknowledges what is
  * written.  The last acknowledgement comes when the whole file is verified and in place. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +11,7 @@
 #include "base/mutant.h"
 #include "base/site.h"
 #include "kv/snapshot_patch.h"
+#include "replica/repair/api.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 

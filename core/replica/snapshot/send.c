@@ -1,6 +1,6 @@
 /* The leader's side of a snapshot's transfer: reads a file and keeps a few chunks in flight.  Lost
  * chunks are sent again from the last acknowledgement. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 
 #include <stdlib.h>
 
@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/snapshot_patch.h"
+#include "replica/repair/api.h"
 
 enum { RESEND_US = 1000 * 1000, PATCH_WAIT_US = 6 * 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
 

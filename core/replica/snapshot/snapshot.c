@@ -2,7 +2,7 @@
  *
  * Storage that survives a crash by itself is only asked how far it is durable, and the log is cut
  * below that; a file is made when a peer needs one.  Storage in memory gets a file each time. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +15,9 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/client/api.h"
+#include "replica/repair/api.h"
+#include "replica/status/api.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 
@@ -58,14 +61,6 @@ void snapshot__distrust(struct replica *r, const struct snapshot_file *file)
     s->older = 0;
 }
 
-void replica__snapshots_init(struct replica *r)
-{
-    struct snapshots *s = xcalloc(1, sizeof(*s));
-
-    list_init(&s->receiver.chunks);
-    r->snapshots = s;
-}
-
 void snapshot__abandon_file(struct replica *r)
 {
     atomic_store(&r->snapshots->is_file_unwanted, true);
@@ -87,23 +82,10 @@ static void let_view_go(struct snapshots *s)
         view->store->ops->snapshot_close(view);
 }
 
-void replica_leave_storage(struct replica *replica)
+/* The view was pinned, but the node stops before it is written. */
+void snapshot__leave_storage(struct replica *r)
 {
-    replica__check_leave(replica);
-    let_view_go(replica->snapshots); /* pinned, but the node stops before it is written */
-}
-
-void replica__snapshots_fini(struct replica *r)
-{
-    snapshot__senders_fini(r);
-    snapshot__receiver_fini(r);
-    replica_leave_storage(r);
-    buf_fini(&r->snapshots->repair.summary);
-    free(r->snapshots->info);
-    free(r->snapshots->receiver.info);
-    free(r->snapshots->install_members);
-    free(r->snapshots);
-    r->snapshots = NULL;
+    let_view_go(r->snapshots);
 }
 
 /* --- cutting the log --- */
@@ -139,12 +121,11 @@ static raft_index first_wanted(const struct replica *r)
 /* Up to where the log can be cut without harm to others, as long as that is within limits. */
 static raft_index harmless_cut(const struct replica *r)
 {
-    raft_index wanted = first_wanted(r);
+    raft_index wanted = first_wanted(r), forget = repair__compact_through(r);
 
     if (replica__is_full(r) || wal_bytes_after(r->wal, wanted - 1) > r->config.log_catch_up_bytes)
         return UINT64_MAX;
-    return wanted > r->repair.forget ? wanted - 1
-                                     : r->repair.forget; /* nobody can be sent a hole */
+    return wanted > forget ? wanted - 1 : forget; /* nobody can be sent a hole */
 }
 
 /* Up to where the log has to be cut for its files to keep within limits, whatever else would like to
@@ -153,11 +134,12 @@ static raft_index needed_cut(const struct replica *r)
 {
     uint64_t limit = 2 * r->config.log_bytes_max + 3 * r->config.segment_bytes;
     raft_index cut = wal_cut_for(r->wal, wal_is_full(r->wal) ? 0 : limit);
+    raft_index forget = repair__compact_through(r);
     SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
-    if (r->repair.forget > status.compacted && r->repair.forget > cut)
-        return r->repair.forget;
+    if (forget > status.compacted && forget > cut)
+        return forget;
     if (cut == status.compacted) /* of a file that was the last one then, and so had to stay */
         return cut;
     cut = least(cut, harmless_cut(r));
@@ -206,7 +188,7 @@ static raft_index cut_point(const struct replica *r, raft_index safe)
  * why. */
 static void tell_if_harmful(const struct replica *r, raft_index cut)
 {
-    if (r->role != RAFT_LEADER || cut < first_wanted(r) || cut <= r->repair.forget)
+    if (r->role != RAFT_LEADER || cut < first_wanted(r) || cut <= repair__compact_through(r))
         return;
     log_warn(
         "snapshot", "snapshot.log_given_up",
@@ -506,8 +488,8 @@ static void restore_done(struct apply_job *job)
         replica__fail(r, EXIT_CODE_IO, "%s", job->err.text);
         return;
     }
-    r->state = job->state;
-    r->is_restoring = r->storage_is_full = r->lacks_content = false;
+    apply__content_replaced(r, &job->state);
+    r->is_restoring = false;
     site_pass("install.restored");
     event.index = s->install.index;
     s->install.index = 0;

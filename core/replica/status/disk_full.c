@@ -2,7 +2,7 @@
  * space), and also where no majority has space: they would not be committed, and would take the last
  * room on the others' disks, which elections need.  Deletes are taken from a reserve of the log, for they
  * are how clients make room. */
-#include "replica/internal.h"
+#include "replica/status/state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -94,11 +94,11 @@ void replica__tell_if_others_are_full(struct replica *r)
 {
     bool are_full = r->role == RAFT_LEADER && !replica__is_full(r) && replica__lacks_space(r);
 
-    if (are_full && !r->reported_others_full)
+    if (are_full && !r->status->reported_others_full)
         log_warn("raft", "raft.majority_full",
                  "writes are refused: so many other nodes have a full disk, or are away, that no "
                  "majority could store them",
                  LOG_U64("full", look_around(r, false).full), LOG_U64("members", r->voters_count),
                  LOG_END);
-    r->reported_others_full = are_full;
+    r->status->reported_others_full = are_full;
 }

@@ -1,11 +1,13 @@
 /* What members report of themselves: to the leader whether they can serve, and to each other which
  * tokens they have. */
-#include "replica/internal.h"
+#include "replica/status/state.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mutant.h"
+#include "replica/client/api.h"
+#include "replica/repair/api.h"
 
 enum { INFO_INTERVAL_US = 100 * 1000 };
 
@@ -31,7 +33,7 @@ enum view_health replica__health(const struct replica *r)
 {
     if (r->trouble[0] != '\0' || (replica__is_stuck(r) && !r->storage_is_full))
         return VIEW_HEALTH_STORAGE_AWAY;
-    if (r->differs || r->compare.is_undecided)
+    if (r->differs || repair__is_undecided(r))
         return VIEW_HEALTH_DIVERGED;
     if (r->is_restoring)
         return VIEW_HEALTH_RESTORING;
@@ -88,8 +90,13 @@ void replica__repeat_info(struct replica *r, raft_id peer)
 
     if (known != NULL)
         known->tokens_revision_sent = 0;
-    if (r->info_sent_to == peer)
-        r->info_sent_to = 0;
+    if (r->status->info_sent_to == peer)
+        r->status->info_sent_to = 0;
+}
+
+void status__resend_info(struct replica *r)
+{
+    r->status->info_sent_to = 0;
 }
 
 bool replica__cannot_judge(const struct replica *r)
@@ -106,13 +113,16 @@ static bool cannot_apply(const struct replica *r)
  * kept for elections. */
 static bool has_news(const struct replica *r)
 {
-    if (r->info_sent_to != r->leader || r->info_sent_space != replica__takes_values(r) ||
-        r->info_sent_reserve == wal_is_exhausted(r->wal) || r->info_sent_stuck != cannot_apply(r))
+    if (r->status->info_sent_to != r->leader ||
+        r->status->info_sent_space != replica__takes_values(r) ||
+        r->status->info_sent_reserve == wal_is_exhausted(r->wal) ||
+        r->status->info_sent_stuck != cannot_apply(r))
         return true;
-    if ((r->info_sent_report.health != replica__health(r) && !MUTANT(663)) ||
-        r->info_sent_report.access != access_mode(r))
+    if ((r->status->info_sent_report.health != replica__health(r) && !MUTANT(663)) ||
+        r->status->info_sent_report.access != access_mode(r))
         return true;
-    return r->info_sent_index != r->state.index && r->now_us >= r->info_sent_us + INFO_INTERVAL_US;
+    return r->status->info_sent_index != r->state.index &&
+           r->now_us >= r->status->info_sent_us + INFO_INTERVAL_US;
 }
 
 static struct relay_node_info encode_info(struct replica *r)
@@ -157,13 +167,13 @@ void replica__send_info(struct replica *r)
         return;
     info = encode_info(r);
     if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
-        r->info_sent_us = r->now_us;
-        r->info_sent_index = info.applied_index;
-        r->info_sent_space = info.has_space;
-        r->info_sent_reserve = info.has_reserve;
-        r->info_sent_stuck = info.is_stuck;
-        r->info_sent_report = info.report;
-        r->info_sent_to = r->leader;
+        r->status->info_sent_us = r->now_us;
+        r->status->info_sent_index = info.applied_index;
+        r->status->info_sent_space = info.has_space;
+        r->status->info_sent_reserve = info.has_reserve;
+        r->status->info_sent_stuck = info.is_stuck;
+        r->status->info_sent_report = info.report;
+        r->status->info_sent_to = r->leader;
     }
 }
 

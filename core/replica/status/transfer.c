@@ -1,9 +1,10 @@
 /* A leader that cannot do its work gives way to a member that can.  Where its own disk is full, every
  * write of the cluster is refused, though others may have space.  Where its storage does not answer,
  * entries are committed, but no client hears of it. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/status/state.h"
 
 #include "base/log.h"
+#include "replica/snapshot/api.h"
 
 /* One that got leadership and lost it again is not asked at once: hand-overs stop writes. */
 enum { HAND_OVER_INTERVAL_US = 15 * 1000 * 1000 };
@@ -12,47 +13,65 @@ enum { SNAPSHOT_INTERVAL_US = 600 * 1000 * 1000 };
 
 bool replica__is_stuck(const struct replica *r)
 {
-    return r->is_applying && !r->is_restoring && !r->is_damaged &&
-           r->now_us >= r->applying_since_us + r->config.disk_stall_us;
+    return apply__is_busy(r) && !r->is_restoring && !r->is_damaged &&
+           r->now_us >= apply__busy_since_us(r) + r->config.disk_stall_us;
 }
 
 static void tell_if_stuck(struct replica *r)
 {
     bool is_stuck = replica__is_stuck(r) && !r->storage_is_full;
 
-    if (is_stuck && !r->reported_stuck)
+    if (is_stuck && !r->status->reported_stuck)
         log_warn("raft", "raft.storage_stuck",
                  "the storage of this node does not answer: reads that ask for the newest state "
                  "get 503 until it does",
                  LOG_STR("storage", r->config.storage_name),
                  LOG_U64("applied_index", r->state.index), LOG_END);
-    else if (!is_stuck && r->reported_stuck)
+    else if (!is_stuck && r->status->reported_stuck)
         log_info("raft", "raft.storage_answers", "the storage of this node answers again",
                  LOG_U64("applied_index", r->state.index), LOG_END);
-    r->reported_stuck = is_stuck;
+    r->status->reported_stuck = is_stuck;
 }
 
-const struct replica_peer *replica__find_heir(struct replica *r,
-                                              bool (*may_lead)(const struct replica_peer *peer))
+const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead)
 {
     const struct replica_peer *best = NULL;
-    raft_index most = 0;
+    struct heir_candidate c = {.replica = r};
     struct raft_status status;
 
     raft_status(r->raft, &status);
+    c.compacted = status.compacted;
     for (uint32_t i = 0; i < status.peers_count; i++) {
-        const struct raft_peer_status *p = &status.peers[i];
-        const struct replica_peer *peer = replica__peer(r, p->id);
-
-        if (peer == NULL || p->id == r->config.self || (p->flags & RAFT_MEMBER_LEARNER) != 0 ||
-            p->is_recovering || !may_lead(peer) ||
-            !r->config.ops->is_reachable(r->config.ctx, p->id) || p->match < most ||
-            p->match < status.compacted)
+        c.progress = &status.peers[i];
+        c.peer = replica__peer(r, c.progress->id);
+        if (c.peer == NULL || c.progress->is_recovering || c.progress->match < c.best_match ||
+            !may_lead(&c))
             continue;
-        best = peer;
-        most = p->match;
+        best = c.peer;
+        c.best_match = c.progress->match;
     }
     return best;
+}
+
+bool status__can_take_over(const struct heir_candidate *c)
+{
+    const struct replica_config *config = &c->replica->config;
+    const struct raft_peer_status *p = c->progress;
+
+    return p->id != config->self && (p->flags & RAFT_MEMBER_LEARNER) == 0 &&
+           p->match >= c->compacted && config->ops->is_reachable(config->ctx, p->id);
+}
+
+/* A voter that still restores a snapshot has the whole log, but cannot lead. It shows in that its
+ * storage is older than the beginning of this log. */
+bool status__can_succeed_at_stop(const struct heir_candidate *c)
+{
+    const struct replica *r = c->replica;
+    const struct raft_peer_status *p = c->progress;
+
+    return (p->flags & RAFT_MEMBER_VOTER) != 0 && p->match > c->best_match &&
+           c->peer->applied_index >= c->compacted &&
+           r->now_us < p->contact_us + r->config.election_us;
 }
 
 /* As it has said. */
@@ -79,25 +98,30 @@ bool replica__has_heir(const struct replica *r)
 static bool has_been_full(struct replica *r)
 {
     if (replica__takes_values(r)) {
-        r->full_since_us = 0;
+        r->status->full_since_us = 0;
         return false;
     }
-    if (r->full_since_us == 0)
-        r->full_since_us = r->now_us;
-    return r->now_us >= r->full_since_us + r->config.disk_stall_us;
+    if (r->status->full_since_us == 0)
+        r->status->full_since_us = r->now_us;
+    return r->now_us >= r->status->full_since_us + r->config.disk_stall_us;
+}
+
+static bool can_take_writes(const struct heir_candidate *c)
+{
+    return can_store_and_apply(c->peer) && status__can_take_over(c);
 }
 
 /* And is not the one that waits for it. */
-static bool can_make_a_snapshot(const struct replica_peer *peer)
+static bool can_make_a_snapshot(const struct heir_candidate *c)
 {
-    return can_store_and_apply(peer) && peer->sender == NULL;
+    return can_take_writes(c) && c->peer->sender == NULL;
 }
 
 static void hand_over(struct replica *r, const struct replica_peer *to)
 {
     struct raft_event event = {.type = RAFT_TRANSFER};
 
-    r->hand_over_us = r->now_us + HAND_OVER_INTERVAL_US;
+    r->status->hand_over_us = r->now_us + HAND_OVER_INTERVAL_US;
     event.transfer.target = to->member.id;
     (void)replica__step(r, &event);
 }
@@ -105,17 +129,16 @@ static void hand_over(struct replica *r, const struct replica_peer *to)
 /* Whether the others can make one is known when they try. */
 static void give_way_for_snapshot(struct replica *r)
 {
-    const struct snapshots *s = r->snapshots;
     const struct replica_peer *to;
-    bool is_needed = s->lacks_space || (s->is_impossible && s->file_wanted);
+    bool is_needed = snapshot__lacks_space(r) || snapshot__lacks_support(r);
 
-    if (!is_needed || r->now_us < r->hand_over_us || r->now_us < r->snapshot_way_us)
+    if (!is_needed || r->now_us < r->status->hand_over_us || r->now_us < r->status->snapshot_way_us)
         return;
     to = replica__find_heir(r, can_make_a_snapshot);
     if (to == NULL)
         return;
-    r->snapshot_way_us = r->now_us + SNAPSHOT_INTERVAL_US;
-    if (s->lacks_space)
+    r->status->snapshot_way_us = r->now_us + SNAPSHOT_INTERVAL_US;
+    if (snapshot__lacks_space(r))
         log_warn("raft", "raft.disk_full",
                  "the disk of this leader has no room for a snapshot that another node needs; "
                  "handing over to a node that may have",
@@ -135,15 +158,15 @@ void replica__give_way(struct replica *r)
 
     tell_if_stuck(r);
     if (r->role != RAFT_LEADER) {
-        r->full_since_us = 0;
+        r->status->full_since_us = 0;
         return;
     }
     is_full = has_been_full(r) && replica__majority_has_space(r);
     if (!is_full && !replica__is_stuck(r))
         give_way_for_snapshot(r);
-    if ((!is_full && !replica__is_stuck(r)) || r->now_us < r->hand_over_us)
+    if ((!is_full && !replica__is_stuck(r)) || r->now_us < r->status->hand_over_us)
         return;
-    to = replica__find_heir(r, can_store_and_apply);
+    to = replica__find_heir(r, can_take_writes);
     if (to == NULL)
         return;
     if (is_full)

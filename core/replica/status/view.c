@@ -1,5 +1,5 @@
 /* What this node tells: its own view, and the leader's view of all members. */
-#include "replica/snapshot/snapshots.h"
+#include "replica/status/state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,6 +7,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/members/api.h"
+#include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
 
 enum { ELECTIONS_LONG = 3 };
 
@@ -27,8 +30,8 @@ static const char *name_of(const struct replica *r, raft_id id)
         if (r->peers[i].member.id == id)
             return r->peers[i].member.name;
     }
-    if (id == r->removed_leader.id)
-        return r->removed_leader.name;
+    if (id == members__removed_leader(r)->id)
+        return members__removed_leader(r)->name;
     for (size_t i = 0; i < r->config.members_count; i++) {
         if (r->config.members[i].id == id)
             return r->config.members[i].name;
@@ -53,7 +56,7 @@ static void name_trouble(const struct replica *r, char *to, size_t size)
         (void)snprintf(to, size, "%s", r->trouble);
     else if (replica__is_stuck(r) && !r->storage_is_full)
         (void)snprintf(to, size, "it has not answered for %u s",
-                       (unsigned)((r->now_us - r->applying_since_us) / 1000000));
+                       (unsigned)((r->now_us - apply__busy_since_us(r)) / 1000000));
 }
 
 bool replica_is_new(const struct replica *replica)
@@ -90,7 +93,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->keys = r->state.keys;
     view_out->digest = r->state.digest;
     view_out->digest_check = replica__compare_view(r);
-    view_out->agreed_index = r->compare.agreed_index;
+    view_out->agreed_index = repair__agreed_index(r);
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
@@ -99,8 +102,8 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->is_stopping = r->is_stopping;
     view_out->is_restoring = r->is_restoring;
     view_out->is_disk_full = replica__is_full(r);
-    view_out->snapshot_index = r->snapshots->newest.index;
-    view_out->lacks_snapshot_space = r->snapshots->lacks_space;
+    view_out->snapshot_index = snapshot__newest(r)->index;
+    view_out->lacks_snapshot_space = snapshot__lacks_space(r);
     view_out->damaged_entries = wal_holes_count(r->wal);
     view_out->is_recovering = r->is_recovering || view_out->damaged_entries > 0;
     view_out->only_learns = only_learns(r);
@@ -166,13 +169,13 @@ static void add_progress(const struct replica *r, struct cluster_view *view,
 
 static void add_joiners(const struct replica *r, struct cluster_view *view)
 {
-    for (size_t i = 0; i < r->joiners.count && view->members_count < MEMBERS_MAX; i++) {
-        const struct replica_member *joiner = &r->joiners.at[i].member;
-        struct member_view *m = &view->members[view->members_count];
+    const struct replica_member *joiner;
+    size_t cursor = 0;
 
-        if (replica_member(r, joiner->id) != NULL || !replica__is_asking(r, &r->joiners.at[i]))
-            continue;
-        view->members_count++;
+    while (view->members_count < MEMBERS_MAX &&
+           (joiner = members__next_joiner(r, &cursor)) != NULL) {
+        struct member_view *m = &view->members[view->members_count++];
+
         copy_text(m->name, sizeof(m->name), joiner->name);
         copy_text(m->peer, sizeof(m->peer), joiner->address);
         m->is_joining = true;
@@ -283,20 +286,25 @@ static void ask(struct replica *r, struct request_cluster *query)
     query->is_asked = r->leader != 0 && replica__send(r, r->leader, FRAME_CLUSTER_QUERY, &r->frame);
 }
 
+uint64_t status__take_ticket(struct replica *r)
+{
+    return r->status->next_query++;
+}
+
 void replica__ask_cluster(struct replica *r, struct request_cluster *query)
 {
     query->head.deadline_us = r->now_us + r->config.request_timeout_us;
-    query->ticket = r->next_query++;
+    query->ticket = status__take_ticket(r);
     query->is_asked = false;
-    list_push(&r->queries, &query->head.link);
+    list_push(&r->status->queries, &query->head.link);
     r->needs_turn = true;
 }
 
 void replica__answer_queries(struct replica *r)
 {
-    struct list *at = r->queries.next;
+    struct list *at = r->status->queries.next;
 
-    while (at != &r->queries) {
+    while (at != &r->status->queries) {
         struct request_cluster *query = container_of(at, struct request_cluster, head.link);
 
         at = at->next;
@@ -311,10 +319,17 @@ void replica__answer_queries(struct replica *r)
     }
 }
 
+void status__repeat_queries(struct replica *r)
+{
+    for (struct list *at = r->status->queries.next; at != &r->status->queries; at = at->next)
+        container_of(at, struct request_cluster, head.link)->is_asked = false;
+}
+
 void replica__cancel_queries(struct replica *r)
 {
-    while (!list_is_empty(&r->queries))
-        complete(container_of(r->queries.next, struct request_cluster, head.link), DKV_ECANCELED);
+    while (!list_is_empty(&r->status->queries))
+        complete(container_of(r->status->queries.next, struct request_cluster, head.link),
+                 DKV_ECANCELED);
 }
 
 void replica__on_query(struct replica *r, raft_id from, const struct blob *payload)
@@ -340,7 +355,7 @@ void replica__on_query_answer(struct replica *r, const struct blob *payload)
 
     decoder_init(&d, payload->bytes, payload->len);
     ticket = decoder_u64(&d);
-    for (struct list *at = r->queries.next; at != &r->queries; at = at->next) {
+    for (struct list *at = r->status->queries.next; at != &r->status->queries; at = at->next) {
         struct request_cluster *query = container_of(at, struct request_cluster, head.link);
 
         if (query->ticket != ticket)
@@ -375,13 +390,13 @@ void replica__tell_what_recovery_needs(struct replica *r)
 {
     struct raft_status status;
 
-    if (!r->is_recovering || r->leader == 0 || r->reported_needs_upgrade == r->leader ||
+    if (!r->is_recovering || r->leader == 0 || r->status->reported_needs_upgrade == r->leader ||
         r->now_us < r->leader_since_us + ELECTIONS_LONG * r->config.election_us)
         return;
     raft_status(r->raft, &status);
     if (!status.waits_for_upgrade)
         return;
-    r->reported_needs_upgrade = r->leader;
+    r->status->reported_needs_upgrade = r->leader;
     log_warn(
         "raft", "raft.needs_upgrade",
         "this node lacks something that it had acknowledged, and only a leader of this version "
@@ -397,23 +412,23 @@ void replica__tell_no_leader(struct replica *r)
     bool has_majority;
 
     if (r->leader != 0 || r->config.is_joining) {
-        r->leaderless_us = r->reported_reachable = 0;
+        r->status->leaderless_us = r->status->reported_reachable = 0;
         return;
     }
-    if (r->leaderless_us == 0)
-        r->leaderless_us = r->now_us;
-    if (r->now_us < r->leaderless_us + ELECTIONS_LONG * r->config.election_us)
+    if (r->status->leaderless_us == 0)
+        r->status->leaderless_us = r->now_us;
+    if (r->now_us < r->status->leaderless_us + ELECTIONS_LONG * r->config.election_us)
         return;
     reachable = count_reachable(r);
     has_majority = 2 * reachable > r->voters_count;
-    if (has_majority && r->reported_reachable != 0 &&
-        2 * r->reported_reachable <= r->voters_count) {
-        r->leaderless_us = r->reported_reachable = 0; /* they elect one now */
+    if (has_majority && r->status->reported_reachable != 0 &&
+        2 * r->status->reported_reachable <= r->voters_count) {
+        r->status->leaderless_us = r->status->reported_reachable = 0; /* they elect one now */
         return;
     }
-    if (reachable == r->reported_reachable)
+    if (reachable == r->status->reported_reachable)
         return;
-    r->reported_reachable = reachable;
+    r->status->reported_reachable = reachable;
     if (!has_majority)
         log_warn("raft", "raft.no_majority",
                  "no leader: waiting until a majority of the nodes can be reached",

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "fake_store.h"
 #include "fs_mem.h"
-#include "replica/internal.h"
+#include "replica/members/state.h"
 #include "replica/wire.h"
 
 enum { INCARNATION = 5, TURNS_MAX = 1000 };

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "replica/internal.h"
+#include "replica/members/api.h"
 #include "replicas.h"
 
 enum { NEW_ID = 77 }; /* of a node that does not run: to the leader it is away */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replica/internal.h"
+#include "replica/members/api.h"
 #include "replicas.h"
 
 static void ignore(struct request *request)

@@ -16,7 +16,7 @@
 
 #include "base/log.h"
 #include "raft/core.h"
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 #include "tests/unit/replica/harm.h"
 
 enum { SEGMENT = 64 << 10, FILES_MAX = 16, LINE = 64 };

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "replica/internal.h"
+#include "replica/members/api.h"
 #include "replicas.h"
 
 static void add(struct raft_members *members, raft_id id, const char *name, const char *address)

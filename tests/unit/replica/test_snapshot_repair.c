@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replica/snapshot/snapshots.h"
+#include "replica/snapshot/state.h"
 #include "replicas.h"
 
 #define CONTENT (20 * LOG_SIZE)

@@ -14,7 +14,7 @@
 #include "datadir/datadir.h"
 #include "fs_mem_states.h"
 #include "raft/core.h"
-#include "replica/snapshot/snapshots.h"
+#include "replica/repair/state.h"
 
 enum { ENTRIES_MAX = 4096, TERMS_MAX = 6, INCARNATION = 77, HALF_STARTS = 4 };
 
@@ -222,7 +222,7 @@ static const char *fault_of_content(struct witness *w, const struct found *f,
 {
     const struct kv_state *known = &w->content[f->state.index];
 
-    if (f->state.index < f->base && r->snapshots->content.index < f->base)
+    if (f->state.index < f->base && r->repair->content.index < f->base)
         return "the content is older than the log";
     if (f->state.index == 0 || known->index == 0)
         return NULL;

@@ -1,9 +1,9 @@
-/* Private to core/replica: snapshot files, their making, sending and receiving. */
-#ifndef REPLICA_SNAPSHOT_SNAPSHOTS_H
-#define REPLICA_SNAPSHOT_SNAPSHOTS_H
+/* Private to this folder: the snapshot files, and the state of making, sending, receiving and
+ * installing one. */
+#ifndef REPLICA_SNAPSHOT_STATE_H
+#define REPLICA_SNAPSHOT_STATE_H
 
-#include "replica/internal.h"
-#include "replica/snapshot/folder.h"
+#include "replica/snapshot/api.h"
 
 #define SNAPSHOT_BYTES_MAX (1ull << 46) /* a peer that says more is not to be believed */
 enum { SNAPSHOT_WINDOW_CHUNKS = 4 };
@@ -110,44 +110,15 @@ struct snapshots {
     uint32_t install_members_len;
     struct apply_job restore_job;
     uint64_t restore_again_us; /* 0: no */
-
-    /* Content that was lost. */
-    struct snapshot_file content; /* that brings it back; index 0: none yet */
-    struct apply_job content_job;
-    bool is_rebuilding; /* the job is at work */
-    uint64_t wanted_us; /* when the leader is asked next, or the file is tried again */
-
-    /* Content that is damaged: what would replace it is read first. */
-    struct snapshot_file verified;
-    struct replica *verify_owner;
-    struct env_job verify_job;
-    bool is_verifying;
-    int verify_status;
-    struct dkv_error verify_err;
 };
 
 /* snapshot.c */
-void snapshot__note_startable(struct replica *r, raft_index index);
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
-/* It was found damaged or cannot be read: another is made. */
-void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
 /* The file that is being written is of no use any more: what waits for the queue need not wait for its
  * end. */
 void snapshot__abandon_file(struct replica *r);
 
-/* rebuild.c */
-/* At a start: the content is restored from a file of this node while it takes part in all else. */
-void replica__rebuild_later(struct replica *r, const struct snapshot_file *file);
-
-/* patch.c */
-void snapshot__note_damaged(struct replica *r,
-                            const struct snapshot_file *file); /* NULL: none is of use */
-/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not now; the caller tries again. */
-bool snapshot__ask(struct replica *r, raft_index least);
-
 /* send.c */
-/* As replica__send_snapshot, but a patch if the summary, which is borrowed, allows one. */
-void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary);
 void snapshot__abandon_patches(struct replica *r);
 void snapshot__start_waiting(struct replica *r); /* a file is there for those that wait */
 void snapshot__senders_fini(struct replica *r);

@@ -1,0 +1,50 @@
+/* The client room owns the writes and the read barriers that this node has accepted, until they are
+ * answered, and the revisions of the token table by which a leader refuses revoked tokens. */
+#ifndef REPLICA_CLIENT_API_H
+#define REPLICA_CLIENT_API_H
+
+#include "replica/internal.h"
+
+/* state.c */
+void client__open(struct replica *r);
+void client__close(struct replica *r);
+void client__check(struct replica *r);
+
+/* writes.c */
+void replica__ask_write(struct replica *r, struct request_write *write);
+void replica__propose(struct replica *r);
+void replica__answer_applied(struct replica *r, const struct kv_batch *batch);
+/* A snapshot has brought entries without saying what became of each. */
+void replica__answer_overtaken(struct replica *r);
+void replica__drop_pending(struct replica *r, raft_index from, raft_term term);
+void replica__expire_writes(struct replica *r);
+void replica__cancel_writes(struct replica *r);
+
+/* forward.c */
+void replica__on_forward(struct replica *r, raft_id from, struct blob *payload);
+void replica__on_forward_result(struct replica *r, raft_id from, const struct blob *payload);
+void replica__send_results(struct replica *r);
+void replica__leader_changed(struct replica *r);
+void replica__relay_lost(struct replica *r, raft_id peer);
+
+/* reads.c */
+void replica__ask_barrier(struct replica *r, struct request_barrier *barrier);
+void replica__ask_reads(struct replica *r);
+void replica__read_ready(struct replica *r, uint64_t batch, raft_index index);
+void replica__read_failed(struct replica *r, const struct raft_read_failed *failed);
+void replica__release_barriers(struct replica *r);
+void replica__expire_reads(struct replica *r);
+void replica__cancel_reads(struct replica *r);
+void replica__refuse_reads(struct replica *r); /* all that wait: another node has the content */
+
+/* revocation.c */
+uint64_t replica__tokens_revision_to_tell(const struct replica *r);
+void replica__begin_judging(struct replica *r); /* it has become the leader */
+void replica__watch_tokens(struct replica *r);
+bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request);
+bool replica__is_outdated(const struct replica *r, const struct request *request);
+
+/* slow.c */
+void client__note_progress(struct replica *r, const struct raft_output *out);
+
+#endif

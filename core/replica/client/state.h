@@ -1,0 +1,65 @@
+/* Private to this folder: the writes and reads that wait, and the revisions of the token table. */
+#ifndef REPLICA_CLIENT_STATE_H
+#define REPLICA_CLIENT_STATE_H
+
+#include "replica/client/api.h"
+#include "replica/client/pending.h"
+#include "replica/client/phases.h"
+
+/* A barrier's batch: all reads of one turn share one round. */
+struct read_batch {
+    struct list link;
+    uint64_t id;
+    struct list barriers;
+};
+
+struct tokens_news {
+    uint64_t revision, due_us; /* from when on it is the floor */
+};
+
+struct client_state {
+    /* Writes, on their way from left to right. */
+    struct list writes_new;     /* not proposed yet, or held until there is a leader */
+    struct pending pending;     /* appended to our log */
+    struct list writes_relayed; /* sent to the leader; ordered by ticket */
+    raft_id refused_by;         /* said that it does not lead; not asked again before ... */
+    uint64_t refused_until_us;
+    uint64_t next_ticket;
+    size_t writes_count;
+    struct phases phases;          /* of this leader's entries */
+    struct raft_payload *payloads; /* scratch of a turn's proposal */
+    struct request_write **proposed;
+    size_t proposal_cap;
+
+    /* Reads. */
+    struct list barriers_new;
+    uint64_t reads_pause_us;      /* the leader refused: it is not asked before */
+    struct list batches;          /* asked of Raft */
+    struct list barriers_waiting; /* confirmed; ordered by index; wait for the apply */
+    uint64_t next_batch;
+
+    /* The token table. */
+    uint64_t tokens_revision;
+    uint64_t tokens_floor;           /* what an older table has let in is refused */
+    raft_index tokens_unknown_index; /* a new leader waits until this is applied; 0: it is */
+    struct tokens_news tokens_newest, tokens_next;
+};
+
+/* slow.c */
+bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);
+
+/* writes.c */
+void replica__complete_write(struct replica *r, struct request_write *write, int status,
+                             struct kv_result result);
+void replica__fail_write(struct replica *r, struct request_write *write, int status);
+
+/* forward.c */
+void replica__forward(struct replica *r); /* to the leader, if there is one */
+void replica__expire_forwarded(struct replica *r, uint64_t now_us);
+
+/* revocation.c */
+bool replica__writes_wait_for_tokens(
+    const struct replica *r);                     /* the new ones, if one of them must */
+void replica__refuse_outdated(struct replica *r); /* of the new writes */
+
+#endif

@@ -1,0 +1,55 @@
+/* The services that every room needs. They call no room. */
+#include "replica/internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+uint64_t replica__now(struct replica *r)
+{
+    return r->now_us = r->env->ops->now_us(r->env);
+}
+
+void replica__fail(struct replica *r, int exit_code, const char *fmt, ...)
+{
+    char why[512];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(why, sizeof(why), fmt, ap);
+    va_end(ap);
+    r->is_failed = true;
+    r->env->ops->fail_stop(r->env, exit_code, why);
+}
+
+bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload)
+{
+    return r->config.ops->send(r->config.ctx, to, type, payload);
+}
+
+int replica__step(struct replica *r, struct raft_event *event)
+{
+    int status;
+
+    if (r->is_failed)
+        return RAFT_EFATAL;
+    event->now_us = r->now_us;
+    status = raft_step(r->raft, event);
+    /* What Raft is too busy for changes nothing and is tried in every turn, so it must not cause a turn. */
+    if (status != RAFT_EBUSY)
+        r->needs_poll = true;
+    return status;
+}
+
+struct replica_peer *replica__peer(struct replica *r, raft_id id)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id == id)
+            return &r->peers[i];
+    }
+    return NULL;
+}
+
+bool replica__is_alone(const struct replica_config *config)
+{
+    return config->members_count < 2 && !config->has_company;
+}

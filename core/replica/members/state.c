@@ -1,0 +1,26 @@
+/* The life cycle and the invariants of the members room. */
+#include "replica/members/state.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+void members__open(struct replica *r)
+{
+    r->members = xcalloc(1, sizeof(*r->members));
+    list_init(&r->members->changes);
+}
+
+void members__close(struct replica *r)
+{
+    free(r->members);
+    r->members = NULL;
+}
+
+void members__check(const struct replica *r)
+{
+    dkv_assert(r->peers_count <= MEMBERS_MAX);
+    dkv_assert(r->members->joiners.count <= JOINERS_MAX);
+    dkv_assert((r->members->changes_count == 0) == list_is_empty(&r->members->changes));
+}

@@ -1,0 +1,57 @@
+/* The snapshot room owns the snapshot files: it makes, sends, receives and installs them, and it
+ * decides how far the log is compacted. */
+#ifndef REPLICA_SNAPSHOT_API_H
+#define REPLICA_SNAPSHOT_API_H
+
+#include "replica/internal.h"
+#include "replica/snapshot/folder.h"
+
+/* state.c */
+void snapshots__open(struct replica *r);
+void snapshots__close(struct replica *r);
+void snapshots__check(const struct replica *r);
+/* The result is borrowed. Its index is 0 if there is no file. */
+const struct snapshot_file *snapshot__newest(const struct replica *r);
+/* Sets the newest file that a start has found. */
+void snapshot__start_with(struct replica *r, const struct snapshot_file *newest);
+/* The index of the newest file that a start could begin with, or 0. */
+raft_index snapshot__startable(const struct replica *r);
+void snapshot__want_file(struct replica *r);
+/* A file is needed, and the disk had no space for it. */
+bool snapshot__lacks_space(const struct replica *r);
+/* A file is needed, and the storage plugin cannot make one. */
+bool snapshot__lacks_support(const struct replica *r);
+/* A job is writing or verifying the leader's file. */
+bool snapshot__is_receiving(const struct replica *r);
+/* The flag cancels jobs that read a file when the node stops. Any thread may call this. */
+const atomic_bool *snapshot__stop_flag(const struct replica *r);
+
+/* snapshot.c */
+void replica__snapshots_stop(struct replica *r); /* nobody waits for a file any more */
+void replica__maybe_compact(struct replica *r);
+void replica__retry_restore(struct replica *r);
+void replica__install(struct replica *r, const struct raft_install *install);
+void replica__log_was_reset(struct replica *r);
+void snapshot__note_startable(struct replica *r, raft_index index);
+/* It was found damaged or cannot be read: another is made. */
+void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
+void snapshot__leave_storage(struct replica *r);
+
+/* send.c */
+void snapshot__tick(struct replica *r);
+void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
+void replica__stop_snapshot(struct replica *r, raft_id to);
+void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload);
+/* As replica__send_snapshot, but a patch if the summary, which is borrowed, allows one. */
+void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary);
+
+/* receive.c */
+void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload);
+
+/* patch.c */
+void snapshot__note_damaged(struct replica *r,
+                            const struct snapshot_file *file); /* NULL: none is of use */
+/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not now; the caller tries again. */
+bool snapshot__ask(struct replica *r, raft_index least);
+
+#endif

@@ -1,0 +1,63 @@
+/* The status room says whether this node and its peers can do their work. It owns the queries for
+ * the cluster view, the node info that was sent, and the leadership transfer of an unfit leader. */
+#ifndef REPLICA_STATUS_API_H
+#define REPLICA_STATUS_API_H
+
+#include "replica/internal.h"
+
+/* A peer to which leadership could be transferred. */
+struct heir_candidate {
+    const struct replica *replica;
+    const struct replica_peer *peer;
+    const struct raft_peer_status *progress;
+    raft_index compacted;  /* the leader's log begins after it */
+    raft_index best_match; /* of the best candidate so far; 0: there is none */
+};
+typedef bool heir_filter_fn(const struct heir_candidate *candidate);
+
+/* state.c */
+void status__open(struct replica *r);
+void status__close(struct replica *r);
+void status__check(const struct replica *r);
+
+/* disk_full.c */
+bool replica__is_full(const struct replica *r); /* takes no entries */
+/* It is, or so many others are that no majority could store more. */
+bool replica__lacks_space(const struct replica *r);
+bool replica__lacks_reserve(const struct replica *r); /* of the logs: not even deletes */
+void replica__tell_if_others_are_full(struct replica *r);
+
+/* transfer.c */
+void replica__give_way(struct replica *r);       /* if this leader cannot do its work */
+bool replica__has_heir(const struct replica *r); /* it will, to somebody who can */
+/* Returns the peer with the most of the log among those that are not recovering and pass the
+ * filter, or NULL. Of equal ones the last wins, unless the filter refuses it. */
+const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead);
+/* Part of a filter: a connected voter that needs no snapshot. */
+bool status__can_take_over(const struct heir_candidate *c);
+/* The filter of a leader that stops. */
+bool status__can_succeed_at_stop(const struct heir_candidate *c);
+
+/* view.c */
+void replica__ask_cluster(struct replica *r, struct request_cluster *query);
+void replica__on_query(struct replica *r, raft_id from, const struct blob *payload);
+void replica__on_query_answer(struct replica *r, const struct blob *payload);
+void replica__answer_queries(struct replica *r);
+void replica__cancel_queries(struct replica *r);
+void replica__tell_no_leader(struct replica *r);
+void replica__tell_what_recovery_needs(struct replica *r);
+/* Returns a new number by which an answer of the leader finds its request. */
+uint64_t status__take_ticket(struct replica *r);
+/* The leader has changed, or a connection was lost. */
+void status__repeat_queries(struct replica *r);
+
+/* node_info.c */
+void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload);
+void replica__send_info(struct replica *r);
+bool replica__cannot_judge(const struct replica *r); /* it has no content, or none to be trusted */
+void replica__tell_followers(struct replica *r);     /* whether this leader has content */
+void replica__repeat_info(struct replica *r, raft_id peer);
+/* The leader gets the node info again in the next turn. */
+void status__resend_info(struct replica *r);
+
+#endif

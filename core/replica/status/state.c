@@ -1,0 +1,30 @@
+/* The life cycle and the invariants of the status room. */
+#include "replica/status/state.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+void status__open(struct replica *r)
+{
+    r->status = xcalloc(1, sizeof(*r->status));
+    list_init(&r->status->queries);
+    /* A late answer to an earlier run of this node must not match a ticket of this run. */
+    r->status->next_query = r->env->ops->random(r->env) >> 1;
+}
+
+void status__close(struct replica *r)
+{
+    free(r->status);
+    r->status = NULL;
+}
+
+void status__check(const struct replica *r)
+{
+    const struct status_state *s = r->status;
+
+    dkv_assert(list_is_empty(&s->queries) ||
+               container_of(s->queries.prev, struct request_cluster, head.link)->ticket <
+                   s->next_query);
+}

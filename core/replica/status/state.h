@@ -1,0 +1,43 @@
+/* Private to this folder: the queries that wait, and what was last sent and logged. */
+#ifndef REPLICA_STATUS_STATE_H
+#define REPLICA_STATUS_STATE_H
+
+#include "replica/status/api.h"
+
+struct status_state {
+    struct list queries; /* GET /cluster, asked of the leader */
+    uint64_t next_query;
+
+    /* The node info that the leader got last. */
+    raft_id info_sent_to; /* 0: it has to be sent again */
+    uint64_t info_sent_us, info_sent_index;
+    struct member_report info_sent_report;
+    bool info_sent_space, info_sent_reserve, info_sent_stuck;
+
+    /* Leadership transfer. */
+    uint64_t full_since_us;   /* this leader; 0: it is not */
+    uint64_t hand_over_us;    /* not again before */
+    uint64_t snapshot_way_us; /* the same, for lack of space for a snapshot */
+
+    /* What was logged, so that it is not logged in every tick. */
+    uint64_t leaderless_us;      /* since when; 0: there is a leader */
+    uint32_t reported_reachable; /* while there is no leader; 0: not yet */
+    bool reported_others_full, reported_stuck;
+    raft_id reported_needs_upgrade; /* of this leader */
+};
+
+/* disk_full.c */
+bool replica__takes_values(const struct replica *r); /* neither log nor storage is full */
+bool replica__majority_has_space(const struct replica *r);
+/* Those for which a leader refuses writes, as text; "" if it does not. */
+void replica__name_the_full(const struct replica *r, char *names, size_t size);
+
+/* transfer.c */
+bool replica__is_stuck(const struct replica *r); /* the storage has not answered for long */
+
+/* node_info.c */
+enum view_content replica__content(const struct replica *r);
+enum view_health replica__health(const struct replica *r);
+struct member_report replica__report(const struct replica *r);
+
+#endif

@@ -1,0 +1,38 @@
+#!/bin/sh
+# The rules of core/replica that the compiler and check_includes.sh cannot keep.
+. "$(dirname "$0")/lib.sh"
+
+FIELDS_MAX=60
+find core/replica -name '*.c' -type f | sort >"$scratch/c"
+
+# Each declarator ends in a comma or a semicolon. The fields of a nested struct count too.
+fields=$(sed -n '/^struct replica {/,/^};/p' core/replica/internal.h | sed '$d' | tr '\n' ' ' |
+    sed -E 's,/\*([^*]|\*+[^*/])*\*+/,,g' | tr -cd ',;' | wc -c)
+if [ "$fields" -eq 0 ]; then
+    echo "core/replica/internal.h does not define struct replica"
+elif [ "$fields" -gt "$FIELDS_MAX" ]; then
+    echo "struct replica has $fields fields: move what only one room needs to its state.h"
+fi >>"$findings"
+lint_result "struct replica has at most $FIELDS_MAX fields ($((fields)))"
+
+# A pointer to the state counts as a write, except as the argument of kv_state_mark, which is const.
+# shellcheck disable=SC2016
+xargs -r awk '
+    /^[A-Za-z_].*\(/ { name = $0; sub(/\(.*/, "", name); sub(/.*[ *]/, "", name) }
+    FILENAME == "core/replica/apply.c" && name ~ /^(batch_applied|apply__content_replaced)$/ { next }
+    {
+        line = " " $0 " "
+        gsub(/kv_state_mark\(&r->state\)/, "", line)
+        gsub(/[a-z_]+->replica->/, "r->", line)
+        gsub(/replica->/, "r->", line)
+        if (line ~ /[^a-z_]r->state(\.[a-z_]+)? *([-+|&^*]?=[^=]|\+\+|--)/ ||
+            line ~ /(&|\+\+|--)r->state[^a-z_]/)
+            print FILENAME ":" FNR ": " name " may change r->state; call apply__content_replaced"
+    }' <"$scratch/c" >>"$findings"
+lint_result "only two functions of apply.c set the applied state"
+
+sed -n '/^static/d; s/^[a-z].*[ *]\([a-z_0-9]*\)(.*/\1/p' core/replica/replica.c >"$scratch/entries"
+grep '^core/replica/.*/' "$scratch/c" | xargs -r grep -HnowF -f "$scratch/entries" |
+    sed 's|$| is in replica.c, which calls the rooms|' >>"$findings"
+lint_result "no room calls replica.c"
+lint_done
