@@ -3,7 +3,7 @@
 
 # The stage main has every test program, the simulator and the conformance suite. Of the other scripts it has these.
 main_scripts='/(sim|conformance)/|/integration/(cmdline|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
-main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages)\.sh'
+main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages|replica)\.sh'
 
 # Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
 # finds planted bugs. They see the cache and the storage `delay` over one storage each.
@@ -12,8 +12,11 @@ not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis))\.sh'
 
 has_threads='/(integration|conformance)/.*\.sh|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
 # These start no node, or send requests one by one to one thread; rest_workers.sh repeats rest.sh with more threads.
+not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
+# These vary the files that a node finds at its start, and use its threads as recovery.sh and upgrade.sh do.
+not_for_tsan+='|/(recovery_manual|upgrade_0\.2|volumes)\.sh'
 # On corrupted pages liblmdb follows wild pointers, from which the plugin recovers and ThreadSanitizer does not.
-not_for_tsan='/(cmdline|errors|malformed|addresses|rest)\.sh|/test_lmdb_damage'
+not_for_tsan+='|/test_lmdb_(damage|flips)'
 
 # make distcheck runs the tests that read files of the tree, or install.
 in_tarball='/lint/|/fuzz/|/(plugin_outside|demo|cmdline|recovery)\.sh'
