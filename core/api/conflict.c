@@ -13,25 +13,25 @@ static const char *what_happens(const struct node_view *view)
         return "That one is older and had a quorum, so this one refuses reads and writes";
     if (c->other_state == VIEW_OTHER_FENCED)
         return "That one is younger, and refuses reads and writes";
-    if (cluster_identity_is_older(&c->other, &view->identity))
-        return "That one is older: if it gets a quorum, this one stops serving";
-    return "That one is younger: if this one has a quorum, it stops serving";
+    if (c->is_other_older)
+        return "That one is older: if it has a quorum, this one is fenced";
+    return "That one is younger, and is fenced as soon as this one has a quorum";
 }
 
 void conflict_explain(const struct node_view *view, char text_out[CONFLICT_TEXT_SIZE])
 {
     dkv_assert(view->conflict.exists);
-    (void)snprintf(
-        text_out, CONFLICT_TEXT_SIZE,
-        "node %s belongs to another cluster of this name: one of the two was founded on "
-        "empty data directories, or split off by --recover-alone. %s. Both keep their data. "
-        "Decide which one goes on, stop the nodes of the other, move their data "
-        "directories aside, and let them join%s. See \"Two clusters\" in "
-        "docs/recovery.md",
-        view->conflict.node, what_happens(view),
-        view->conflict.is_fenced
-            ? "; if it is this one, DELETE /cluster/conflict lets it serve again"
-            : "");
+    (void)snprintf(text_out, CONFLICT_TEXT_SIZE,
+                   "node %s belongs to another cluster of this name: one of the two was founded on "
+                   "empty data directories, or split off by --recover-alone or an old copy. %s. "
+                   "Both keep their data. "
+                   "Decide which one goes on, stop the nodes of the other, move their data "
+                   "directories aside, and let them join%s. See \"Two clusters\" in "
+                   "docs/recovery.md",
+                   view->conflict.node, what_happens(view),
+                   view->conflict.is_fenced
+                       ? "; if it is this one, DELETE /cluster/conflict lets it serve again"
+                       : "");
     text_make_utf8(text_out);
 }
 
@@ -58,9 +58,9 @@ static json_t *conflict_or_null(const struct node_view *view)
     (void)snprintf(node, sizeof(node), "%s", c->node);
     text_make_utf8(node);
     return json_pack("{s:b, s:s, s:o, s:s, s:s, s:s}", "fenced", c->is_fenced, "older",
-                     cluster_identity_is_older(&c->other, &view->identity) ? "other" : "this",
-                     "other_identity", identity_or_null(&c->other), "other_node", node,
-                     "other_state", states[c->other_state], "detail", detail);
+                     c->is_other_older ? "other" : "this", "other_identity",
+                     identity_or_null(&c->other), "other_node", node, "other_state",
+                     states[c->other_state], "detail", detail);
 }
 
 void conflict_add_fields(json_t *body, const struct node_view *view)

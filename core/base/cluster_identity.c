@@ -13,19 +13,18 @@ bool cluster_identity_equal(const struct cluster_identity *a, const struct clust
     return memcmp(a->id, b->id, sizeof(a->id)) == 0;
 }
 
-static int generation(const struct cluster_identity *identity)
+bool cluster_identity_is_adopted(const struct cluster_identity *identity)
 {
-    if (!cluster_identity_is_set(identity))
-        return 0;
-    return identity->is_adopted ? 1 : 2;
+    return cluster_identity_is_set(identity) && identity->founded_us == 0 &&
+           identity->forked_us == 0;
 }
 
 bool cluster_identity_is_older(const struct cluster_identity *a, const struct cluster_identity *b)
 {
-    if (generation(a) != generation(b))
-        return generation(a) < generation(b);
-    if (a->created_us != b->created_us)
-        return a->created_us < b->created_us;
+    if (a->founded_us != b->founded_us)
+        return a->founded_us < b->founded_us;
+    if (a->forked_us != b->forked_us)
+        return a->forked_us < b->forked_us;
     return memcmp(a->id, b->id, sizeof(a->id)) < 0;
 }
 
@@ -43,8 +42,8 @@ void cluster_identity_format(const struct cluster_identity *identity,
 void cluster_identity_encode(struct buf *to, const struct cluster_identity *identity)
 {
     buf_add(to, identity->id, sizeof(identity->id));
-    buf_add_u64(to, identity->created_us);
-    buf_add_u8(to, identity->is_adopted);
+    buf_add_u64(to, identity->founded_us);
+    buf_add_u64(to, identity->forked_us);
 }
 
 void cluster_identity_decode(struct decoder *d, struct cluster_identity *identity_out)
@@ -54,6 +53,6 @@ void cluster_identity_decode(struct decoder *d, struct cluster_identity *identit
     *identity_out = (struct cluster_identity){0};
     if (id != NULL)
         memcpy(identity_out->id, id, sizeof(identity_out->id));
-    identity_out->created_us = decoder_u64(d);
-    identity_out->is_adopted = decoder_u8(d) != 0;
+    identity_out->founded_us = decoder_u64(d);
+    identity_out->forked_us = decoder_u64(d);
 }

@@ -15,9 +15,9 @@ static void format(const struct cluster_identity *identity, char text_out[TEXT_S
     char id[CLUSTER_IDENTITY_TEXT_SIZE];
 
     cluster_identity_format(identity, id);
-    (void)snprintf(text_out, TEXT_SIZE, "%s %llu %s\n", id,
-                   (unsigned long long)identity->created_us,
-                   identity->is_adopted ? "adopted" : "founded");
+    (void)snprintf(text_out, TEXT_SIZE, "%s %llu %llu\n", id,
+                   (unsigned long long)identity->founded_us,
+                   (unsigned long long)identity->forked_us);
 }
 
 /* Only a text that would be written back byte for byte is accepted. */
@@ -32,8 +32,8 @@ static bool parse(const char *text, struct cluster_identity *identity_out)
 
         identity_out->id[i] = (uint8_t)strtoul(digits, NULL, 16);
     }
-    identity_out->created_us = strtoull(text + CLUSTER_IDENTITY_TEXT_SIZE, &rest, 10);
-    identity_out->is_adopted = strcmp(rest, " adopted\n") == 0;
+    identity_out->founded_us = strtoull(text + CLUSTER_IDENTITY_TEXT_SIZE, &rest, 10);
+    identity_out->forked_us = strtoull(rest, NULL, 10);
     format(identity_out, again);
     return strcmp(text, again) == 0;
 }
@@ -65,4 +65,29 @@ int identity_file_write(struct fs *fs, const struct cluster_identity *identity)
     format(identity, text);
     status = datadir__write_text(fs, "FORMAT", "dkv data 2\n");
     return status == DKV_OK ? datadir__write_text(fs, FILE_NAME, text) : status;
+}
+
+/* --- the file EXISTS --- */
+
+static void format_cluster_id(const uint8_t cluster_id[16], char text_out[TEXT_SIZE])
+{
+    for (size_t i = 0; i < 16; i++)
+        (void)snprintf(text_out + 2 * i, TEXT_SIZE - 2 * i, "%02x\n", cluster_id[i]);
+}
+
+int identity_file_note_existing(struct fs *fs, const uint8_t cluster_id[16])
+{
+    char text[TEXT_SIZE];
+
+    format_cluster_id(cluster_id, text);
+    return datadir__write_text(fs, "EXISTS", text);
+}
+
+bool identity_file_says_existing(struct fs *fs, const uint8_t cluster_id[16])
+{
+    char wanted[TEXT_SIZE], found[TEXT_SIZE];
+    int status = datadir__read_text(fs, "EXISTS", found, sizeof(found));
+
+    format_cluster_id(cluster_id, wanted);
+    return status == DKV_OK ? strcmp(found, wanted) == 0 : status != DKV_ENOENT;
 }

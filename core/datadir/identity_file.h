@@ -14,4 +14,9 @@ int identity_file_read(struct fs *fs, struct cluster_identity *identity_out);
  * identity that is not set removes the file. */
 int identity_file_write(struct fs *fs, const struct cluster_identity *identity);
 
+/* The file EXISTS: this empty node has learned that the cluster which its configuration would found
+ * exists already.  A file that cannot be read counts as saying so. */
+int identity_file_note_existing(struct fs *fs, const uint8_t cluster_id[16]);
+bool identity_file_says_existing(struct fs *fs, const uint8_t cluster_id[16]);
+
 #endif

@@ -31,6 +31,7 @@ void net_hello_encode(struct buf *to, const struct net_hello *hello)
         return;
     claim_encode(to, &hello->claim);
     buf_add_string(to, hello->to_name);
+    buf_add_string(to, hello->to_address);
 }
 
 /* Bytes after the known fields are a later version's and are ignored. */
@@ -74,6 +75,7 @@ int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_ou
     if (decoder_left(&d) > 0) {
         claim_decode(&d, &h.claim);
         (void)decoder_string(&d, h.to_name, sizeof(h.to_name));
+        (void)decoder_string(&d, h.to_address, sizeof(h.to_address));
     }
     if (d.failed)
         return DKV_EINVAL;

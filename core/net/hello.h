@@ -43,7 +43,8 @@ struct net_hello {
         members_index; /* the newest entry about members that is committed and has the sender among them */
     /* Since 0.3. */
     struct cluster_claim claim;
-    char to_name[NET_NAME_MAX]; /* whom the sender expects at this address */
+    char to_name[NET_NAME_MAX];       /* whom the sender expects at this address */
+    char to_address[NET_ADDRESS_MAX]; /* where the sender's log has that member */
 };
 
 enum net_verdict { /* append-only: on the wire */

@@ -52,8 +52,9 @@ struct link {
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
     uint32_t retry_ms;
-    struct recent noted; /* why it was lost or did not come about; empty once it is ready */
-    char lost[300];      /* the same of the last attempt, for those who may not know addresses */
+    uint64_t time_left_us; /* of the attempt at this address, once the timer has expired */
+    struct recent noted;   /* why it was lost or did not come about; empty once it is ready */
+    char lost[300];        /* the same of the last attempt, for those who may not know addresses */
 };
 
 static void retry_later(struct link *link)
@@ -158,8 +159,9 @@ static void say_hello(struct link *link)
 
     hello.to = link->config.is_joining ? 0 : link->config.peer_id;
     snprintf(hello.to_name, sizeof(hello.to_name), "%s", link->peer_name);
-    if (link->config.claim != NULL)
-        link->config.claim(link->config.ctx, &hello.claim);
+    snprintf(hello.to_address, sizeof(hello.to_address), "%s", link->address);
+    if (link->config.complete != NULL)
+        link->config.complete(link->config.ctx, &hello);
     net_hello_encode(&payload, &hello);
     frame_add(bufferevent_get_output(link->bev), FRAME_HELLO, &payload);
     buf_fini(&payload);
@@ -272,11 +274,19 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     drop(link, why.text);
 }
 
-static void connect_to(struct link *link, const struct addrinfo *address)
+static void wait_for_peer(struct link *link)
 {
-    uint64_t limit_us = link->config.connect_timeout_us;
-    struct timeval limit = {.tv_sec = (time_t)(limit_us / 1000000),
-                            .tv_usec = (suseconds_t)(limit_us % 1000000)};
+    uint64_t us = link->config.redial_us;
+
+    if (us == 0 || us > link->time_left_us)
+        us = link->time_left_us;
+    link->time_left_us -= us;
+    (void)event_add(link->timer, &(struct timeval){.tv_sec = (time_t)(us / 1000000),
+                                                   .tv_usec = (suseconds_t)(us % 1000000)});
+}
+
+static void dial(struct link *link, const struct addrinfo *address)
+{
     struct dkv_error err = {0};
     int status;
 
@@ -291,10 +301,45 @@ static void connect_to(struct link *link, const struct addrinfo *address)
     link->state = LINK_CONNECTING;
     bufferevent_setcb(link->bev, on_read, NULL, on_event, link);
     (void)bufferevent_enable(link->bev, EV_READ);
-    (void)event_add(link->timer, &limit);
+    wait_for_peer(link);
     if (bufferevent_socket_connect(link->bev, address->ai_addr, (int)address->ai_addrlen) != 0 &&
         link->bev != NULL)
         drop(link, strerror(errno));
+}
+
+static void connect_to(struct link *link, const struct addrinfo *address)
+{
+    link->time_left_us = link->config.connect_timeout_us;
+    dial(link, address);
+}
+
+static bool is_unanswered(const struct link *link)
+{
+    struct sockaddr_storage peer;
+    socklen_t len = sizeof(peer);
+
+    return link->state == LINK_CONNECTING &&
+           getpeername(bufferevent_getfd(link->bev), (struct sockaddr *)&peer, &len) != 0 &&
+           errno == ENOTCONN;
+}
+
+/* The kernel repeats a lost SYN only after a second or more.  By then an emptied peer that has just
+ * come up would have founded a cluster of its own. */
+static void on_silence(struct link *link)
+{
+    bool redials = link->config.redial_us != 0 && is_unanswered(link);
+
+    if (link->time_left_us == 0) {
+        if (redials)
+            link->retry_ms = RETRY_FIRST_MS;
+        drop(link, "no answer in time");
+    } else if (redials) {
+        bufferevent_free(link->bev);
+        link->bev = NULL;
+        dial(link, link->at);
+    } else {
+        wait_for_peer(link);
+    }
 }
 
 /* The address that led to the peer last time comes first: one that leads nowhere costs a time-out. */
@@ -338,7 +383,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     else if (link->state == LINK_NEXT)
         connect_to(link, link->at);
     else
-        drop(link, "no answer in time");
+        on_silence(link);
 }
 
 struct link *link_new(const struct link_config *config)

@@ -17,7 +17,7 @@ struct evbuffer;
 struct link;
 
 /* A peer that does not listen is called again after so long at most. */
-enum { LINK_RETRY_MAX_MS = 600 };
+enum { LINK_RETRY_MAX_MS = 500 };
 
 struct link_config {
     struct env *env;
@@ -31,9 +31,10 @@ struct link_config {
     bool is_joining;           /* calls whoever is there, to become a member */
     size_t queue_bytes_max;
     uint64_t connect_timeout_us; /* for each address, until the peer has answered our hello */
+    uint64_t redial_us; /* an address that has not answered at all is dialed again then; 0: never */
     void *ctx;
-    /* What a hello says of this node's cluster at this moment.  Optional. */
-    void (*claim)(void *ctx, struct cluster_claim *claim_out);
+    /* Adds to a hello what holds only at this moment, or for this peer.  Optional. */
+    void (*complete)(void *ctx, struct net_hello *hello);
     /* May turn a welcome into a refusal, before anything is sent to the peer.  Optional. */
     void (*check_welcome)(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
     void (*ready)(void *ctx, uint64_t peer_id);

@@ -54,12 +54,12 @@ static struct peer *find(const struct links *links, uint64_t peer_id)
     return NULL;
 }
 
-static void on_claim(void *ctx, struct cluster_claim *claim_out)
+static void on_complete(void *ctx, struct net_hello *hello)
 {
     struct links *links = ctx;
 
-    if (links->config.claim != NULL)
-        links->config.claim(links->config.ctx, claim_out);
+    if (links->config.complete != NULL)
+        links->config.complete(links->config.ctx, hello);
 }
 
 static void on_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer)
@@ -165,8 +165,9 @@ static struct link_config configure_link(struct links *links, uint64_t peer_id, 
                                 .is_joining = links->config.is_joining,
                                 .queue_bytes_max = links->config.queue_bytes_max,
                                 .connect_timeout_us = links->config.connect_timeout_us,
+                                .redial_us = links->config.redial_us,
                                 .ctx = links,
-                                .claim = on_claim,
+                                .complete = on_complete,
                                 .check_welcome = on_welcome,
                                 .ready = on_ready,
                                 .lost = on_lost,

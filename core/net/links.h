@@ -19,11 +19,11 @@ struct links_config {
     struct net_hello hello; /* ours; `to` is ignored */
     const char *listen_address;
     size_t queue_bytes_max;
-    uint64_t connect_timeout_us;
+    uint64_t connect_timeout_us, redial_us;
     uint32_t members_count; /* that there may be, for the limit of connections that others make */
     bool is_joining;        /* as in net/link.h */
     void *ctx;
-    void (*claim)(void *ctx, struct cluster_claim *claim_out); /* these four as in net/link.h */
+    void (*complete)(void *ctx, struct net_hello *hello); /* these four as in net/link.h */
     void (*check_welcome)(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
     void (*ready)(void *ctx, uint64_t peer_id);
     void (*lost)(void *ctx, uint64_t peer_id);

@@ -19,6 +19,7 @@
 #include "node/core_dumps.h"
 #include "node/descriptors.h"
 #include "datadir/fs_kind.h"
+#include "datadir/identity_file.h"
 #include "node/node_private.h"
 #include "node/plain_peers.h"
 #include "datadir/ownership.h"
@@ -122,14 +123,37 @@ static int check_bootstrap(struct node *n, struct dkv_error *err)
                          s->node.data_dir);
 }
 
-static int adopt_members(struct node *n, struct dkv_error *err)
+/* No cluster has admitted this node, and its configuration now lets it found one. */
+static int stop_joining(struct node *n, const struct datadir_identity *configured)
+{
+    struct datadir_identity *dir = &n->identity.dir;
+    uint64_t incarnation = dir->incarnation;
+
+    if (identity_file_says_existing(datadir_fs(n->datadir), configured->cluster_id)) {
+        log_warn("node", "node.joins_instead",
+                 "this node has met the cluster that cluster.peers describes, so it founds none. "
+                 "If that cluster is gone, move this node's data directory aside; it has no data",
+                 LOG_END);
+        return DKV_OK;
+    }
+    *dir = *configured;
+    dir->incarnation = incarnation;
+    return datadir_write_identity(datadir_fs(n->datadir), dir);
+}
+
+static int adopt_members(struct node *n, const struct datadir_identity *configured,
+                         struct dkv_error *err)
 {
     int status = DKV_OK;
 
-    if (n->forgets_cluster || n->identity.dir.is_joining)
+    if (n->forgets_cluster)
+        status = identity_file_note_existing(datadir_fs(n->datadir), configured->cluster_id);
+    if (status == DKV_OK && (n->forgets_cluster || n->identity.dir.is_joining))
         status = datadir_forget_cluster(n->datadir, &n->identity.dir);
+    if (status == DKV_OK && n->is_first && n->identity.dir.is_joining && !configured->is_joining)
+        status = stop_joining(n, configured);
     if (status != DKV_OK)
-        return dkv_error_set(err, status, "data directory %s cannot be emptied: %s",
+        return dkv_error_set(err, status, "data directory %s cannot be prepared: %s",
                              datadir_path(n->datadir), status_text(status));
     n->forgets_cluster = false;
     status = identity_adopt_members(&n->identity, datadir_path(n->datadir), err);
@@ -142,6 +166,7 @@ static int adopt_members(struct node *n, struct dkv_error *err)
 static int open_data(struct node *n)
 {
     struct dkv_error err = {0};
+    struct datadir_identity configured;
     uint64_t random;
     int status;
 
@@ -156,10 +181,11 @@ static int open_data(struct node *n)
         return fail(n, status, &err);
     if (n->settings->dev)
         return DKV_OK;
+    configured = n->identity.dir;
     status = datadir_open(n->settings->node.data_dir, n->settings->node.allow_any_filesystem,
                           &n->identity.dir, &n->datadir, &err);
     if (status == DKV_OK)
-        status = adopt_members(n, &err);
+        status = adopt_members(n, &configured, &err);
     if (status == DKV_OK) {
         status = datadir_fs(n->datadir)->ops->mkdir(datadir_fs(n->datadir), "store");
         if (status != DKV_OK)

@@ -12,11 +12,23 @@ enum { WRITE_AGAIN_US = 5 * 1000 * 1000 };
 
 /* --- hellos --- */
 
-void node__claim(void *ctx, struct cluster_claim *claim_out)
+/* A mistyped address in the configuration or in a request must not make two clusters rivals. */
+void node__complete_hello(void *ctx, struct net_hello *hello)
 {
     const struct node *n = ctx;
+    const char *logged = replica_logged_address(n->replica, hello->to);
 
-    replica_claim(n->replica, claim_out);
+    replica_claim(n->replica, &hello->claim);
+    if (logged[0] != '\0')
+        (void)snprintf(hello->to_address, sizeof(hello->to_address), "%s", logged);
+}
+
+static bool is_own_address(const struct node *n, const char *address)
+{
+    const struct conf_address *advertised = &n->settings->peer.advertise;
+
+    return strcmp(address, replica_logged_address(n->replica, n->identity.self)) == 0 ||
+           (advertised->host != NULL && strcmp(address, advertised->text) == 0);
 }
 
 static bool knows_other_self(const struct node *n, const struct net_hello *hello)
@@ -35,16 +47,23 @@ struct replica_contact node__describe_caller(const struct node *n, const struct 
     struct replica_contact caller = {
         .id = hello->from,
         .name = hello->name,
+        .address = hello->peer,
+        .members_count = hello->known_count + 1,
         .claim = hello->claim,
         .has_same_cluster_id =
             memcmp(hello->cluster_id, us->cluster_id, sizeof(us->cluster_id)) == 0,
         .calls_this_name = is_named || hello->to == n->identity.self,
+        .calls_this_member = is_named && is_own_address(n, hello->to_address),
         .calls_other_id = is_named && hello->to != n->identity.self,
         .knows_other_data = knows_other_self(n, hello) || node__contradiction(n, hello) != NULL};
 
-    /* Release 0.2 does not say whether it has data, but a change of members is in a log. */
-    if (!hello->claim.is_present)
-        caller.claim.has_data = hello->members_index > 0;
+    /* Release 0.2 does not say whether it has data, so that is taken from whom it has met. */
+    if (!hello->claim.is_present) {
+        caller.claim.has_data =
+            hello->members_index > 0 || knows_other_self(n, hello) ||
+            (hello->known_count > 0 && replica_member(n->replica, hello->from) == NULL);
+        caller.calls_this_member = knows_other_self(n, hello);
+    }
     return caller;
 }
 

@@ -24,10 +24,14 @@ void node__ask_to_join(struct node *n)
         if (i != n->settings->cluster.self)
             links_add(n->links, number++, peers->items[i].name, peers->items[i].address.text, NULL);
     }
-    log_info("node", "node.joining",
-             "this node is in no cluster yet, and asks the nodes of the configuration to let it in",
-             LOG_U64("asked", number - 1), LOG_STR("address", n->settings->peer.advertise.text),
-             LOG_END);
+    log_info(
+        "node", "node.joining",
+        n->settings->cluster.bootstrap
+            ? "this node is in no cluster yet, and asks the nodes of the configuration to let it in"
+            : "this node is in no cluster yet, and asks to join one: cluster.bootstrap = no "
+              "forbids founding",
+        LOG_U64("asked", number - 1), LOG_STR("address", n->settings->peer.advertise.text),
+        LOG_END);
 }
 
 static bool is_asked(const struct node *n, const struct net_hello *hello)
@@ -141,7 +145,20 @@ void node__join_caller(struct node *n, const struct net_hello *hello)
     join_instead(n, why);
 }
 
-bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer)
+/* A mistyped address may lead to a cluster that has nothing to do with this configuration. */
+static bool is_of_wanted_cluster(const struct node *n, uint64_t peer_id,
+                                 const struct net_hello_answer *answer)
+{
+    const struct replica_member *called = replica_member(n->replica, peer_id);
+
+    if (answer->verdict == NET_WRONG_CLUSTER)
+        return !answer->claim.is_present ||
+               (called != NULL && strcmp(called->name, answer->name) == 0);
+    return answer->verdict == NET_OTHER_INCARNATION || answer->verdict == NET_REMOVED ||
+           answer->verdict == NET_WRONG_NODE;
+}
+
+bool node__hear_of_cluster(struct node *n, uint64_t peer_id, const struct net_hello_answer *answer)
 {
     if (n->stop != NODE_RUNNING)
         return true;
@@ -150,9 +167,7 @@ bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer
             join(n, answer);
         return true;
     }
-    if (answer->has_cluster && has_only_begun(n) &&
-        (answer->verdict == NET_WRONG_CLUSTER || answer->verdict == NET_OTHER_INCARNATION ||
-         answer->verdict == NET_REMOVED || answer->verdict == NET_WRONG_NODE)) {
+    if (answer->has_cluster && has_only_begun(n) && is_of_wanted_cluster(n, peer_id, answer)) {
         join_instead(n, answer->why);
         return true;
     }
@@ -160,7 +175,8 @@ bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer
         return false;
     log_warn("node", "node.removed",
              "this node was removed from the cluster, and stops; to let it join again, move its "
-             "data directory aside and start it",
+             "data directory aside, and start it with cluster.join = a member: without that it "
+             "may found a second cluster",
              LOG_END);
     replica_was_refused(n->replica);
     node__stop(n, EXIT_CODE_OK);
@@ -232,8 +248,9 @@ void node__greet_joiner(struct node *n, const struct net_hello *hello,
                  n->identity.dir.node_name);
     } else if (n->identity.is_joining || !replica_members_are_settled(n->replica, &index)) {
         snprintf(answer_out->why, sizeof(answer_out->why),
-                 "node %s is in no cluster itself, or knows no leader now",
-                 n->identity.dir.node_name);
+                 "node %s is in no cluster itself, or knows no leader now%s",
+                 n->identity.dir.node_name,
+                 n->identity.is_joining && !s->bootstrap ? " (it has cluster.bootstrap = no)" : "");
     } else if (replica_member(n->replica, hello->from) == NULL) {
         ask_for(n, hello, answer_out);
     } else if (write_members(n, hello, answer_out->members) == DKV_OK) {

@@ -296,7 +296,7 @@ static void greet_member(struct node *n, const struct net_hello *hello,
     else if (hello->from == n->identity.self)
         refuse_hello(answer_out, NET_UNKNOWN_NODE, "the caller says that it is node %s itself",
                      us->node_name);
-    else if (!caller.knows_other_data &&
+    else if (replica_confirms_removal(n->replica, &caller) &&
              replica_was_removed(n->replica, hello->from, hello->members_index))
         refuse_hello(answer_out, NET_REMOVED, "node %s was removed from the cluster", hello->name);
     else if (replica_member(n->replica, hello->from) == NULL && !admits_stranger(n, hello))
@@ -408,7 +408,7 @@ static void on_refused(void *ctx, uint64_t peer_id, const struct net_hello_answe
 
     if (answer->verdict == NET_CONFLICT && !n->identity.is_joining)
         replica_hear_conflict(n->replica, answer->name, &answer->claim);
-    if (peer_id == 0 || node__hear_of_cluster(n, answer))
+    if (peer_id == 0 || node__hear_of_cluster(n, peer_id, answer))
         return;
     if ((answer->verdict != NET_OTHER_INCARNATION ||
          !replica_believes(n->replica, &answer->claim)) &&
@@ -521,6 +521,14 @@ void node__follow_members(struct node *n)
     }
 }
 
+/* Where a round trip takes longer than an election timeout, no cluster works. */
+static uint64_t redial_us(const struct settings *s)
+{
+    uint64_t least_us = (uint64_t)LINK_RETRY_MAX_MS * 1000;
+
+    return s->raft.election_timeout_us > least_us ? s->raft.election_timeout_us : least_us;
+}
+
 int node__open_peers(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
@@ -534,7 +542,8 @@ int node__open_peers(struct node *n, struct dkv_error *err)
                                       (uint32_t)n->identity.members_count + NODE_MORE_MEMBERS,
                                   .is_joining = n->identity.is_joining,
                                   .ctx = n,
-                                  .claim = node__claim,
+                                  .redial_us = redial_us(s),
+                                  .complete = node__complete_hello,
                                   .check_welcome = node__check_welcome,
                                   .ready = on_ready,
                                   .lost = on_lost,

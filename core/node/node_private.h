@@ -214,7 +214,7 @@ bool node__admits_cluster(struct node *n, const struct net_hello *hello,
 bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
                                  struct net_hello_answer *answer);
 /* For struct links_config; ctx is the node. */
-void node__claim(void *ctx, struct cluster_claim *claim_out);
+void node__complete_hello(void *ctx, struct net_hello *hello);
 void node__check_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
 
 /* node_join.c */
@@ -225,7 +225,7 @@ void node__ask_to_join(struct node *n);  /* those that the configuration tells o
 void node__greet_joiner(struct node *n, const struct net_hello *hello,
                         struct net_hello_answer *answer_out);
 /* False if a refusal is as for every other node. */
-bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer);
+bool node__hear_of_cluster(struct node *n, uint64_t peer_id, const struct net_hello_answer *answer);
 void node__note_members(
     struct node *n); /* in the data directory: who is alone, and who is not any more */
 

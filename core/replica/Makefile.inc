@@ -32,6 +32,7 @@ libdkvcore_a_SOURCES += \
     core/replica/identity/identity.h \
     core/replica/identity/record.c \
     core/replica/identity/record.h \
+    core/replica/identity/rivals.c \
     core/replica/identity/state.h \
     core/replica/members/acknowledged.c \
     core/replica/members/api.h \

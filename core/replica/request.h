@@ -125,6 +125,7 @@ enum view_health {
     VIEW_HEALTH_DIVERGED = 7,
     VIEW_HEALTH_FULL = 8,
     VIEW_HEALTH_STOPPING = 9,
+    VIEW_HEALTH_FENCED = 10,
     VIEW_HEALTH_OTHER /* a reason that only a later version knows */
 };
 
@@ -149,6 +150,7 @@ enum view_other {
 struct conflict_view {
     bool exists;
     bool is_fenced; /* this cluster is, and refuses clients */
+    bool is_other_older;
     struct cluster_identity other;
     enum view_other other_state;
     char node[MEMBER_NAME_MAX]; /* of the other cluster, which was met */

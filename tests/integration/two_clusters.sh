@@ -82,6 +82,7 @@ ask 1 GET /readyz
 check "and is not ready" answers 503
 check "it says why in /cluster" shows 1 /cluster '.conflict | "\(.fenced) \(.other_identity)"' \
     "true $first"
+check "and calls its member fenced" wait_for 60 shows 1 /cluster '.members[0].state' fenced
 check "and in its log" wait_for 60 logged 1 cluster.fenced
 check "the older one says it too" wait_for 60 shows 3 /cluster "$conflict" "false this fenced"
 ask_settled 3 GET /kv/young
@@ -132,6 +133,68 @@ node_kill 1
 node_start 1
 check "and keep its identity, although their log begins with the old one" has 1 old data
 is "which all share" "$(field identity 3)" "$(field identity 1)"
+
+note "the founder starts on a copy from the time when it was alone"
+stop_all
+for i in 1 2 3; do empty "$i"; done
+configure 1 "peers = n1=${peer[1]}" 'auto_join = yes'
+for i in 2 3; do configure "$i" "join = n1=${peer[1]}"; done
+node_start 1
+stores 1 old stale && node_stop 1 && cp -a "$work/n1" "$work/copy" || give_up "a copy is made"
+cluster_start
+wait_for 60 members_are 1 "n1 n2 n3" && stores 1 old data && wait_for 60 states_equal ||
+    give_up "the cluster grows"
+node_kill 1
+empty 1
+mv "$work/copy" "$work/n1"
+node_start 1
+check "it is fenced" wait_for 60 is_fenced 1
+check "the members report it" wait_for 60 shows 2 /cluster "$conflict" "false this fenced"
+check "and go on" has 2 old data
+
+note "emptied nodes found a cluster while the survivor is down"
+stop_all
+for i in 1 2 3; do
+    empty "$i"
+    configure "$i" "peers = n1=${peer[1]}, n2=${peer[2]}, n3=${peer[3]}" 'bootstrap = no'
+done
+cluster_start
+wait_for 60 logged 1 node.joining || give_up "the first node starts"
+stop_all
+sed -i '/^bootstrap = no/d' "$work"/n?.conf
+cluster_start
+check "nodes that nobody has admitted found a cluster once they may" stores 1 old data
+wait_for 60 states_equal || give_up "all have everything"
+stop_all
+for i in 1 2; do empty "$i" && node_start "$i"; done
+stores 1 young data || give_up "a second cluster is founded"
+echo yes | "$DKVD" --recover-alone "$work/n3" >"$work/said" 2>&1 || give_up "--recover-alone"
+node_start 3
+check "the survivor counts as older" has 3 old data
+for i in 1 2; do check "and n$i is fenced" wait_for 60 is_fenced "$i"; done
+stop_all
+empty 1
+node_start 3
+wait_for 60 is_ready 3 || give_up "the survivor serves"
+node_start 1
+wait_for 60 logged 1 node.joining || give_up "an emptied node learns of the cluster"
+stop_all
+: >"$work/n1.log"
+node_start 1
+check "a node that has met its cluster founds none after a restart" wait_for 60 logged 1 node.joining
+
+note "two clusters that have only their names in common"
+stop_all
+for i in 1 2; do
+    empty "$i"
+    sed -i 's/^name = .*/name = n1/' "$work/n$i.conf"
+    configure "$i" "peers = n1=${peer[i]}"
+    node_start "$i"
+    stores "$i" old "data$i" || give_up "cluster $i is founded"
+done
+ask 1 POST /cluster/members --data-binary "{\"name\":\"n1\",\"peer\":\"${peer[2]}\"}"
+check "an address in the other cluster is refused" refused 409 not_possible none
+check "and fences nobody" shows 2 /node .conflict null
 
 note "nobody to join"
 stop_all

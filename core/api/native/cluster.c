@@ -37,6 +37,7 @@ static const char *const health_names[] = {
     [VIEW_HEALTH_DIVERGED] = "diverged",
     [VIEW_HEALTH_FULL] = "full",
     [VIEW_HEALTH_STOPPING] = "stopping",
+    [VIEW_HEALTH_FENCED] = "fenced",
     [VIEW_HEALTH_OTHER] = "not_ready",
 };
 

@@ -72,6 +72,14 @@ bool identity__must_wait(const struct replica *r)
 
 /* --- what is known of rivals --- */
 
+/* Of two clusters with one identity, the one that runs on old copies is fenced. */
+static bool is_other_older(const struct replica *r, const struct cluster_identity *other)
+{
+    if (cluster_identity_equal(other, &r->identity->own))
+        return replica_is_fenced(r);
+    return cluster_identity_is_older(other, &r->identity->own);
+}
+
 static struct rival *slot_for(struct identity_state *s, const struct cluster_identity *identity)
 {
     struct rival *oldest = &s->rivals[0];
@@ -101,10 +109,7 @@ static void remember(struct replica *r, const struct rival *news)
             "a second cluster of this name was met, and they exchange no entries. If both "
             "have a quorum, only the older one serves. " KEEP_BOTH,
             LOG_STR("peer", news->node), LOG_STR("identity", own), LOG_STR("other_identity", other),
-            LOG_STR("older", cluster_identity_is_older(&r->identity->own, &news->claim.identity)
-                                 ? "this"
-                                 : "other"),
-            LOG_END);
+            LOG_STR("older", is_other_older(r, &news->claim.identity) ? "other" : "this"), LOG_END);
     }
     *rival = *news;
     r->needs_turn = true;
@@ -114,7 +119,7 @@ static void fence(struct replica *r, const struct rival *rival, uint32_t fences_
 {
     struct identity_state *s = r->identity;
 
-    if (!cluster_identity_is_older(&rival->claim.identity, &s->own) ||
+    if (cluster_identity_is_older(&s->own, &rival->claim.identity) ||
         fences_lifted < s->record.fences_lifted || replica_is_fenced(r))
         return;
     s->pending_fence = (struct fence){.is_set = true, .rival = rival->claim.identity};
@@ -264,7 +269,7 @@ int identity__lift_fence(struct replica *r, struct request_members *request)
     record->fence.is_set = false;
     record->fences_lifted++;
     for (uint32_t i = 0; i < record->former_count && request->is_forced; i++)
-        record->former[i].address[0] = '\0';
+        record->former[i].is_called = false;
     if (identity__propose(r, record) == DKV_OK) {
         request->has_begun = true;
         request->step_term = r->term;
@@ -303,6 +308,7 @@ void replica_view_identity(const struct replica *replica, struct node_view *view
     if (!conflict->exists)
         return;
     conflict->other = rival != NULL ? rival->claim.identity : fence->rival;
+    conflict->is_other_older = is_other_older(replica, &conflict->other);
     memcpy(conflict->node, rival != NULL ? rival->node : fence->node, sizeof(conflict->node));
     if (rival == NULL || !is_met_within(replica, rival, RECENT_US))
         conflict->other_state = VIEW_OTHER_UNREACHABLE;

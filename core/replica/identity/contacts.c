@@ -4,8 +4,6 @@
  * tell.  Nothing of such a node may reach it. */
 #include "replica/identity/state.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "replica/members/api.h"
@@ -30,28 +28,8 @@ static bool is_foreign(const struct cluster_claim *ours, const struct replica_co
     if (have_ours == cluster_identity_is_set(&theirs->identity))
         return !cluster_identity_equal(&ours->identity, &theirs->identity) && !MUTANT(604);
     /* Only in a cluster that has adopted its identity can a member have data, and lack it. */
-    return without->has_data && (!with->identity.is_adopted || !contact->has_same_cluster_id ||
-                                 contact->knows_other_data);
-}
-
-static bool was_member(const struct replica *r, const char *name)
-{
-    const struct cluster_record *record = &r->identity->record;
-
-    for (size_t i = 0; i < r->config.members_count; i++) {
-        if (strcmp(r->config.members[i].name, name) == 0)
-            return true;
-    }
-    for (uint32_t i = 0; i < record->former_count; i++) {
-        if (strcmp(record->former[i].name, name) == 0)
-            return true;
-    }
-    return replica__named(r, name) != NULL;
-}
-
-static bool is_related(const struct replica *r, const struct replica_contact *contact)
-{
-    return contact->calls_this_name || contact->has_same_cluster_id || was_member(r, contact->name);
+    return without->has_data && (!cluster_identity_is_adopted(&with->identity) ||
+                                 !contact->has_same_cluster_id || contact->knows_other_data);
 }
 
 static bool is_too_old(const struct replica *r, const struct cluster_claim *claim)
@@ -71,7 +49,8 @@ static bool is_unexpected(const struct identity_state *s, const struct cluster_i
 /* A first member that starts late is empty too, but nobody has met it, and it is not alone. */
 static bool was_emptied(const struct replica *r, const struct replica_contact *caller)
 {
-    if (!replica_is_new(r) || !caller->claim.has_data || !is_related(r, caller) ||
+    if (!replica_is_new(r) || !caller->claim.has_data ||
+        (!caller->calls_this_name && !identity__is_related(r, caller)) ||
         cluster_identity_is_set(&r->identity->own) || MUTANT(605))
         return false;
     return caller->knows_other_data || caller->calls_other_id || r->config.members_count == 1 ||
@@ -82,21 +61,22 @@ enum replica_verdict replica_judge_caller(struct replica *replica,
                                           const struct replica_contact *caller)
 {
     struct replica *r = replica;
-    struct cluster_claim ours;
+    struct cluster_claim ours, theirs;
 
     (void)replica__now(r);
     if (was_emptied(r, caller))
         return VERDICT_JOIN;
     replica_claim(r, &ours);
-    if (!is_foreign(&ours, caller)) {
+    if (!is_foreign(&ours, caller) && !identity__check_rollback(r, caller)) {
         if (is_too_old(r, &caller->claim))
             return VERDICT_TOO_OLD;
         return is_unexpected(r->identity, &caller->claim.identity) ? VERDICT_LATER
                                                                    : VERDICT_COMPATIBLE;
     }
-    if (!is_related(r, caller))
+    if (!identity__is_related(r, caller))
         return VERDICT_UNRELATED;
-    identity__meet_rival(r, caller->name, &caller->claim, true);
+    theirs = identity__rival_claim(r, caller);
+    identity__meet_rival(r, caller->name, &theirs, true);
     return VERDICT_CONFLICT;
 }
 
@@ -114,8 +94,16 @@ void replica_hear_conflict(struct replica *replica, const char *name,
                            const struct cluster_claim *claim)
 {
     (void)replica__now(replica);
-    if (claim->is_present && !cluster_identity_equal(&claim->identity, &replica->identity->own))
+    if (claim->is_present && (claim->state == CLAIM_FENCED ||
+                              !cluster_identity_equal(&claim->identity, &replica->identity->own)))
         identity__meet_rival(replica, name, claim, false);
+}
+
+/* Indexes alone prove nothing if this node runs on an old copy of its data directory. */
+bool replica_confirms_removal(const struct replica *replica, const struct replica_contact *caller)
+{
+    return !caller->knows_other_data && (!cluster_identity_is_set(&caller->claim.identity) ||
+                                         identity__was_removed(replica, caller->name));
 }
 
 bool replica_believes(const struct replica *replica, const struct cluster_claim *claim)
@@ -126,8 +114,8 @@ bool replica_believes(const struct replica *replica, const struct cluster_claim 
         return cluster_identity_equal(own, &claim->identity) || MUTANT(606);
     if (!identity__has_data(replica) || !claim->is_present)
         return true;
-    return claim->has_data &&
-           (!cluster_identity_is_set(&claim->identity) || claim->identity.is_adopted);
+    return claim->has_data && (!cluster_identity_is_set(&claim->identity) ||
+                               cluster_identity_is_adopted(&claim->identity));
 }
 
 /* --- connections that were made before one end had its identity --- */

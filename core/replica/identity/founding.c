@@ -49,7 +49,7 @@ static bool is_outdated(const struct identity_state *s)
     if (!cluster_identity_is_set(&s->own) || cluster_identity_equal(&s->record.identity, &s->own))
         return false;
     return !s->record.is_confirmed ||
-           (s->record.identity.created_us < s->own.created_us && !MUTANT(600));
+           (cluster_identity_is_older(&s->record.identity, &s->own) && !MUTANT(600));
 }
 
 void identity__follow(struct replica *r, const struct raft_members *members)
@@ -94,22 +94,23 @@ bool identity__has_data(const struct replica *r)
     if (cluster_identity_is_set(&s->own))
         return true;
     if (cluster_identity_is_set(&s->record.identity))
-        return s->record.identity.is_adopted;
+        return cluster_identity_is_adopted(&s->record.identity);
     return !has_only_empty_entries(r);
 }
 
 /* --- the leader --- */
 
-static struct cluster_identity new_identity(struct replica *r, uint64_t after_us)
+static void draw_id(struct replica *r, struct cluster_identity *identity)
 {
-    struct cluster_identity identity = {.created_us = r->config.wall_clock_us + r->now_us -
-                                                      r->identity->opened_us};
+    put_u64(identity->id, r->env->ops->random(r->env));
+    put_u64(identity->id + 8, r->env->ops->random(r->env) | 1);
+}
 
-    put_u64(identity.id, r->env->ops->random(r->env));
-    put_u64(identity.id + 8, r->env->ops->random(r->env) | 1);
-    if (identity.created_us <= after_us)
-        identity.created_us = after_us + 1;
-    return identity;
+static uint64_t wall_clock_after(const struct replica *r, uint64_t after_us)
+{
+    uint64_t now_us = r->config.wall_clock_us + r->now_us - r->identity->opened_us;
+
+    return now_us > after_us ? now_us : after_us + 1;
 }
 
 struct cluster_record *identity__copy_record(const struct replica *r)
@@ -155,7 +156,7 @@ bool identity__is_founding(const struct replica *r)
     if (s->record.is_confirmed)
         return false;
     if (cluster_identity_is_set(&s->record.identity))
-        return !s->record.identity.is_adopted;
+        return !cluster_identity_is_adopted(&s->record.identity);
     return s->was_new && !cluster_identity_is_set(&s->own) && do_all_read_it(r, true) &&
            has_only_empty_entries(r);
 }
@@ -173,8 +174,8 @@ static void establish(struct replica *r)
     record = identity__copy_record(r);
     record->is_confirmed = is_proposed;
     if (!is_proposed) {
-        record->identity = new_identity(r, 0);
-        record->identity.is_adopted = !is_founding;
+        draw_id(r, &record->identity);
+        record->identity.founded_us = is_founding ? wall_clock_after(r, 0) : 0;
     }
     (void)identity__propose(r, record); /* the next turn tries again */
     free(record);
@@ -189,17 +190,26 @@ void identity__turn(struct replica *r)
 
 /* --- former members --- */
 
+const char *replica_logged_address(const struct replica *replica, raft_id id)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        if (replica->peers[i].member.id == id)
+            return replica->peers[i].logged_address;
+    }
+    return "";
+}
+
 void identity__fork(struct replica *r, const struct raft_members *before,
                     struct raft_members *alone)
 {
     struct cluster_record *record = xmalloc(sizeof(*record));
     struct buf *context = &r->identity->context;
-    uint64_t after_us = r->identity->own.created_us;
 
     (void)cluster_record_decode(before->context, before->context_len, record);
-    if (record->identity.created_us > after_us)
-        after_us = record->identity.created_us;
-    record->identity = new_identity(r, after_us);
+    if (cluster_identity_is_older(&record->identity, &r->identity->own))
+        record->identity = r->identity->own;
+    draw_id(r, &record->identity);
+    record->identity.forked_us = wall_clock_after(r, record->identity.forked_us);
     record->is_confirmed = true;
     record->fence.is_set = false;
     for (uint32_t i = 0; i < before->count && !MUTANT(603); i++) {
@@ -207,7 +217,7 @@ void identity__fork(struct replica *r, const struct raft_members *before,
 
         replica__locate_member(&r->config, &before->member[i], &m);
         if (m.id != r->config.self)
-            cluster_record_add_former(record, m.name, m.address);
+            cluster_record_add_former(record, m.name, m.address, true);
     }
     cluster_record_encode(context, record);
     alone->context_len = (uint16_t)context->len;
@@ -227,7 +237,7 @@ const struct buf *identity__context_after(struct replica *r, const struct raft_c
             continue;
         if (record == NULL)
             record = identity__copy_record(r);
-        cluster_record_add_former(record, m->name, "");
+        cluster_record_add_former(record, m->name, replica_logged_address(r, m->id), false);
     }
     if (record == NULL)
         return NULL;
@@ -255,7 +265,7 @@ const struct former_member *replica_member_to_call(const struct replica *replica
     for (uint32_t k = 0; k < record->former_count; k++) {
         const struct former_member *former = &record->former[k];
 
-        if (former->address[0] != '\0' && !is_called_as_member(replica, former) && i-- == 0)
+        if (former->is_called && !is_called_as_member(replica, former) && i-- == 0)
             return former;
     }
     return NULL;

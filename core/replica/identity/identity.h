@@ -12,10 +12,13 @@
 struct replica_contact {
     raft_id id;
     const char *name;
+    const char *address;    /* where it says that it is reached; NULL: it does not say */
+    uint32_t members_count; /* that it has met, with itself; counts only without a claim */
     struct cluster_claim claim;
     bool has_same_cluster_id; /* its cluster was founded from the same cluster.peers */
     bool calls_this_name;     /* a present or former member of its cluster has this node's name */
-    bool calls_other_id;      /* and another id than this node */
+    bool calls_this_member;   /* and its log has that member at this node's address */
+    bool calls_other_id;      /* that member has another id than this node */
     bool knows_other_data;    /* it has met this node, or a member, with another data directory */
 };
 
@@ -40,6 +43,8 @@ enum replica_verdict replica_judge_welcome(const struct replica *replica,
 /* The node that was called has answered VERDICT_CONFLICT. */
 void replica_hear_conflict(struct replica *replica, const char *name,
                            const struct cluster_claim *claim);
+/* Of a caller that replica_was_removed takes for removed: this history really had it as a member. */
+bool replica_confirms_removal(const struct replica *replica, const struct replica_contact *caller);
 /* Whether "you were removed" or "your data directory is the wrong one" from that node counts. */
 bool replica_believes(const struct replica *replica, const struct cluster_claim *claim);
 
@@ -50,11 +55,15 @@ void replica_peer_claims(struct replica *replica, raft_id peer, const struct clu
 raft_id replica_foreign_peer(const struct replica *replica);
 void replica_peer_closed(struct replica *replica, raft_id peer);
 
+/* Where the log has this member, whatever the local configuration says; "" if it is none. */
+const char *replica_logged_address(const struct replica *replica, raft_id id);
+
 /* Members that --recover-alone has dropped, and that have not joined again.  They are called, so
  * that they join when they come back empty.  NULL behind the last one. */
 struct former_member {
     char name[MEMBER_NAME_MAX];
-    char address[MEMBER_ADDRESS_MAX]; /* "": it was removed in the ordinary way */
+    char address[MEMBER_ADDRESS_MAX];
+    bool is_called; /* false: it was removed in the ordinary way */
 };
 const struct former_member *replica_member_to_call(const struct replica *replica, size_t i);
 /* Grows with each configuration in the log, which may change that list. */

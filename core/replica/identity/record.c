@@ -9,7 +9,7 @@ enum { FLAG_CONFIRMED = 1, FLAG_FENCED = 2, LENGTH_BYTES = 2 };
 
 static size_t former_bytes(const struct former_member *former)
 {
-    return LENGTH_BYTES + strlen(former->name) + LENGTH_BYTES + strlen(former->address);
+    return LENGTH_BYTES + strlen(former->name) + LENGTH_BYTES + strlen(former->address) + 1;
 }
 
 static void encode_former(struct buf *to, const struct cluster_record *record, size_t room)
@@ -22,6 +22,7 @@ static void encode_former(struct buf *to, const struct cluster_record *record, s
     for (uint32_t i = first; i < record->former_count; i++) {
         buf_add_string(to, record->former[i].name);
         buf_add_string(to, record->former[i].address);
+        buf_add_u8(to, record->former[i].is_called);
     }
 }
 
@@ -64,6 +65,7 @@ bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_recor
     for (uint32_t i = 0; i < record->former_count && i < FORMER_MEMBERS_MAX; i++) {
         (void)decoder_string(&d, record->former[i].name, sizeof(record->former[i].name));
         (void)decoder_string(&d, record->former[i].address, sizeof(record->former[i].address));
+        record->former[i].is_called = decoder_u8(&d) != 0;
     }
     if (!d.failed && record->former_count <= FORMER_MEMBERS_MAX &&
         cluster_identity_is_set(&record->identity))
@@ -72,7 +74,8 @@ bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_recor
     return false;
 }
 
-void cluster_record_add_former(struct cluster_record *record, const char *name, const char *address)
+void cluster_record_add_former(struct cluster_record *record, const char *name, const char *address,
+                               bool is_called)
 {
     struct former_member *former = record->former;
     uint32_t at = 0;
@@ -89,4 +92,5 @@ void cluster_record_add_former(struct cluster_record *record, const char *name, 
     former += record->former_count++;
     (void)snprintf(former->name, sizeof(former->name), "%s", name);
     (void)snprintf(former->address, sizeof(former->address), "%s", address);
+    former->is_called = is_called;
 }

@@ -31,7 +31,7 @@ void cluster_record_encode(struct buf *to, const struct cluster_record *record);
 bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_record *record_out);
 
 /* Replaces a former member of that name, and the oldest one if the list is full. */
-void cluster_record_add_former(struct cluster_record *record, const char *name,
-                               const char *address);
+void cluster_record_add_former(struct cluster_record *record, const char *name, const char *address,
+                               bool is_called);
 
 #endif

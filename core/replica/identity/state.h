@@ -21,6 +21,21 @@ struct claimant {
     struct cluster_identity identity;
 };
 
+/* A caller of release 0.2 that belongs to another cluster. */
+struct old_caller {
+    raft_id id;
+    uint64_t called_us;
+};
+
+/* A caller that has this cluster's identity and a leader, but was never a member here. */
+struct suspect {
+    struct request_barrier barrier;
+    struct replica *replica; /* NULL: no barrier is under way */
+    raft_id id;
+    char name[MEMBER_NAME_MAX];
+    struct cluster_claim claim;
+};
+
 struct identity_state {
     struct cluster_record record; /* of the newest configuration in the log */
     struct cluster_identity own;  /* the confirmed one: from the record, or the data directory */
@@ -33,6 +48,8 @@ struct identity_state {
     struct claimant claimants[CLAIMANTS_MAX];
     uint32_t claimants_count, foreign_count;
 
+    struct old_caller old_callers[MEMBERS_MAX];
+    struct suspect suspect;
     struct rival rivals[RIVALS_MAX];
     /* A fence holds from the contact on, before the log has it.  Lifting a fence outdates this. */
     struct fence pending_fence;
@@ -53,8 +70,17 @@ const struct claimant *identity__claimant(const struct replica *r, raft_id peer)
 void identity__announce(struct replica *r); /* this node has an identity now */
 void identity__on_announcement(struct replica *r, raft_id from, const struct blob *payload);
 
+/* rivals.c */
+bool identity__was_removed(const struct replica *r, const char *name);
+bool identity__is_related(const struct replica *r, const struct replica_contact *contact);
+/* The caller's claim.  That of release 0.2, which makes none, is inferred. */
+struct cluster_claim identity__rival_claim(struct replica *r, const struct replica_contact *caller);
+/* True if the caller is of the cluster from which this one was rolled back, and this one is fenced. */
+bool identity__check_rollback(struct replica *r, const struct replica_contact *caller);
+
 /* conflict.c */
 uint8_t identity__claim_state(const struct replica *r);
+/* One that serves fences this cluster if it is older, or has the same identity. */
 void identity__meet_rival(struct replica *r, const char *node, const struct cluster_claim *claim,
                           bool will_hear_answer);
 void identity__share_rivals(struct replica *r, raft_id peer);

@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "replica/client/api.h"
+#include "replica/identity/identity.h"
 #include "replica/repair/api.h"
 
 enum { INFO_INTERVAL_US = 100 * 1000 };
@@ -43,6 +44,8 @@ enum view_health replica__health(const struct replica *r)
         return VIEW_HEALTH_NO_CONTENT;
     if (r->is_stopping)
         return VIEW_HEALTH_STOPPING;
+    if (replica_is_fenced(r))
+        return VIEW_HEALTH_FENCED;
     if (r->is_recovering || wal_holes_count(r->wal) > 0)
         return VIEW_HEALTH_RECOVERING;
     if (!replica__takes_values(r))

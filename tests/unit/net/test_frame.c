@@ -90,10 +90,12 @@ static void test_a_hello_survives_and_any_cut_is_refused(void **state)
     net_hello_encode(&b, &hello);
     second_version = b.len;
     buf_reset(&b);
-    hello.claim.is_present = hello.claim.has_data = hello.claim.identity.is_adopted = true;
+    hello.claim.is_present = hello.claim.has_data = true;
     hello.claim.state = CLAIM_SERVING;
     hello.claim.identity.id[15] = 6;
-    hello.claim.identity.created_us = 7;
+    hello.claim.identity.founded_us = 7;
+    hello.claim.identity.forked_us = 8;
+    strcpy(hello.to_address, "h:2");
     strcpy(hello.to_name, "n2");
     net_hello_encode(&b, &hello);
     assert_int_equal(net_hello_decode(b.data, b.len, &back), DKV_OK);

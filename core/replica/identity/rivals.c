@@ -1,0 +1,112 @@
+/* Whether a caller that is no member belongs to a rival: a cluster that must not serve beside this
+ * one.  Default names are everywhere, so a name alone does not make two clusters rivals. */
+#include "replica/identity/state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replica/client/api.h"
+
+enum { CALLS_WITHIN_US = 3 * 1000 * 1000 };
+
+/* --- a member in common --- */
+
+static const struct former_member *find_former(const struct replica *r, const char *name)
+{
+    const struct cluster_record *record = &r->identity->record;
+
+    for (uint32_t i = 0; i < record->former_count; i++) {
+        if (strcmp(record->former[i].name, name) == 0)
+            return &record->former[i];
+    }
+    return NULL;
+}
+
+bool identity__was_removed(const struct replica *r, const char *name)
+{
+    return find_former(r, name) != NULL;
+}
+
+static bool is_at(const struct replica_contact *contact, const char *name, const char *address)
+{
+    return contact->address != NULL && strcmp(contact->name, name) == 0 &&
+           strcmp(contact->address, address) == 0;
+}
+
+bool identity__is_related(const struct replica *r, const struct replica_contact *contact)
+{
+    const struct former_member *former = find_former(r, contact->name);
+    const struct replica_member *m;
+
+    for (size_t i = 0; (m = replica_member_at(r, i)) != NULL; i++) {
+        if (is_at(contact, m->name, replica_logged_address(r, m->id)))
+            return true;
+    }
+    return contact->calls_this_member || contact->has_same_cluster_id ||
+           (former != NULL && is_at(contact, former->name, former->address));
+}
+
+/* --- release 0.2 --- */
+
+/* A majority of the other cluster runs if so many of its nodes have just called. */
+struct cluster_claim identity__rival_claim(struct replica *r, const struct replica_contact *caller)
+{
+    struct old_caller *callers = r->identity->old_callers, *slot = callers;
+    struct cluster_claim claim = caller->claim;
+    uint32_t count = 0;
+
+    if (claim.is_present)
+        return claim;
+    for (size_t i = 1; i < MEMBERS_MAX && slot->id != caller->id; i++) {
+        if (callers[i].id == caller->id || callers[i].called_us < slot->called_us)
+            slot = &callers[i];
+    }
+    *slot = (struct old_caller){caller->id, r->now_us};
+    for (size_t i = 0; i < MEMBERS_MAX; i++)
+        count += callers[i].id != 0 && r->now_us < callers[i].called_us + CALLS_WITHIN_US;
+    claim.state = count > 1 && 2 * count > caller->members_count ? CLAIM_SERVING : CLAIM_NO_QUORUM;
+    return claim;
+}
+
+/* --- old copies of data directories --- */
+
+static bool was_never_member(const struct replica *r, raft_id id, const char *name)
+{
+    return replica_member(r, id) == NULL && !identity__was_removed(r, name);
+}
+
+/* After a barrier this node has every change of members that was committed before the call.  If
+ * none of them admitted the caller, the majority behind the barrier runs on old copies. */
+static void suspect_checked(struct request *request)
+{
+    struct suspect *suspect = container_of(request, struct suspect, barrier.head);
+    struct replica *r = suspect->replica;
+
+    suspect->replica = NULL;
+    if (request->status == DKV_OK && r->identity->record.is_confirmed &&
+        was_never_member(r, suspect->id, suspect->name))
+        identity__meet_rival(r, suspect->name, &suspect->claim, false);
+}
+
+bool identity__check_rollback(struct replica *r, const struct replica_contact *caller)
+{
+    struct suspect *suspect = &r->identity->suspect;
+
+    if (!r->identity->record.is_confirmed || caller->claim.state != CLAIM_SERVING ||
+        !cluster_identity_equal(&caller->claim.identity, &r->identity->own) ||
+        !was_never_member(r, caller->id, caller->name))
+        return false;
+    if (replica_is_fenced(r))
+        return true;
+    if (suspect->replica != NULL || identity__claim_state(r) != CLAIM_SERVING)
+        return false;
+    *suspect =
+        (struct suspect){.barrier = {.head = {.kind = REQUEST_BARRIER, .done = suspect_checked},
+                                     .ignores_fence = true},
+                         .replica = r,
+                         .id = caller->id,
+                         .claim = caller->claim};
+    (void)snprintf(suspect->name, sizeof(suspect->name), "%s", caller->name);
+    replica__ask_barrier(r, &suspect->barrier);
+    return false;
+}
