@@ -4,6 +4,7 @@
 
 enum exposure {
     EXPOSURE_NONE,     /* peers authenticate, there are none, or all are on loopback */
+    EXPOSURE_NO_PORT,  /* a single node of release 0.1, which has never listened for peers */
     EXPOSURE_LOOPBACK, /* it listens on loopback, but has peers on other machines */
     EXPOSURE_ONE_HOST,
     EXPOSURE_ALL_ADDRESSES

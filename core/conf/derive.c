@@ -100,6 +100,15 @@ static bool stays_on_own_address(const struct conf *conf)
            strcmp(peer->transport, "tcp") == 0;
 }
 
+/* Release 0.1 opened no peer port on a single node, and an upgrade must not open one either. */
+static bool stays_closed(const struct conf *conf)
+{
+    const struct conf_peer *self = find_self(conf);
+
+    return conf->settings.peer.history.exposure == EXPOSURE_NO_PORT && stays_on_own_address(conf) &&
+           self != NULL && !address_is_local_text(self->address.host);
+}
+
 /* All addresses: the others may know this node by a name that means another address here, or by one that
  * a translation or a later interface leads to.  But nodes that talk on loopback are kept there. */
 static void derive_peer_listen(struct conf *conf)
@@ -109,7 +118,11 @@ static void derive_peer_listen(struct conf *conf)
 
     if (is_set(conf, "peer", "listen"))
         return;
-    if (own->host == NULL)
+    if (stays_closed(conf))
+        conf_warning(conf, conf_origin(conf, "cluster.peers"),
+                     "this single node opens no port for peers, as in release 0.1; before other "
+                     "nodes can join, set peer.transport = tls or peer.insecure = yes");
+    else if (own->host == NULL)
         set(conf, "peer", "listen", conf__printf(conf, "%u", PEER_PORT), "the usual port");
     else if (address_is_local_text(own->host) || stays_on_own_address(conf))
         set(conf, "peer", "listen", own->text,

@@ -6,6 +6,7 @@
 #include "datadir/internal.h"
 
 static const char *const LINES[] = {[EXPOSURE_NONE] = "closed\n",
+                                    [EXPOSURE_NO_PORT] = "plain none\n",
                                     [EXPOSURE_LOOPBACK] = "plain loopback\n",
                                     [EXPOSURE_ONE_HOST] = "plain host\n",
                                     [EXPOSURE_ALL_ADDRESSES] = "plain all\n"};

@@ -1,5 +1,7 @@
 #include "node/plain_peers.h"
 
+#include <string.h>
+
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"
@@ -20,7 +22,8 @@ static void read_history(struct fs *fs, struct conf_history *history_out)
         !wal_was_last_opened_by_0_1(fs))
         return;
     history_out->is_from_0_1 = true;
-    history_out->exposure = EXPOSURE_ONE_HOST;
+    history_out->exposure =
+        strchr(identity.members, ',') == NULL ? EXPOSURE_NO_PORT : EXPOSURE_ONE_HOST;
 }
 
 void plain_peers_find_history(const char *data_dir, struct conf_history *history_out)
@@ -108,7 +111,11 @@ int plain_peers_check(struct conf *conf, uint32_t caps, struct dkv_error *err)
 void plain_peers_record(const struct settings *settings, uint32_t caps, struct datadir *dir)
 {
     enum exposure exposure = exposure_of(settings, caps);
-    int status = dir == NULL ? DKV_OK : datadir_write_exposure(datadir_fs(dir), exposure);
+    bool stays_closed =
+        settings->peer.listen.host == NULL && settings->peer.history.exposure == EXPOSURE_NO_PORT;
+    int status = dir == NULL ? DKV_OK
+                             : datadir_write_exposure(datadir_fs(dir),
+                                                      stays_closed ? EXPOSURE_NO_PORT : exposure);
 
     if (exposure != EXPOSURE_NONE && !settings->peer.insecure)
         log_warn("node", "peer.plain",

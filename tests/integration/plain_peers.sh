@@ -24,7 +24,8 @@ verdict() {
 
 # listen_of NODE [ARGUMENT...]
 listen_of() {
-    "$DKVD" --config "$work/n$1.conf" "${@:2}" --dump-config | sed -n '/^\[peer\]/,$s/^listen = \([^ ]*\).*/\1/p'
+    "$DKVD" --config "$work/n$1.conf" "${@:2}" --dump-config 2>/dev/null |
+        sed -n '/^\[peer\]/,$s/^listen = \([^ ]*\).*/\1/p'
 }
 
 port=${peer[1]##*:}
@@ -32,6 +33,23 @@ is "a node of 0.1 gets a warning" warned "$(verdict 1)"
 is "also with a peer.listen of its own" warned "$(verdict 1 --set "peer.listen=0.0.0.0:$port")"
 is "a new node is refused" refused "$(verdict 1 --set "node.data_dir=$work/new")"
 is "peer.insecure keeps its default, all addresses" "$port" "$(listen_of 1 --set peer.insecure=yes)"
+
+# Release 0.1 opened no peer port on a single node.
+cp -a "$work/n1" "$work/single"
+sed -i '/^members/s/,.*//' "$work/single/NODE"
+: >"$work/single/PEERS"
+cp "$work/n1.conf" "$work/three.conf"
+sed -i -e '/^peers/s/,.*//' -e "s|^data_dir.*|data_dir = $work/single|" "$work/n1.conf"
+for start in first second; do
+    is "the $start start of a single node has no peer port" "" "$(listen_of 1)"
+    : >"$work/n1.log"
+    node_start 1
+    wait_for 60 logged 1 node.started || give_up "the $start start of a single node"
+    node_stop 1 || give_up "the single node stops"
+done
+is "peer.insecure opens it" "$port" "$(listen_of 1 --set peer.insecure=yes)"
+is "peer.listen alone does not" refused "$(verdict 1 --set "peer.listen=$port")"
+mv "$work/three.conf" "$work/n1.conf"
 
 for start in first second; do
     is "the $start start listens on the own address only" "0x7f.0.0.1:$port" "$(listen_of 1)"
