@@ -65,6 +65,39 @@ catches check_includes.sh "a folder that the table does not know"
 echo '#include "base/mem.h"' >>"$tree/plugins/storage/toy/toy.c"
 catches check_includes.sh "a plugin including core"
 
+# replica_tree: adds a core/replica with one room to the tree
+replica_tree()
+{
+    mkdir -p "$tree/core/replica/client" "$tree/core/node"
+    printf 'struct replica {\n    int a, b; /* c, d; */\n};\n' >"$tree/core/replica/internal.h"
+    printf 'void replica_turn(struct replica *r)\n{\n}\n' >"$tree/core/replica/replica.c"
+    printf 'static void batch_applied(void)\n{\n    r->state = s;\n}\n' >"$tree/core/replica/apply.c"
+    printf '#include "replica/client/state.h"\nint a = r->state.index == 0;\n' >"$tree/core/replica/client/a.c"
+}
+
+# catches_in_replica CHECK FILE TEXT WHAT: TEXT is appended to FILE, a path below core
+catches_in_replica()
+{
+    replica_tree
+    printf '%b\n' "$3" >>"$tree/core/$2"
+    catches "$1" "$4"
+}
+
+replica_tree
+passes check_includes.sh
+passes check_replica.sh
+catches_in_replica check_includes.sh node/a.c '#include "replica/client/state.h"' "a state.h outside its room"
+catches_in_replica check_includes.sh replica/client/api.h '#include "replica/client/state.h"' "a state.h in a header"
+catches_in_replica check_includes.sh node/a.c '#include "replica/client/api.h"' "an api.h outside core/replica"
+catches_in_replica check_replica.sh replica/client/a.c 'r->state = s;' "a room that sets the applied state"
+catches_in_replica check_replica.sh replica/client/a.c 's->replica->state.keys++;' "a room that changes a part of it"
+catches_in_replica check_replica.sh replica/client/a.c 'restore(&r->state);' "a pointer to the applied state"
+catches_in_replica check_replica.sh replica/apply.c 'void third(void)\n{\n    r->state = s;\n}' "a third setter"
+catches_in_replica check_replica.sh replica/client/a.c 'replica_turn(r);' "a room that calls replica.c"
+replica_tree
+printf 'struct replica {\n    int %s;\n};\n' "$(seq -s , -f 'f%g' 61)" >"$tree/core/replica/internal.h"
+catches check_replica.sh "61 fields in struct replica"
+
 passes check_style.sh
 yes 'int x;' | sed 601q >>"$tree/core/raft/good.c"
 catches check_style.sh "a long file"
