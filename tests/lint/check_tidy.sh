@@ -9,11 +9,12 @@
 tidy=$(command -v clang-tidy-14 || command -v clang-tidy) || lint_skip "clang-tidy is not installed"
 [ -f "$builddir/config.h" ] || lint_skip "missing: a configured build directory; run make, or set DKV_BUILDDIR"
 
-# flags_variable FILE: automake names an object after the target whose CPPFLAGS compile it.
-flags_variable()
+# target_flags FILE: automake names an object after the target whose CPPFLAGS compile it, with or without the
+# directory of that target.
+target_flags()
 {
-    target=$(sed -n "s|^[^ ]*/\([A-Za-z0-9_]*\)-[^ /]*\.o: ${1%.?}\.c\$|\1|p" "$builddir/Makefile" | head -n 1)
-    echo "${target:-AM}_CPPFLAGS"
+    sed -n "s|^\([^ ]*\)/\([A-Za-z0-9_]*\)-[^ /]*\.o: ${1%.?}\.c\$|\$(\2_CPPFLAGS) \$(\1_\2_CPPFLAGS)|p" \
+        "$builddir/Makefile" | head -n 1 | tr / _
 }
 
 # Writes a rule for each file. The last flags serve headers and files that the Makefile does not compile.
@@ -22,8 +23,8 @@ write_rules()
 {
     while IFS= read -r file; do
         printf 'dkv-tidy: tidy/%s\ntidy/%s:\n' "$file" "$file"
-        printf '\t@"%s" --quiet "%s" -- -x c -std=c11 $(DEFS) $(%s) $(AM_CPPFLAGS) ' \
-            "$tidy" "$srcdir/$file" "$(flags_variable "$file")"
+        printf '\t@"%s" --quiet "%s" -- -x c -std=c11 $(DEFS) %s $(AM_CPPFLAGS) ' \
+            "$tidy" "$srcdir/$file" "$(target_flags "$file")"
         printf '%s\n' '$(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) -I$(top_srcdir) \
             -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim'
     done
