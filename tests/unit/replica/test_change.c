@@ -467,7 +467,7 @@ static void test_no_change_is_sent_to_a_leader_of_0_1(void **state)
 
     replicas_run(all, T_US);
     replica_peer_reads(all->nodes[other].replica, REPLICA_ID(leader), 1);
-    for (int action = MEMBER_ADD; action <= MEMBER_LEAD; action++)
+    for (enum member_action action = MEMBER_ADD; action <= MEMBER_LEAD; action++)
         assert_upgrade_comes_first(all, other, leader, action, all->members[other].name);
     assert_int_equal(all->sent[FRAME_MEMBERS], 0);
 }
