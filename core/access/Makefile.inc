@@ -4,6 +4,6 @@ libdkvcore_a_SOURCES += \
     core/access/guard.h core/access/guard.c \
     core/access/rule.h core/access/rule.c \
     core/access/secret.h core/access/secret.c \
-    core/access/table.h core/access/table.c \
+    core/access/table.h core/access/table.c core/access/table_json.h \
     core/access/timestamp.h core/access/timestamp.c \
     core/access/typo.h core/access/typo.c

@@ -2,7 +2,7 @@
 #ifndef ACCESS_CHANGE_H
 #define ACCESS_CHANGE_H
 
-#include "access/table.h"
+#include "access/table_json.h"
 #include "access/timestamp.h"
 #include "base/buf.h"
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "access/table_json.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"

@@ -11,8 +11,6 @@
 #ifndef ACCESS_TABLE_H
 #define ACCESS_TABLE_H
 
-#include <jansson.h>
-
 #include "access/rule.h"
 #include "access/secret.h"
 #include "access/typo.h"
@@ -47,12 +45,6 @@ const struct access_token *access_table_with_hash(const struct access_table *tab
                                                   const struct access_hash *hash);
 const struct access_token *access_table_with_certificate(const struct access_table *table,
                                                          const char *certificate);
-/* A copy of the document, to be changed. */
-json_t *access_table_copy(const struct access_table *table);
-
-/* One token of the document.  Borrows from json; the rules go into `rules`, which has room for ACCESS_RULES_MAX. */
-int access_token_read(const json_t *json, struct access_rule *rules, struct access_token *token_out,
-                      struct dkv_error *err);
 
 /* What is odd about rule i, unless it is literal. */
 struct access_typo access_token_typo(const struct access_token *token, size_t i);
