@@ -1,8 +1,9 @@
 libdkvcore_a_SOURCES += \
     core/api/origins.h core/api/origins.c \
-    core/api/api.h core/api/backend.h \
+    core/api/api.h \
     core/api/body.h core/api/body.c \
     core/api/call.h core/api/call.c \
+    core/api/auth.h core/api/auth.c \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/conflict.h core/api/conflict.c \
     core/api/native/count.c \
@@ -11,9 +12,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/keys.c \
     core/api/native/list.c \
     core/api/native/members.h core/api/native/members.c \
-    core/api/reads.h core/api/reads.c \
     core/api/reply.h core/api/reply.c \
-    core/api/rights.h core/api/rights.c \
     core/api/router.c core/api/routes.h \
     core/api/text.h core/api/text.c \
     core/api/native/tokens.c

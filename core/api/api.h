@@ -1,28 +1,20 @@
-/* The REST API: which handler answers which path, on top of core/http and a node's backend.
+/* The REST API: which handler answers which path, on top of core/http and core/service.
  *
- * One instance for each thread that serves REST.  It borrows the backend.  A request whose client
+ * One instance for each thread that serves REST.  It borrows the service and the origins.  A request whose client
  * has left is finished all the same: what was proposed still takes effect. */
 #ifndef API_API_H
 #define API_API_H
 
-#include "api/backend.h"
+#include "api/origins.h"
+#include "service/service.h"
 
 struct api;
 struct buf;
 struct http_error;
 struct http_request;
 
-struct api *api_new(struct api_backend *backend);
-void api_free(struct api **api); /* nothing may be pending in the backend */
-
-/* Serves some of the calls that wait because they read much, such as lists: each may take milliseconds, and
- * heartbeats must not wait for all of them. */
-void api_turn(struct api *api);
-/* Answers those whose read this node's storage does not answer in time.  True: others wait for it, and the
- * owner calls again soon. */
-bool api_sweep(struct api *api);
-/* Answers those that wait: the node is stopping; before api_free. */
-void api_cancel(struct api *api);
+struct api *api_new(struct service *service, const struct api_access *origins);
+void api_free(struct api **api); /* nothing may be pending in the service */
 
 /* For struct http_handler: ctx is the struct api. */
 void api_handle(void *ctx, struct http_request *request);

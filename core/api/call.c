@@ -4,18 +4,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/reads.h"
+#include "api/auth.h"
 #include "api/reply.h"
-#include "api/rights.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum {
-    FREE_CALLS_MAX = 256,
-    /* To read, check and send a megabyte takes about half a millisecond.  Raft, which may run on this
-     * thread, has to send its heartbeats in between. */
-    TURN_BYTES_MAX = 4 << 20
-};
+enum { FREE_CALLS_MAX = 256 };
+
+static const struct http_request *request_of(const struct service_op *op)
+{
+    return container_of(op, const struct call, op)->request;
+}
+
+static struct service_credentials credentials(const struct service_op *op)
+{
+    return auth_credentials(request_of(op));
+}
+
+static const char *peer(const struct service_op *op)
+{
+    return http_request_peer(request_of(op));
+}
+
+static bool is_connected(const struct service_op *op)
+{
+    return http_request_has_client(request_of(op));
+}
+
+static uint64_t age_us(const struct service_op *op)
+{
+    return http_request_age_us(request_of(op));
+}
+
+static void release(struct service_op *op);
+
+static const struct service_front_end front_end = {.credentials = credentials,
+                                                   .peer = peer,
+                                                   .is_connected = is_connected,
+                                                   .age_us = age_us,
+                                                   .release = release};
 
 struct call *call_new(struct api *api, struct http_request *request)
 {
@@ -31,20 +58,22 @@ struct call *call_new(struct api *api, struct http_request *request)
     }
     call->api = api;
     call->request = request;
-    call->is_held = false;
-    call->is_list = false;
     call->key_len = 0;
     call->state = NULL;
     call->cleanup = NULL;
-    call->not_readable = reply_status;
-    call->is_stale = false;
-    call->rights = 0;
+    service_op_init(&call->op, api->service, &front_end);
     api->live_count++;
     return call;
 }
 
 void call_free(struct call *call)
 {
+    service_op_close(&call->op);
+}
+
+static void release(struct service_op *op)
+{
+    struct call *call = call_of(op);
     struct api *api = call->api;
 
     if (call->cleanup != NULL)
@@ -77,7 +106,7 @@ bool call_has_control_bytes(struct dkv_slice key)
 
 bool call_take_key(struct call *call, struct dkv_slice rest)
 {
-    uint32_t key_max = call->api->backend->key_max;
+    uint32_t key_max = service_key_max(call->op.service);
     uint8_t key[KV_KEY_BYTES_MAX * 3];
     size_t len = 0;
 
@@ -180,213 +209,34 @@ bool call_query_decoded(const struct call *call, const char *name, struct buf *t
     return true;
 }
 
-void call_later(struct call *call, void (*proceed)(struct call *call))
-{
-    struct api *api = call->api;
-
-    call->proceed = proceed;
-    list_push(&api->waiting, &call->link);
-    api->backend->turn_wanted(api->backend);
-}
-
-void call_fills_turn(struct call *call)
-{
-    call->api->turn_bytes = TURN_BYTES_MAX;
-}
-
-void api_turn(struct api *api)
-{
-    struct list *node;
-
-    api->turn_bytes = 0;
-    while (api->turn_bytes < TURN_BYTES_MAX && (node = list_pop(&api->waiting)) != NULL) {
-        struct call *call = container_of(node, struct call, link);
-
-        if (http_request_age_us(call->request) >= api->backend->request_timeout_us)
-            call->not_readable(call, DKV_ENOMEM); /* nobody waits longer */
-        else
-            call->proceed(call);
-    }
-    if (!list_is_empty(&api->waiting))
-        api->backend->turn_wanted(api->backend);
-}
-
-void api_cancel(struct api *api)
-{
-    struct list *node;
-
-    while ((node = list_pop(&api->waiting)) != NULL) {
-        struct call *call = container_of(node, struct call, link);
-
-        call->not_readable(call, DKV_ECANCELED);
-    }
-}
-
-static void barrier_done(struct request *request)
-{
-    struct call *call = container_of(request, struct call, barrier.head);
-
-    if (request->status != DKV_OK)
-        call->not_readable(call, request->status);
-    else if (rights_are_left(call))
-        call->proceed(call);
-}
-
-static void on_found(struct kv_get *get, const struct kv_record *record)
-{
-    struct call *call = container_of(get, struct call, get);
-
-    if (call->request == NULL)
-        return; /* too late */
-    call_shows(call, record->revision);
-    call->api->turn_bytes += record->value.len;
-    call->found(call, record);
-}
-
-/* found() has answered when the status is DKV_OK. */
-static void finish_read(struct call *call, int status)
-{
-    call->is_held = false;
-    if (status == DKV_OK)
-        call_free(call);
-    else if (status == DKV_EUNAVAIL)
-        reads_refuse(call);
-    else
-        call->not_found(call, status);
-}
-
-static void on_read(struct kv_get *get, int status)
-{
-    struct call *call = container_of(get, struct call, get);
-
-    if (reads_end(call))
-        finish_read(call, status);
-}
-
-static void read_key(struct call *call)
-{
-    int status;
-
-    if (!http_request_has_client(call->request)) {
-        reply_empty(call, 503, 0);
-        return;
-    }
-    if (!reads_may_begin(call))
-        return;
-    call->get.found = on_found;
-    call->get.done = on_read;
-    call->is_held = true; /* found() runs inside the storage's call */
-    call->get.deadline_ms =
-        kv_reader_is_async(call->api->backend->reader) ? reads_deadline_ms(call) : 0;
-    status = kv_reader_get(call->api->backend->reader, &call->get, call_key(call));
-    if (status == DKV_PENDING)
-        reads_wait(call);
-    else
-        finish_read(call, status);
-}
-
-/* Time has passed since the state was looked at. */
-static void read_key_later(struct call *call)
-{
-    struct api_backend *backend = call->api->backend;
-    struct node_view view;
-
-    if (call->is_stale) {
-        backend->ops->node_view(backend, &view);
-        call->stale_age_us = view.contact_age_us;
-    }
-    read_key(call);
-}
-
-void call_read_key(struct call *call, call_found_fn *found, call_not_found_fn *not_found)
-{
-    dkv_assert((call->rights & ACCESS_READ) != 0);
-    call->found = found;
-    call->not_found = not_found;
-    if (call->api->turn_bytes >= TURN_BYTES_MAX)
-        call_later(call, read_key_later);
-    else
-        read_key(call);
-}
-
-void call_ask_barrier(struct call *call, void (*done)(struct request *request),
-                      uint64_t wait_max_us)
-{
-    struct api_backend *backend = call->api->backend;
-
-    call->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
-    call->barrier.wait_max_us = wait_max_us;
-    call->barrier.ignores_fence = false;
-    backend->ops->ask(backend, &call->barrier.head);
-}
-
-bool call_ask_write(struct call *call, void (*done)(struct request *request),
-                    const struct kv_command *command)
-{
-    struct api_backend *backend = call->api->backend;
-
-    dkv_assert((call->rights & (kv_key_is_own(command->key) ? ACCESS_ADMIN : ACCESS_WRITE)) != 0);
-    call->write = (struct request_write){
-        .head = {.kind = REQUEST_WRITE, .tokens_revision = call->tokens_revision, .done = done}};
-    call->write.command = kv_command_encode(command);
-    if (call->write.command == NULL)
-        return false;
-    backend->ops->ask(backend, &call->write.head);
-    return true;
-}
-
-void call_shows(struct call *call, uint64_t revision)
-{
-    if (revision > call->stale_index)
-        call->stale_index = revision;
-}
-
 const char *call_stale_lines(struct call *call)
 {
     char contact[24] = "unknown";
 
-    if (!call->is_stale)
+    if (!call->op.is_stale)
         return NULL;
-    if (call->stale_age_us != UINT64_MAX)
+    if (call->op.stale_age_us != UINT64_MAX)
         snprintf(contact, sizeof(contact), "%llu",
-                 (unsigned long long)(call->stale_age_us + 999) / 1000);
+                 (unsigned long long)(call->op.stale_age_us + 999) / 1000);
     snprintf(call->stale_lines, sizeof(call->stale_lines),
              "Dkv-Applied-Index: %llu\r\nDkv-Leader-Contact-Ms: %s\r\n",
-             (unsigned long long)call->stale_index, contact);
+             (unsigned long long)call->op.stale_index, contact);
     return call->stale_lines;
 }
 
-void call_when_readable(struct call *call, void (*proceed)(struct call *call))
+bool call_take_consistency(struct call *call, enum service_consistency *consistency_out)
 {
-    struct api_backend *backend = call->api->backend;
-    struct dkv_slice consistency = {NULL, 0};
+    struct dkv_slice value = {NULL, 0};
 
     if (call->request->query.len > 0)
-        consistency = call_query(call, "consistency");
-    if (consistency.data != NULL && http_query_is(consistency, "stale")) {
-        struct node_view view;
-
-        backend->ops->node_view(backend, &view);
-        if (view.conflict.is_fenced) {
-            reply_status(call, REQUEST_EFENCED);
-            return;
-        }
-        if (view.content != VIEW_CONTENT_THERE) {
-            reply_no_content(call, &view);
-            return;
-        }
-        call->barrier.index = view.applied_index;
-        call->is_stale = true;
-        call->stale_index = view.applied_index;
-        call->stale_age_us = view.contact_age_us;
-        proceed(call);
-        return;
-    }
-    if (consistency.data != NULL && !http_query_is(consistency, "linearizable")) {
-        reply_problem(call, &problem_bad_query,
-                      "consistency takes linearizable (the default) or stale");
-        return;
-    }
-    call->proceed = proceed;
-    call_ask_barrier(call, barrier_done, 0);
+        value = call_query(call, "consistency");
+    *consistency_out = SERVICE_LINEARIZABLE;
+    if (value.data == NULL || http_query_is(value, "linearizable"))
+        return true;
+    *consistency_out = SERVICE_STALE;
+    if (http_query_is(value, "stale"))
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "consistency takes linearizable (the default) or stale");
+    return false;
 }

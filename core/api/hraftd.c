@@ -13,9 +13,44 @@
 #include "api/text.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "service/keys.h"
 
 /* Go's net/http finds this type by looking at the body. */
 static const char sniffed[] = "text/plain; charset=utf-8";
+
+/* hraftd answers every failure with an empty 500.  These have no counterpart there, and are
+ * answered as in the native API. */
+static const int native_statuses[] = {SERVICE_EUNAUTHENTICATED, SERVICE_ETOKENS_BEHIND,
+                                      SERVICE_EFORBIDDEN,       SERVICE_ESTARTING,
+                                      SERVICE_EREBUILDING,      SERVICE_EGONE};
+
+static void fail(struct call *call, int status)
+{
+    for (size_t i = 0; i < sizeof(native_statuses) / sizeof(native_statuses[0]); i++) {
+        if (native_statuses[i] == status) {
+            reply_status(call, status);
+            return;
+        }
+    }
+    reply_empty(call, 500, 0);
+}
+
+static void answer_change(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        reply_text(call_of(op), 200, NULL, "", 0);
+    else
+        fail(call_of(op), status);
+}
+
+static bool may(struct call *call, enum access_right right, struct dkv_slice key)
+{
+    int status = service_authorize(&call->op, right, key);
+
+    if (status != DKV_OK)
+        fail(call, status);
+    return status == DKV_OK;
+}
 
 /* --- GET --- */
 
@@ -32,28 +67,32 @@ static void answer_get(struct call *call, unsigned status, struct dkv_slice valu
     buf_fini(&text);
 }
 
-static void found(struct call *call, const struct kv_record *record)
+static void get_done(struct service_op *op, int status)
 {
-    answer_get(call, 200, record->value);
-}
-
-static void not_found(struct call *call, int status)
-{
-    if (status == DKV_ENOENT)
-        answer_get(call, 200, (struct dkv_slice){"", 0});
+    if (status == DKV_OK)
+        answer_get(call_of(op), 200, op->record->value);
+    else if (status == DKV_ENOENT)
+        answer_get(call_of(op), 200, (struct dkv_slice){"", 0});
     else
-        reply_empty(call, 500, 0);
+        fail(call_of(op), status);
 }
 
-static void not_readable(struct call *call, int status)
+/* A stale read that this node refuses says why, also if the cluster is fenced. */
+static void stale_get_done(struct service_op *op, int status)
 {
-    (void)status;
-    reply_empty(call, 500, 0);
+    if (status == REQUEST_EFENCED)
+        reply_status(call_of(op), status);
+    else
+        get_done(op, status);
 }
 
-static void read_now(struct call *call)
+static void get(struct call *call)
 {
-    call_read_key(call, found, not_found);
+    enum service_consistency consistency;
+
+    if (may(call, ACCESS_READ, call_key(call)) && call_take_consistency(call, &consistency))
+        service_get(&call->op, call_key(call), consistency,
+                    consistency == SERVICE_STALE ? stale_get_done : get_done);
 }
 
 /* --- POST: each pair is an entry of its own, one after another, as hraftd does it --- */
@@ -80,12 +119,11 @@ static void post_next(struct call *call);
  * any other request. */
 static bool has_to_end(const struct call *call)
 {
-    struct api_backend *backend = call->api->backend;
     struct node_view view;
 
-    if (http_request_age_us(call->request) >= backend->request_timeout_us)
+    if (service_op_is_overdue(&call->op))
         return true;
-    backend->ops->node_view(backend, &view);
+    service_node_view(call->op.service, &view);
     return view.is_stopping;
 }
 
@@ -98,21 +136,12 @@ static void post_aborted(struct http_request *request, enum http_abort why)
         p->is_over = true;
 }
 
-static void post_done(struct request *request)
+static void post_done(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, write.head);
-
-    if (request->status != DKV_OK)
-        reply_empty(call, 500, 0);
+    if (status != DKV_OK)
+        fail(call_of(op), status);
     else
-        post_next(call);
-}
-
-static void propose(struct call *call, const struct kv_command *command,
-                    void (*done)(struct request *request))
-{
-    if (!call_ask_write(call, done, command))
-        reply_empty(call, 500, 0);
+        post_next(call_of(op));
 }
 
 static void post_next(struct call *call)
@@ -135,8 +164,8 @@ static void post_next(struct call *call)
     command.key = (struct dkv_slice){key, strlen(key)};
     command.value = (struct dkv_slice){json_string_value(value), json_string_length(value)};
     p->at = json_object_iter_next(p->pairs, p->at);
-    if (rights_may_write_now(call, command.key))
-        propose(call, &command, post_done);
+    if (service_may_write_now(&call->op, command.key))
+        service_write(&call->op, &command, post_done);
     else
         reply_empty(call, 500, 0);
 }
@@ -144,7 +173,6 @@ static void post_next(struct call *call)
 /* All of them, before any is written. */
 static bool are_acceptable(const struct call *call, json_t *pairs)
 {
-    const struct api_backend *backend = call->api->backend;
     const char *key;
     json_t *value;
 
@@ -152,7 +180,8 @@ static bool are_acceptable(const struct call *call, json_t *pairs)
     {
         size_t len = strlen(key);
 
-        if (json_string_length(value) > backend->value_max || len == 0 || len > backend->key_max ||
+        if (json_string_length(value) > service_value_max(call->op.service) || len == 0 ||
+            len > service_key_max(call->op.service) ||
             call_has_control_bytes((struct dkv_slice){key, len}))
             return false;
     }
@@ -166,18 +195,24 @@ static bool may_write(struct call *call, json_t *pairs)
 
     json_object_foreach(pairs, key, value)
     {
-        if (!rights_on(call, ACCESS_WRITE, (struct dkv_slice){key, strlen(key)}))
+        if (!may(call, ACCESS_WRITE, (struct dkv_slice){key, strlen(key)}))
             return false;
     }
     return true;
 }
 
-static void post_now(struct call *call)
+static void post_now(struct service_op *op, int status)
 {
-    json_t *pairs = body_read_strings(call->request->body, PAIRS_MAX);
+    struct call *call = call_of(op);
+    json_t *pairs;
     struct post *p;
 
-    call_fills_turn(call);
+    if (status != DKV_OK) {
+        fail(call, status);
+        return;
+    }
+    pairs = body_read_strings(call->request->body, PAIRS_MAX);
+    service_fill_turn(op->service);
     if (pairs == NULL || !are_acceptable(call, pairs)) {
         json_decref(pairs);
         reply_empty(call, 400, 0);
@@ -198,16 +233,6 @@ static void post_now(struct call *call)
 
 /* --- DELETE --- */
 
-static void delete_done(struct request *request)
-{
-    struct call *call = container_of(request, struct call, write.head);
-
-    if (request->status != DKV_OK)
-        reply_empty(call, 500, 0);
-    else
-        reply_text(call, 200, NULL, "", 0);
-}
-
 /* hraftd takes any path that begins with /key and has two slashes, once it is decoded. */
 static bool take_one_part(struct call *call, struct dkv_slice rest)
 {
@@ -221,7 +246,7 @@ static bool take_one_part(struct call *call, struct dkv_slice rest)
     part.data = slash + 1;
     part.len = rest.len - (size_t)(slash + 1 - (const char *)rest.data);
     if (part.len == 0 || part.len > sizeof(key) || http_decode(part, key, &len) != DKV_OK ||
-        len == 0 || len > call->api->backend->key_max || memchr(key, '/', len) != NULL ||
+        len == 0 || len > service_key_max(call->op.service) || memchr(key, '/', len) != NULL ||
         kv_key_is_own((struct dkv_slice){key, len}))
         return false;
     memcpy(call->key, key, len);
@@ -234,16 +259,15 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest)
     bool has_key = take_one_part(call, rest);
     struct kv_command command = {.op = KV_OP_DELETE};
 
-    call->not_readable = not_readable;
     switch (call->request->method) {
     case HTTP_GET:
         if (!has_key)
             answer_get(call, 400, (struct dkv_slice){"", 0});
-        else if (rights_on(call, ACCESS_READ, call_key(call)))
-            call_when_readable(call, read_now);
+        else
+            get(call);
         break;
     case HTTP_POST:
-        call_later(call, post_now);
+        service_defer(&call->op, post_now);
         break;
     case HTTP_DELETE:
         if (!has_key) {
@@ -251,8 +275,8 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest)
             break;
         }
         command.key = call_key(call);
-        if (rights_on(call, ACCESS_WRITE, command.key))
-            propose(call, &command, delete_done);
+        if (may(call, ACCESS_WRITE, command.key))
+            service_write(&call->op, &command, answer_change);
         break;
     default:
         reply_empty(call, 405, 0);
@@ -260,14 +284,6 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest)
 }
 
 /* --- /join: what hraftd's node sends for itself when it is started with -join --- */
-
-static void joined(struct call *call, const struct request_members *request)
-{
-    if (request->head.status != DKV_OK)
-        reply_empty(call, 500, 0);
-    else
-        reply_text(call, 200, NULL, "", 0);
-}
 
 void route_hraftd_join(struct call *call, struct dkv_slice rest)
 {
@@ -280,10 +296,11 @@ void route_hraftd_join(struct call *call, struct dkv_slice rest)
     /* Any method will do, as there. */
     if (id.data == NULL || addr.data == NULL)
         reply_empty(call, 400, 0);
-    else if (!members_set_name(wish.name, id) || members_set_peer(wish.peer, addr) != NULL)
+    else if (!service_set_member_name(wish.name, id) ||
+             service_set_member_peer(wish.peer, addr) != NULL)
         reply_empty(call, 500, 0);
     else
-        members_ask(call, &wish, joined);
+        members_ask(call, &wish, answer_change);
     json_decref(body);
 }
 
@@ -315,8 +332,8 @@ void route_hraftd_status(struct call *call, struct dkv_slice rest)
     const char *comma = "";
 
     (void)rest;
-    call->api->backend->ops->node_view(call->api->backend, &node);
-    call->api->backend->ops->members(call->api->backend, members);
+    service_node_view(call->op.service, &node);
+    service_known_members(call->op.service, members);
     buf_add_text(&text, "{\"me\":");
     add_node(&text, node.name, address_of(members, node.name));
     buf_add_text(&text, ",\"leader\":");

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "access/secret.h"
+#include "api/auth.h"
 #include "api/conflict.h"
 #include "api/text.h"
 #include "base/assert.h"
@@ -71,8 +72,7 @@ static const char problem_type[] = "application/problem+json";
 static void finish(struct call *call)
 {
     call->request = NULL;
-    if (!call->is_held)
-        call_free(call);
+    call_free(call);
 }
 
 static json_t *problem_json(unsigned status, const char *code, const char *title,
@@ -117,7 +117,7 @@ static void send_problem(struct call *call, const struct problem *problem,
                                 problem->outcome, call->request->id);
 
     if (problem->status >= 500) {
-        call->api->backend->ops->node_view(call->api->backend, &view);
+        service_node_view(call->op.service, &view);
         json_object_set_new(body, "leader",
                             view.leader[0] == '\0' ? json_null() : json_string(view.leader));
         if (view.conflict.exists)
@@ -177,58 +177,64 @@ void reply_method_not_allowed(struct call *call, const char *allow)
     send_problem(call, &problem_method, &fields, detail);
 }
 
-static bool is_write(const struct call *call)
-{
-    enum http_method method = call->request->method;
-
-    return method == HTTP_PUT || method == HTTP_POST || method == HTTP_DELETE;
-}
-
 /* Other nodes have storages of their own. */
 static void reply_away(struct call *call)
 {
     struct node_view view;
 
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     reply_problem(call, &problem_away,
                   "storage %s of this node does not answer%s%s; ask another node", view.storage,
                   view.storage_trouble[0] == '\0' ? "" : ": ", view.storage_trouble);
 }
 
-void reply_no_content(struct call *call, const struct node_view *view)
+static void reply_no_content(struct call *call, const char *why)
 {
-    if (view->storage_trouble[0] != '\0') {
+    struct node_view view;
+
+    service_node_view(call->op.service, &view);
+    if (view.storage_trouble[0] != '\0')
         reply_away(call);
-        return;
-    }
-    reply_problem(
-        call, &problem_no_content,
-        view->content == VIEW_CONTENT_LOST
-            ? "this node's storage was damaged or lost, and its content is fetched from "
-              "another node; ask another one until then"
-            : "this node was started, and does not know yet how much of its log is valid: a "
-              "majority of the nodes must run and reach each other, and a new node must have "
-              "joined them");
+    else
+        reply_problem(call, &problem_no_content, "%s", why);
 }
 
-/* A read that found no leader in time, or this node without content. */
-static bool lacks_content(struct call *call, struct node_view *view_out)
+static void reply_rebuilding(struct call *call)
 {
-    struct api_backend *backend = call->api->backend;
+    reply_no_content(call, "this node's storage was damaged or lost, and its content is fetched "
+                           "from another node; ask another one until then");
+}
 
-    if (is_write(call))
-        return false;
-    backend->ops->node_view(backend, view_out);
-    return view_out->content == VIEW_CONTENT_LOST;
+static void reply_starting(struct call *call)
+{
+    reply_no_content(call, "this node was started, and does not know yet how much of its log is "
+                           "valid: a majority of the nodes must run and reach each other, and a "
+                           "new node must have joined them");
+}
+
+static void reply_behind(struct call *call)
+{
+    struct node_view view;
+
+    service_node_view(call->op.service, &view);
+    if (view.storage_trouble[0] != '\0')
+        reply_away(call);
+    else
+        reply_problem(call, &problem_behind,
+                      "the storage of this node did not get as far as the cluster in time; ask "
+                      "another node, and see the log of this one");
 }
 
 /* The leader knows who is full.  Others know it only of themselves. */
-static void reply_full(struct call *call, const struct node_view *view)
+static void reply_full(struct call *call)
 {
-    const char *where = view->is_disk_full ? view->name : view->full_members;
+    struct node_view view;
+    const char *where;
 
-    if (view->full[0] != '\0')
-        reply_problem(call, &problem_disk_full, "%s", view->full);
+    service_node_view(call->op.service, &view);
+    where = view.is_disk_full ? view.name : view.full_members;
+    if (view.full[0] != '\0')
+        reply_problem(call, &problem_disk_full, "%s", view.full);
     else
         reply_problem(
             call, &problem_disk_full,
@@ -242,7 +248,7 @@ static void reply_conflict(struct call *call, const struct problem *problem)
     char text[CONFLICT_TEXT_SIZE] = "the cluster is fenced; see GET /cluster";
     struct node_view view;
 
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     if (view.conflict.exists)
         conflict_explain(&view, text);
     reply_problem(call, problem, "%s", text);
@@ -252,12 +258,10 @@ static void reply_no_leader(struct call *call)
 {
     struct node_view view;
 
-    if (lacks_content(call, &view)) {
-        reply_no_content(call, &view);
-        return;
-    }
-    call->api->backend->ops->node_view(call->api->backend, &view);
-    if (view.conflict.exists)
+    service_node_view(call->op.service, &view);
+    if (!call->op.is_write && view.content == VIEW_CONTENT_LOST)
+        reply_rebuilding(call);
+    else if (view.conflict.exists)
         reply_conflict(call, &problem_no_leader);
     else if (view.is_disk_full)
         reply_problem(call, &problem_no_leader,
@@ -269,68 +273,75 @@ static void reply_no_leader(struct call *call)
                       "see GET /node on each node and the log for nodes that are down");
 }
 
+static void reply_fenced(struct call *call)
+{
+    reply_conflict(call, &problem_conflict);
+}
+
+static void reply_gone(struct call *call)
+{
+    reply_empty(call, 503, 0);
+}
+
+/* The first row that fits counts.  It has either a problem with a fixed text, or a function. */
+static const struct answer {
+    int status;
+    const struct problem *problem;
+    const char *detail;
+    void (*reply)(struct call *call);
+    bool is_for_writes;
+} answers[] = {
+    {SERVICE_EUNAUTHENTICATED, .reply = auth_reply_unauthenticated},
+    {SERVICE_EFORBIDDEN, .reply = auth_reply_forbidden},
+    {SERVICE_ETOKENS_BEHIND, &problem_no_tokens,
+     .detail = "this node has just started or is behind, and does not know all tokens; try again, "
+               "or ask another node"},
+    {REQUEST_EOUTDATED, &problem_no_tokens,
+     .detail = "the tokens have changed since this node let the request in; nothing was done, "
+               "try again"},
+    {DKV_EUNAVAIL, .reply = reply_no_leader},
+    {REQUEST_EFENCED, .reply = reply_fenced},
+    {SERVICE_EAWAY, .reply = reply_away},
+    {SERVICE_ESTARTING, .reply = reply_starting},
+    {SERVICE_EREBUILDING, .reply = reply_rebuilding},
+    {DKV_ECORRUPT, &problem_no_content,
+     .detail = "this node's storage is damaged, and is being rebuilt; ask another node"},
+    {DKV_ELOST, &problem_no_content,
+     .detail = "this node's storage has lost content, and is being rebuilt; ask another node"},
+    {DKV_EUNCERTAIN, &problem_timeout, .is_for_writes = true,
+     .detail = "the write was sent, but its result did not come in time: it may or may not take "
+               "effect; read the key before you write again"},
+    {DKV_EUNCERTAIN, .reply = reply_behind},
+    {DKV_ENOSPC, .reply = reply_full},
+    {DKV_ENOTSUP, &problem_upgrade, .is_for_writes = true,
+     .detail = "a node runs an older dkvd that cannot read this write; upgrade all nodes"},
+    {DKV_ENOTSUP, &problem_not_supported, .detail = "ask a node with another storage plugin"},
+    {SERVICE_EUNORDERED, &problem_not_supported,
+     .detail = "this node's storage plugin cannot list keys in order"},
+    {DKV_ENOMEM, &problem_overload, .detail = "wait a moment and send less at once"},
+    {SERVICE_EPROBES, &problem_overload,
+     .detail = "too many health checks wait already; try again"},
+    {DKV_ECANCELED, &problem_stopping, .detail = "ask another node"},
+    {SERVICE_EGONE, .reply = reply_gone},
+};
+
 void reply_status(struct call *call, int status)
 {
-    struct node_view view;
+    bool is_write = call->op.is_write;
 
-    switch (status) {
-    case DKV_EUNAVAIL:
-        reply_no_leader(call);
-        break;
-    case REQUEST_EOUTDATED:
-        reply_problem(call, &problem_no_tokens,
-                      "the tokens have changed since this node let the request in; nothing was "
-                      "done, try again");
-        break;
-    case REQUEST_EFENCED:
-        reply_conflict(call, &problem_conflict);
-        break;
-    case API_EAWAY:
-        reply_away(call);
-        break;
-    case DKV_ECORRUPT:
-    case DKV_ELOST:
-        reply_problem(call, &problem_no_content,
-                      "this node's storage %s, and is being rebuilt; ask another node",
-                      status == DKV_ELOST ? "has lost content" : "is damaged");
-        break;
-    case DKV_EUNCERTAIN:
-        if (is_write(call))
-            reply_problem(
-                call, &problem_timeout,
-                "the write was sent, but its result did not come in time: it may or may not take "
-                "effect; read the key before you write again");
-        else if (call->api->backend->ops->node_view(call->api->backend, &view),
-                 view.storage_trouble[0] != '\0')
-            reply_away(call);
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
+        const struct answer *answer = &answers[i];
+
+        if (answer->status != status || (answer->is_for_writes && !is_write))
+            continue;
+        if (answer->reply != NULL)
+            answer->reply(call);
         else
-            reply_problem(call, &problem_behind,
-                          "the storage of this node did not get as far as the cluster in time; ask "
-                          "another node, and see the log of this one");
-        break;
-    case DKV_ENOSPC:
-        call->api->backend->ops->node_view(call->api->backend, &view);
-        reply_full(call, &view);
-        break;
-    case DKV_ENOTSUP:
-        if (is_write(call))
-            reply_problem(
-                call, &problem_upgrade,
-                "a node runs an older dkvd that cannot read this write; upgrade all nodes");
-        else
-            reply_problem(call, &problem_not_supported, "ask a node with another storage plugin");
-        break;
-    case DKV_ENOMEM:
-        reply_problem(call, &problem_overload, "wait a moment and send less at once");
-        break;
-    case DKV_ECANCELED:
-        reply_problem(call, &problem_stopping, "ask another node");
-        break;
-    default:
-        reply_problem(call, is_write(call) ? &problem_storage_write : &problem_storage,
-                      "status %d; see the node's log", status);
-        break;
+            reply_problem(call, answer->problem, "%s", answer->detail);
+        return;
     }
+    reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
+                  "status %d; see the node's log", status);
 }
 
 void reply_empty(struct call *call, unsigned status, uint64_t revision)
@@ -390,7 +401,7 @@ const char *api_error_body(void *ctx, const struct http_error *error, struct buf
     /* The server knows how long a body may be, but not what decides it. */
     if (error->status == 413)
         snprintf(detail, sizeof(detail), "%s; cluster.value_max is %u", error->detail,
-                 api->backend->value_max);
+                 service_value_max(api->service));
     dump(body, problem_json((unsigned)error->status, error->code, "The request was refused",
                             error->status == 413 ? detail : error->detail, OUTCOME_NONE,
                             error->request_id));

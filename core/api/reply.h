@@ -31,10 +31,16 @@ void reply_problem(struct call *call, const struct problem *problem, const char 
 void reply_condition_failed(struct call *call, uint64_t revision);
 void reply_unauthorized(struct call *call, const char *detail);
 void reply_method_not_allowed(struct call *call, const char *allow);
-/* The problem that stands for a failed write, barrier or storage call. */
+/* The problem that stands for a failed check or operation of the service. */
 void reply_status(struct call *call, int status);
-/* 503, for a read that this node cannot answer itself. */
-void reply_no_content(struct call *call, const struct node_view *view);
+
+/* True for DKV_OK, and the call goes on.  Any other status is answered. */
+static inline bool call_succeeded(struct call *call, int status)
+{
+    if (status != DKV_OK)
+        reply_status(call, status);
+    return status == DKV_OK;
+}
 
 void reply_empty(struct call *call, unsigned status, uint64_t revision); /* 0 = no ETag */
 void reply_value(struct call *call, uint64_t revision, struct dkv_slice value);

@@ -8,13 +8,17 @@
 #include "api/call.h"
 #include "api/reply.h"
 #include "api/routes.h"
-#include "base/assert.h"
 #include "base/mem.h"
 
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
     TOKEN_BODY_MAX = 128 << 10,  /* 64 rules with the longest keys */
     MEMBER_BODY_MAX = 4 << 10    /* two names and an address */
+};
+
+enum {
+    UNSAFE_METHODS = 1 << HTTP_PUT | 1 << HTTP_POST | 1 << HTTP_DELETE,
+    ALL_METHODS = UNSAFE_METHODS | 1 << HTTP_GET | 1 << HTTP_HEAD | 1 << HTTP_OPTIONS
 };
 
 static void refuse_path(struct call *call)
@@ -36,24 +40,33 @@ static void route_root(struct call *call, struct dkv_slice rest)
 
 /* Probes call a node by any name, also from a web page, and learn nothing: they need nothing. */
 static const struct route routes[] = {
-    {"/", ROUTE_EXACT, route_root, NEEDS_NOTHING, NEEDS_NOTHING},
-    {"*", ROUTE_EXACT, route_root, NEEDS_NOTHING, NEEDS_NOTHING},
-    {"/kv/", ROUTE_EXACT, route_list, NEEDS_LIST, NEEDS_TOKEN},
-    {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE},
-    {"/node", ROUTE_EXACT, route_node, NEEDS_TOKEN, NEEDS_TOKEN},
-    {"/cluster", ROUTE_EXACT, route_cluster, NEEDS_TOKEN, NEEDS_TOKEN},
-    {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
-    {"/cluster/replace", ROUTE_EXACT, route_replace, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
-    {"/cluster/leader", ROUTE_EXACT, route_leader, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
-    {"/cluster/conflict", ROUTE_EXACT, route_conflict, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL},
-    {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN},
-    {"/livez", ROUTE_PARTS, route_livez, NEEDS_NOTHING, NEEDS_NOTHING},
-    {"/readyz", ROUTE_PARTS, route_readyz, NEEDS_NOTHING, NEEDS_NOTHING},
-    {"/health", ROUTE_EXACT, route_health, NEEDS_NOTHING, NEEDS_NOTHING},
-    {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE},
-    /* By any method. */
-    {"/join", ROUTE_EXACT, route_hraftd_join, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL},
-    {"/status", ROUTE_EXACT, route_hraftd_status, NEEDS_TOKEN, NEEDS_TOKEN},
+    {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
+    {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
+    {"/kv/", ROUTE_EXACT, route_list, NEEDS_LIST, NEEDS_TOKEN, .writes = UNSAFE_METHODS},
+    {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .body_values = 1},
+    {"/node", ROUTE_EXACT, route_node, .reading = NEEDS_TOKEN},
+    {"/cluster", ROUTE_EXACT, route_cluster, .reading = NEEDS_TOKEN},
+    {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/replace", ROUTE_EXACT, route_replace, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/leader", ROUTE_EXACT, route_leader, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/conflict", ROUTE_EXACT, route_conflict, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS},
+    {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
+     .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
+    {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
+    {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
+    /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
+     * a value that would be little but escapes, of six bytes each, has to come in another way. */
+    {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .body_max = HRAFTD_BODY_ROOM, .body_values = 2},
+    {"/join", ROUTE_EXACT, route_hraftd_join, .writing = NEEDS_ADMIN_OF_ALL, .writes = ALL_METHODS,
+     .body_max = MEMBER_BODY_MAX},
+    {"/status", ROUTE_EXACT, route_hraftd_status, .reading = NEEDS_TOKEN},
 };
 enum { ROUTES = sizeof(routes) / sizeof(routes[0]) };
 
@@ -67,12 +80,13 @@ static bool is_for_all(const struct route *route)
     return route != NULL && route->reading == NEEDS_NOTHING;
 }
 
-static enum needs needs_of(const struct route *route, const struct http_request *request)
+/* If the caller may not use the route, it answers. */
+static bool admit(struct call *call, const struct route *route)
 {
-    enum http_method method = request->method;
+    struct service_op *op = &call->op;
 
-    return method == HTTP_GET || method == HTTP_HEAD || method == HTTP_OPTIONS ? route->reading
-                                                                               : route->writing;
+    op->is_write = (route->writes >> call->request->method & 1) != 0;
+    return call_succeeded(call, service_admit(op, op->is_write ? route->writing : route->reading));
 }
 
 static bool matches(const struct route *route, struct dkv_slice path)
@@ -95,16 +109,13 @@ static const struct route *find_route(struct dkv_slice path)
     return NULL;
 }
 
-struct api *api_new(struct api_backend *backend)
+struct api *api_new(struct service *service, const struct api_access *origins)
 {
     struct api *api = xcalloc(1, sizeof(*api));
 
-    dkv_assert(backend->key_max <= KV_KEY_BYTES_MAX);
-    api->backend = backend;
+    api->service = service;
+    api->origins = origins;
     list_init(&api->free_calls);
-    list_init(&api->waiting);
-    list_init(&api->gets.calls);
-    list_init(&api->lists.calls);
     return api;
 }
 
@@ -123,7 +134,7 @@ void api_free(struct api **api)
 /* The headers are searched only for a name that this node does not know. */
 static bool is_host_allowed(const struct api *api, const struct http_request *request)
 {
-    const struct api_access *access = api->backend->access;
+    const struct api_access *access = api->origins;
     struct api_signs signs;
 
     if (api_access_knows_host(access, http_request_field(request, HTTP_HOST)))
@@ -142,7 +153,7 @@ static bool is_allowed(const struct api *api, const struct http_request *request
     struct dkv_slice origin = http_request_field(request, HTTP_ORIGIN);
 
     return is_host_allowed(api, request) &&
-           (origin.data == NULL || api_access_allows_origin(api->backend->access, origin));
+           (origin.data == NULL || api_access_allows_origin(api->origins, origin));
 }
 
 static void refuse_caller(struct call *call)
@@ -190,7 +201,7 @@ void api_handle(void *ctx, struct http_request *request)
             "412 says that it took effect before, or that somebody else wrote");
         return;
     }
-    if (!rights_admit(call, needs_of(route, request)))
+    if (!admit(call, route))
         return;
     len = strlen(route->path);
     route->handle(
@@ -203,20 +214,9 @@ bool api_is_probe(void *ctx, const struct http_request *request)
     return is_for_all(find_route(request->path));
 }
 
-/* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
- * a value that would be little but escapes, of six bytes each, has to come in another way. */
 static uint64_t room_for_body(const struct api *api, const struct route *route)
 {
-    if (route->handle == route_hraftd_key)
-        return (uint64_t)api->backend->value_max * 2 + HRAFTD_BODY_ROOM;
-    if (route->handle == route_key)
-        return api->backend->value_max;
-    if (route->handle == route_tokens)
-        return TOKEN_BODY_MAX;
-    return route->handle == route_members || route->handle == route_replace ||
-                   route->handle == route_leader || route->handle == route_hraftd_join
-               ? MEMBER_BODY_MAX
-               : 0;
+    return route->body_max + (uint64_t)route->body_values * service_value_max(api->service);
 }
 
 uint64_t api_body_limit(void *ctx, struct http_request *request)
@@ -232,7 +232,7 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
         return 0;
     }
     call = call_new(api, request);
-    if (!rights_admit(call, needs_of(route, request)))
+    if (!admit(call, route))
         return 0; /* it is answered: who may not write sends no value for nothing */
     call_free(call);
     return room;

@@ -3,7 +3,8 @@
 #ifndef API_ROUTES_H
 #define API_ROUTES_H
 
-#include "api/rights.h"
+#include "api/call.h"
+#include "service/rights.h"
 
 enum route_kind {
     ROUTE_EXACT,
@@ -15,7 +16,10 @@ struct route {
     const char *path;
     enum route_kind kind;
     void (*handle)(struct call *call, struct dkv_slice rest);
-    enum needs reading, writing; /* GET, HEAD and OPTIONS; and the others */
+    enum needs reading, writing;
+    unsigned writes;      /* a bit for each enum http_method whose request is a write here */
+    uint32_t body_max;    /* A body may have so many bytes, */
+    uint32_t body_values; /* and so many times cluster.value_max more. */
 };
 
 const struct route *route_at(size_t i); /* NULL behind the last */

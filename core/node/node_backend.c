@@ -9,7 +9,7 @@
 
 /* --- REST on the raft thread --- */
 
-static void local_ask(struct api_backend *backend, struct request *request)
+static void local_ask(struct service_backend *backend, struct request *request)
 {
     struct node *n = rest_ctx(backend);
 
@@ -26,19 +26,19 @@ static void view_node(const struct node *n, struct node_view *view_out)
         links_tell_lost(n->links, view_out->lost_peers, sizeof(view_out->lost_peers));
 }
 
-static void local_node_view(struct api_backend *backend, struct node_view *view_out)
+static void local_node_view(struct service_backend *backend, struct node_view *view_out)
 {
     view_node(rest_ctx(backend), view_out);
 }
 
-static void local_members(struct api_backend *backend, struct cluster_view *view_out)
+static void local_members(struct service_backend *backend, struct cluster_view *view_out)
 {
     struct node *n = rest_ctx(backend);
 
     replica_members(n->replica, view_out);
 }
 
-const struct api_backend_ops node__local_ops = {
+const struct service_backend_ops node__local_ops = {
     .ask = local_ask, .node_view = local_node_view, .members = local_members};
 
 /* --- workers --- */

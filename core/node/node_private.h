@@ -231,7 +231,7 @@ void node__note_members(
 
 /* node_backend.c */
 void node__tell_role(struct node *n);
-extern const struct api_backend_ops node__local_ops;          /* for REST on the raft thread */
+extern const struct service_backend_ops node__local_ops;      /* for REST on the raft thread */
 bool node__take_requests(struct node *n);                     /* from the workers */
 void node__node_view(void *ctx, struct node_view *view_out);  /* any thread */
 void node__members(void *ctx, struct cluster_view *view_out); /* any thread */

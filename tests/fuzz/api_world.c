@@ -20,7 +20,7 @@ enum { ROUNDS_MAX = 100000 };
 
 /* --- the node --- */
 
-static void on_members(struct api_backend *backend, struct cluster_view *view_out)
+static void on_members(struct service_backend *backend, struct cluster_view *view_out)
 {
     (void)backend;
     memset(view_out, 0, sizeof(*view_out));
@@ -137,7 +137,7 @@ int api_world_send(struct api_world *w, const struct buf *request)
         dkv_assert(rounds < ROUNDS_MAX); /* no request stays without an answer */
         sent += more > 0 ? (size_t)more : 0;
         event_base_loop(w->ask.base, EVLOOP_NONBLOCK);
-        api_turn(w->ask.api);
+        service_turn(w->ask.service);
         answer_requests(w);
         got = recv(fd, part, sizeof(part), 0);
         dkv_assert(got >= 0 || errno == EAGAIN);

@@ -23,11 +23,12 @@ core/replica/status base/ replica/status/ replica/internal.h replica/client/api.
 core/datadir base/ datadir/ dkv/types.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/api     base/ api/ access/ http/ kv/reader.h kv/command.h replica/request.h dkv/ event2/buffer.h jansson.h
-core/api/native base/ api/ access/ http/ kv/reader.h kv/command.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/service base/ service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h
+core/api     base/ api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/native base/ api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h
 core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/
-core/node/serve base/ conf/ http/ api/ node/serve/ dkv/ event2/
+core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/
 core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h node/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/main.c  tools/ base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
@@ -88,6 +89,23 @@ find core -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*includ
         print $1 ":" $2 ": only core/replica may include " $4
     }' >>"$findings"
 lint_result "the state of a room of core/replica is private to it"
+
+# Every protocol sits on the service, so no wire format may reach it through other headers either.
+find core/service -name '*.[ch]' -type f 2>"$scratch/err" | sort >"$scratch/reached"
+: >"$scratch/known"
+until cmp -s "$scratch/reached" "$scratch/known"; do
+    cp "$scratch/reached" "$scratch/known"
+    xargs sed -n 's/^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"]\([^>"]*\).*/\1/p' <"$scratch/known" |
+        while IFS= read -r name; do
+            for root in core include plugins; do
+                [ ! -f "$root/$name" ] || echo "$root/$name"
+            done
+        done >>"$scratch/reached"
+    sort -u -o "$scratch/reached" "$scratch/reached"
+done
+xargs grep -n -E '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"](http/|api/|jansson)' /dev/null <"$scratch/reached" |
+    sed 's|$|: core/service reaches this line|' >>"$findings"
+lint_result "core/service depends on neither HTTP nor JSON"
 
 # A plugin is built as a stranger would build it.
 find plugins -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' {} /dev/null \; 2>"$scratch/err" |

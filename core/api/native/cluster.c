@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/clock.h"
 #include "base/refusals.h"
+#include "service/members.h"
 
 static const char *const role_names[] = {
     [VIEW_ROLE_FOLLOWER] = "follower",
@@ -117,11 +118,11 @@ static void add_stat(void *ctx, const char *name, uint64_t value)
     json_object_set_new(ctx, name, number(value));
 }
 
-static json_t *storage_stats(const struct kv_reader *reader)
+static json_t *storage_stats(const struct service *service)
 {
     json_t *object = json_object();
 
-    kv_reader_stats(reader, add_stat, object);
+    service_storage_stats(service, add_stat, object);
     return object;
 }
 
@@ -145,10 +146,10 @@ static json_t *time_or_null(time_t at)
     return json_string(text);
 }
 
-static void add_certificate(json_t *body, struct api_backend *backend)
+static void add_certificate(json_t *body, const struct service *service)
 {
     enum { SOON_S = 14 * 24 * 3600 };
-    int64_t at = backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
+    int64_t at = service_certificate_expires(service);
 
     json_object_set_new(body, "certificate_expires", time_or_null((time_t)at));
     json_object_set_new(body, "certificate_expires_soon",
@@ -163,7 +164,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     (void)rest;
     if (!is_plain_read(call))
         return;
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     body = json_object();
     json_object_set_new(body, "name", json_string(view.name));
     json_object_set_new(body, "cluster_id", hex(view.cluster_id, sizeof(view.cluster_id)));
@@ -186,11 +187,10 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "only_learns", json_boolean(view.only_learns));
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
-    json_object_set_new(body, "storage_stats", storage_stats(call->api->backend->reader));
-    json_object_set_new(
-        body, "access",
-        json_string(access_guard_is_on(call->api->backend->guard) ? "token" : "off"));
-    add_certificate(body, call->api->backend);
+    json_object_set_new(body, "storage_stats", storage_stats(call->op.service));
+    json_object_set_new(body, "access",
+                        json_string(service_requires_tokens(call->op.service) ? "token" : "off"));
+    add_certificate(body, call->op.service);
     json_object_set_new(body, "refused", refused());
     reply_json(call, body);
 }
@@ -255,16 +255,16 @@ json_t *cluster_leader(const struct cluster_view *view)
 }
 
 struct asking {
-    struct request_cluster query;
-    struct call *call;
+    struct service_cluster query;
     cluster_done_fn *done;
 };
 
-static void asked(struct request *request)
+static void asked(struct service_op *op, int status)
 {
-    const struct asking *asking = container_of(request, struct asking, query.head);
+    struct call *call = call_of(op);
+    const struct asking *asking = call->state;
 
-    asking->done(asking->call, request->status, &asking->query.view);
+    asking->done(call, status, &asking->query.request.view);
 }
 
 static void free_asking(struct call *call)
@@ -278,12 +278,10 @@ void cluster_ask(struct call *call, cluster_done_fn *done)
 
     if (call->cleanup != NULL)
         call->cleanup(call);
-    asking->call = call;
     asking->done = done;
-    asking->query.head = (struct request){.kind = REQUEST_CLUSTER, .done = asked};
     call->state = asking;
     call->cleanup = free_asking;
-    call->api->backend->ops->ask(call->api->backend, &asking->query.head);
+    service_describe_cluster(&call->op, &asking->query, asked);
 }
 
 static void show_cluster(struct call *call, int status, const struct cluster_view *view)
@@ -297,7 +295,7 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
     }
     body = json_object();
     json_object_set_new(body, "cluster_id", hex(view->cluster_id, sizeof(view->cluster_id)));
-    call->api->backend->ops->node_view(call->api->backend, &node);
+    service_node_view(call->op.service, &node);
     conflict_add_fields(body, &node);
     json_object_set_new(body, "leader", cluster_leader(view));
     json_object_set_new(body, "term", number(view->term));

@@ -9,14 +9,9 @@
 #include <string.h>
 
 #include "api/reply.h"
-#include "base/clock.h"
 #include "base/mem.h"
 
-/* Whoever probes gives up sooner than a client: `dkvd --health` and Kubernetes after 1 or 2 s. */
-enum { TURN_AGE_MAX_US = 5 * 1000 * 1000, READ_MAX_US = 1500 * 1000 };
-
-/* Probes need no token.  However many come, they leave the room for requests in flight to the clients. */
-enum { PROBES_WAITING_MAX = 64, RESULT_AGE_MAX_US = 2 * READ_MAX_US };
+enum { TURN_AGE_MAX_US = 5 * 1000 * 1000 };
 
 struct check {
     const char *name;
@@ -102,7 +97,7 @@ static void live_checks(struct call *call, struct health *h)
 {
     struct node_view view;
 
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     add_check(h, "raft_loop", view.turn_age_us < TURN_AGE_MAX_US,
               "the raft loop has not turned for 5 s");
     if (!h->is_ready_asked)
@@ -138,7 +133,7 @@ static const char *why_no_read(struct call *call, int status)
 {
     struct node_view view;
 
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     if (status == REQUEST_EFENCED)
         return "the cluster is fenced, because an older one has its name: see GET /cluster";
     /* Without content nobody was asked; with DKV_EUNCERTAIN a leader has answered. */
@@ -147,22 +142,13 @@ static const char *why_no_read(struct call *call, int status)
                : "no leader with a majority answered in time";
 }
 
-static void answer_ready(struct call *call)
-{
-    int status = call->api->probe_status;
-
-    add_check(call->state, "linearizable_read", status == DKV_OK,
-              status == DKV_OK ? NULL : why_no_read(call, status));
-    answer(call);
-}
-
 /* This node may be the one that the others do not let in. */
 static const char *why_alone(struct call *call)
 {
     struct health *h = call->state;
     struct node_view view;
 
-    call->api->backend->ops->node_view(call->api->backend, &view);
+    service_node_view(call->op.service, &view);
     (void)snprintf(h->alone, sizeof(h->alone),
                    "this node knows of no leader; a majority of the nodes must run and reach each "
                    "other%s%s%s",
@@ -171,37 +157,19 @@ static const char *why_alone(struct call *call)
     return h->alone;
 }
 
-static void barrier_done(struct request *request)
+static void answer_ready(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, barrier.head);
+    struct call *call = call_of(op);
+    const char *why = NULL;
 
-    call->api->probes_waiting--;
-    call->api->probe_status = request->status;
-    call->api->probe_us = clock_now_us();
-    call->proceed(call);
-}
-
-/* False if no leader is known: a probe need not wait for what will not come.  proceed() finds the result in
- * api->probe_status.  Where many probes wait, one more gets the result of the newest. */
-static bool begin_barrier(struct call *call, void (*proceed)(struct call *call))
-{
-    struct api *api = call->api;
-    struct api_backend *backend = api->backend;
-    struct node_view view;
-
-    backend->ops->node_view(backend, &view);
-    if (view.leader[0] == '\0')
-        return false;
-    if (api->probes_waiting < PROBES_WAITING_MAX) {
-        api->probes_waiting++;
-        call->proceed = proceed;
-        call_ask_barrier(call, barrier_done, READ_MAX_US);
-    } else if (api->probe_us != 0 && clock_now_us() - api->probe_us < RESULT_AGE_MAX_US) {
-        proceed(call);
-    } else {
-        reply_problem(call, &problem_overload, "too many health checks wait already; try again");
+    if (status == SERVICE_EPROBES) {
+        reply_status(call, status);
+        return;
     }
-    return true;
+    if (status != DKV_OK)
+        why = status == SERVICE_ELEADERLESS ? why_alone(call) : why_no_read(call, status);
+    add_check(call->state, "linearizable_read", status == DKV_OK, why);
+    answer(call);
 }
 
 static struct health *begin(struct call *call, struct dkv_slice rest, bool is_ready_asked)
@@ -240,15 +208,10 @@ void route_livez(struct call *call, struct dkv_slice rest)
 
 void route_readyz(struct call *call, struct dkv_slice rest)
 {
-    struct health *h;
-
     if (!is_good(call, of_checks))
         return;
-    h = begin(call, rest, true);
-    if (begin_barrier(call, answer_ready))
-        return;
-    add_check(h, "linearizable_read", false, why_alone(call));
-    answer(call);
+    (void)begin(call, rest, true);
+    service_probe(&call->op, answer_ready);
 }
 
 /* etcd's /health, for probes that know it. */
@@ -260,9 +223,12 @@ static void answer_health(struct call *call, bool is_healthy)
     reply_text(call, is_healthy ? 200 : 503, "application/json", text, strlen(text));
 }
 
-static void health_done(struct call *call)
+static void health_done(struct service_op *op, int status)
 {
-    answer_health(call, call->api->probe_status == DKV_OK);
+    if (status == SERVICE_EPROBES)
+        reply_status(call_of(op), status);
+    else
+        answer_health(call_of(op), status == DKV_OK);
 }
 
 void route_health(struct call *call, struct dkv_slice rest)
@@ -273,6 +239,6 @@ void route_health(struct call *call, struct dkv_slice rest)
     /* Asked so by probes that restart the node: they must not do so for want of a leader. */
     if (http_query_is(call_query(call, "serializable"), "true"))
         answer_health(call, true);
-    else if (!begin_barrier(call, health_done))
-        answer_health(call, false);
+    else
+        service_probe(&call->op, health_done);
 }

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "api/reply.h"
+#include "service/keys.h"
 
 /* --- reading --- */
 
@@ -73,9 +74,12 @@ static void not_found(struct call *call, int status)
         reply_status(call, status);
 }
 
-static void read_now(struct call *call)
+static void get_done(struct service_op *op, int status)
 {
-    call_read_key(call, found, not_found);
+    if (status == DKV_OK)
+        found(call_of(op), op->record);
+    else
+        not_found(call_of(op), status);
 }
 
 /* --- writing --- */
@@ -127,28 +131,26 @@ static bool take_conditions(struct call *call, struct kv_command *command)
     return true;
 }
 
-static void write_done(struct request *request)
+static void write_done(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, write.head);
-    const struct request_write *write = &call->write;
+    struct call *call = call_of(op);
+    const struct kv_result *result = service_write_result(op);
 
-    if (request->status != DKV_OK) {
-        reply_status(call, request->status);
+    if (!call_succeeded(call, status))
         return;
-    }
-    switch ((enum kv_outcome)write->result.outcome) {
+    switch ((enum kv_outcome)result->outcome) {
     case KV_OUTCOME_CREATED:
-        reply_empty(call, 201, write->result.revision);
+        reply_empty(call, 201, result->revision);
         return;
     case KV_OUTCOME_REPLACED:
     case KV_OUTCOME_DELETED:
-        reply_empty(call, 204, write->result.revision);
+        reply_empty(call, 204, result->revision);
         return;
     case KV_OUTCOME_NOT_FOUND:
         reply_problem(call, &problem_not_found, "there is no such key");
         return;
     case KV_OUTCOME_CONDITION:
-        reply_condition_failed(call, write->result.revision);
+        reply_condition_failed(call, result->revision);
         return;
     case KV_OUTCOME_NONE:
         break;
@@ -187,13 +189,12 @@ static void write_key(struct call *call, enum kv_op op)
         command.value = call->request->body;
     if (!take_conditions(call, &command))
         return;
-    if (command.value.len > call->api->backend->value_max) {
+    if (command.value.len > service_value_max(call->op.service)) {
         reply_problem(call, &problem_too_long, "the value has %zu bytes; cluster.value_max is %u",
-                      command.value.len, call->api->backend->value_max);
+                      command.value.len, service_value_max(call->op.service));
         return;
     }
-    if (!call_ask_write(call, write_done, &command))
-        reply_status(call, DKV_ENOMEM);
+    service_write(&call->op, &command, write_done);
 }
 
 void route_key(struct call *call, struct dkv_slice rest)
@@ -201,6 +202,8 @@ void route_key(struct call *call, struct dkv_slice rest)
     static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
+    enum access_right right = is_read ? ACCESS_READ : ACCESS_WRITE;
+    enum service_consistency consistency;
 
     if (!is_read && method != HTTP_PUT && method != HTTP_DELETE) {
         reply_method_not_allowed(call, "GET, HEAD, PUT, DELETE");
@@ -208,12 +211,12 @@ void route_key(struct call *call, struct dkv_slice rest)
     }
     if (!call_take_key(call, rest) || !call_check_query(call, is_read ? of_read : of_write))
         return;
-    if (!rights_on(call, is_read ? ACCESS_READ : ACCESS_WRITE, call_key(call)))
+    if (!call_succeeded(call, service_authorize(&call->op, right, call_key(call))))
         return;
     if (method == HTTP_PUT)
         write_key(call, KV_OP_PUT);
     else if (method == HTTP_DELETE)
         write_key(call, KV_OP_DELETE);
-    else
-        call_when_readable(call, read_now);
+    else if (call_take_consistency(call, &consistency))
+        service_get(&call->op, call_key(call), consistency, get_done);
 }

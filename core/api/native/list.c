@@ -8,32 +8,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/reads.h"
 #include "api/reply.h"
 #include "api/text.h"
 #include "base/mem.h"
+#include "service/keys.h"
 
-enum { PAGE_ITEMS = 1000, PAGE_BYTES = 1 << 20 };
+enum { PAGE_ITEMS = 1000 };
 
 struct list_state {
-    struct kv_list list;
-    struct call *call;
-    struct buf prefix, after;
+    struct service_list page;
     json_t *items;
-    bool keys_only, is_full;
-    uint64_t limit, count, bytes;
-    uint64_t fetched; /* bytes of values that are not shown */
-    bool is_cut;      /* the storage is asked again for the rest of the page */
-    struct buf last;  /* the last key on the page */
 };
 
 static void list_state_free(struct call *call)
 {
     struct list_state *s = call->state;
 
-    buf_fini(&s->prefix);
-    buf_fini(&s->after);
-    buf_fini(&s->last);
+    service_list_fini(&s->page);
     if (s->items != NULL)
         json_decref(s->items);
     free(s);
@@ -76,96 +67,28 @@ static json_t *record_item(struct dkv_slice key, const struct kv_record *record)
     return object;
 }
 
-static int add_item(struct kv_list *list, struct dkv_slice key, const struct kv_record *record)
+static void add_item(struct service_list *page, struct dkv_slice key,
+                     const struct kv_record *record)
 {
-    struct list_state *s = container_of(list, struct list_state, list);
+    struct list_state *s = container_of(page, struct list_state, page);
 
-    if (s->count == s->limit || s->bytes >= PAGE_BYTES) {
-        s->is_full = true;
-        return 1;
-    }
-    if (s->fetched >= PAGE_BYTES) {
-        s->is_cut = true;
-        return 1;
-    }
-    json_array_append_new(s->items, s->keys_only ? key_item(key) : record_item(key, record));
-    call_shows(s->call, record->revision);
-    s->count++;
-    s->bytes += key.len + (s->keys_only ? 0 : record->value.len);
-    s->fetched += s->keys_only && s->call->is_held ? record->value.len : 0;
-    buf_reset(&s->last);
-    buf_add(&s->last, key.data, key.len);
-    return 0;
+    json_array_append_new(s->items, s->page.keys_only ? key_item(key) : record_item(key, record));
 }
 
-static void finish(struct call *call, int status)
+static void list_done(struct service_op *op, int status)
 {
+    struct call *call = call_of(op);
     struct list_state *s = call->state;
     json_t *body;
 
-    if (status == DKV_ENOTSUP) {
-        reply_problem(call, &problem_not_supported,
-                      "this node's storage plugin cannot list keys in order");
+    if (!call_succeeded(call, status))
         return;
-    }
-    if (status == DKV_EUNAVAIL) {
-        reads_refuse(call);
-        return;
-    }
-    if (status != DKV_OK) {
-        reply_status(call, status);
-        return;
-    }
     body = json_object();
-    json_object_set_new(body, "revision", json_integer((json_int_t)call->barrier.index));
-    json_object_set(body, s->keys_only ? "keys" : "items", s->items);
-    if (s->is_full)
-        set_bytes(body, "next", (struct dkv_slice){s->last.data, s->last.len});
+    json_object_set_new(body, "revision", json_integer((json_int_t)op->revision));
+    json_object_set(body, s->page.keys_only ? "keys" : "items", s->items);
+    if (s->page.has_more)
+        set_bytes(body, "next", (struct dkv_slice){s->page.last.data, s->page.last.len});
     reply_json(call, body);
-}
-
-static void run_list(struct call *call);
-
-/* A storage that fetches values, whether they are shown or not, can give many only while nobody writes.  So
- * keys without values come in parts. */
-static void part_is_over(struct call *call, int status)
-{
-    struct list_state *s = call->state;
-
-    if (status != DKV_OK || !s->is_cut) {
-        finish(call, status);
-        return;
-    }
-    s->is_cut = false;
-    s->fetched = 0;
-    buf_reset(&s->after);
-    buf_add(&s->after, s->last.data, s->last.len);
-    call_later(call, run_list);
-}
-
-static void list_done(struct kv_list *list, int status)
-{
-    struct call *call = container_of(list, struct list_state, list)->call;
-
-    if (reads_end(call))
-        part_is_over(call, status);
-}
-
-static void run_list(struct call *call)
-{
-    struct list_state *s = call->state;
-    int status;
-
-    s->list.item = add_item;
-    s->list.done = list_done;
-    /* One more than the page holds tells whether there is a next one. */
-    if (reads_list(call, &s->list, &s->prefix, &s->after, s->limit - s->count + 1, &status))
-        part_is_over(call, status);
-}
-
-static void list_now(struct call *call)
-{
-    call_later(call, run_list);
 }
 
 static bool take_limit(struct call *call, struct list_state *s)
@@ -179,8 +102,8 @@ static bool take_limit(struct call *call, struct list_state *s)
         n = n * 10 + text.data[i] - '0';
     }
     buf_fini(&text);
-    s->limit = is_there ? n : PAGE_ITEMS;
-    return !is_bad && s->limit >= 1 && s->limit <= PAGE_ITEMS;
+    s->page.limit = is_there ? n : PAGE_ITEMS;
+    return !is_bad && s->page.limit >= 1 && s->page.limit <= PAGE_ITEMS;
 }
 
 /* Base64 has no blanks: where one was read, the client had left the '+' as it was. */
@@ -199,12 +122,12 @@ static bool take_after(struct call *call, struct list_state *s)
 
     if (call_query_decoded(call, "after_b64", &text, &is_bad)) {
         restore_plus(&text);
-        is_good = text_decode_base64(&s->after, (const char *)text.data, text.len);
+        is_good = text_decode_base64(&s->page.after, (const char *)text.data, text.len);
     } else {
-        (void)call_query_decoded(call, "after", &s->after, &is_bad);
+        (void)call_query_decoded(call, "after", &s->page.after, &is_bad);
     }
     buf_fini(&text);
-    return is_good && !is_bad && s->after.len <= KV_KEY_BYTES_MAX;
+    return is_good && !is_bad && s->page.after.len <= KV_KEY_BYTES_MAX;
 }
 
 static bool may_list(struct call *call)
@@ -225,10 +148,12 @@ static bool may_list(struct call *call)
 
 static bool may_show(struct call *call, const struct list_state *s)
 {
-    struct dkv_slice prefix = {s->prefix.data, s->prefix.len};
+    struct dkv_slice prefix = {s->page.prefix.data, s->page.prefix.len};
+    int status = service_authorize_prefix(&call->op, ACCESS_LIST, prefix);
 
-    return rights_on_all(call, ACCESS_LIST, prefix) &&
-           (s->keys_only || rights_on_all(call, ACCESS_READ, prefix));
+    if (status == DKV_OK && !s->page.keys_only)
+        status = service_authorize_prefix(&call->op, ACCESS_READ, prefix);
+    return call_succeeded(call, status);
 }
 
 void route_list(struct call *call, struct dkv_slice rest)
@@ -237,6 +162,7 @@ void route_list(struct call *call, struct dkv_slice rest)
                                              "keys",   "consistency", NULL};
     struct list_state *s;
     struct dkv_slice keys;
+    enum service_consistency consistency;
     bool is_bad = false;
 
     (void)rest;
@@ -249,19 +175,18 @@ void route_list(struct call *call, struct dkv_slice rest)
     if (!call_check_query(call, parameters))
         return;
     s = xcalloc(1, sizeof(*s));
-    s->call = call;
-    call->is_list = true;
+    s->page.item = add_item;
     s->items = json_array();
     call->state = s;
     call->cleanup = list_state_free;
     keys = call_query(call, "keys");
-    s->keys_only = http_query_is(keys, "1");
-    if (keys.data != NULL && !s->keys_only && !http_query_is(keys, "0")) {
+    s->page.keys_only = http_query_is(keys, "1");
+    if (keys.data != NULL && !s->page.keys_only && !http_query_is(keys, "0")) {
         reply_problem(call, &problem_bad_query, "keys takes 1, keys without values, or 0");
         return;
     }
-    (void)call_query_decoded(call, "prefix", &s->prefix, &is_bad);
-    if (is_bad || s->prefix.len > KV_KEY_BYTES_MAX || !take_after(call, s)) {
+    (void)call_query_decoded(call, "prefix", &s->page.prefix, &is_bad);
+    if (is_bad || s->page.prefix.len > KV_KEY_BYTES_MAX || !take_after(call, s)) {
         reply_problem(call, &problem_bad_query,
                       "prefix and after take a percent-encoded key, after_b64 a cursor as next_b64 "
                       "gave it");
@@ -271,6 +196,6 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;
     }
-    if (may_show(call, s))
-        call_when_readable(call, list_now);
+    if (may_show(call, s) && call_take_consistency(call, &consistency))
+        service_list(&call->op, &s->page, consistency, list_done);
 }

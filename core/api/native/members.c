@@ -11,93 +11,26 @@
 #include "api/native/cluster.h"
 #include "api/reply.h"
 #include "api/routes.h"
-#include "base/address.h"
-#include "base/assert.h"
 #include "base/mem.h"
-#include "base/name.h"
 
 static const char *const nothing[] = {NULL};
 static const char *const force[] = {"force", NULL};
 
 /* --- asking --- */
 
-struct change {
-    struct request_members request;
-    struct call *call;
-    members_done_fn *done;
-};
-
-static void changed(struct request *request)
-{
-    const struct change *c = container_of(request, struct change, request.head);
-    struct call *call = c->call;
-
-    /* It may wait for a joiner for seconds, and a change of another token must not end it. */
-    if (request->status == REQUEST_EOUTDATED) {
-        if (!rights_admit(call, NEEDS_ADMIN_OF_ALL))
-            return;
-        if (call->tokens_revision > request->tokens_revision) {
-            request->tokens_revision = call->tokens_revision;
-            call->api->backend->ops->ask(call->api->backend, request);
-            return;
-        }
-    }
-    c->done(call, &c->request);
-}
-
 static void free_change(struct call *call)
 {
     free(call->state);
 }
 
-void members_ask(struct call *call, const struct request_members *wish, members_done_fn *done)
+void members_ask(struct call *call, const struct request_members *wish, service_done_fn *done)
 {
-    static const char *const actions[] = {[MEMBER_ADD] = "member.add",
-                                          [MEMBER_PROMOTE] = "member.promote",
-                                          [MEMBER_DEMOTE] = "member.demote",
-                                          [MEMBER_REMOVE] = "member.remove",
-                                          [MEMBER_REPLACE] = "member.replace",
-                                          [MEMBER_LEAD] = "member.lead",
-                                          [MEMBER_LIFT_FENCE] = "cluster.lift_fence"};
-    struct change *c = xmalloc(sizeof(*c));
+    struct service_change *change = xmalloc(sizeof(*change));
 
-    dkv_assert(call->is_free || (call->rights & ACCESS_ADMIN) != 0);
-    rights_audit(call, actions[wish->action],
-                 wish->action == MEMBER_REPLACE ? wish->old : wish->name);
-    *c = (struct change){.request = *wish, .call = call, .done = done};
-    c->request.head = (struct request){
-        .kind = REQUEST_MEMBERS, .tokens_revision = call->tokens_revision, .done = changed};
-    call->state = c;
+    change->request = *wish;
+    call->state = change;
     call->cleanup = free_change;
-    call->api->backend->ops->ask(call->api->backend, &c->request.head);
-}
-
-bool members_set_name(char to[MEMBER_NAME_MAX], struct dkv_slice name)
-{
-    if (!name_is_valid(name, MEMBER_NAME_MAX - 1))
-        return false;
-    memcpy(to, name.data, name.len);
-    to[name.len] = '\0';
-    return true;
-}
-
-const char *members_set_peer(char to[MEMBER_ADDRESS_MAX], struct dkv_slice address)
-{
-    struct address parts;
-    const char *wrong;
-
-    if (address.len >= MEMBER_ADDRESS_MAX || memchr(address.data, '\0', address.len) != NULL)
-        return "is not an address; write HOST:PORT";
-    memcpy(to, address.data, address.len);
-    to[address.len] = '\0';
-    if (strstr(to, "://") != NULL)
-        return "is a URL; write HOST:PORT, with the port for nodes";
-    wrong = address_parse(to, &parts);
-    if (wrong == NULL && address_is_any(parts.host))
-        wrong = "is no address that other nodes can connect to; write HOST:PORT";
-    if (wrong == NULL && parts.port == 0)
-        wrong = "has port 0, where nobody can be reached";
-    return wrong;
+    service_change_members(&call->op, change, done);
 }
 
 /* --- answering --- */
@@ -131,10 +64,9 @@ static void show_done(struct call *call, int status, const struct cluster_view *
 /* Such a node has nobody left to ask. */
 static bool has_removed_itself(const struct call *call, const struct request_members *request)
 {
-    struct api_backend *backend = call->api->backend;
     struct node_view node;
 
-    backend->ops->node_view(backend, &node);
+    service_node_view(call->op.service, &node);
     return (request->action == MEMBER_REMOVE && strcmp(request->name, node.name) == 0) ||
            (request->action == MEMBER_REPLACE && strcmp(request->old, node.name) == 0);
 }
@@ -150,7 +82,7 @@ static void list_peers(const struct call *call, char *to, size_t size)
     struct cluster_view *known = xcalloc(1, sizeof(*known));
     size_t used = 0;
 
-    call->api->backend->ops->members(call->api->backend, known);
+    service_known_members(call->op.service, known);
     for (uint32_t i = 0; i < known->members_count; i++) {
         const struct member_view *m = &known->members[i];
 
@@ -168,7 +100,7 @@ static bool find_member(const struct call *call, const char *name, struct member
     struct cluster_view *known = xcalloc(1, sizeof(*known));
     bool is_found = false;
 
-    call->api->backend->ops->members(call->api->backend, known);
+    service_known_members(call->op.service, known);
     for (uint32_t i = 0; i < known->members_count && !is_found; i++) {
         *member_out = known->members[i];
         is_found = strcmp(member_out->name, name) == 0;
@@ -201,10 +133,9 @@ static void refuse_absent(struct call *call, const struct request_members *reque
 
 static void refuse_for_now(struct call *call, const struct request_members *request)
 {
-    struct api_backend *backend = call->api->backend;
     struct node_view node;
 
-    backend->ops->node_view(backend, &node);
+    service_node_view(call->op.service, &node);
     if (request->why[0] == '\0' && node.leader[0] == '\0')
         reply_status(call, DKV_EUNAVAIL);
     else
@@ -212,12 +143,12 @@ static void refuse_for_now(struct call *call, const struct request_members *requ
                       reason(request, "another change of the members has not ended in time"));
 }
 
-static void refuse_change(struct call *call, const struct request_members *request)
+static void refuse_change(struct call *call, const struct request_members *request, int status)
 {
     bool can_be_forced = request->action == MEMBER_REMOVE || request->action == MEMBER_DEMOTE ||
                          request->action == MEMBER_REPLACE;
 
-    switch (request->head.status) {
+    switch (status) {
     case DKV_ENOENT:
         refuse_absent(call, request);
         break;
@@ -247,15 +178,18 @@ static void refuse_change(struct call *call, const struct request_members *reque
         refuse_for_now(call, request);
         break;
     default:
-        reply_status(call, request->head.status);
+        reply_status(call, status);
         break;
     }
 }
 
-static void answer(struct call *call, const struct request_members *request)
+static void answer(struct service_op *op, int status)
 {
-    if (request->head.status != DKV_OK)
-        refuse_change(call, request);
+    struct call *call = call_of(op);
+    const struct request_members *request = &((struct service_change *)call->state)->request;
+
+    if (status != DKV_OK)
+        refuse_change(call, request, status);
     else if (has_removed_itself(call, request))
         show_done(call, DKV_EUNAVAIL, NULL);
     else
@@ -326,7 +260,7 @@ static bool take_name(struct call *call, const json_t *body, const char *field,
 {
     const json_t *name = json_object_get(body, field);
 
-    if (members_set_name(to, trimmed(name)))
+    if (service_set_member_name(to, trimmed(name)))
         return true;
     reply_problem(call, &problem_bad_body,
                   "%s: write the name of a node, such as {\"%s\": \"n4\"}; %s. A name has 1 to %d "
@@ -362,7 +296,7 @@ static bool read_peer(struct call *call, const json_t *peer, struct request_memb
                       "peer: write where the other nodes reach it, such as \"10.0.0.4:8300\"");
         return false;
     }
-    wrong = members_set_peer(wish->peer, trimmed(peer));
+    wrong = service_set_member_peer(wish->peer, trimmed(peer));
     if (wrong != NULL)
         reply_problem(call, &problem_bad_body, "peer: \"%.100s\" %s", json_string_value(peer),
                       wrong);
@@ -373,7 +307,7 @@ static bool is_leader(const struct call *call, const char *name)
 {
     struct node_view node;
 
-    call->api->backend->ops->node_view(call->api->backend, &node);
+    service_node_view(call->op.service, &node);
     return strcmp(node.leader, name) == 0;
 }
 
@@ -473,7 +407,7 @@ static bool take_path_name(struct call *call, struct dkv_slice part, char to[MEM
     size_t len;
 
     if (part.len <= sizeof(name) && http_decode(part, name, &len) == DKV_OK &&
-        members_set_name(to, (struct dkv_slice){name, len}))
+        service_set_member_name(to, (struct dkv_slice){name, len}))
         return true;
     reply_problem(call, &problem_not_found,
                   "no member has such a name; names have 1 to %d letters, digits, dots, dashes or "

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/name.h"
+#include "service/keys.h"
 
 enum {
     TRIES_MAX = 20,
@@ -89,12 +90,12 @@ static json_t *token_json(const struct access_token *token)
 
 static void show_all(struct call *call)
 {
-    const struct access_table *table = access_guard_table(call->api->backend->guard);
+    const struct access_table *table = service_tokens(call->op.service);
     json_t *body = json_object(), *tokens = json_array();
     const struct access_token *token;
 
     for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
-        if (rights_may_manage(call, token))
+        if (service_may_manage(&call->op, token))
             json_array_append_new(tokens, token_json(token));
     }
     json_object_set_new(body, "tokens", tokens);
@@ -105,7 +106,7 @@ static const struct access_token *find(const struct call *call)
 {
     const struct change *c = call->state;
 
-    return access_table_named(access_guard_table(call->api->backend->guard), c->name);
+    return access_table_named(service_tokens(call->op.service), c->name);
 }
 
 static void refuse_name(struct call *call)
@@ -115,14 +116,36 @@ static void refuse_name(struct call *call)
     reply_problem(call, &problem_not_found, "there is no token %s", c->name);
 }
 
+static bool may_manage_stored(struct call *call, const struct access_token *token)
+{
+    return call_succeeded(call, service_authorize_stored_token(&call->op, token));
+}
+
 static void show_one(struct call *call)
 {
     const struct access_token *token = find(call);
 
     if (token == NULL)
         refuse_name(call);
-    else if (rights_manage_other(call, token))
+    else if (may_manage_stored(call, token))
         reply_json(call, token_json(token));
+}
+
+static void show(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct change *c = call->state;
+
+    if (call_succeeded(call, status))
+        (c->name[0] == '\0' ? show_all : show_one)(call);
+}
+
+static void show_when_readable(struct call *call)
+{
+    enum service_consistency consistency;
+
+    if (call_take_consistency(call, &consistency))
+        service_await_readable(&call->op, consistency, show);
 }
 
 /* --- changing --- */
@@ -143,46 +166,47 @@ static void answer_change(struct call *call)
     reply_created(call, body);
 }
 
-static void known_here(struct request *request)
+static void known_here(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, barrier.head);
+    struct call *call = call_of(op);
     const struct change *c = call->state;
 
-    (void)access_guard_refresh(call->api->backend->guard);
+    (void)status; /* The change is done, even if this node does not have it yet. */
+    service_refresh_tokens(op->service);
     if (c->wish.token == NULL)
         reply_empty(call, 204, 0);
     else
         answer_change(call);
 }
 
-static void try_change(struct request *request);
+static void try_change(struct service_op *op, int status);
 
-static void written(struct request *request)
+static void written(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, write.head);
+    struct call *call = call_of(op);
     struct change *c = call->state;
 
-    if (request->status != DKV_OK)
-        reply_status(call, request->status);
-    else if (call->write.result.outcome == KV_OUTCOME_NONE)
+    if (status != DKV_OK)
+        reply_status(call, status);
+    else if (service_write_result(op)->outcome == KV_OUTCOME_NONE)
         reply_status(call, DKV_EUNCERTAIN);
-    else if (call->write.result.outcome != KV_OUTCOME_CONDITION)
-        call_ask_barrier(call, known_here, 0);
+    else if (service_write_result(op)->outcome != KV_OUTCOME_CONDITION)
+        service_barrier(op, known_here);
     else if (++c->tries < TRIES_MAX)
-        call_ask_barrier(call, try_change, 0);
+        service_await_readable(&call->op, SERVICE_LINEARIZABLE, try_change);
     else
         reply_problem(call, &problem_overload, "others change the tokens all the time; try again");
 }
 
 static void write_document(struct call *call, const struct buf *text)
 {
-    uint64_t revision = access_table_revision(access_guard_table(call->api->backend->guard));
+    uint64_t revision = access_table_revision(service_tokens(call->op.service));
     struct kv_command command = {.op = KV_OP_PUT,
                                  .flags = revision == 0 ? KV_IF_ABSENT : KV_IF_REVISION,
                                  .match = revision,
                                  .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
                                  .value = {text->data, text->len}};
-    size_t most = call->api->backend->value_max;
+    size_t most = service_value_max(call->op.service);
 
     if (most > DOCUMENT_BYTES_MAX)
         most = DOCUMENT_BYTES_MAX;
@@ -191,21 +215,21 @@ static void write_document(struct call *call, const struct buf *text)
                       "all tokens together would take %zu bytes, and have room for %zu "
                       "(cluster.value_max, at most 512 KiB): take back some that nobody uses",
                       text->len, most);
-    else if (!call_ask_write(call, written, &command))
-        reply_status(call, DKV_ENOMEM);
+    else
+        service_write(&call->op, &command, written);
 }
 
 /* Else it would depend on their order what a client may do. */
 static bool is_certificate_free(struct call *call, const struct access_token *token)
 {
-    const struct access_table *table = access_guard_table(call->api->backend->guard);
+    const struct access_table *table = service_tokens(call->op.service);
     const struct access_token *other =
         token->certificate == NULL ? NULL
                                    : access_table_with_certificate(table, token->certificate);
 
     if (other == NULL || strcmp(other->name, token->name) == 0)
         return true;
-    if (rights_may_manage(call, other))
+    if (service_may_manage(&call->op, other))
         reply_problem(call, &problem_bad_body,
                       "certificate: token %s is for this name already; change that one",
                       other->name);
@@ -229,7 +253,8 @@ static bool may_give(struct call *call, const struct access_wish *wish,
         access_check_typos(&token, old, &err) != DKV_OK)
         reply_problem(call, &problem_bad_body, "%s", err.text);
     else
-        may = rights_manage(call, &token) && is_certificate_free(call, &token);
+        may = call_succeeded(call, service_authorize_new_token(&call->op, &token)) &&
+              is_certificate_free(call, &token);
     free(rules);
     return may;
 }
@@ -270,18 +295,14 @@ static bool settle_secret(struct call *call, const struct access_token *old)
 }
 
 /* This node has all that was committed. */
-static void try_change(struct request *request)
+static void try_change(struct service_op *op, int status)
 {
-    struct call *call = container_of(request, struct call, barrier.head);
+    struct call *call = call_of(op);
     struct change *c = call->state;
     const struct access_token *old;
     struct buf text = {0};
 
-    if (request->status != DKV_OK) {
-        reply_status(call, request->status);
-        return;
-    }
-    if (!rights_are_left(call))
+    if (!call_succeeded(call, status))
         return;
     old = find(call);
     c->is_new = old == NULL;
@@ -289,21 +310,19 @@ static void try_change(struct request *request)
         refuse_name(call);
         return;
     }
-    if ((old != NULL && !rights_manage_other(call, old)) ||
+    if ((old != NULL && !may_manage_stored(call, old)) ||
         (c->wish.token != NULL && (!may_give(call, &c->wish, old) || !settle_secret(call, old))))
         return;
     if (c->wish.token == NULL)
-        access_write_without(access_guard_table(call->api->backend->guard), c->name, clock_wall_s(),
-                             &text);
+        access_write_without(service_tokens(call->op.service), c->name, clock_wall_s(), &text);
     else
-        access_write_with(access_guard_table(call->api->backend->guard), &c->wish, clock_wall_s(),
-                          &text);
+        access_write_with(service_tokens(call->op.service), &c->wish, clock_wall_s(), &text);
     if (c->tries == 0)
-        rights_audit(call,
-                     c->wish.token == NULL ? "token.delete"
-                     : old == NULL         ? "token.make"
-                                           : "token.replace",
-                     c->name);
+        service_audit(&call->op,
+                      c->wish.token == NULL ? "token.delete"
+                      : old == NULL         ? "token.make"
+                                            : "token.replace",
+                      c->name);
     write_document(call, &text);
     buf_fini(&text);
 }
@@ -371,7 +390,7 @@ void route_tokens(struct call *call, struct dkv_slice rest)
     else if (!call_check_query(call, is_read ? of_read : of_write))
         return;
     else if (is_read)
-        call_when_readable(call, c->name[0] == '\0' ? show_all : show_one);
+        show_when_readable(call);
     else if (method == HTTP_DELETE || read_put(call, c))
-        call_ask_barrier(call, try_change, 0);
+        service_await_readable(&call->op, SERVICE_LINEARIZABLE, try_change);
 }

@@ -16,7 +16,8 @@
 
 struct rest {
     struct rest_config config;
-    struct api_backend backend;
+    struct service_backend backend;
+    struct service *service;
     struct api *api;
     struct api_access *access;
     struct http_server *server;
@@ -43,7 +44,7 @@ static void arm_turn(struct rest *rest)
 }
 
 /* One that is due already must not be put off: on a busy node it would always be. */
-static void turn_wanted(struct api_backend *backend)
+static void turn_wanted(struct service_backend *backend)
 {
     struct rest *rest = container_of(backend, struct rest, backend);
 
@@ -58,7 +59,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    api_turn(rest->api);
+    service_turn(rest->service);
     now_us = clock_now_us();
     took_us = now_us - since_us;
     if (rest->config.has_company && took_us >= TURN_LONG_US)
@@ -75,7 +76,7 @@ static void arm_sweep(struct rest *rest)
     (void)event_add(rest->sweep, &pause);
 }
 
-static void sweep_wanted(struct api_backend *backend)
+static void sweep_wanted(struct service_backend *backend)
 {
     arm_sweep(container_of(backend, struct rest, backend));
 }
@@ -86,11 +87,11 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (api_sweep(rest->api))
+    if (service_sweep(rest->service))
         arm_sweep(rest);
 }
 
-void *rest_ctx(struct api_backend *backend)
+void *rest_ctx(struct service_backend *backend)
 {
     return container_of(backend, struct rest, backend)->config.ctx;
 }
@@ -205,7 +206,7 @@ static int64_t expires(struct dkv_transport *transport)
 }
 
 /* Clients and nodes may see different certificates: the first that ends. */
-static int64_t certificate_expires(struct api_backend *backend)
+static int64_t certificate_expires(struct service_backend *backend)
 {
     const struct rest_config *config = &container_of(backend, struct rest, backend)->config;
     int64_t one = expires(config->transport), other = expires(config->peer_transport);
@@ -246,14 +247,14 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     int status;
 
     r->config = *config;
-    r->backend = (struct api_backend){.ops = config->ops,
-                                      .turn_wanted = turn_wanted,
-                                      .sweep_wanted = sweep_wanted,
-                                      .certificate_expires = certificate_expires,
-                                      .key_max = config->limits.key_max,
-                                      .value_max = config->limits.value_max,
-                                      .request_timeout_us = config->limits.request_timeout_us,
-                                      .reads_max = config->limits.requests_in_flight_max / 2};
+    r->backend = (struct service_backend){.ops = config->ops,
+                                          .turn_wanted = turn_wanted,
+                                          .sweep_wanted = sweep_wanted,
+                                          .certificate_expires = certificate_expires,
+                                          .key_max = config->limits.key_max,
+                                          .value_max = config->limits.value_max,
+                                          .request_timeout_us = config->limits.request_timeout_us,
+                                          .reads_max = config->limits.requests_in_flight_max / 2};
     status = kv_reader_open(config->store, config->base, config->storage_verdict,
                             &r->backend.reader, err);
     if (status != DKV_OK) {
@@ -261,9 +262,9 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
         return status;
     }
     r->access = make_access(config->settings);
-    r->backend.access = r->access;
     r->backend.guard = access_guard_new(config->access);
-    r->api = api_new(&r->backend);
+    r->service = service_new(&r->backend);
+    r->api = api_new(r->service, r->access);
     r->turn = evtimer_new(config->base, on_turn, r);
     r->sweep = evtimer_new(config->base, on_sweep, r);
     dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
@@ -317,13 +318,14 @@ void rest_close(struct rest **rest)
     if (r == NULL)
         return;
     *rest = NULL;
-    api_cancel(r->api);
+    service_cancel(r->service);
     /* What the storage has under way ends here, and is answered. */
     kv_reader_close(&r->backend.reader);
     event_free(r->turn);
     event_free(r->sweep);
     http_server_free(&r->server);
     api_free(&r->api);
+    service_free(&r->service);
     api_access_free(&r->access);
     access_guard_free(&r->backend.guard);
     free(r);

@@ -1,11 +1,11 @@
-/* REST on one event loop: the HTTP server, the API and a reader of the storage.  The raft thread
+/* REST on one event loop: the HTTP server, the API, the service and a reader of the storage.  The raft thread
  * has one if threads.workers = 0, else each worker has. */
 #ifndef NODE_SERVE_REST_H
 #define NODE_SERVE_REST_H
 
-#include "api/backend.h"
 #include "conf/settings.h"
 #include "dkv/transport.h"
+#include "service/backend.h"
 
 struct event_base;
 struct rest;
@@ -25,7 +25,7 @@ struct rest_config {
     struct dkv_store *store;
     atomic_int *storage_verdict; /* then nothing of the store is shown any more */
     struct dkv_transport *transport, *peer_transport; /* peer_transport: NULL without peers */
-    const struct api_backend_ops *ops;
+    const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
     void *ctx;                   /* rest_ctx gives it back */
     bool has_company;            /* Raft lives on this thread too */
@@ -42,6 +42,6 @@ void rest_flush(struct rest *rest); /* at the end of the loop's turn */
 /* Stops accepting; done is called when everything under way is answered. */
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx);
 void rest_close(struct rest **rest); /* nothing may be pending in the backend */
-void *rest_ctx(struct api_backend *backend);
+void *rest_ctx(struct service_backend *backend);
 
 #endif

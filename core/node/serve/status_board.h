@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "api/backend.h"
+#include "service/service.h"
 
 struct status_board {
     pthread_mutex_t lock; /* guards all below; held for a copy only */

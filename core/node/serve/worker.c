@@ -46,7 +46,7 @@ static void give_order(struct worker *w, void (*carry_out)(struct request *reque
 
 /* --- the backend of this thread --- */
 
-static void on_ask(struct api_backend *backend, struct request *request)
+static void on_ask(struct service_backend *backend, struct request *request)
 {
     struct worker *w = rest_ctx(backend);
 
@@ -60,21 +60,21 @@ static void give_back(struct request_origin *origin, struct request *request)
     mailbox_post(&container_of(origin, struct worker, origin)->mail, &request->link);
 }
 
-static void on_node_view(struct api_backend *backend, struct node_view *view_out)
+static void on_node_view(struct service_backend *backend, struct node_view *view_out)
 {
     struct worker *w = rest_ctx(backend);
 
     w->config.node_view(w->config.ctx, view_out);
 }
 
-static void on_members(struct api_backend *backend, struct cluster_view *view_out)
+static void on_members(struct service_backend *backend, struct cluster_view *view_out)
 {
     struct worker *w = rest_ctx(backend);
 
     w->config.members(w->config.ctx, view_out);
 }
 
-static const struct api_backend_ops worker_ops = {
+static const struct service_backend_ops worker_ops = {
     .ask = on_ask, .node_view = on_node_view, .members = on_members};
 
 /* --- its loop --- */

@@ -15,23 +15,23 @@
 #include "http/http.h"
 #include "kv/machine.h"
 
-static struct ask *ask_of(struct api_backend *backend)
+static struct ask *ask_of(struct service_backend *backend)
 {
     return container_of(backend, struct ask, backend);
 }
 
-static void on_view(struct api_backend *backend, struct node_view *view_out)
+static void on_view(struct service_backend *backend, struct node_view *view_out)
 {
     *view_out = ask_of(backend)->view;
 }
 
-static void on_ask(struct api_backend *backend, struct request *request)
+static void on_ask(struct service_backend *backend, struct request *request)
 {
     list_init(&request->link);
     list_push(&ask_of(backend)->asked, &request->link);
 }
 
-static void on_turn_wanted(struct api_backend *backend)
+static void on_turn_wanted(struct service_backend *backend)
 {
     (void)backend; /* the test gives it turns all the time */
 }
@@ -76,10 +76,11 @@ static void serve(struct ask *ask)
     ask->base = event_base_new();
     dkv_assert(kv_reader_open(&ask->store->base, ask->base, &ask->verdict, &ask->backend.reader,
                               &err) == DKV_OK);
-    ask->backend.access = ask->access = api_access_new();
+    ask->access = api_access_new();
     ask->board = access_board_new();
     ask->backend.guard = access_guard_new(ask->board);
-    handler.ctx = ask->api = api_new(&ask->backend);
+    ask->service = service_new(&ask->backend);
+    handler.ctx = ask->api = api_new(ask->service, ask->access);
     http_config_init(&config);
     ask->server = http_server_new(&config, ask->base, &handler);
 }
@@ -109,6 +110,7 @@ void ask_fini(struct ask *ask)
     kv_reader_close(&ask->backend.reader);
     http_server_free(&ask->server);
     api_free(&ask->api);
+    service_free(&ask->service);
     api_access_free(&ask->access);
     access_guard_free(&ask->backend.guard);
     access_board_free(&ask->board);
@@ -141,7 +143,7 @@ void ask_send_all(struct ask *ask, const char *request, char *answer, size_t siz
     memset(answer, 0, size);
     while (recv(fd, answer, size - 1, 0) < 0) {
         event_base_loop(ask->base, EVLOOP_NONBLOCK);
-        api_turn(ask->api);
+        service_turn(ask->service);
         if (ask->between != NULL)
             ask->between(ask);
     }

@@ -7,18 +7,20 @@
 
 #include "api/api.h"
 #include "fake_store.h"
+#include "service/backend.h"
 
 struct ask {
-    struct api_backend_ops ops; /* node_view and ask are filled in */
-    struct list asked;          /* requests that wait for the test to answer them */
+    struct service_backend_ops ops; /* node_view and ask are filled in */
+    struct list asked;              /* requests that wait for the test to answer them */
     struct node_view view;
     void (*between)(struct ask *ask); /* turns of the loop while an answer is awaited; or NULL */
     struct fake_store *store;         /* keys a and b, by entries 1 and 2 */
     atomic_int verdict;
-    struct api_backend backend;
+    struct service_backend backend;
     struct event_base *base;
     struct api_access *access;
     struct access_board *board; /* access.mode = off */
+    struct service *service;
     struct api *api;
     struct http_server *server;
 };

@@ -15,6 +15,7 @@
 #include "api/api.h"
 #include "base/blob.h"
 #include "http/http.h"
+#include "service/backend.h"
 
 static struct request_write *pending;
 static unsigned writes;
@@ -22,7 +23,7 @@ static uint8_t written[KV_KEY_BYTES_MAX]; /* the last key */
 static size_t written_len;
 static bool is_stopping, wants_turn;
 
-static void on_ask(struct api_backend *backend, struct request *request)
+static void on_ask(struct service_backend *backend, struct request *request)
 {
     struct request_write *write = container_of(request, struct request_write, head);
     struct kv_command command;
@@ -37,24 +38,24 @@ static void on_ask(struct api_backend *backend, struct request *request)
     writes++;
 }
 
-static void on_view(struct api_backend *backend, struct node_view *view_out)
+static void on_view(struct service_backend *backend, struct node_view *view_out)
 {
     (void)backend;
     *view_out = (struct node_view){.is_stopping = is_stopping};
 }
 
-static void on_turn_wanted(struct api_backend *backend)
+static void on_turn_wanted(struct service_backend *backend)
 {
     (void)backend;
     wants_turn = true;
 }
 
-static void turn(struct event_base *base, struct api *api)
+static void turn(struct event_base *base, struct service *service)
 {
     event_base_loop(base, EVLOOP_NONBLOCK);
     if (wants_turn) {
         wants_turn = false;
-        api_turn(api);
+        service_turn(service);
     }
 }
 
@@ -80,7 +81,8 @@ static void connect_pair(int fds[2])
 struct world {
     struct api_access *access;
     struct access_board *board;
-    struct api_backend backend;
+    struct service_backend backend;
+    struct service *service;
     struct api *api;
     struct event_base *base;
     struct http_server *server;
@@ -89,7 +91,7 @@ struct world {
 
 static void open_world(struct world *w, uint64_t timeout_us)
 {
-    static const struct api_backend_ops ops = {.ask = on_ask, .node_view = on_view};
+    static const struct service_backend_ops ops = {.ask = on_ask, .node_view = on_view};
     struct http_handler handler = {.request = api_handle, .body_limit = api_body_limit};
     struct http_config config;
     int fds[2];
@@ -99,14 +101,14 @@ static void open_world(struct world *w, uint64_t timeout_us)
     is_stopping = false;
     w->access = api_access_new();
     w->board = access_board_new();
-    w->backend = (struct api_backend){.ops = &ops,
-                                      .turn_wanted = on_turn_wanted,
-                                      .access = w->access,
-                                      .guard = access_guard_new(w->board),
-                                      .key_max = 500,
-                                      .value_max = 1000,
-                                      .request_timeout_us = timeout_us};
-    w->api = api_new(&w->backend);
+    w->backend = (struct service_backend){.ops = &ops,
+                                          .turn_wanted = on_turn_wanted,
+                                          .guard = access_guard_new(w->board),
+                                          .key_max = 500,
+                                          .value_max = 1000,
+                                          .request_timeout_us = timeout_us};
+    w->service = service_new(&w->backend);
+    w->api = api_new(w->service, w->access);
     w->base = event_base_new();
     handler.ctx = w->api;
     http_config_init(&config);
@@ -122,6 +124,7 @@ static void close_world(struct world *w)
         close(w->client);
     http_server_free(&w->server);
     api_free(&w->api);
+    service_free(&w->service);
     api_access_free(&w->access);
     access_guard_free(&w->backend.guard);
     access_board_free(&w->board);
@@ -131,7 +134,7 @@ static void close_world(struct world *w)
 static void turns(struct world *w, int count)
 {
     while (count-- > 0)
-        turn(w->base, w->api);
+        turn(w->base, w->service);
 }
 
 static void send_text(struct world *w, const char *text)
@@ -210,7 +213,7 @@ static void test_a_post_that_waits_at_the_end_fails_as_hraftd_does(void **state)
     for (int i = 0; i < 10000 && !wants_turn; i++)
         event_base_loop(w.base, EVLOOP_NONBLOCK);
     wants_turn = false;
-    api_cancel(w.api);
+    service_cancel(w.service);
     http_server_free(&w.server);
     assert_true(recv(w.client, answer, sizeof(answer) - 1, 0) > 0);
     assert_non_null(strstr(answer, "HTTP/1.1 500 "));

@@ -30,7 +30,7 @@ static struct world *world_of(struct ask *ask)
     return container_of(ask, struct world, ask);
 }
 
-static void on_members(struct api_backend *backend, struct cluster_view *view_out)
+static void on_members(struct service_backend *backend, struct cluster_view *view_out)
 {
     *view_out = world_of(container_of(backend, struct ask, backend))->view;
 }

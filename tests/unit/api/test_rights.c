@@ -16,7 +16,9 @@ static bool is_reading(const char *method)
 static void check_route(struct world *w, const struct route *route, const char *method,
                         const char *nobody)
 {
-    enum needs needs = is_reading(method) ? route->reading : route->writing;
+    /* A route that only reads, or only writes, does so by any method. */
+    bool is_write = route->reading == NEEDS_UNSAID || (route->writes != 0 && !is_reading(method));
+    enum needs needs = is_write ? route->writing : route->reading;
     const char *rest = route->kind != ROUTE_PREFIX        ? ""
                        : strcmp(route->path, "/kv/") == 0 ? "a"
                                                           : "/a";

@@ -59,7 +59,7 @@ static void test_nothing_is_read_once_damage_is_known(void **state)
     assert_answer(ask, "GET /key/none?consistency=stale", " 500 ", "");
 }
 
-static void refuse(struct api_backend *backend, struct request *request)
+static void refuse(struct service_backend *backend, struct request *request)
 {
     struct request_write *write = container_of(request, struct request_write, head);
 
@@ -68,7 +68,7 @@ static void refuse(struct api_backend *backend, struct request *request)
     request_answer(request, DKV_ENOSPC);
 }
 
-static void find_no_leader(struct api_backend *backend, struct request *request)
+static void find_no_leader(struct service_backend *backend, struct request *request)
 {
     (void)backend;
     request_answer(request, DKV_EUNAVAIL);
@@ -114,7 +114,7 @@ static void test_a_full_disk_is_named(void **state)
     assert_answer(ask, "DELETE /kv/a", " 507 ", "map_size is used up");
 }
 
-static void do_what_nobody_knows(struct api_backend *backend, struct request *request)
+static void do_what_nobody_knows(struct service_backend *backend, struct request *request)
 {
     struct request_write *write = container_of(request, struct request_write, head);
 
@@ -133,7 +133,7 @@ static void test_an_outcome_that_is_not_known_is_an_answer_too(void **state)
     assert_answer(ask, "DELETE /kv/a", " 504 ", "\"outcome\":\"unknown\"");
 }
 
-static void on_sweep_wanted(struct api_backend *backend)
+static void on_sweep_wanted(struct service_backend *backend)
 {
     (void)backend;
 }
@@ -156,7 +156,7 @@ static void test_lists_that_wait_hold_up_no_other_reads(void **state)
     }
     while (ask->store->waiting_count < LISTS) {
         (void)event_base_loop(ask->base, EVLOOP_NONBLOCK);
-        api_turn(ask->api);
+        service_turn(ask->service);
     }
     for (since = clock_now_us(); clock_now_us() - since <= SLOW_US;)
         continue;
@@ -211,7 +211,7 @@ static void test_only_some_probes_wait_for_the_cluster(void **state)
 
 static int64_t expires_s;
 
-static int64_t on_expires(struct api_backend *backend)
+static int64_t on_expires(struct service_backend *backend)
 {
     (void)backend;
     return expires_s;

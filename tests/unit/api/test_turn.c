@@ -19,7 +19,7 @@ enum { CLIENTS = 16, VALUE = 1 << 20, TURN_MAX = 5 /* of these values */ };
 
 static struct list barriers;
 
-static void on_ask(struct api_backend *backend, struct request *request)
+static void on_ask(struct service_backend *backend, struct request *request)
 {
     (void)backend;
     list_push(&barriers, &request->link);
@@ -67,7 +67,7 @@ static void test_long_values_are_read_in_several_turns(void **state)
     while (had < CLIENTS) {
         assert_in_range(ask.store->gets - had, 1, TURN_MAX);
         had = ask.store->gets;
-        api_turn(ask.api);
+        service_turn(ask.service);
     }
     for (int i = 0; i < CLIENTS; i++)
         close(fds[i]);
@@ -86,7 +86,7 @@ static void test_nothing_is_read_for_clients_that_have_left(void **state)
     event_base_loop(ask.base, EVLOOP_NONBLOCK);
     answer_barriers();
     for (int turn = 0; turn < CLIENTS; turn++)
-        api_turn(ask.api);
+        service_turn(ask.service);
     assert_int_equal(ask.store->gets, 1);
     close(fds[0]);
     ask_fini(&ask);

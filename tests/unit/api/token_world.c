@@ -62,7 +62,7 @@ void between(struct ask *ask)
     }
 }
 
-static void on_members(struct api_backend *backend, struct cluster_view *view_out)
+static void on_members(struct service_backend *backend, struct cluster_view *view_out)
 {
     (void)backend;
     memset(view_out, 0, sizeof(*view_out));

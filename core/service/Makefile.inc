@@ -1,0 +1,10 @@
+libdkvcore_a_SOURCES += \
+    core/service/backend.h core/service/op.h core/service/private.h \
+    core/service/barrier.h core/service/barrier.c \
+    core/service/count.c \
+    core/service/keys.h core/service/keys.c \
+    core/service/list.c \
+    core/service/members.h core/service/members.c \
+    core/service/reads.h core/service/reads.c \
+    core/service/rights.h core/service/rights.c \
+    core/service/service.h core/service/service.c

@@ -1,0 +1,39 @@
+/* What the service needs from the node it speaks for: a table that core/node fills in, and that
+ * tests fill in with a fake.
+ *
+ * One backend for each thread that serves clients; all calls and completions happen on that thread.
+ * Requests are caller-owned, completions come exactly once and never before the call returns. */
+#ifndef SERVICE_BACKEND_H
+#define SERVICE_BACKEND_H
+
+#include "access/guard.h"
+#include "kv/reader.h"
+#include "replica/request.h"
+
+struct service_backend;
+
+struct service_backend_ops {
+    void (*ask)(struct service_backend *backend, struct request *request);
+    /* At once, from what the raft thread last published. */
+    void (*node_view)(struct service_backend *backend, struct node_view *view_out);
+    /* The members this node knows, itself among them; no indexes. */
+    void (*members)(struct service_backend *backend, struct cluster_view *view_out);
+};
+
+struct service_backend {
+    const struct service_backend_ops *ops;
+    struct kv_reader *reader; /* of this thread */
+    /* Asks the thread's loop to call service_turn soon, after what else is ready had its turn. */
+    void (*turn_wanted)(struct service_backend *backend);
+    /* Asks for calls of service_sweep, some times a second, until it says that nothing waits. */
+    void (*sweep_wanted)(struct service_backend *backend);
+    /* When the certificate that clients see expires, in seconds since 1970; 0: there is none. */
+    int64_t (*certificate_expires)(struct service_backend *backend);
+    struct access_guard *guard; /* of this thread */
+    uint32_t key_max;           /* bytes; the cluster's limits */
+    uint32_t value_max;
+    uint64_t request_timeout_us; /* of a request that is made of several writes, and of reads */
+    size_t reads_max; /* that may wait for a storage that is slow; the rest is for writes */
+};
+
+#endif

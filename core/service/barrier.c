@@ -1,0 +1,128 @@
+#include "service/barrier.h"
+
+#include "base/clock.h"
+#include "service/private.h"
+
+enum {
+    /* `dkvd --health` and Kubernetes give up after 1 or 2 s, which is sooner than a client. */
+    PROBE_WAIT_MAX_US = 1500 * 1000,
+    PROBE_RESULT_AGE_MAX_US = 2 * PROBE_WAIT_MAX_US,
+    /* Probes need no token, so they must not use up the clients' share of requests in flight. */
+    PROBES_WAITING_MAX = 64
+};
+
+static struct service_op *op_of(struct request *request)
+{
+    return container_of(request, struct service_op, barrier.head);
+}
+
+static void ask_barrier(struct service_op *op, void (*done)(struct request *request),
+                        uint64_t wait_max_us)
+{
+    struct service_backend *backend = op->service->backend;
+
+    op->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
+    op->barrier.wait_max_us = wait_max_us;
+    op->barrier.ignores_fence = false;
+    backend->ops->ask(backend, &op->barrier.head);
+}
+
+/* --- reads --- */
+
+static void on_read_barrier(struct request *request)
+{
+    struct service_op *op = op_of(request);
+    int status = request->status == DKV_OK ? service__reauthorize(op) : request->status;
+
+    if (status != DKV_OK) {
+        service__finish(op, status);
+        return;
+    }
+    op->revision = op->barrier.index;
+    op->proceed(op);
+}
+
+static int begin_stale_read(struct service_op *op)
+{
+    struct node_view view;
+
+    service_node_view(op->service, &view);
+    if (view.conflict.is_fenced)
+        return REQUEST_EFENCED;
+    if (view.content != VIEW_CONTENT_THERE)
+        return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : SERVICE_ESTARTING;
+    op->revision = view.applied_index;
+    op->is_stale = true;
+    op->stale_index = view.applied_index;
+    op->stale_age_us = view.contact_age_us;
+    return DKV_OK;
+}
+
+void service__when_readable(struct service_op *op, enum service_consistency consistency,
+                            void (*proceed)(struct service_op *op))
+{
+    int status;
+
+    dkv_assert(op->done != NULL);
+    if (consistency == SERVICE_LINEARIZABLE) {
+        op->proceed = proceed;
+        ask_barrier(op, on_read_barrier, 0);
+        return;
+    }
+    status = begin_stale_read(op);
+    if (status == DKV_OK)
+        proceed(op);
+    else
+        service__finish(op, status);
+}
+
+void service_await_readable(struct service_op *op, enum service_consistency consistency,
+                            service_done_fn *done)
+{
+    service__begin(op, done);
+    service__when_readable(op, consistency, service__succeed);
+}
+
+static void on_barrier(struct request *request)
+{
+    service__finish(op_of(request), request->status);
+}
+
+void service_barrier(struct service_op *op, service_done_fn *done)
+{
+    service__begin(op, done);
+    ask_barrier(op, on_barrier, 0);
+}
+
+/* --- probes --- */
+
+static void on_probe_barrier(struct request *request)
+{
+    struct service *service = op_of(request)->service;
+
+    dkv_assert(service->probes_waiting > 0);
+    service->probes_waiting--;
+    service->probe_status = request->status;
+    service->probe_us = clock_now_us();
+    on_barrier(request);
+}
+
+void service_probe(struct service_op *op, service_done_fn *done)
+{
+    struct service *service = op->service;
+    struct node_view view;
+
+    service__begin(op, done);
+    service_node_view(service, &view);
+    if (view.leader[0] == '\0') {
+        service__finish(op, SERVICE_ELEADERLESS);
+    } else if (service->probes_waiting < PROBES_WAITING_MAX) {
+        service->probes_waiting++;
+        ask_barrier(op, on_probe_barrier, PROBE_WAIT_MAX_US);
+    } else if (service->probe_us != 0 &&
+               clock_now_us() - service->probe_us < PROBE_RESULT_AGE_MAX_US) {
+        service__finish(op, service->probe_status);
+    } else {
+        service__finish(op, SERVICE_EPROBES);
+    }
+}

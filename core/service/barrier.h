@@ -1,0 +1,30 @@
+/* Operations that wait until this node's state is new enough to be read.
+ *
+ * They follow the contract of op.h, on the thread of the service, and own nothing. */
+#ifndef SERVICE_BARRIER_H
+#define SERVICE_BARRIER_H
+
+#include "service/op.h"
+
+enum service_consistency {
+    SERVICE_LINEARIZABLE, /* after a read barrier */
+    SERVICE_STALE         /* from what this node has now */
+};
+
+/* The first step of every read in keys.h, for a front end that reads something else, such as the
+ * tokens.  Sets op->revision and op->is_stale.  A linearizable read checks its rights again after
+ * the barrier.  A stale one may fail with REQUEST_EFENCED, SERVICE_ESTARTING or
+ * SERVICE_EREBUILDING. */
+void service_await_readable(struct service_op *op, enum service_consistency consistency,
+                            service_done_fn *done);
+
+/* A barrier without a check of rights, for a request that has made its change already and may have
+ * revoked its own token by that. */
+void service_barrier(struct service_op *op, service_done_fn *done);
+
+/* Whether a linearizable read is possible, for health checks.  It has a short timeout, and fails at
+ * once with SERVICE_ELEADERLESS if no leader is known.  When many probes wait, a further one gets
+ * the newest result, or SERVICE_EPROBES if that is too old. */
+void service_probe(struct service_op *op, service_done_fn *done);
+
+#endif

@@ -1,0 +1,109 @@
+/* Reads and writes of one key. */
+#include "service/keys.h"
+
+#include "service/reads.h"
+
+/* --- get --- */
+
+static void on_found(struct kv_get *get, const struct kv_record *record)
+{
+    struct service_op *op = container_of(get, struct service_op, get);
+
+    /* The sweep has failed the read already. */
+    if (op->done == NULL)
+        return;
+    service__note_shown(op, record->revision);
+    op->service->turn_bytes += record->value.len;
+    op->record = record;
+    service__finish(op, DKV_OK);
+}
+
+static void fail_get(struct service_op *op, int status)
+{
+    /* A plugin that reports success has broken its contract if it gave no record. */
+    if (status == DKV_OK)
+        status = DKV_EIO;
+    service__finish(op, status == DKV_EUNAVAIL ? SERVICE_EAWAY : status);
+}
+
+static void on_get_done(struct kv_get *get, int status)
+{
+    struct service_op *op = container_of(get, struct service_op, get);
+
+    if (reads_end(op))
+        fail_get(op, status);
+}
+
+static void get_now(struct service_op *op)
+{
+    struct kv_reader *reader = op->service->backend->reader;
+    int status;
+
+    if (!reads_have_client(op) || !reads_may_begin(op))
+        return;
+    op->get.found = on_found;
+    op->get.done = on_get_done;
+    op->get.deadline_ms = kv_reader_is_async(reader) ? reads_deadline_ms(op) : 0;
+    /* The front end may close the op in done(), which runs inside the storage's call. */
+    op->is_held = true;
+    status = kv_reader_get(reader, &op->get, op->key);
+    if (status == DKV_PENDING)
+        reads_wait(op);
+    else if (reads_unhold(op))
+        fail_get(op, status);
+}
+
+static void get_deferred(struct service_op *op)
+{
+    struct node_view view;
+
+    /* Time has passed since the age of a stale read was taken. */
+    if (op->is_stale) {
+        service_node_view(op->service, &view);
+        op->stale_age_us = view.contact_age_us;
+    }
+    get_now(op);
+}
+
+static void get_within_budget(struct service_op *op)
+{
+    if (op->service->turn_bytes >= SERVICE_TURN_BYTES_MAX)
+        service__defer(op, get_deferred);
+    else
+        get_now(op);
+}
+
+void service_get(struct service_op *op, struct dkv_slice key, enum service_consistency consistency,
+                 service_done_fn *done)
+{
+    dkv_assert((op->rights & ACCESS_READ) != 0);
+    dkv_assert(key.len > 0 && key.len <= KV_KEY_BYTES_MAX);
+    service__begin(op, done);
+    op->key = key;
+    op->is_list = false;
+    service__when_readable(op, consistency, get_within_budget);
+}
+
+/* --- write --- */
+
+static void on_written(struct request *request)
+{
+    service__finish(container_of(request, struct service_op, write.head), request->status);
+}
+
+void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done)
+{
+    struct service_backend *backend = op->service->backend;
+
+    dkv_assert(op->is_write);
+    dkv_assert((op->rights & (kv_key_is_own(command->key) ? ACCESS_ADMIN : ACCESS_WRITE)) != 0);
+    service__begin(op, done);
+    op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
+                                                .tokens_revision = op->tokens_revision,
+                                                .done = on_written}};
+    op->write.command = kv_command_encode(command);
+    if (op->write.command == NULL)
+        service__finish(op, DKV_ENOMEM);
+    else
+        backend->ops->ask(backend, &op->write.head);
+}

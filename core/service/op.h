@@ -1,0 +1,129 @@
+/* One client request in the service, and how its operations end.
+ *
+ * The front end owns the memory and usually embeds it in its own request, so the service allocates
+ * nothing for a get or a write.  All calls happen on the thread of the service.
+ *
+ *   1. service_op_init, then service_admit and the other checks of rights.h.
+ *   2. Operations, one at a time.  Each ends with exactly one done(op, status), possibly before its
+ *      function returns.  An operation also ends if the client has left: a proposed write still
+ *      takes effect.
+ *   3. service_op_close.  The memory stays in use until the front end's release() is called,
+ *      because a storage that has missed its deadline may still write to it. */
+#ifndef SERVICE_OP_H
+#define SERVICE_OP_H
+
+#include "access/rule.h"
+#include "service/service.h"
+
+/* An operation ends with one of these, with a status of struct request, or with an error of the
+ * storage.  Nothing was changed after any of these. */
+enum {
+    SERVICE_EAWAY = -2301,            /* This node's storage does not answer. */
+    SERVICE_EGONE = -2320,            /* The client has left, so nothing was read. */
+    SERVICE_EUNAUTHENTICATED = -2321, /* The credentials belong to no valid token. */
+    SERVICE_ETOKENS_BEHIND = -2322,   /* The same, but this node may not know all tokens yet. */
+    SERVICE_EFORBIDDEN = -2323,       /* The token lacks a right: see op->denial. */
+    SERVICE_ESTARTING = -2324,        /* A stale read would show less than before the restart. */
+    SERVICE_EREBUILDING = -2325,      /* A stale read found the storage being rebuilt. */
+    SERVICE_EUNORDERED = -2326,       /* The storage cannot list keys in order. */
+    SERVICE_ELEADERLESS = -2327,      /* A probe found that no leader is known. */
+    SERVICE_EPROBES = -2328           /* Too many probes are waiting. */
+};
+
+struct access_token;
+struct service_op;
+
+typedef void service_done_fn(struct service_op *op, int status);
+
+enum service_credentials_kind {
+    CREDENTIALS_NONE,
+    CREDENTIALS_MALFORMED, /* The client sent something that is no bearer token. */
+    CREDENTIALS_TOKEN,
+    CREDENTIALS_CERTIFICATE
+};
+
+/* The strings are borrowed until control returns to the front end. */
+struct service_credentials {
+    enum service_credentials_kind kind;
+    struct dkv_slice secret; /* for TOKEN; empty for MALFORMED */
+    const char *certificate; /* the verified name for CERTIFICATE; "" for NONE */
+};
+
+/* What the service asks a front end about a request.  It asks again each time, because the
+ * connection may close and a certificate may be revoked while an operation waits. */
+struct service_front_end {
+    struct service_credentials (*credentials)(const struct service_op *op);
+    const char *(*peer)(const struct service_op *op); /* the client's address, for the log */
+    bool (*is_connected)(const struct service_op *op);
+    uint64_t (*age_us)(const struct service_op *op);
+    /* Gives back the op and all that its operations borrowed. */
+    void (*release)(struct service_op *op);
+};
+
+enum service_denial_reason {
+    DENIED_TO_ALL,    /* The request did not say what it needs. */
+    DENIED_ANY_KEY,   /* The token has `right` on no key. */
+    DENIED_KEY,       /* It lacks `right` on the key `subject`. */
+    DENIED_PREFIX,    /* It lacks `right` on some keys that begin with `subject`. */
+    DENIED_MEANWHILE, /* It has lost a right during a wait. */
+    DENIED_TOKEN      /* It may not manage the token named `subject`. */
+};
+
+struct service_denial {
+    enum service_denial_reason reason;
+    enum access_right right;
+    struct dkv_slice subject; /* borrowed from the arguments of the check */
+};
+
+struct service_op {
+    struct service *service;
+    /* The front end sets this before the first operation if the request may change something. */
+    bool is_write;
+
+    /* Results; each operation says which it sets. */
+    struct service_denial denial;
+    const struct kv_record *record;
+    uint64_t revision;     /* A read shows all changes up to this one. */
+    bool is_stale;         /* The read had no barrier; then the next two are valid. */
+    uint64_t stale_index;  /* `revision`, or that of a newer record that was shown */
+    uint64_t stale_age_us; /* since the last contact with the leader; UINT64_MAX: never */
+
+    /* The rest is the service's own. */
+    const struct service_front_end *front_end;
+    struct list link;      /* in the queue of deferred operations, or of pending reads */
+    service_done_fn *done; /* NULL while no operation runs */
+    void (*proceed)(struct service_op *op); /* after the barrier, or in a later turn */
+    void *query;                            /* the struct service_list or service_count */
+    struct dkv_slice key;
+    bool is_list;
+    bool is_held; /* by the storage */
+    bool is_closed;
+    uint64_t read_since_us;
+
+    bool is_free;                      /* The request needs no authentication. */
+    const struct access_token *caller; /* valid as long as the guard has `caller_version` */
+    uint64_t caller_version;
+    uint64_t tokens_revision;   /* of the table in which the caller was found; 0: in none */
+    unsigned rights;            /* those that were checked */
+    struct dkv_slice seen_keys; /* the key or prefix for which read or list was checked */
+
+    struct request_write write;
+    struct request_barrier barrier;
+    struct kv_get get;
+};
+
+/* Sets only the few fields that every request needs, because the struct is large. */
+void service_op_init(struct service_op *op, struct service *service,
+                     const struct service_front_end *front_end);
+/* No operation may be running.  release() follows, usually before this returns. */
+void service_op_close(struct service_op *op);
+/* Whether the request timeout has passed. */
+bool service_op_is_overdue(const struct service_op *op);
+
+/* Ends with DKV_OK in a later turn of the loop, for a front end that has expensive work to do.
+ * DKV_ENOMEM: the request timeout passed in the queue.  DKV_ECANCELED: the node is stopping. */
+void service_defer(struct service_op *op, service_done_fn *done);
+/* Spends the budget of this turn, so that other expensive operations wait for the next one. */
+void service_fill_turn(struct service *service);
+
+#endif

@@ -1,0 +1,63 @@
+/* Private to core/service: the state of one thread's service, and the steps of an operation. */
+#ifndef SERVICE_PRIVATE_H
+#define SERVICE_PRIVATE_H
+
+#include "base/assert.h"
+#include "service/backend.h"
+#include "service/barrier.h"
+
+/* Reading, checking and sending a megabyte takes about half a millisecond.  Raft may run on this
+ * thread, and has to send its heartbeats in between. */
+enum { SERVICE_TURN_BYTES_MAX = 4 << 20 };
+
+/* Operations that the storage answers later, the oldest first. */
+struct service_reads {
+    struct list ops;
+    size_t count;
+};
+
+struct service {
+    struct service_backend *backend;
+    struct list deferred; /* operations whose proceed() is due in a later turn */
+    size_t turn_bytes;    /* of values read since the last service_turn */
+    struct service_reads gets, lists;
+    size_t probes_waiting;
+    int probe_status; /* of the newest probe, which ended at probe_us */
+    uint64_t probe_us;
+};
+
+static inline void service__begin(struct service_op *op, service_done_fn *done)
+{
+    dkv_assert(done != NULL);
+    dkv_assert(op->done == NULL && !op->is_held && !op->is_closed);
+    op->done = done;
+}
+
+/* The op may be gone when this returns, unless the storage holds it. */
+static inline void service__finish(struct service_op *op, int status)
+{
+    service_done_fn *done = op->done;
+
+    dkv_assert(done != NULL);
+    op->done = NULL;
+    done(op, status);
+}
+
+/* The storage may be ahead of what was known of it when the read began. */
+static inline void service__note_shown(struct service_op *op, uint64_t revision)
+{
+    if (revision > op->stale_index)
+        op->stale_index = revision;
+}
+
+void service__succeed(struct service_op *op);
+/* Runs proceed() in a later turn, or fails the operation as service_defer says. */
+void service__defer(struct service_op *op, void (*proceed)(struct service_op *op));
+/* Runs proceed() when the local state is new enough, or fails the operation. */
+void service__when_readable(struct service_op *op, enum service_consistency consistency,
+                            void (*proceed)(struct service_op *op));
+/* Repeats the checks after a wait, if the tokens have changed.  That refuses a revoked token even
+ * if this node had not heard of the revocation when the request came. */
+int service__reauthorize(struct service_op *op);
+
+#endif

@@ -1,0 +1,270 @@
+#include "service/rights.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "base/refusals.h"
+#include "service/private.h"
+
+static const unsigned rights_of[] = {[NEEDS_READ] = ACCESS_READ,
+                                     [NEEDS_WRITE] = ACCESS_WRITE,
+                                     [NEEDS_LIST] = ACCESS_LIST,
+                                     [NEEDS_ADMIN] = ACCESS_ADMIN};
+
+/* --- who --- */
+
+static struct access_guard *guard_of(const struct service_op *op)
+{
+    return op->service->backend->guard;
+}
+
+/* Malformed credentials are looked up too, and never found. */
+static const struct access_token *find_caller_at(const struct service_op *op, int64_t now_s)
+{
+    struct service_credentials shown = op->front_end->credentials(op);
+
+    return shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_MALFORMED
+               ? access_guard_by_secret(guard_of(op), shown.secret, now_s)
+               : access_guard_by_certificate(guard_of(op), shown.certificate, now_s);
+}
+
+static void find_caller(struct service_op *op)
+{
+    op->caller = find_caller_at(op, clock_wall_s());
+    op->tokens_revision = access_guard_revision_of(guard_of(op), op->caller);
+}
+
+static bool is_open(const struct access_guard *guard, enum needs needs)
+{
+    return needs == NEEDS_NOTHING || ((needs != NEEDS_ADMIN || MUTANT(410)) &&
+                                      needs != NEEDS_UNSAID && !access_guard_is_on(guard));
+}
+
+static bool suffices(const struct access_token *caller, enum needs needs)
+{
+    return caller != NULL && needs != NEEDS_UNSAID &&
+           (needs == NEEDS_TOKEN || (caller->rights & rights_of[needs]) != 0);
+}
+
+/* --- refusals --- */
+
+/* The log tells an admin more than the client gets to know. */
+static void tell_unknown(const struct service_op *op, const struct service_credentials *shown)
+{
+    const struct access_token *expired = find_caller_at(op, 0);
+    char why[200];
+
+    if (expired != NULL)
+        snprintf(why, sizeof(why), "its token %s has expired", expired->name);
+    else if (shown->kind == CREDENTIALS_TOKEN)
+        snprintf(why, sizeof(why), "there is no such token: it is mistyped, or was taken back");
+    else if (shown->kind == CREDENTIALS_MALFORMED)
+        snprintf(why, sizeof(why), "its header Authorization is not of the form: Bearer TOKEN");
+    else if (shown->kind == CREDENTIALS_CERTIFICATE)
+        snprintf(why, sizeof(why), "no token is for its certificate, which names %.100s",
+                 shown->certificate);
+    else
+        snprintf(why, sizeof(why), "it came without a token");
+    refusals_tell(REFUSED_TOKEN, op->front_end->peer(op), why);
+}
+
+/* The same status for every way in which a token can be wrong. */
+static int refuse_caller(const struct service_op *op)
+{
+    struct service_credentials shown = op->front_end->credentials(op);
+
+    if ((shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_CERTIFICATE) &&
+        access_guard_may_lack(guard_of(op)))
+        return SERVICE_ETOKENS_BEHIND;
+    tell_unknown(op, &shown);
+    return SERVICE_EUNAUTHENTICATED;
+}
+
+/* The log is without the key, which is nobody's business. */
+static int refuse_right(struct service_op *op, enum service_denial_reason reason,
+                        enum access_right right, struct dkv_slice subject)
+{
+    char why[200];
+
+    snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
+             access_right_text(right));
+    refusals_tell(REFUSED_RIGHT, op->front_end->peer(op), why);
+    op->denial = (struct service_denial){reason, right, subject};
+    return SERVICE_EFORBIDDEN;
+}
+
+static int refuse_unlogged(struct service_op *op, enum service_denial_reason reason)
+{
+    op->denial = (struct service_denial){.reason = reason};
+    return SERVICE_EFORBIDDEN;
+}
+
+/* --- the checks --- */
+
+int service_admit(struct service_op *op, enum needs needs)
+{
+    const struct dkv_slice all_keys = {"", 0};
+
+    op->rights = 0;
+    op->caller = NULL;
+    op->tokens_revision = 0;
+    op->caller_version = access_guard_refresh(guard_of(op));
+    op->is_free = is_open(guard_of(op), needs);
+    if (op->is_free) {
+        op->rights = needs == NEEDS_NOTHING ? 0 : ACCESS_ALL & ~(unsigned)ACCESS_ADMIN;
+        return DKV_OK;
+    }
+    find_caller(op);
+    if (op->caller == NULL)
+        return refuse_caller(op);
+    if (needs == NEEDS_ADMIN_OF_ALL)
+        return MUTANT(411) ? DKV_OK : service_authorize_prefix(op, ACCESS_ADMIN, all_keys);
+    if (suffices(op->caller, needs)) {
+        op->rights = needs == NEEDS_ADMIN ? ACCESS_ADMIN : 0;
+        return DKV_OK;
+    }
+    if (needs == NEEDS_UNSAID)
+        return refuse_unlogged(op, DENIED_TO_ALL);
+    return refuse_right(op, DENIED_ANY_KEY, rights_of[needs], all_keys);
+}
+
+/* What the guard gave is gone once it has looked at the board again, which another request may have asked for. */
+static bool has_caller(struct service_op *op)
+{
+    uint64_t version = access_guard_version(guard_of(op));
+
+    if (version != op->caller_version) {
+        find_caller(op);
+        op->caller_version = version;
+    }
+    return op->caller != NULL;
+}
+
+static int grant(struct service_op *op, enum access_right right, struct dkv_slice keys)
+{
+    op->rights |= right;
+    if (right == ACCESS_READ || right == ACCESS_LIST)
+        op->seen_keys = keys;
+    return DKV_OK;
+}
+
+int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key)
+{
+    if (op->is_free)
+        return DKV_OK;
+    if (!has_caller(op))
+        return refuse_caller(op);
+    if (!access_rules_allow(op->caller->rules, op->caller->rules_count, right, key))
+        return refuse_right(op, DENIED_KEY, right, key);
+    return grant(op, right, key);
+}
+
+int service_authorize_prefix(struct service_op *op, enum access_right right,
+                             struct dkv_slice prefix)
+{
+    if (op->is_free)
+        return DKV_OK;
+    if (!has_caller(op))
+        return refuse_caller(op);
+    if (!access_rules_allow_all(op->caller->rules, op->caller->rules_count, right, prefix))
+        return refuse_right(op, DENIED_PREFIX, right, prefix);
+    return grant(op, right, prefix);
+}
+
+int service__reauthorize(struct service_op *op)
+{
+    bool is_list = (op->rights & ACCESS_LIST) != 0;
+
+    if (op->is_free || MUTANT(412) || access_guard_refresh(guard_of(op)) == op->caller_version)
+        return DKV_OK;
+    if (!has_caller(op))
+        return refuse_caller(op);
+    if (is_list && !MUTANT(413)) {
+        int status = service_authorize_prefix(op, ACCESS_LIST, op->seen_keys);
+
+        if (status != DKV_OK)
+            return status;
+    }
+    if ((op->rights & ACCESS_READ) != 0)
+        return is_list && !MUTANT(414) ? service_authorize_prefix(op, ACCESS_READ, op->seen_keys)
+                                       : service_authorize(op, ACCESS_READ, op->seen_keys);
+    if ((op->rights & ~op->caller->rights) == 0 || MUTANT(415))
+        return DKV_OK;
+    return refuse_unlogged(op, DENIED_MEANWHILE);
+}
+
+bool service_may_write_now(struct service_op *op, struct dkv_slice key)
+{
+    if (op->is_free)
+        return true;
+    op->caller_version = access_guard_refresh(guard_of(op));
+    find_caller(op);
+    return op->caller != NULL &&
+           access_rules_allow(op->caller->rules, op->caller->rules_count, ACCESS_WRITE, key);
+}
+
+bool service_may_manage(const struct service_op *op, const struct access_token *token)
+{
+    const struct access_token *caller = op->caller;
+
+    for (size_t i = 0; i < token->rules_count; i++) {
+        if (!access_rules_allow_all(caller->rules, caller->rules_count, ACCESS_ADMIN,
+                                    token->rules[i].prefix))
+            return false;
+    }
+    return true;
+}
+
+int service_authorize_new_token(struct service_op *op, const struct access_token *token)
+{
+    int status = DKV_OK;
+
+    for (size_t i = 0; i < token->rules_count && status == DKV_OK; i++) {
+        if (!(i > 0 && MUTANT(416)))
+            status = service_authorize_prefix(op, ACCESS_ADMIN, token->rules[i].prefix);
+    }
+    return status;
+}
+
+int service_authorize_stored_token(struct service_op *op, const struct access_token *token)
+{
+    if (!has_caller(op))
+        return refuse_caller(op);
+    if (service_may_manage(op, token) || MUTANT(417))
+        return DKV_OK;
+    return refuse_right(op, DENIED_TOKEN, ACCESS_ADMIN,
+                        (struct dkv_slice){token->name, strlen(token->name)});
+}
+
+void service_audit(const struct service_op *op, const char *action, const char *name)
+{
+    char shown[MEMBER_NAME_MAX + ACCESS_NAME_MAX], by[sizeof(shown)];
+
+    snprintf(shown, sizeof(shown), "%s", name);
+    snprintf(by, sizeof(by), "%s", op->is_free ? "" : op->caller->name);
+    access_secret_hide(shown); /* somebody may have taken the secret for the name */
+    access_secret_hide(by);
+    log_info("access", "access.audit", "an admin asks for a change", LOG_STR("action", action),
+             LOG_STR("name", shown), LOG_STR("by", op->is_free ? NULL : by),
+             LOG_STR("from", op->front_end->peer(op)), LOG_END);
+}
+
+/* --- the tokens --- */
+
+const struct access_table *service_tokens(const struct service *service)
+{
+    return access_guard_table(service->backend->guard);
+}
+
+void service_refresh_tokens(struct service *service)
+{
+    (void)access_guard_refresh(service->backend->guard);
+}
+
+bool service_requires_tokens(const struct service *service)
+{
+    return access_guard_is_on(service->backend->guard);
+}

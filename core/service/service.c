@@ -1,0 +1,144 @@
+#include "service/service.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "service/private.h"
+
+struct service *service_new(struct service_backend *backend)
+{
+    struct service *service = xcalloc(1, sizeof(*service));
+
+    dkv_assert(backend->key_max <= KV_KEY_BYTES_MAX);
+    service->backend = backend;
+    list_init(&service->deferred);
+    list_init(&service->gets.ops);
+    list_init(&service->lists.ops);
+    return service;
+}
+
+void service_free(struct service **service)
+{
+    free(*service);
+    *service = NULL;
+}
+
+/* --- the life of an op --- */
+
+void service_op_init(struct service_op *op, struct service *service,
+                     const struct service_front_end *front_end)
+{
+    op->service = service;
+    op->front_end = front_end;
+    list_init(&op->link);
+    op->done = NULL;
+    op->is_write = false;
+    op->is_stale = false;
+    op->stale_index = 0;
+    op->is_held = false;
+    op->is_closed = false;
+    op->is_free = false;
+    op->rights = 0;
+}
+
+void service_op_close(struct service_op *op)
+{
+    dkv_assert(op->done == NULL && !op->is_closed);
+    op->is_closed = true;
+    if (!op->is_held)
+        op->front_end->release(op);
+}
+
+bool service_op_is_overdue(const struct service_op *op)
+{
+    return op->front_end->age_us(op) >= op->service->backend->request_timeout_us;
+}
+
+void service__succeed(struct service_op *op)
+{
+    service__finish(op, DKV_OK);
+}
+
+/* --- turns --- */
+
+void service__defer(struct service_op *op, void (*proceed)(struct service_op *op))
+{
+    struct service *service = op->service;
+
+    dkv_assert(op->done != NULL && !op->is_held);
+    op->proceed = proceed;
+    list_push(&service->deferred, &op->link);
+    service->backend->turn_wanted(service->backend);
+}
+
+void service_defer(struct service_op *op, service_done_fn *done)
+{
+    service__begin(op, done);
+    service__defer(op, service__succeed);
+}
+
+void service_fill_turn(struct service *service)
+{
+    service->turn_bytes = SERVICE_TURN_BYTES_MAX;
+}
+
+void service_turn(struct service *service)
+{
+    struct list *node;
+
+    service->turn_bytes = 0;
+    while (service->turn_bytes < SERVICE_TURN_BYTES_MAX &&
+           (node = list_pop(&service->deferred)) != NULL) {
+        struct service_op *op = container_of(node, struct service_op, link);
+
+        if (service_op_is_overdue(op))
+            service__finish(op, DKV_ENOMEM);
+        else
+            op->proceed(op);
+    }
+    if (!list_is_empty(&service->deferred))
+        service->backend->turn_wanted(service->backend);
+}
+
+void service_cancel(struct service *service)
+{
+    struct list *node;
+
+    while ((node = list_pop(&service->deferred)) != NULL)
+        service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);
+}
+
+/* --- what the node knows at once --- */
+
+uint32_t service_key_max(const struct service *service)
+{
+    return service->backend->key_max;
+}
+
+uint32_t service_value_max(const struct service *service)
+{
+    return service->backend->value_max;
+}
+
+void service_node_view(const struct service *service, struct node_view *view_out)
+{
+    service->backend->ops->node_view(service->backend, view_out);
+}
+
+void service_known_members(const struct service *service, struct cluster_view *view_out)
+{
+    service->backend->ops->members(service->backend, view_out);
+}
+
+int64_t service_certificate_expires(const struct service *service)
+{
+    struct service_backend *backend = service->backend;
+
+    return backend->certificate_expires == NULL ? 0 : backend->certificate_expires(backend);
+}
+
+void service_storage_stats(const struct service *service,
+                           void (*each)(void *ctx, const char *name, uint64_t value), void *ctx)
+{
+    kv_reader_stats(service->backend->reader, each, ctx);
+}

@@ -1,0 +1,44 @@
+/* The service below all client protocols: authentication, authorization, reads, writes and
+ * membership changes.  It knows no wire format.  A front end parses a request, runs operations
+ * (op.h) and translates their status into its own answer.
+ *
+ * Each thread that serves clients has one service, which its front ends share.  All calls and
+ * callbacks happen on that thread.  The service owns only its queues, and borrows the backend. */
+#ifndef SERVICE_SERVICE_H
+#define SERVICE_SERVICE_H
+
+#include "replica/request.h"
+
+struct service;
+struct service_backend;
+
+/* --- for the owner of the event loop --- */
+
+struct service *service_new(struct service_backend *backend);
+/* Nothing may be pending in the backend or the storage. */
+void service_free(struct service **service);
+
+/* Runs deferred operations until the budget of one turn is spent.  A list may take milliseconds,
+ * and heartbeats must not wait for all of them. */
+void service_turn(struct service *service);
+/* Fails the reads that the storage has not answered in time.  Returns true while the storage still
+ * has reads; the owner then calls it again soon. */
+bool service_sweep(struct service *service);
+/* Fails all deferred operations with DKV_ECANCELED, because the node is stopping. */
+void service_cancel(struct service *service);
+
+/* --- for front ends; none of these waits --- */
+
+/* The cluster's limits in bytes.  A reload may change them. */
+uint32_t service_key_max(const struct service *service);
+uint32_t service_value_max(const struct service *service);
+
+void service_node_view(const struct service *service, struct node_view *view_out);
+/* The members that this node knows, without their indexes. */
+void service_known_members(const struct service *service, struct cluster_view *view_out);
+/* In seconds since 1970; 0 if the node has no certificate. */
+int64_t service_certificate_expires(const struct service *service);
+void service_storage_stats(const struct service *service,
+                           void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
+
+#endif
