@@ -273,10 +273,10 @@ typedef bool read_fn(struct call *call, const json_t *body, struct request_membe
 
 /* read() answers if it returns false; NULL if the body has nothing to say. */
 static void ask_change(struct call *call, struct request_members *wish, const char *const *fields,
-                       read_fn *read)
+                       const char *const *shown, read_fn *read)
 {
     struct dkv_error err = {0};
-    json_t *body = body_read(call->request->body, fields, &err);
+    json_t *body = body_read_shown(call->request->body, fields, shown, &err);
 
     if (body == NULL)
         reply_problem(call, &problem_bad_body, "%s", err.text);
@@ -361,10 +361,11 @@ static bool read_add(struct call *call, const json_t *body, struct request_membe
 
 static void route_all(struct call *call)
 {
-    /* All that GET shows of a member, so that a client can send it back. */
-    static const char *const fields[] = {
-        "name",        "peer",          "role", "http",    "becomes_voter", "state",  "only_learns",
-        "match_index", "applied_index", "lag",  "storage", "version",       "access", NULL};
+    static const char *const fields[] = {"name", "peer", "role", "becomes_voter", NULL};
+    /* The rest of what GET shows of a member, so that a client can send it back. */
+    static const char *const shown[] = {"http",          "state", "only_learns", "match_index",
+                                        "applied_index", "lag",   "storage",     "version",
+                                        "access",        NULL};
     struct request_members wish = {.action = MEMBER_ADD};
     enum http_method method = call->request->method;
 
@@ -374,7 +375,7 @@ static void route_all(struct call *call)
     } else if (method != HTTP_POST) {
         reply_method_not_allowed(call, "GET, HEAD, POST");
     } else if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced)) {
-        ask_change(call, &wish, fields, read_add);
+        ask_change(call, &wish, fields, shown, read_add);
     }
 }
 
@@ -441,7 +442,7 @@ void route_members(struct call *call, struct dkv_slice rest)
     wish.action = step->action;
     if (is_plain(call, step->method, step->parameters) && take_path_name(call, name, wish.name) &&
         take_force(call, &wish.is_forced))
-        ask_change(call, &wish, nothing, NULL);
+        ask_change(call, &wish, nothing, NULL, NULL);
 }
 
 static bool read_replace(struct call *call, const json_t *body, struct request_members *wish)
@@ -461,7 +462,7 @@ void route_replace(struct call *call, struct dkv_slice rest)
 
     (void)rest;
     if (is_plain(call, HTTP_POST, force) && take_force(call, &wish.is_forced))
-        ask_change(call, &wish, fields, read_replace);
+        ask_change(call, &wish, fields, NULL, read_replace);
 }
 
 static bool read_leader(struct call *call, const json_t *body, struct request_members *wish)
@@ -476,7 +477,7 @@ void route_leader(struct call *call, struct dkv_slice rest)
 
     (void)rest;
     if (is_plain(call, HTTP_POST, nothing))
-        ask_change(call, &wish, fields, read_leader);
+        ask_change(call, &wish, fields, NULL, read_leader);
 }
 
 void route_conflict(struct call *call, struct dkv_slice rest)
@@ -485,5 +486,5 @@ void route_conflict(struct call *call, struct dkv_slice rest)
 
     (void)rest;
     if (is_plain(call, HTTP_DELETE, force) && take_force(call, &wish.is_forced))
-        ask_change(call, &wish, nothing, NULL);
+        ask_change(call, &wish, nothing, NULL, NULL);
 }

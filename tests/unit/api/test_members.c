@@ -222,7 +222,7 @@ static const struct {
     {"POST /cluster/members", "[]", 400, "the body is no JSON object"},
     {"POST /cluster/members", "{\"name\":\"n4\",\"name\":\"n5\"}", 400, "no JSON: line 1"},
     {"POST /cluster/members", "{\"name\":\"n4\",\"peers\":\"a:1\"}", 400,
-     "\\\"peers\\\" is not known here; there are name, peer, role"},
+     "\\\"peers\\\" is not known here; there are name, peer, role and becomes_voter"},
     {"POST /cluster/members", "{\"name\":4}", 400, "name: write"},
     {"POST /cluster/members", "{\"name\":\"n 4\"}", 400, "name: write"},
     {"POST /cluster/members", "{\"name\":\"n4\\u0000\"}", 400, "no JSON"},
