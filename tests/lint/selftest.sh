@@ -64,6 +64,11 @@ mkdir "$tree/core/new" && echo '#include "base/mem.h"' >"$tree/core/new/new.c"
 catches check_includes.sh "a folder that the table does not know"
 echo '#include "base/mem.h"' >>"$tree/plugins/storage/toy/toy.c"
 catches check_includes.sh "a plugin including core"
+mkdir "$tree/core/service" "$tree/core/access"
+echo '#include "access/guard.h"' >"$tree/core/service/service.c"
+echo '#include "access/table.h"' >"$tree/core/access/guard.h"
+echo '#include <jansson.h>' >"$tree/core/access/table.h"
+catches check_includes.sh "JSON reaching the service through two headers"
 
 # replica_tree: adds a core/replica with one room to the tree
 replica_tree()
