@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "datadir/internal.h"
 
@@ -10,14 +11,18 @@
 
 enum { TEXT_SIZE = 128 };
 
+/* Without the checksum, a damaged digit would give another valid identity. */
 static void format(const struct cluster_identity *identity, char text_out[TEXT_SIZE])
 {
     char id[CLUSTER_IDENTITY_TEXT_SIZE];
+    size_t len;
 
     cluster_identity_format(identity, id);
-    (void)snprintf(text_out, TEXT_SIZE, "%s %llu %llu\n", id,
-                   (unsigned long long)identity->founded_us,
-                   (unsigned long long)identity->forked_us);
+    len = (size_t)snprintf(text_out, TEXT_SIZE, "%s %llu %llu", id,
+                           (unsigned long long)identity->founded_us,
+                           (unsigned long long)identity->forked_us);
+    (void)snprintf(text_out + len, TEXT_SIZE - len, " %016llx\n",
+                   (unsigned long long)XXH3_64bits(text_out, len));
 }
 
 /* Only a text that would be written back byte for byte is accepted. */

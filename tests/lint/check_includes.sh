@@ -20,7 +20,7 @@ core/replica/members base/ replica/members/ kv/command.h replica/internal.h repl
 core/replica/repair base/ replica/repair/ kv/check.h kv/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
 core/replica/snapshot base/ replica/snapshot/ kv/snapshot.h kv/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
 core/replica/status base/ replica/status/ replica/internal.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h
-core/datadir base/ datadir/ dkv/types.h
+core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h

@@ -16,6 +16,7 @@
 enum {
     RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
     FORGET_US = 30 * 1000 * 1000, /* so long a rival is shown after the last contact */
+    STALL_US = 500 * 1000,        /* an idle loop turns more often */
     FLAG_RESOLVED = 1,
     FLAG_FENCES = 2
 };
@@ -27,8 +28,26 @@ static bool is_met_within(const struct replica *r, const struct rival *rival, ui
     return rival->met_us != 0 && r->now_us < rival->met_us + us;
 }
 
+static bool has_stood_still(const struct replica *r, uint64_t now_us)
+{
+    return now_us > r->identity->turned_us + STALL_US + r->config.election_us && !MUTANT(615);
+}
+
+/* A process that was suspended reads frames that have waited in its sockets, and takes their senders
+ * for alive until an election timeout has passed.  They may have been lost long ago. */
+void identity__note_turn(struct replica *r)
+{
+    if (has_stood_still(r, r->now_us))
+        r->identity->doubts_until_us = r->now_us + 2 * r->config.election_us;
+    r->identity->turned_us = r->now_us;
+}
+
 static bool has_quorum(const struct replica *r)
 {
+    uint64_t now_us = r->env->ops->now_us(r->env);
+
+    if (has_stood_still(r, now_us) || now_us < r->identity->doubts_until_us)
+        return false;
     return r->role == RAFT_LEADER ||
            (r->leader != 0 &&
             r->now_us < raft_leader_contact_us(r->raft) + 2 * r->config.election_us);
@@ -58,13 +77,17 @@ uint8_t identity__claim_state(const struct replica *r)
 /* At the last contact the rival heard that this cluster had no quorum, so it has gone on. */
 bool identity__must_wait(const struct replica *r)
 {
+    if (replica_is_fenced(r) && !MUTANT(617))
+        return false; /* clients are refused, and the node's own barriers must pass */
     for (size_t i = 0; i < RIVALS_MAX && !MUTANT(608); i++) {
         const struct rival *rival = &r->identity->rivals[i];
 
         if (!is_met_within(r, rival, RECENT_US) || rival->is_resolved)
             continue;
         if (rival->claim.state == CLAIM_SERVING ||
-            (rival->claim.state == CLAIM_NO_QUORUM && r->leader_since_us >= rival->met_us))
+            (rival->claim.state == CLAIM_NO_QUORUM &&
+             (r->leader_since_us >= rival->met_us ||
+              r->identity->doubts_until_us >= rival->met_us)))
             return true;
     }
     return false;

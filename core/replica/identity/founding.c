@@ -21,7 +21,7 @@ void identity__open(struct replica *r)
     dkv_assert(r->identity == NULL);
     r->identity = xcalloc(1, sizeof(*r->identity));
     r->identity->own = r->config.identity;
-    r->identity->opened_us = replica__now(r);
+    r->identity->opened_us = r->identity->turned_us = replica__now(r);
 }
 
 void identity__close(struct replica *r)
@@ -58,7 +58,6 @@ void identity__follow(struct replica *r, const struct raft_members *members)
     char text[CLUSTER_IDENTITY_TEXT_SIZE];
 
     s->configurations++;
-    s->was_new = s->was_new || replica_is_new(r);
     if (!cluster_record_decode(members->context, members->context_len, &s->record))
         r->frames_refused++;
     if (is_outdated(s))
@@ -87,15 +86,35 @@ static bool has_only_empty_entries(const struct replica *r)
     return true;
 }
 
+/* Raft has an entry from the step on, and the record follows only at the end of the turn.  Writes
+ * and greetings come in between. */
+static struct cluster_identity newest_in_log(const struct replica *r)
+{
+    struct cluster_identity identity = {0};
+    const struct raft_members *members;
+    struct raft_status status;
+    struct decoder d;
+
+    if (MUTANT(614))
+        return r->identity->record.identity;
+    raft_status(r->raft, &status);
+    members = raft_members_at(r->raft, status.last);
+    if (members->context_len > 0) {
+        decoder_init(&d, members->context, members->context_len);
+        cluster_identity_decode(&d, &identity);
+    }
+    return identity;
+}
+
 bool identity__has_data(const struct replica *r)
 {
-    const struct identity_state *s = r->identity;
+    struct cluster_identity proposed;
 
-    if (cluster_identity_is_set(&s->own))
+    if (cluster_identity_is_set(&r->identity->own))
         return true;
-    if (cluster_identity_is_set(&s->record.identity))
-        return cluster_identity_is_adopted(&s->record.identity);
-    return !has_only_empty_entries(r);
+    proposed = newest_in_log(r);
+    return cluster_identity_is_set(&proposed) ? cluster_identity_is_adopted(&proposed)
+                                              : !has_only_empty_entries(r);
 }
 
 /* --- the leader --- */
@@ -152,12 +171,14 @@ static bool do_all_read_it(const struct replica *r, bool is_new_cluster)
 bool identity__is_founding(const struct replica *r)
 {
     const struct identity_state *s = r->identity;
+    struct cluster_identity proposed;
 
     if (s->record.is_confirmed)
         return false;
-    if (cluster_identity_is_set(&s->record.identity))
-        return !cluster_identity_is_adopted(&s->record.identity);
-    return s->was_new && !cluster_identity_is_set(&s->own) && do_all_read_it(r, true) &&
+    proposed = newest_in_log(r);
+    if (cluster_identity_is_set(&proposed))
+        return !cluster_identity_is_adopted(&proposed);
+    return !cluster_identity_is_set(&s->own) && do_all_read_it(r, true) &&
            has_only_empty_entries(r);
 }
 
@@ -183,6 +204,7 @@ static void establish(struct replica *r)
 
 void identity__turn(struct replica *r)
 {
+    identity__note_turn(r);
     if (r->role == RAFT_LEADER && !r->identity->record.is_confirmed && !replica__is_full(r))
         establish(r);
     identity__record_fence(r);

@@ -41,8 +41,8 @@ struct identity_state {
     struct cluster_identity own;  /* the confirmed one: from the record, or the data directory */
     /* Without an identity, this node listens only to the first cluster that names one. */
     struct cluster_identity expected;
-    bool was_new; /* the log was empty at the start */
-    uint64_t opened_us;
+    uint64_t opened_us, turned_us;
+    uint64_t doubts_until_us; /* the process stood still, so its news of a quorum may be old */
     uint64_t configurations;
 
     struct claimant claimants[CLAIMANTS_MAX];
@@ -79,6 +79,7 @@ struct cluster_claim identity__rival_claim(struct replica *r, const struct repli
 bool identity__check_rollback(struct replica *r, const struct replica_contact *caller);
 
 /* conflict.c */
+void identity__note_turn(struct replica *r);
 uint8_t identity__claim_state(const struct replica *r);
 /* One that serves fences this cluster if it is older, or has the same identity. */
 void identity__meet_rival(struct replica *r, const char *node, const struct cluster_claim *claim,

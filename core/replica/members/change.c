@@ -130,6 +130,8 @@ int replica__propose_change(struct replica *r, const struct raft_change *changes
 
     if (!replica__all_know_changes(r))
         return DKV_ENOTSUP;
+    if (identity__is_founding(r) && !MUTANT(616))
+        return RAFT_EBUSY; /* with this entry, the log would no longer be that of a new cluster */
     site_pass("members.accepted");
     event.change.changes = changes;
     event.change.count = count;

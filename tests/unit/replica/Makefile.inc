@@ -148,3 +148,13 @@ check_PROGRAMS += tests/unit/replica/test_snapshot_folder
 tests_unit_replica_test_snapshot_folder_SOURCES = tests/unit/replica/test_snapshot_folder.c
 tests_unit_replica_test_snapshot_folder_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_snapshot_folder_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_identity
+tests_unit_replica_test_identity_SOURCES = tests/unit/replica/test_identity.c $(replica_world)
+tests_unit_replica_test_identity_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_identity_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_identity_formats
+tests_unit_replica_test_identity_formats_SOURCES = tests/unit/replica/test_identity_formats.c
+tests_unit_replica_test_identity_formats_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_identity_formats_LDADD = $(UNIT_LIBS)
