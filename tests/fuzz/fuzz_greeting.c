@@ -10,6 +10,7 @@
 
 #include "../unit/node/node_fixture.h"
 #include "base/assert.h"
+#include "replica/identity/identity.h"
 #include "watch_log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -72,6 +73,25 @@ static raft_id id_of(uint8_t number)
     return node_of(number, name);
 }
 
+/* One byte: whether there is a claim, its flags, its state, and one of a few identities. */
+static struct cluster_claim take_claim(void)
+{
+    uint8_t bits = take_byte(), which = bits >> 5;
+    struct cluster_claim claim = {
+        .is_present = true, .has_data = (bits & 2) != 0, .state = bits >> 2 & 3};
+
+    if ((bits & 1) == 0)
+        return (struct cluster_claim){0};
+    if (which == 7)
+        claim.identity = *replica_identity(world.f.n->replica);
+    else if (which != 0)
+        claim.identity =
+            (struct cluster_identity){.id = {which},
+                                      .founded_us = which < 4 ? which - 1u : UINT64_MAX,
+                                      .forked_us = bits & 16};
+    return claim;
+}
+
 /* --- somebody calls --- */
 
 static void take_known(struct net_hello *hello)
@@ -91,7 +111,7 @@ static void change_hello(struct net_hello *hello)
     char *const texts[] = {hello->name, hello->http, hello->storage, hello->cluster, hello->peer};
     const size_t sizes[] = {NET_NAME_MAX, NET_ADDRESS_MAX, NET_STORAGE_MAX, NET_NAME_MAX,
                             NET_ADDRESS_MAX};
-    uint8_t field = take_byte() % 13;
+    uint8_t field = take_byte() % 16;
 
     if (field < 5)
         take_text(texts[field], sizes[field]);
@@ -109,8 +129,14 @@ static void change_hello(struct net_hello *hello)
         hello->features = (uint32_t)take_number();
     else if (field == 11)
         hello->cluster_id[0] ^= 1;
-    else
+    else if (field == 12)
         take_known(hello);
+    else if (field == 13)
+        hello->claim = take_claim();
+    else if (field == 14)
+        take_text(hello->to_name, sizeof(hello->to_name));
+    else
+        take_text(hello->to_address, sizeof(hello->to_address));
 }
 
 static bool was_met(raft_id id)
@@ -127,12 +153,16 @@ static bool was_met(raft_id id)
 static void check_welcome(const struct net_hello *hello, uint8_t number)
 {
     const struct node *n = world.f.n;
+    const struct cluster_identity *own = replica_identity(n->replica);
 
     dkv_assert(!n->identity.is_joining && hello->to == n->identity.self);
     dkv_assert(hello->from != 0 && hello->from != n->identity.self);
     dkv_assert(memcmp(hello->cluster_id, n->identity.dir.cluster_id, 16) == 0);
     dkv_assert(hello->key_max >= n->key_max && hello->value_max >= n->value_max);
     dkv_assert(links_has(n->links, hello->from));
+    dkv_assert(!cluster_identity_is_set(own) ||
+               (hello->claim.is_present && (!cluster_identity_is_set(&hello->claim.identity) ||
+                                            cluster_identity_equal(own, &hello->claim.identity))));
     if (replica_member(n->replica, hello->from) == NULL) {
         dkv_assert(!world.f.proves_names || world.f.auto_join || world.was_vouched ||
                    was_met(hello->from));
@@ -189,6 +219,11 @@ static void answer_call(uint8_t how)
     uint64_t id = links_peer_at(world.f.n->links, take_byte());
 
     answer = (struct net_hello_answer){.verdict = how % 16u, .has_cluster = how / 16 != 0};
+    if (answer.verdict >= NET_CONFLICT) { /* this one, and any verdict again, with a claim */
+        answer.verdict = answer.verdict == NET_CONFLICT ? NET_CONFLICT : take_byte() % 16u;
+        answer.claim = take_claim();
+        (void)node_of(take_byte(), answer.name);
+    }
     if (answer.verdict != NET_WELCOME)
         take_text(answer.why, sizeof(answer.why));
     if (answer.verdict == NET_JOINED) {
@@ -222,8 +257,27 @@ static void send_members(uint8_t how)
     node_fixture_append(&world.f, leader, &members, (how & 1) != 0);
 }
 
-/* The frames about greetings begin with the id of a node. */
-static void send_frame(uint8_t how)
+static void send_claim(bool is_of_rival)
+{
+    raft_id from = fake_net_caller_at(take_byte() % 4);
+    struct cluster_claim claim = take_claim();
+    struct buf frame = {0};
+
+    if (is_of_rival) {
+        claim_encode(&frame, &claim);
+        buf_add_string(&frame, "n9");
+        buf_add_u64(&frame, take_number());
+        buf_add_u8(&frame, take_byte());
+        buf_add_u32(&frame, take_byte());
+    } else {
+        cluster_identity_encode(&frame, &claim.identity);
+    }
+    fake_net_send(from, is_of_rival ? FRAME_RIVAL : FRAME_IDENTITY, &frame);
+    buf_fini(&frame);
+}
+
+/* The other frames about greetings begin with the id of a node. */
+static void send_about_node(uint8_t how)
 {
     static const enum frame_type types[] = {FRAME_VOUCH, FRAME_VOUCH_WANTED, FRAME_JOINER,
                                             FRAME_ACKNOWLEDGED};
@@ -248,6 +302,14 @@ static void send_frame(uint8_t how)
     buf_fini(&frame);
 }
 
+static void send_frame(uint8_t how)
+{
+    if ((how & 16) != 0)
+        send_claim((how & 1) != 0);
+    else
+        send_about_node(how);
+}
+
 /* --- the operator, and time --- */
 
 static void count_answer(struct request *request)
@@ -263,6 +325,8 @@ static void change_members(uint8_t how)
     *ask = (struct request_members){.head = {.kind = REQUEST_MEMBERS, .done = count_answer},
                                     .action = MEMBER_ADD + how % (unsigned)MEMBER_LEAD,
                                     .is_forced = how / 16 != 0};
+    if (how % 16 == 15)
+        ask->action = MEMBER_LIFT_FENCE;
     (void)node_of(take_byte(), ask->name);
     (void)node_of(take_byte(), ask->old);
     replica_ask(world.f.n->replica, &ask->head);

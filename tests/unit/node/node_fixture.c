@@ -9,6 +9,7 @@
 #include "fake_store.h"
 #include "fs_mem.h"
 #include "replica/members/state.h"
+#include "replica/identity/identity.h"
 #include "replica/wire.h"
 
 enum { INCARNATION = 5, TURNS_MAX = 1000 };
@@ -73,6 +74,7 @@ static int open_replica(struct node_fixture *f, struct dkv_error *err)
     struct replica_config config;
     int status;
 
+    n->is_held = f->listens;
     node__configure_replica(n, &config);
     config.spare_segments = 1; /* most of a start is to fill them */
     status = replica_open(&config, node__restore, &n->replica, err);
@@ -113,6 +115,8 @@ static int start(struct node_fixture *f, struct dkv_error *err)
     n->base = node__new_base();
     n->store = &fake_store_new()->base;
     status = open_data(f, err);
+    if (status == DKV_OK)
+        status = node__read_cluster_identity(n, err);
     if (status == DKV_OK)
         status = open_applier(f, err);
     if (status == DKV_OK)
@@ -217,6 +221,10 @@ void node_fixture_hello(const struct node_fixture *f, const char *name, raft_id 
                                     .value_max = (uint32_t)n->settings->cluster.value_max,
                                     .peer = "h:2"};
     memcpy(hello_out->cluster_id, n->identity.dir.cluster_id, sizeof(hello_out->cluster_id));
+    hello_out->claim =
+        (struct cluster_claim){.is_present = true, .identity = *replica_identity(n->replica)};
+    hello_out->claim.has_data = cluster_identity_is_set(&hello_out->claim.identity);
+    snprintf(hello_out->to_name, sizeof(hello_out->to_name), "%s", n->identity.dir.node_name);
     snprintf(hello_out->name, sizeof(hello_out->name), "%s", name);
     snprintf(hello_out->cluster, sizeof(hello_out->cluster), "%s", n->settings->cluster.name);
 }

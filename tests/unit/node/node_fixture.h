@@ -21,6 +21,7 @@ struct node_fixture {
     enum node_kind kind;
     bool proves_names; /* as TLS does */
     bool auto_join;
+    bool listens; /* with an empty log it waits for calls, as the daemon does */
 
     struct node *n; /* NULL between a stop and a start */
     struct env_test e;
@@ -28,7 +29,7 @@ struct node_fixture {
     struct dkv_transport transport;
 };
 
-/* The first three fields are set, the others are 0.  It starts the node. */
+/* The first four fields are set, the others are 0.  It starts the node. */
 void node_fixture_open(struct node_fixture *f);
 void node_fixture_close(struct node_fixture *f);
 /* As after a kill, with what is on the disk.  Answers the status of the start; err says why it failed. */

@@ -7,7 +7,10 @@
 
 #include <cmocka.h>
 
+#include "datadir/identity_file.h"
+#include "net/link.h"
 #include "node_fixture.h"
+#include "replica/identity/identity.h"
 
 #define N1 identity_node_id("n1")
 #define N2 identity_node_id("n2")
@@ -191,6 +194,90 @@ static void test_a_joiner_hears_that_the_members_are_too_long(void **state)
     assert_non_null(strstr(answer.why, "more than 8191 bytes"));
 }
 
+/* --- the identity of the cluster --- */
+
+static const struct cluster_claim older = {.is_present = true,
+                                           .has_data = true,
+                                           .state = CLAIM_SERVING,
+                                           .identity = {.id = {1}, .founded_us = 1}};
+
+static void found(void)
+{
+    begin(NODE_ALONE);
+    node_fixture_wait(&f, 2 * f.n->settings->raft.election_timeout_us);
+    assert_true(cluster_identity_is_set(replica_identity(f.n->replica)));
+}
+
+static uint32_t call_as_older_cluster(void)
+{
+    node_fixture_hello(&f, "n2", 2, &hello);
+    hello.claim = older;
+    return send_hello();
+}
+
+static void test_release_0_2_is_told_to_upgrade(void **state)
+{
+    (void)state;
+    found();
+    for (raft_id to = 0; to <= 1; to++) {
+        node_fixture_hello(&f, "n2", 2, &hello);
+        hello.to *= to; /* 0 asks to join */
+        hello.claim = (struct cluster_claim){0};
+        assert_int_equal(send_hello(), NET_UNKNOWN_NODE);
+        assert_non_null(strstr(answer.why, "upgrade node n2"));
+    }
+    assert_int_equal(ask_to_join("n2", 2, "h:2"), NET_ASKED);
+}
+
+static void test_an_empty_node_that_is_called_in_time_joins(void **state)
+{
+    (void)state;
+    f = (struct node_fixture){.kind = NODE_ALONE, .listens = true};
+    node_fixture_open(&f);
+    f.e.now_us += (uint64_t)LINK_RETRY_MAX_MS * 1000;
+    node_fixture_turn(&f);
+    assert_int_equal(call_as_older_cluster(), NET_LATER);
+    assert_true(f.n->forgets_cluster && f.n->begins_again);
+}
+
+static void test_a_node_that_is_called_too_late_is_fenced(void **state)
+{
+    (void)state;
+    f = (struct node_fixture){.kind = NODE_ALONE, .listens = true};
+    node_fixture_open(&f);
+    f.e.now_us += (uint64_t)1000 * 1000;
+    node_fixture_turn(&f);
+    assert_int_equal(call_as_older_cluster(), NET_CONFLICT);
+    assert_int_equal(answer.claim.state, CLAIM_FENCED);
+    assert_false(f.n->forgets_cluster);
+    restart();
+    assert_true(replica_is_fenced(f.n->replica));
+    assert_int_equal(ask_to_join("n3", 3, "h:3"), NET_ASKED);
+    assert_non_null(strstr(answer.why, "fenced"));
+}
+
+static void test_a_removal_is_believed_only_from_the_own_cluster(void **state)
+{
+    static const uint32_t verdicts[] = {NET_REMOVED, NET_OTHER_INCARNATION};
+
+    (void)state;
+    begin(NODE_OF_THREE);
+    assert_int_equal(call("n2", N2), NET_WELCOME);
+    append(100, 1, true);
+    append(100, 2, true);
+    assert_int_equal(identity_file_write(f.fs, &(struct cluster_identity){.id = {2}}), DKV_OK);
+    restart();
+    for (size_t i = 0; i < 2; i++) {
+        answer = (struct net_hello_answer){.verdict = verdicts[i], .claim = older};
+        fake_net_answer(N2, &answer);
+        assert_int_equal(f.n->stop, NODE_RUNNING);
+    }
+    answer.verdict = NET_REMOVED;
+    answer.claim.identity = *replica_identity(f.n->replica);
+    fake_net_answer(N2, &answer);
+    assert_int_not_equal(f.n->stop, NODE_RUNNING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +288,10 @@ int main(void)
         cmocka_unit_test_teardown(test_a_joiner_takes_only_an_answer_that_makes_it_a_learner, end),
         cmocka_unit_test_teardown(test_a_joiner_hears_that_the_members_are_too_long, end),
         cmocka_unit_test_teardown(test_former_members_leave_room_for_connections, end),
+        cmocka_unit_test_teardown(test_release_0_2_is_told_to_upgrade, end),
+        cmocka_unit_test_teardown(test_an_empty_node_that_is_called_in_time_joins, end),
+        cmocka_unit_test_teardown(test_a_node_that_is_called_too_late_is_fenced, end),
+        cmocka_unit_test_teardown(test_a_removal_is_believed_only_from_the_own_cluster, end),
     };
 
     return cmocka_run_group_tests_name("peers", tests, NULL, NULL);
