@@ -8,6 +8,7 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/sim/world.c tests/sim/world.h tests/sim/node.c tests/sim/net.c tests/sim/check.c \
     tests/sim/past.c tests/sim/ledger.c tests/sim/plan.c tests/sim/plan.h tests/sim/clients.c \
     tests/sim/faults.c tests/sim/partitions.c tests/sim/losses.c tests/sim/members.c \
+    tests/sim/greeting.c tests/sim/clusters.c tests/sim/clusters.h tests/sim/histories.c \
     tests/unit/raft/cores/world.h tests/unit/raft/cores/world.c tests/unit/raft/cores/life.c \
     tests/unit/raft/cores/net.c tests/unit/raft/cores/disk.c tests/unit/raft/cores/check.c \
     tests/unit/raft/cores/loss.c tests/unit/api/ask.c tests/unit/api/ask.h

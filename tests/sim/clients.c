@@ -9,6 +9,7 @@
 #include "base/blob.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "clusters.h"
 #include "kv/command.h"
 #include "kv/record.h"
 
@@ -23,7 +24,7 @@ struct operation {
     struct world *world;
     uint32_t client, node, key;
     struct kv_command command; /* op 0: a read */
-    uint64_t put, value_len;
+    uint64_t put, value_len, asked_us;
     raft_index since; /* everything up to here was applied somewhere before it was asked */
 };
 
@@ -174,6 +175,18 @@ static void read_key(struct operation *o)
     w->clients->client[o->client].known_revision = check_key(w->nodes[o->node], o->key, "I-19");
 }
 
+/* A write that has changed nothing does not say where in the log it is. */
+static raft_index index_of_answer(const struct operation *o)
+{
+    uint32_t outcome = o->write.result.outcome;
+
+    if (o->command.op == 0)
+        return o->world->hosts[o->node].store->index;
+    return outcome == KV_OUTCOME_NOT_FOUND || outcome == KV_OUTCOME_CONDITION
+               ? o->since
+               : o->write.result.revision;
+}
+
 static void check_answer(struct operation *o)
 {
     struct world *w = o->world;
@@ -189,6 +202,10 @@ static void check_answer(struct operation *o)
             ledger_refuse(w, o->node, o->put);
     } else if (status != DKV_OK) {
         w->totals.unknown++;
+    } else if (world_has_clusters(w)) {
+        w->totals.reads += o->command.op == 0;
+        w->totals.writes += o->command.op != 0;
+        histories_acknowledge(w->nodes[o->node], o->asked_us, o->since, index_of_answer(o));
     } else if (o->command.op == 0) {
         w->totals.reads++;
         read_key(o);
@@ -289,7 +306,8 @@ static void ask(struct world *w, uint32_t number, struct node *n)
     o->world = w;
     o->client = number;
     o->node = n->number;
-    o->since = ledger_applied(w);
+    o->asked_us = w->now_us;
+    o->since = world_has_clusters(w) ? histories_acknowledged(n) : ledger_applied(w);
     o->head.done = on_done;
     o->head.kind = o->command.op == 0 ? REQUEST_BARRIER : REQUEST_WRITE;
     list_init(&o->head.link);
@@ -297,7 +315,9 @@ static void ask(struct world *w, uint32_t number, struct node *n)
         encode(o);
     client->waits_for = o;
     client->acts_us = NEVER;
-    if (world_chance(w, 8) == 0)
+    if (world_has_clusters(w)) /* or all would soon wait at nodes without a quorum */
+        act_in(w, number, world_chance(w, PATIENCE_US / 2));
+    else if (world_chance(w, 8) == 0)
         act_in(w, number, world_chance(w, PATIENCE_US));
     w->clients->open++;
     node_touch(n);

@@ -1,7 +1,7 @@
 /* Carries out the items of a plan.  Most have an end, which is a time and no second event, so that what is
  * cut out of a plan leaves nothing behind. */
+#include "clusters.h"
 #include "raft/raft.h"
-#include "world.h"
 
 static void until(const struct world *w, uint64_t *end_us, uint64_t for_us)
 {
@@ -129,6 +129,10 @@ static bool to_node(struct node *n, const struct plan_item *item)
         to_disk(n->world, n, item);
         return true;
     }
+    if (item->verb == PLAN_UPGRADE) {
+        greeting_upgrade(n, item->for_us);
+        return true;
+    }
     if (!node_is_up(n))
         return false;
     if (is_among(item, PLAN_SAVE, PLAN_LOSE_STORE)) {
@@ -152,12 +156,16 @@ void faults_carry_out(struct world *w, const struct plan_item *planned)
     world_note(w, item->node == 0 ? 0 : item->node - 1, plan_verb_text(item->verb), item->amount,
                item->for_us);
     w->totals.faults += is_among(item, PLAN_CUT, PLAN_LOSS);
+    if (item->verb < PLAN_SERVES)
+        histories_disturb(w);
     if (item->verb == PLAN_BURST)
         clients_burst(w, item->for_us);
     else if (item->verb == PLAN_FLAP)
         partitions_flap(w, (uint32_t)(planned - w->plan->items));
     else if (is_among(item, PLAN_CUT, PLAN_LOSS))
         partitions_carry_out(w, item);
+    else if (is_among(item, PLAN_EMPTY, PLAN_WAITS))
+        clusters_carry_out(w, item);
     else if (is_among(item, PLAN_ADD, PLAN_LEAD))
         members_change(w, item);
     else if (item->node != 0)
@@ -174,6 +182,7 @@ void faults_heal(struct world *w)
             n->slow_until_us = w->now_us;
         n->full_until_us = n->full_store_until_us = n->away_until_us = n->no_sync_until_us =
             w->now_us;
+        greeting_heal(n);
         if (!node_is_up(n))
             n->starts_us = w->now_us;
         for (int lane = 0; lane < LANES; lane++) {

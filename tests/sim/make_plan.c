@@ -65,12 +65,16 @@ struct profile {
     bool has_changes;  /* of members, whatever is drawn */
     uint64_t
         calm_ms; /* between two groups of faults, on the average; clients are almost idle then */
+    bool has_clusters;
 };
 
 static const struct profile profiles[] = {
-    {"light", 3, 4, 78000, 60000, false, false, 0}, {"swarm", 0, 0, 0, 0, true, false, 0},
-    {"heavy", 5, 16, 28000, 4000, false, false, 0}, {"members", 0, 0, 0, 0, true, true, 0},
-    {"long", 0, 0, 0, 0, true, true, 120000},
+    {"light", 3, 4, 78000, 60000, false, false, 0, false},
+    {"swarm", 0, 0, 0, 0, true, false, 0, false},
+    {"heavy", 5, 16, 28000, 4000, false, false, 0, false},
+    {"members", 0, 0, 0, 0, true, true, 0, false},
+    {"long", 0, 0, 0, 0, true, true, 120000, false},
+    {"clusters", 0, 0, 0, 0, true, false, 0, true},
 };
 
 static uint64_t between(struct rng *rng, uint64_t min, uint64_t max)
@@ -293,6 +297,83 @@ static void set_changes(bool *is_on, bool has_changes)
     }
 }
 
+/* Nodes of 0.2 are upgraded one by one, and some only when everything heals. */
+static void add_upgrades(struct rng *rng, struct plan *plan)
+{
+    plan->settings.old_nodes = 1;
+    for (uint32_t n = 1; n <= plan->settings.nodes; n++)
+        plan_add(plan, &(struct plan_item){.at_us = rng_below(rng, plan->settings.seconds * 600000),
+                                           .verb = PLAN_UPGRADE,
+                                           .node = n,
+                                           .for_us = 1000 * between(rng, 50, 3000)});
+}
+
+/* The first election, the proposal of the identity and its confirmation take milliseconds. */
+static void add_early_crashes(struct rng *rng, struct plan *plan, uint64_t at_us)
+{
+    for (uint32_t n = 1; n <= plan->settings.nodes; n++)
+        plan_add(plan, &(struct plan_item){.at_us = at_us,
+                                           .verb = PLAN_POWER_AT,
+                                           .node = n,
+                                           .amount = rng_below(rng, 24),
+                                           .mode = (uint32_t)rng_below(rng, FS_MEM_CRASH_MODES)});
+}
+
+/* Each node of a random set has its own time to start again. */
+static void add_outage(struct rng *rng, struct plan *plan, uint64_t at_us, uint32_t spared)
+{
+    for (uint32_t n = 1; n <= plan->settings.nodes_max; n++) {
+        struct plan_item item = {.at_us = at_us, .node = n};
+
+        item.verb = rng_below(rng, 2) == 0 ? PLAN_EMPTY : PLAN_KILL;
+        item.for_us = 1000 * between(rng, 50, item.verb == PLAN_EMPTY ? 4000 : 12000);
+        if (n != spared && rng_below(rng, 5) != 0)
+            plan_add(plan, &item);
+    }
+}
+
+static void add_accident(struct rng *rng, struct plan *plan, uint64_t at_us)
+{
+    struct plan_item item = {.at_us = at_us, .for_us = 1000 * between(rng, 50, 3000)};
+    uint64_t dice = rng_below(rng, 10);
+
+    item.node = (uint32_t)between(rng, 1, plan->settings.nodes_max);
+    if (dice < 3) {
+        add_outage(rng, plan, at_us, 0);
+        return;
+    }
+    item.verb = dice < 6 ? PLAN_RECOVER_ALONE : dice < 7 ? PLAN_EMPTY : PLAN_LIFT;
+    item.amount = item.verb == PLAN_LIFT && rng_below(rng, 2) == 0;
+    if (dice < 5)
+        add_outage(rng, plan, at_us, item.node);
+    plan_add(plan, &item);
+}
+
+static void make_clusters(struct rng *rng, struct plan *plan)
+{
+    static const uint8_t sizes[] = {1, 1, 3, 3, 3, 5};
+    struct plan_settings *s = &plan->settings;
+    uint64_t founders = sizes[rng_below(rng, sizeof(sizes))];
+    bool is_on[FAULTS_COUNT];
+
+    s->clusters = 1;
+    s->nodes = founders;
+    s->nodes_max = s->nodes == 5 ? 5 : between(rng, 3, 5);
+    s->clients = 4;
+    s->loss_ppm = s->duplicate_ppm = s->reorder_ppm = s->queue_frames = s->check_ms = 0;
+    for (uint64_t n = s->nodes; n < s->nodes_max; n++)
+        plan_add(plan, &(struct plan_item){.at_us = rng_below(rng, 8000000), .verb = PLAN_GROW});
+    for (uint32_t i = 0; i < FAULTS_COUNT; i++)
+        is_on[i] =
+            faults[i].verb == PLAN_KILL || (faults[i].verb <= PLAN_BRIDGE &&
+                                            faults[i].verb != PLAN_JUMP && rng_below(rng, 2) == 0);
+    s->nodes = s->nodes_max; /* faults choose among all places */
+    add_faults(rng, plan, between(rng, 2000, 15000), is_on, 0, s->seconds * 1000000);
+    s->nodes = founders;
+    for (uint64_t at_us = 0; (at_us += 1000 * between(rng, 500, 20000)) < s->seconds * 1000000;)
+        add_accident(rng, plan, at_us);
+}
+
 bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t seconds)
 {
     const struct profile *p = NULL;
@@ -320,6 +401,14 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         draw_faults(&rng, is_on);
         pause_ms = between(&rng, 500, 10000);
     }
+    if (p->is_drawn && seed % 3 == 0)
+        add_early_crashes(&rng, plan_out, 100000);
+    if (p->has_clusters) {
+        make_clusters(&rng, plan_out);
+        return true;
+    }
+    if (p->is_drawn && seed % 5 == 0)
+        add_upgrades(&rng, plan_out);
     if (p->has_changes || !p->is_drawn)
         set_changes(is_on, p->has_changes);
     if (p->calm_ms != 0)

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "datadir/identity_file.h"
+#include "replica/identity/identity.h"
 
 enum { LOOK_US = 300000, TRIES = 10, VOTERS_MIN = 3 };
 
@@ -118,6 +120,8 @@ static void begin(struct world *w, uint32_t node)
         }
         n->joined_index = index;
         n->is_there = true;
+        if (identity_file_write(n->host->fs, replica_identity(r)) != DKV_OK)
+            world_fail(w, node, "the file IDENTITY cannot be written");
         world_note(w, node, "is a member", index, 0);
         node_start(n);
         return;

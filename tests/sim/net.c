@@ -6,11 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "clusters.h"
 #include "raft/message.h"
 #include "replica/wire.h"
 
 enum {
     CONNECT_US = 20000,  /* until a lost connection is made again, on the average */
+    ABSENT_US = 500000,  /* between two calls to a node that is down, at most */
     AGAIN_US = 1000000,  /* after a refusal, at most */
     GIVE_UP_US = 2000000 /* a connection whose frames do not arrive breaks after that */
 };
@@ -25,8 +27,9 @@ static bool is_cut(const struct world *w, uint32_t from, uint32_t to)
 static bool is_reachable(void *ctx, raft_id peer)
 {
     const struct node *n = node_of(ctx);
+    const struct link *link = &n->world->links[n->number][place_of(peer)];
 
-    return peer >= 1 && peer <= n->world->count && n->world->links[n->number][peer - 1].is_up;
+    return link->is_up && link->peer == peer;
 }
 
 static bool is_lost(struct world *w, const struct link *link)
@@ -85,7 +88,7 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
     uint64_t twice = type == FRAME_FORWARD ? 0 : w->plan->settings.duplicate_ppm;
     bool is_urgent = type == FRAME_RAFT && wire_is_urgent(payload);
-    uint32_t to = (uint32_t)peer - 1;
+    uint32_t to = place_of(peer);
     struct link *links = w->links[n->number];
 
     if (!is_reachable(ctx, peer) || n->is_dying || is_full(w, &links[to]))
@@ -136,7 +139,7 @@ static int probe(void *ctx, const struct replica_member *member, char *why, size
             is_cut(n->world, n->number, i) ||
             (i != n->number && strncmp(member->address, "self:", strlen("self:")) == 0))
             continue;
-        return there.id == member->id ? DKV_OK : DKV_EINVAL;
+        return n->world->nodes[i]->id == member->id ? DKV_OK : DKV_EINVAL;
     }
     return DKV_PENDING;
 }
@@ -172,7 +175,10 @@ void net_deliver(struct world *w, struct event *frame)
         w->links[frame->to][frame->from].appends = 0;
         w->links[frame->to][frame->from].heard_us = w->now_us;
         w->trace = w->trace * 31 + w->now_us + frame->payload->len;
-        replica_frame(to->host->replica, frame->from + 1u, frame->frame_type, frame->payload);
+        if (world_has_clusters(w))
+            histories_deliver(w->nodes[frame->from], to, frame);
+        else
+            replica_frame(to->host->replica, frame->from + 1u, frame->frame_type, frame->payload);
         node_touched(to);
     }
     w->links[frame->from][frame->to].frames--;
@@ -187,18 +193,19 @@ void net_connect(struct world *w, uint32_t from, uint32_t to)
     struct link *link = &w->links[from][to];
 
     link->is_up = true;
+    link->peer = b->id;
     link->appends = 0;
     link->last_us[0] = link->last_us[1] = 0;
     node_touch(b);
-    if (a->host->remembers[to].term != 0)
+    if (a->host->remembers[to].term != 0 && a->host->remembers[to].member == b->id)
         replica_remembered(b->host->replica, &a->host->remembers[to]);
-    replica_peer_http(b->host->replica, from + 1, "127.0.0.1:1", "fake");
-    replica_peer_reads(b->host->replica, from + 1, a->host->entry_version);
+    replica_peer_http(b->host->replica, a->id, "127.0.0.1:1", "fake");
+    replica_peer_reads(b->host->replica, a->id, a->host->entry_version);
     node_touched(b);
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_ready(a->host->replica, to + 1);
+    replica_peer_ready(a->host->replica, b->id);
     node_touched(a);
 }
 
@@ -211,7 +218,7 @@ void net_disconnect(struct world *w, uint32_t from, uint32_t to)
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_lost(a->host->replica, to + 1);
+    replica_peer_lost(a->host->replica, w->links[from][to].peer);
     node_touched(a);
 }
 
@@ -223,21 +230,16 @@ void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us)
                                  .to = (uint16_t)to});
 }
 
-/* The answer to a greeting, as in core/node/node_peers.c. */
 static void call(struct world *w, uint32_t from, uint32_t to)
 {
     struct node *a = w->nodes[from], *b = w->nodes[to];
-    struct link *link = &w->links[from][to], *back = &w->links[to][from];
-    const struct replica *r = b->host->replica;
+    struct link *link = &w->links[from][to];
+    uint64_t awake_us =
+        a->paused_until_us > b->paused_until_us ? a->paused_until_us : b->paused_until_us;
 
-    if (replica_member(r, from + 1) != NULL) {
-        net_connect(w, from, to);
-    } else if (replica_was_removed(r, from + 1, a->members_index)) {
-        members_leave(a);
-    } else if (replica_admits_stranger(r, from + 1, a->members_index)) {
-        back->is_stranger = back->is_stranger || !back->is_wanted;
-        back->is_wanted = b->has_guests = true;
-        net_look_later(w, to, from, world_chance(w, CONNECT_US));
+    if (world_has_clusters(w) && w->now_us < awake_us) {
+        net_look_later(w, from, to, awake_us - w->now_us + 1 + world_chance(w, CONNECT_US));
+    } else if (greeting_exchange(a, b)) {
         net_connect(w, from, to);
     } else if (link->again_us <= w->now_us) {
         link->again_us = w->now_us + AGAIN_US - world_chance(w, AGAIN_US / 2);
@@ -253,7 +255,7 @@ void net_look(struct world *w, uint32_t from, uint32_t to)
 
     if (link->is_up && !can)
         net_disconnect(w, from, to);
-    else if (!link->is_up && can && link->is_wanted)
+    else if (!link->is_up && can && greeting_is_due(w->nodes[from], to))
         call(w, from, to);
 }
 
@@ -261,9 +263,14 @@ static void follow_member(struct node *n, uint32_t other)
 {
     struct world *w = n->world;
     struct link *link = &w->links[n->number][other];
-    bool is_member = replica_member(n->host->replica, other + 1) != NULL;
+    bool is_member = greeting_member_at(n, other) != 0;
 
-    if (link->is_wanted && !is_member && replica_keeps_guest(n->host->replica, other + 1)) {
+    if (link->is_up && replica_member(n->host->replica, link->peer) == NULL)
+        link->is_stranger = true; /* a member with another id may have that place */
+
+    if (link->is_wanted && (!is_member || link->is_stranger) &&
+        replica_member(n->host->replica, link->peer) == NULL &&
+        replica_keeps_guest(n->host->replica, link->peer)) {
         n->has_guests = true;
         return;
     }
@@ -273,6 +280,8 @@ static void follow_member(struct node *n, uint32_t other)
     }
     if (is_member && !link->is_wanted)
         net_look_later(w, n->number, other, world_chance(w, CONNECT_US));
+    if (is_member && !link->is_up)
+        link->peer = greeting_member_at(n, other);
     link->is_wanted = is_member;
     link->is_stranger = false;
 }
@@ -283,7 +292,7 @@ void net_follow_members(struct node *n)
     raft_index index;
 
     if (replica_members_are_settled(r, &index) && index > n->members_index &&
-        replica_member(r, n->number + 1) != NULL)
+        replica_member(r, n->id) != NULL)
         n->members_index = index;
     if (n->members_version == replica_members_version(r) && !n->has_guests)
         return;
@@ -298,6 +307,7 @@ void net_follow_members(struct node *n)
 void net_node_changed(struct world *w, uint32_t n)
 {
     bool is_up = node_is_up(w->nodes[n]);
+    uint64_t call_us = world_has_clusters(w) ? ABSENT_US : 2 * CONNECT_US;
 
     w->nodes[n]->members_version = NEVER;
     for (uint32_t i = 0; i < w->count; i++) {
@@ -309,7 +319,7 @@ void net_node_changed(struct world *w, uint32_t n)
             w->links[i][n].epoch++;
         }
         net_look_later(w, n, i, is_up ? world_chance(w, CONNECT_US) : 0);
-        net_look_later(w, i, n, is_up ? world_chance(w, 2 * CONNECT_US) : world_chance(w, 1000));
+        net_look_later(w, i, n, is_up ? world_chance(w, call_us) : world_chance(w, 1000));
     }
 }
 

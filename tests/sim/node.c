@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
+#include "clusters.h"
 
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
@@ -143,6 +144,8 @@ static void turn(struct node *n)
     (void)env_test_finish(&n->host->e);
     finish_applied(n);
     node_turn(n);
+    if (!has_stopped(n))
+        greeting_after_turn(n);
     if (has_ended(n))
         return;
     net_follow_members(n);
@@ -161,6 +164,8 @@ static void work(struct host *h, struct apply_job *job)
 
     n->may_differ = n->may_differ || h->will_diverge;
     host_work(h, job);
+    if (world_has_clusters(n->world) && job->kind == APPLY_ENTRIES && job->status == DKV_OK)
+        histories_apply(n, &job->batch);
     if (!world_checks(n->world, CHECK_HISTORY))
         return;
     if (job->kind == APPLY_ENTRIES && job->status == DKV_OK && job->batch.entries[0].index > had)
@@ -271,11 +276,12 @@ void node_start(struct node *n)
     n->loses_power = n->has_io_error = false;
     fs_mem_fail_at(n->host->fs, 0, DKV_OK);
     n->host->may_stop = w->now_us < n->full_until_us;
-    n->host->may_be_damaged = true;
+    n->host->may_be_damaged = !world_has_clusters(w);
     n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
+    greeting_configure(n, &config);
     if (node_boot(n, &config, rng_next(&w->rng) >> 24, &err) != DKV_OK) {
         if (!n->host->may_stop)
             world_fail(w, n->number, "the node does not start: %s", err.text);
@@ -316,6 +322,7 @@ void node_end(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, ui
         mode = n->mode;
     }
     node_halt(n, how, mode, how == END_POWER ? rng_next(&w->rng) : 0);
+    histories_disturb(w);
     n->next_us = n->turn_us = NEVER;
     n->starts_us = w->now_us + for_us;
     node_look_later(n, for_us);
@@ -344,7 +351,11 @@ void node_look(struct node *n)
     n->host->is_sync_failing = now < n->no_sync_until_us;
     if (node_is_up(n) && n->host->is_damaged)
         begin_anew(n);
-    if (!node_is_up(n) && n->is_there && n->starts_us <= now)
+    if (node_is_up(n) || !n->is_there || n->starts_us > now)
+        return;
+    if (n->dir.is_joining)
+        clusters_ask_to_join(n);
+    else
         node_start(n);
 }
 
@@ -354,6 +365,8 @@ struct node *node_new(struct world *w, uint32_t number)
 
     n->world = w;
     n->number = number;
+    n->id = REPLICA_ID(number);
+    n->is_old = w->plan->settings.old_nodes != 0 && number < w->plan->settings.nodes;
     n->is_there = true;
     n->turn_us = n->next_us = NEVER;
     list_init(&n->applied);

@@ -56,6 +56,14 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_ADD_EMPTIED] = "add-emptied",
     [PLAN_MISTYPE] = "mistype",
     [PLAN_LEAD] = "lead",
+    [PLAN_UPGRADE] = "upgrade",
+    [PLAN_EMPTY] = "empty",
+    [PLAN_GROW] = "grow",
+    [PLAN_RECOVER_ALONE] = "recover-alone",
+    [PLAN_LIFT] = "lift",
+    [PLAN_SERVES] = "serves",
+    [PLAN_IS_FENCED] = "is-fenced",
+    [PLAN_WAITS] = "waits",
     [PLAN_BURST] = "burst",
 };
 
@@ -103,6 +111,8 @@ static const struct setting settings[] = {
     SETTING(leases, 0),
     SETTING(log_bytes, 1 << 20),
     SETTING(check_ms, 0),
+    SETTING(old_nodes, 0),
+    SETTING(clusters, 0),
     SETTING(bug, 0),
 };
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };

@@ -29,6 +29,8 @@ struct plan_settings {
     uint64_t leases;    /* the nodes with lease reads: a bit for each, the lowest for node 1 */
     uint64_t log_bytes; /* a longer log is cut */
     uint64_t check_ms;  /* how often storage is looked through for damage; 0: never */
+    uint64_t old_nodes; /* the first nodes begin as release 0.2 */
+    uint64_t clusters;  /* there may be several, so the ledger is not kept */
     uint64_t bug;       /* enum host_sabotage, which must be found */
 };
 
@@ -78,7 +80,15 @@ enum plan_verb {
     PLAN_ADD_EMPTIED, /* for: a new node asks to join, is emptied, and asks again after that time */
     PLAN_MISTYPE,     /* node: a voter is to get an address where nobody listens */
     PLAN_LEAD,        /* node: takes the lead */
-    PLAN_BURST,       /* for: clients are busy */
+    PLAN_UPGRADE,     /* node, for: it is stopped, and starts as this release */
+    PLAN_EMPTY,       /* nodes, for: they are killed, and start with empty data directories */
+    PLAN_GROW,        /* a node with cluster.join starts */
+    PLAN_RECOVER_ALONE, /* node, for: it is stopped, and starts without the others */
+    PLAN_LIFT,          /* node: is asked to lift the fence; amount=1: with force */
+    PLAN_SERVES,        /* nodes, amount: the plan expects them in the cluster with this number */
+    PLAN_IS_FENCED,     /* the same, and that it is fenced */
+    PLAN_WAITS,         /* the same, and that it neither serves nor is fenced */
+    PLAN_BURST,         /* for: clients are busy */
     PLAN_VERBS
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "clusters.h"
 
 #define SETTLE_US ((uint64_t)30 * 1000 * 1000)
 
@@ -212,17 +213,36 @@ static void settle(struct world *w)
     }
     elections = w->totals.elections;
     run_until(w, w->now_us + 2 * SETTLE_US, NULL);
+    greeting_check_end(w);
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
+}
+
+static void settle_clusters(struct world *w)
+{
+    enum { STEP_US = 8000000, STEPS_MAX = 8 };
+
+    world_note(w, 0, "heals", 0, 0);
+    w->is_healed = true;
+    faults_heal(w);
+    run_until(w, w->now_us + SETTLE_US / 2, NULL);
+    histories_check_healed(w, w->now_us - SETTLE_US / 6);
+    for (int steps = 0; clusters_keep_one(w); steps++) {
+        expect(w, steps < STEPS_MAX, "an operator cannot get one cluster of all nodes to serve");
+        run_until(w, w->now_us + STEP_US, NULL);
+    }
 }
 
 void world_follow_plan(struct world *w)
 {
-    for (uint32_t i = 0; i < w->count; i++)
+    for (uint32_t i = 0; i < w->plan->settings.nodes; i++)
         node_start(w->nodes[i]);
     clients_new(w);
     push_item(w, 0);
     run_until(w, w->plan->settings.seconds * 1000000, NULL);
-    settle(w);
+    if (world_has_clusters(w))
+        settle_clusters(w);
+    else
+        settle(w);
 }
 
 /* --- birth and death --- */
@@ -243,6 +263,8 @@ struct world *world_open(const struct plan *plan, bool is_verbose)
         w->members[i] = host_member(i);
         w->nodes[i] = node_new(w, i);
     }
+    if (world_has_clusters(w))
+        clusters_open(w);
     return w;
 }
 
@@ -259,6 +281,7 @@ void world_close(struct world *w)
     if (w->clients != NULL)
         clients_free(w);
     members_free(w);
+    histories_free(w);
     ledger_free(w);
     past_free(w);
     free(w->heap);

@@ -27,6 +27,7 @@ enum {
 /* As one node makes it to another; the other has one of its own. */
 struct link {
     bool is_up;
+    raft_id peer;      /* who has answered there, or has called as a stranger */
     bool is_wanted;    /* the other one is a member or a guest for this one */
     bool is_stranger;  /* wanted only because the other one has called */
     uint64_t again_us; /* it was refused, and is tried again then */
@@ -56,10 +57,32 @@ struct seen {
     } kept;
 };
 
+enum { MET_MAX = 2 * HOSTS_MAX };
+
+/* The files NODE and PEERS, where there may be several clusters. */
+struct directory {
+    uint64_t incarnation; /* how often the node was emptied */
+    struct met {
+        raft_id id;
+        uint64_t incarnation;
+    } met[MET_MAX];
+    uint32_t met_count;
+    uint32_t sponsors; /* a bit for each node that it asks to let it in */
+    raft_term alone_term;
+    bool is_joining, has_company;
+};
+
 struct node {
     struct host *host; /* one of the world's hosts */
     struct world *world;
     uint32_t number;
+    raft_id id;
+    struct directory dir;
+    struct cluster_identity stored; /* in its file IDENTITY */
+    uint64_t store_again_us, configurations;
+    struct request_members lift;              /* of a fence; open while it has a done() */
+    bool is_held;                             /* an empty log waits for the other first members */
+    bool is_old;                              /* it makes no claim and reads none, as release 0.2 */
     bool is_there;                            /* places are taken and left when members change */
     bool has_left;                            /* and no place is taken twice */
     struct replica_member members[HOSTS_MAX]; /* with which it began, if it joined */
@@ -117,6 +140,7 @@ struct moment { /* for people */
 };
 
 struct change;
+struct histories;
 struct ledger;
 struct past;
 struct clients;
@@ -148,6 +172,7 @@ struct world {
     struct moment history[HISTORY];
     uint64_t history_count;
 
+    struct histories *histories;
     struct ledger *ledger;
     struct past *past;
     struct clients *clients;
