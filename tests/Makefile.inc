@@ -22,6 +22,7 @@ include tests/unit/kv/Makefile.inc
 include tests/unit/access/Makefile.inc
 include tests/unit/net/Makefile.inc
 include tests/unit/http/Makefile.inc
+include tests/unit/service/Makefile.inc
 include tests/unit/api/Makefile.inc
 include tests/unit/replica/Makefile.inc
 include tests/unit/datadir/Makefile.inc
