@@ -35,6 +35,17 @@ static char last_of(struct dkv_slice text)
     return ((const char *)text.data)[text.len - 1];
 }
 
+static bool ends_with_any(struct dkv_slice text, const char *const *parts)
+{
+    for (; *parts != NULL; parts++) {
+        size_t len = strlen(*parts);
+
+        if (text.len >= len && memcmp((const char *)text.data + text.len - len, *parts, len) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* "write app/", "and write app/" */
 static bool begins_with_right(struct dkv_slice prefix)
 {
@@ -46,6 +57,9 @@ static bool begins_with_right(struct dkv_slice prefix)
         if (begins_with(prefix, JOINERS[i]))
             skipped = strlen(JOINERS[i]);
     }
+    /* "admin area/" is an ordinary name. */
+    if (begins_with(prefix, "admin "))
+        return false;
     prefix = (struct dkv_slice){text + skipped, prefix.len - skipped};
     for (size_t i = 0; RIGHTS[i] != NULL; i++) {
         size_t len = strlen(RIGHTS[i]);
@@ -57,22 +71,31 @@ static bool begins_with_right(struct dkv_slice prefix)
     return begins_with(prefix, "delete ") || is_word(prefix, "read") || is_word(prefix, "write");
 }
 
-/* "a/ b/", "a/,b/", "a, b", "a: b:" */
+/* "a/ b/", "a/,b/", "a: b:"; but "Smith, John/" and "cn=a," are names. */
 static bool has_second_prefix(struct dkv_slice prefix)
 {
-    static const char *const SIGNS[] = {"/ ", "/,",           "/;",      "/|",     ", ",
-                                        "; ", " ,",           " ;",      " |",     ":,",
-                                        ":;", "\xef\xbc\x8c", " allow ", " deny ", NULL};
+    static const char *const SIGNS[] = {
+        "/ ", "/,", "/;", "/|", " ,", ":,", ":;", "/\xef\xbc\x8c", " allow ", " deny ", NULL};
 
     return contains_any(prefix, SIGNS) || (last_of(prefix) == ':' && contains(prefix, ": ")) ||
-           last_of(prefix) == ',' || last_of(prefix) == ';';
+           ((last_of(prefix) == ',' || last_of(prefix) == ';') && !contains(prefix, "="));
 }
 
 static bool is_pattern(struct dkv_slice prefix)
 {
-    return contains(prefix, "*") || begins_with(prefix, "^") || contains(prefix, "/...") ||
-           contains(prefix, "/.+") || contains(prefix, "\xe2\x80\xa6") ||
+    /* The wildcards of SQL, MQTT, NATS and the shell, as a whole segment. */
+    static const char *const ENDS[] = {"/%", "/#", "/+", "/>", "/?", NULL};
+    static const char *const PARTS[] = {"*",   "/...", "/.+", "\xe2\x80\xa6",
+                                        "/%/", "/+/",  "/?/", NULL};
+
+    return contains_any(prefix, PARTS) || ends_with_any(prefix, ENDS) || begins_with(prefix, "^") ||
            (contains(prefix, "{") && contains(prefix, ",") && contains(prefix, "}"));
+}
+
+static bool has_variable(struct dkv_slice prefix)
+{
+    return contains(prefix, "${") || contains(prefix, "$(") ||
+           (contains(prefix, "{{") && contains(prefix, "}}"));
 }
 
 static bool is_request_path(struct dkv_slice prefix)
@@ -98,9 +121,18 @@ static const char *find_certain(struct dkv_slice prefix)
         return "has a stray space or an invisible character at an end of its prefix";
     if (typed_begins_with_quote(prefix) || typed_ends_with_quote(prefix))
         return "has quotes around its prefix";
+    if ((begins_with(prefix, "<") && last_of(prefix) == '>') ||
+        (begins_with(prefix, "[") && contains(prefix, "/]")))
+        return "has brackets around its prefix";
     if (begins_with_right(prefix))
         return "has a second right; each rule has one";
-    if (contains(prefix, " #") || contains(prefix, " //"))
+    if (has_variable(prefix))
+        return "has a variable, which is not expanded";
+    if (contains(prefix, "\\/"))
+        return "has a backslash before a slash, which needs no escape";
+    if (begins_with(prefix, "prefix="))
+        return "has prefix= before its prefix; leave that out";
+    if (contains(prefix, " # ") || contains(prefix, "/ #") || contains(prefix, " //"))
         return "has a comment after its prefix";
     if (is_pattern(prefix))
         return "has a wildcard or a pattern; a rule matches by prefix only";
@@ -108,27 +140,60 @@ static const char *find_certain(struct dkv_slice prefix)
         return "has a separator or a second prefix; each rule has one prefix";
     if (is_request_path(prefix))
         return "has the path of a URL; the key of /kv/app/a is app/a";
-    if ((begins_with(prefix, "<") && last_of(prefix) == '>') ||
-        (begins_with(prefix, "[") && contains(prefix, "/]")))
-        return "has brackets around its prefix";
+    return NULL;
+}
+
+/* Keys are compared as bytes, not as paths. */
+static const char *find_path_habit(struct dkv_slice prefix)
+{
+    static const char *const DOTS[] = {"/.", "/..", NULL};
+
+    if (begins_with(prefix, "kv/") || contains(prefix, "/kv/") || begins_with(prefix, "/key/") ||
+        (begins_with(prefix, "key/") && !is_word(prefix, "key/")))
+        return "may have the path of a URL; the key of /kv/app/a is app/a";
+    if (begins_with(prefix, "./") || begins_with(prefix, "../") || begins_with(prefix, "~/") ||
+        contains(prefix, "/./") || contains(prefix, "/../") || ends_with_any(prefix, DOTS))
+        return "has a segment such as . or .. in its prefix, which is not resolved";
+    if (contains(prefix, "//") && !contains(prefix, "://"))
+        return "has a double slash in its prefix, which does not match a single one";
+    if (contains(prefix, "\\") || contains(prefix, "\xef\xbc\x8f"))
+        return "has a backslash or a full-width slash in its prefix, which does not match a slash";
+    return NULL;
+}
+
+static const char *find_foreign_syntax(struct dkv_slice prefix)
+{
+    static const char *const ENDS[] = {"%", "#", ">", "?", ".+", "/_", NULL};
+    static const char *const PARTS[] = {"|", "?", "/[", "/<", "/(", "/{", NULL};
+
+    if (contains(prefix, "$") || begins_with(prefix, "%") || contains(prefix, "/%"))
+        return "may have a variable or a pattern; its prefix is taken byte for byte";
+    if (ends_with_any(prefix, ENDS) || contains_any(prefix, PARTS) || begins_with(prefix, "(") ||
+        begins_with(prefix, "[") || begins_with(prefix, "<"))
+        return "may have a wildcard or a placeholder; its prefix is taken byte for byte";
+    if (begins_with(prefix, "prefix:") || begins_with(prefix, "key=") ||
+        begins_with(prefix, "path=") || begins_with(prefix, "="))
+        return "may have a label before its prefix, which is taken as a part of it";
     return NULL;
 }
 
 static const char *find_possible(struct dkv_slice prefix)
 {
+    const char *why = find_path_habit(prefix);
+
+    if (why != NULL)
+        return why;
     if (typed_find_invisible(prefix) != 0)
         return "has an invisible character in its prefix";
     if (contains(prefix, " "))
         return "has a space in its prefix, which is one prefix and not two";
-    if (contains(prefix, ",") || contains(prefix, ";"))
+    if (contains(prefix, ",") || contains(prefix, ";") || contains(prefix, "\xef\xbc\x8c"))
         return "has a separator in its prefix, which is one prefix and not two";
     if (has_percent_escape(prefix))
         return "has a percent escape in its prefix, which is not decoded";
-    if (last_of(prefix) == '\\')
-        return "has a backslash at the end of its prefix, which does not match a slash";
     if (is_word(prefix, "all") || is_word(prefix, "/"))
         return "is not about all keys; * stands for those";
-    return NULL;
+    return find_foreign_syntax(prefix);
 }
 
 struct access_typo access_typo_in_prefix(struct dkv_slice prefix)

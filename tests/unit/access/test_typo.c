@@ -24,15 +24,42 @@ static void assert_cause(const char *input, const char *why, const char *wanted)
 
 static void test_mistyped_prefixes_are_recognized(void **state)
 {
-    static const char *const cases[][2] = {
-        {" secret/", "space"},           {"secret/ ", "space"},      {"secret/\u00a0", "space"},
-        {"\u200bsecret/", "invisible"},  {"\"secret/\"", "quotes"},  {"'secret/'", "quotes"},
-        {"“secret/”", "quotes"},         {"`secret/`", "quotes"},    {"a/, b/", "second prefix"},
-        {"a/,b/", "second prefix"},      {"a/ b/", "second prefix"}, {"a/|b/", "second prefix"},
-        {"a: b:", "second prefix"},      {"secret;", "separator"},   {"write a/", "second right"},
-        {"and list a/", "second right"}, {"write", "second right"},  {"*/pw", "wildcard"},
-        {"a/*/b", "wildcard"},           {"^a/", "pattern"},         {"{a,b}/", "pattern"},
-        {"a/ # why", "comment"},         {"/kv/secret/", "URL"},     {"<secret/>", "brackets"}};
+    static const char *const cases[][2] = {{" secret/", "space"},
+                                           {"secret/ ", "space"},
+                                           {"secret/\u00a0", "space"},
+                                           {"\u200bsecret/", "invisible"},
+                                           {"\"secret/\"", "quotes"},
+                                           {"'secret/'", "quotes"},
+                                           {"“secret/”", "quotes"},
+                                           {"`secret/`", "quotes"},
+                                           {"a/, b/", "second prefix"},
+                                           {"a/,b/", "second prefix"},
+                                           {"a/ b/", "second prefix"},
+                                           {"a/|b/", "second prefix"},
+                                           {"a: b:", "second prefix"},
+                                           {"secret;", "separator"},
+                                           {"write a/", "second right"},
+                                           {"and list a/", "second right"},
+                                           {"write", "second right"},
+                                           {"*/pw", "wildcard"},
+                                           {"a/*/b", "wildcard"},
+                                           {"^a/", "pattern"},
+                                           {"{a,b}/", "pattern"},
+                                           {"a/ # why", "comment"},
+                                           {"/kv/secret/", "URL"},
+                                           {"<secret/>", "brackets"},
+                                           {"${P}/", "variable"},
+                                           {"a/$(P)/", "variable"},
+                                           {"{{ p }}/", "variable"},
+                                           {"secret/%", "wildcard"},
+                                           {"secret/#", "wildcard"},
+                                           {"secret/>", "wildcard"},
+                                           {"secret/?", "wildcard"},
+                                           {"a/+/b", "wildcard"},
+                                           {"secret\\/", "backslash"},
+                                           {"prefix=secret/", "prefix="},
+                                           {"and admin a/", "second right"},
+                                           {"a/，b/", "second prefix"}};
 
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
@@ -45,15 +72,20 @@ static void test_mistyped_prefixes_are_recognized(void **state)
 
 static void test_sensible_prefixes_stay_valid(void **state)
 {
-    static const char *const plain[] = {"",       "app/",    "/registry/", "admin",   "readme",
-                                        "{user}", "o'neil/", "größe/",     "cache:1", "50%/"};
-    static const char *const odd[] = {"my docs/", "cn=a,ou=b", "my%20docs/", "all"};
+    static const char *const plain[] = {
+        "",        "app/", "/registry/", "admin", "readme", "{user}", "o'neil/",  "größe/",
+        "cache:1", "50%/", "https://a/", "c++/",  "kvm/",   ".git/",  "env=prod/"};
+    static const char *const odd[] = {
+        "my docs/",  "cn=a,ou=b", "my%20docs/", "all",          "Smith, John/", "admin area/",
+        "issue #1/", "cn=a,",     "kv/secret/", "/key/secret/", "./secret/",    "../a/",
+        "secret//",  "$P/",       "%P%/",       "secret%",      "secret.>",     "a|b",
+        "a/[0-9]",   "a/<id>/",   "a\\b",       "secret／",     "prefix:a/",    "secret/$"};
 
     (void)state;
     for (size_t i = 0; i < COUNT(plain); i++)
         assert_null(access_typo_in_prefix(slice(plain[i])).why);
     for (size_t i = 0; i < COUNT(odd); i++) {
-        assert_non_null(access_typo_in_prefix(slice(odd[i])).why);
+        assert_cause(odd[i], access_typo_in_prefix(slice(odd[i])).why, "");
         assert_false(access_typo_in_prefix(slice(odd[i])).is_certain);
     }
 }
