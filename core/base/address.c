@@ -88,6 +88,23 @@ static const char *parse_host(const char *text, size_t len, char host_out[ADDRES
     return is_v6 ? check_v6(host_out) : check_name(host_out);
 }
 
+/* Whether a port is followed by a separator other than a comma, and then by another address. */
+static bool has_second_address(const char *text)
+{
+    const char *colon = strchr(text[0] == '[' ? text + strcspn(text, "]") : text, ':');
+    size_t digits = colon == NULL ? 0 : strspn(colon + 1, "0123456789");
+    const char *rest = digits == 0 ? "" : colon + 1 + digits;
+
+    return !is_host_char(*rest) && strchr(":%]", *rest) == NULL && strchr(rest, ':') != NULL;
+}
+
+static bool is_ascii(const char *text)
+{
+    while (*text != '\0' && (unsigned char)*text < 0x80)
+        text++;
+    return *text == '\0';
+}
+
 /* These would otherwise be reported as a bad port or a bad IPv6 address. */
 static const char *find_typo(const char *text)
 {
@@ -107,6 +124,10 @@ static const char *find_typo(const char *text)
         return "is not one address; it has a comma or a semicolon";
     if (strpbrk(text, " \t") != NULL)
         return "is not one address; is a comma missing between two entries?";
+    if (has_second_address(text))
+        return "is not one address; separate entries with a plain comma";
+    if (!is_ascii(text))
+        return "has a character that is not ASCII, such as a full-width colon or comma";
     if (strchr(text, '/') != NULL)
         return "has a slash; leave out any path or netmask, and write HOST:PORT";
     if (strncmp(text, "*:", 2) == 0)

@@ -172,13 +172,32 @@ static void check_advertise(struct conf *conf)
 
 static const char *find_pattern_typo(const char *text)
 {
-    if (strpbrk(text, " \t") != NULL)
-        return "has a space; separate values with commas";
+    if (strchr(text, ',') != NULL)
+        return "is one value, because it is in quotes; leave them out, or quote each value";
+    if (strpbrk(text, " \t;") != NULL)
+        return "has a space or a semicolon; separate values with commas";
+    if (typed_find_invisible(conf__slice(text)) != 0)
+        return "has an invisible character, such as a no-break space; type it again";
     if (strchr(text, '*') != NULL || text[0] == '.')
         return "is a wildcard, which never matches; list each one, or write * alone for any";
     if (typed_begins_with_quote(conf__slice(text)) || typed_ends_with_quote(conf__slice(text)))
-        return "has quotes; leave them out";
+        return "has single or typographic quotes; leave them out";
     return NULL;
+}
+
+/* An entry that never matches lets nobody in, so a node may run with it.  Only a malformed one is
+ * an error. */
+static void report_pattern(struct conf *conf, const char *key, size_t i, const char *wrong,
+                           bool is_malformed)
+{
+    const struct conf_item *item = &conf__value(conf, "http", key)->items[i];
+
+    if (is_malformed)
+        conf_error(conf, &item->origin, "http.%s: %s %s", key, conf__shown(conf, item->text),
+                   wrong);
+    else
+        conf_warning(conf, &item->origin, "http.%s: %s %s", key, conf__shown(conf, item->text),
+                     wrong);
 }
 
 /* One that can never match is a mistake that would show as a refusal much later. */
@@ -188,16 +207,16 @@ static void check_allowed_hosts(struct conf *conf)
 
     for (size_t i = 0; i < hosts->count && is_good(conf, "http", "allowed_hosts"); i++) {
         const char *text = hosts->items[i], *wrong = find_pattern_typo(text);
+        bool is_malformed = strpbrk(text, "/:") != NULL;
 
         if (text[0] == '\0' || strcmp(text, "*") == 0)
             continue;
-        if (wrong == NULL && strpbrk(text, "/:") != NULL)
+        if (wrong == NULL && is_malformed)
             wrong = "is no host name; leave out scheme, port and path";
         if (wrong == NULL && !name_is_valid(conf__slice(text), ADDRESS_HOST_SIZE))
             wrong = "is no host name; write ASCII letters, digits, dots and dashes only";
         if (wrong != NULL)
-            conf_error(conf, &conf__value(conf, "http", "allowed_hosts")->items[i].origin,
-                       "http.allowed_hosts: %s %s", conf__shown(conf, text), wrong);
+            report_pattern(conf, "allowed_hosts", i, wrong, is_malformed);
     }
 }
 
@@ -231,22 +250,19 @@ static void check_allowed_origins(struct conf *conf)
     const struct conf_text_list *origins = &conf->settings.http.allowed_origins;
 
     for (size_t i = 0; i < origins->count && is_good(conf, "http", "allowed_origins"); i++) {
-        const struct conf_origin *at =
-            &conf__value(conf, "http", "allowed_origins")->items[i].origin;
         const char *text = origins->items[i], *wrong = find_pattern_typo(text);
+        const char *host = strstr(text, "://");
 
         if (strcmp(text, "*") == 0)
             continue;
         if (wrong == NULL && !is_origin(text))
             wrong =
                 "is no origin; write scheme://host or scheme://host:port, with nothing behind it";
+        if (wrong == NULL && has_default_port(text))
+            wrong = "matches no browser, because browsers leave the default port out; do the same";
         if (wrong != NULL)
-            conf_error(conf, at, "http.allowed_origins: %s %s", conf__shown(conf, text), wrong);
-        else if (has_default_port(text))
-            conf_warning(conf, at,
-                         "http.allowed_origins: %s matches no browser, because browsers leave the "
-                         "default port out; do the same",
-                         text);
+            report_pattern(conf, "allowed_origins", i, wrong,
+                           host == NULL || strchr(host + 3, '/') != NULL);
     }
 }
 

@@ -132,15 +132,9 @@ void conf__include(struct conf *conf, const struct conf_item *pattern,
                    const struct conf_reading *reading)
 {
     const char *dir = pattern->text[0] == '/' ? "" : dir_of(conf, reading->file);
+    size_t files_before = conf->files_count;
 
-    /* A mistyped pattern would match nothing, in silence. */
-    if (!pattern->is_literal && conf__needs_quotes(conf, pattern->text) &&
-        strchr(pattern->text, '\\') == NULL)
-        conf_error(
-            conf, &pattern->origin,
-            "include: the pattern has quotes, a # or ; or an invisible character; if that is "
-            "meant, write it in plain double quotes");
-    else if (reading->depth == CONF_INCLUDE_DEPTH)
+    if (reading->depth == CONF_INCLUDE_DEPTH)
         conf_error(conf, &pattern->origin, "files include each other more than %u deep",
                    CONF_INCLUDE_DEPTH);
     else if (strpbrk(pattern->text, "*?[") != NULL)
@@ -148,6 +142,12 @@ void conf__include(struct conf *conf, const struct conf_item *pattern,
     else
         read_one(conf, conf__printf(conf, "%s%s", dir, pattern->text), &pattern->origin,
                  &reading->scope, reading);
+    /* A mistyped pattern would match nothing, in silence. */
+    if (conf->files_count == files_before && !pattern->is_literal &&
+        conf__needs_quotes(conf, pattern->text) && strchr(pattern->text, '\\') == NULL)
+        conf_error(conf, &pattern->origin,
+                   "include: the pattern matches no file, and has quotes, a # or ; or an invisible "
+                   "character; if that is meant, write it in plain double quotes");
 }
 
 void conf__read_files(struct conf *conf, const char *path, bool may_be_absent)

@@ -2,8 +2,8 @@
  * say that a value is meant as it stands. */
 #include <ctype.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "base/address.h"
 #include "base/typed.h"
 #include "conf/internal.h"
 
@@ -91,12 +91,25 @@ static const char *find_list_typo(const struct conf_item *item)
     return NULL;
 }
 
+/* A node that runs with such a value must go on starting, unless that would do harm. */
+static bool is_tolerated(const struct conf_key *key, const char *text, bool is_path)
+{
+    /* A plugin's option may be a password, which can look like anything. */
+    if (!is_path)
+        return key == NULL;
+    /* Correcting a path that is in use would leave the node without its data. */
+    return access(text, F_OK) == 0 || (key != NULL && strcmp(key->section, "log") == 0);
+}
+
 static bool check_item(struct conf *conf, const char *name, const struct conf_key *key,
                        const struct conf_item *item, bool is_path)
 {
     const char *wrong = key != NULL && conf_type_is_list(key->type) ? find_list_typo(item) : NULL;
     const char *advice = "";
 
+    /* Allowed hosts and origins have checks of their own. */
+    if (key != NULL && key->type == CONF_TYPE_TEXT_LIST)
+        return true;
     if (wrong != NULL) {
         conf_error(conf, &item->origin, "%s: \"%s\" %s", name, conf__shown(conf, item->text),
                    wrong);
@@ -107,9 +120,7 @@ static bool check_item(struct conf *conf, const char *name, const struct conf_ke
         return true;
     if (key == NULL || key->type == CONF_TYPE_TEXT)
         advice = "; if that is meant, write it in a file, in plain double quotes";
-    /* A password may look like anything, and one that is in use must go on working. */
-    if (key == NULL && !is_path &&
-        (item->origin.layer != CONF_FILE || has_glued_comment(item->text, false))) {
+    if (is_tolerated(key, item->text, is_path)) {
         conf_warning(conf, &item->origin, "%s: the value %s%s", name, wrong, advice);
         return true;
     }
@@ -126,34 +137,70 @@ static bool has_port(const char *text)
     return false;
 }
 
-/* "peers = a=h:1 ; b=h:2" would found a cluster of one. */
-static bool is_item_in_comment(struct conf *conf, const struct conf_key *key,
-                               const struct conf_entry *entry)
+/* HOST:PORT, or a URL without a path; not a time of day or a link. */
+static bool is_node_address(const char *word)
 {
-    const char *word = entry->comment + strspn(entry->comment, "; \t");
-    size_t len = strcspn(word, " \t,;#");
-    const char *rest = word + len + strspn(word + len, " \t");
-    struct address address;
+    const char *port = strrchr(word, ':');
 
-    word = conf__strndup(conf, word, len);
-    if (len == 0)
+    if (!has_port(word) || word[strspn(word, "0123456789:")] == '\0')
         return false;
-    if (key->type == CONF_TYPE_PEER_LIST)
-        return (strchr(word, '=') != NULL && has_port(word)) || (rest[0] == '=' && has_port(rest));
-    if (rest[0] != '\0' && strchr(",;#", rest[0]) == NULL)
-        return false;
-    if (key->type == CONF_TYPE_ADDRESS_LIST)
-        return address_parse(word, &address) == NULL;
+    port += 1 + strspn(port + 1, "0123456789");
+    return strcmp(port, "") == 0 || strcmp(port, "/") == 0;
+}
+
+/* Whether the text consists of nothing but nodes, with or without names. */
+static bool is_only_nodes(struct conf *conf, const char *text)
+{
+    static const char BETWEEN[] = " \t,;=";
+    bool has_node = false;
+
+    for (text += strspn(text, BETWEEN); *text != '\0'; text += strspn(text, BETWEEN)) {
+        size_t len = strcspn(text, BETWEEN);
+        const char *word = conf__strndup(conf, text, len);
+
+        text += len;
+        if (text[strspn(text, " \t")] == '=')
+            continue;
+        if (!is_node_address(word))
+            return false;
+        has_node = true;
+    }
+    return has_node;
+}
+
+static bool may_be_items(const struct conf_key *key, const char *text)
+{
+    size_t len = strcspn(text, " \t,;");
+    const char *rest = text + len + strspn(text + len, " \t");
+    bool is_one_word = len > 0 && (rest[0] == '\0' || rest[0] == ',' || rest[0] == ';');
+
+    if (key->type == CONF_TYPE_TEXT_LIST)
+        return is_one_word;
     if (key->type == CONF_TYPE_LOG_LEVELS)
-        return strchr(word, '=') != NULL;
-    if (strcspn(word, ".:") + 1 < len)
-        return true;
-    /* One word may be a short host name as well as a remark. */
-    conf_warning(conf, &entry->origin,
-                 "%s.%s: the word after the semicolon is a comment; separate values with commas, "
-                 "or begin the comment with #",
-                 key->section, key->name);
-    return false;
+        return is_one_word && memchr(text, '=', len) != NULL;
+    return has_port(text) || (is_one_word && strcspn(text, "=.0123456789") < len);
+}
+
+/* A semicolon that was meant to separate values begins a comment. */
+static bool check_comment(struct conf *conf, const char *name, const struct conf_key *key,
+                          const struct conf_entry *entry)
+{
+    const char *start = entry->comment + strspn(entry->comment, ";, \t");
+    const char *text = conf__strndup(conf, start, strcspn(start, "#"));
+    const char *advice = "separate values with commas, or begin the comment with #";
+
+    /* "peers = a=h:1 ; b=h:2" would found a cluster of one.  A line that has commas shows that
+     * its author knows the separator. */
+    if (strcmp(key->name, "peers") == 0 && entry->count == 1 && is_only_nodes(conf, text)) {
+        conf_error(conf, &entry->origin,
+                   "%s: a semicolon begins a comment, which hides the nodes after it; %s", name,
+                   advice);
+        return false;
+    }
+    if (may_be_items(key, text))
+        conf_warning(conf, &entry->origin, "%s: what follows the semicolon is a comment; %s", name,
+                     advice);
+    return true;
 }
 
 bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
@@ -173,14 +220,8 @@ bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
             !check_item(conf, name, key, item, conf__is_path(entry->key, item->text));
         is_good = is_good && !item->is_refused;
     }
-    if (!is_good)
-        return false;
-    if (key == NULL || !conf_type_is_list(key->type) || entry->comment == NULL ||
-        entry->comment[0] != ';' || !is_item_in_comment(conf, key, entry))
-        return true;
-    conf_error(conf, &entry->origin,
-               "%s: a semicolon begins a comment, which hides the values after it; separate values "
-               "with commas, or begin the comment with #",
-               name);
-    return false;
+    if (!is_good || key == NULL || !conf_type_is_list(key->type) || entry->comment == NULL ||
+        entry->comment[0] != ';')
+        return is_good;
+    return check_comment(conf, name, key, entry);
 }

@@ -15,14 +15,18 @@ static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
     static const char *const cases[][2] = {
         {"[cluster]\npeers = box=a:1 ; b=b:1", "semicolon"},
         {"[cluster]\npeers = box=a:1; b=b:1", "semicolon"},
-        {"[cluster]\njoin = a=a:1 ;b = b:1", "semicolon"},
         {"[cluster]\npeers = box=a:1 ; b=http://b:1", "semicolon"},
-        {"[http]\nlisten = a:1 ; b:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ;b = b:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ;b:2", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; [::1]:2 ; c:3 # all", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ;, http://b:2", "semicolon"},
+        {"[cluster]\npeers = box=a:1，b=b:2", "plain comma"},
+        {"[cluster]\npeers = box=a:1|b=b:2", "plain comma"},
+        {"[cluster]\npeers = box=a:1&b=b:2", "plain comma"},
+        {"[http]\nlisten = host:1+host:2", "plain comma"},
+        {"[http]\nlisten = host：1", "not ASCII"},
         {"[storage \"lmdb\"]\npath = /data;", "begins no comment"},
-        {"[storage \"redis\"]\npassword = ${WORD}", "not expanded"},
         {"[http]\nallowed_origins = app://a/", "no origin"},
-        {"[http]\nallowed_hosts = a.example ; b.example", "semicolon"},
-        {"[log]\nlevel = info ; raft=debug", "semicolon"},
         {"[cluster]\npeers = \"box=a:1, b=b:1\"", "in quotes"},
         {"[cluster]\npeers = 'box=a:1, b=b:1'", "single or typographic"},
         {"[cluster]\npeers = box = a:1", "space next to its ="},
@@ -30,18 +34,11 @@ static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
         {"[cluster]\npeers = box=a:1, \\", "repeat the key"},
         {"[cluster]\npeers = [\"box=a:1\"]", "no brackets"},
         {"[cluster]\npeers = box=http://a:1", "URL"},
-        {"[http]\nallowed_hosts = a.example b.example", "commas"},
-        {"[http]\nallowed_hosts = *.example", "wildcard"},
-        {"[http]\nallowed_hosts = bücher.example", "ASCII"},
-        {"[http]\nallowed_origins = https://*.example", "wildcard"},
-        {"[http]\nallowed_origins = “https://a.example”", "typographic"},
         {"[node]\ndata_dir = /data# second disk", "begins no comment"},
         {"[node]\ndata_dir = /data;", "begins no comment"},
         {"[node]\ndata_dir = /data\u00a0", "U+00A0"},
         {"[node]\n\u00a0name = a", "U+00A0"},
         {"[node]\ndata_dir = /data/${HOSTNAME}", "not expanded"},
-        {"[log]\nfile = 'dkv.log'", "quotes"},
-        {"[storage \"redis\"]\npassword = 'word'", "quotes"},
         {"[storage “lmdb”]", "typographic"},
         {"include = 'more/*.conf'", "quotes"},
         {"[node]\rname = a\r", "carriage return"},
@@ -55,6 +52,54 @@ static void test_a_mistyped_file_is_refused_with_the_cause(void **state)
         assert_reported(f, cases[i][0], cases[i][1]);
         assert_true(conf_failed(f->conf));
     }
+}
+
+static void test_what_0_2_ran_with_gets_a_warning(void **state)
+{
+    static const char *const cases[][2] = {
+        {"[log]\nlevel = info ; raft=debug", "semicolon"},
+        {"[http]\nlisten = 127.0.0.1:8500 ; 8080", "semicolon"},
+        {"[http]\nallowed_hosts = a ; TICKET-1.2", "semicolon"},
+        {"[cluster]\njoin = a=a:1 ;b = b:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1, b=b:1 ; c=c:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; b=b:1 comes later", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; was old:1", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; https://wiki:8443/dkv", "semicolon"},
+        {"[cluster]\npeers = box=a:1 ; b=b", "semicolon"},
+        {"[http]\nallowed_hosts = a.example b.example", "commas"},
+        {"[http]\nallowed_hosts = \"a.example,b.example\"", "in quotes"},
+        {"[http]\nallowed_hosts = a.example, *.example", "wildcard"},
+        {"[http]\nallowed_hosts = bücher.example", "ASCII"},
+        {"[http]\nallowed_origins = https://*.example", "wildcard"},
+        {"[http]\nallowed_origins = “https://a.example”", "typographic"},
+        {"[log]\nfile = /var/log/a#1 b.log", "begins no comment"},
+        {"[storage \"redis\"]\npassword = $(x9)", "not expanded"},
+        {"[storage \"redis\"]\npassword = 'word'", "quotes"}};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        write_text("dkv.conf", cases[i][0]);
+        if (conf_failed(load(f)))
+            fail_msg("%s: %s", cases[i][0], f->report);
+        assert_reported(f, cases[i][0], cases[i][1]);
+    }
+}
+
+static void test_an_odd_path_that_exists_stays_in_use(void **state)
+{
+    struct fixture *f = *state;
+    struct buf text = {0};
+    char here[512];
+
+    assert_non_null(getcwd(here, sizeof(here)));
+    write_text("data;", "");
+    write_text("a#1.conf", "[cluster]\nname = included\n");
+    buf_addf(&text, "include = a#*.conf\n[node]\ndata_dir = %s/data;\n", here);
+    write_bytes("dkv.conf", text.data, text.len);
+    buf_fini(&text);
+    assert_false(conf_failed(load(f)));
+    assert_reported(f, "data;", "begins no comment");
+    assert_string_equal(conf_settings(f->conf)->cluster.name, "included");
 }
 
 static void test_comments_and_quoted_values_keep_their_meaning(void **state)
@@ -177,6 +222,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_mistyped_file_is_refused_with_the_cause, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_what_0_2_ran_with_gets_a_warning, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_odd_path_that_exists_stays_in_use, setup, teardown),
         cmocka_unit_test_setup_teardown(test_comments_and_quoted_values_keep_their_meaning, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_values_that_only_resemble_a_typo_are_taken, setup,
