@@ -329,8 +329,12 @@ int datadir_open(const char *path, bool allow_any_fs, struct datadir_identity *i
                  struct datadir **dir_out, struct dkv_error *err)
 {
     struct datadir *dir;
-    int status = make_directory(path, err);
+    /* A directory that would be refused is not created. */
+    int status = access(path, F_OK) != 0 && errno == ENOENT ? datadir_check(path, allow_any_fs, err)
+                                                            : DKV_OK;
 
+    if (status == DKV_OK)
+        status = make_directory(path, err);
     if (status == DKV_OK)
         status = check_fs(path, allow_any_fs, err);
     if (status != DKV_OK)

@@ -189,7 +189,8 @@ check "one whose parent is missing: a restart does not help" start_fails 78 "cre
 if [ "$(stat -f -c %T /dev/shm 2>/dev/null)" = tmpfs ]; then
     shm=$(mktemp -d /dev/shm/dkv-test.XXXXXX)
     check "a data directory in memory" start_fails 78 "is on tmpfs, which can lose acknowledged writes" \
-        env -u DKV_NODE_ALLOW_ANY_FILESYSTEM "$DKVD" --config "$work/n1.conf" --set "node.data_dir=$shm"
+        env -u DKV_NODE_ALLOW_ANY_FILESYSTEM "$DKVD" --config "$work/n1.conf" --set "node.data_dir=$shm/new"
+    check "is not created" test ! -e "$shm/new"
     rm -rf "$shm"
 else
     ok "a data directory in memory # SKIP missing: no tmpfs at /dev/shm"
