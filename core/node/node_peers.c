@@ -432,7 +432,8 @@ static void on_frame(void *ctx, uint64_t from, uint8_t type, struct blob *payloa
 static void on_note(void *ctx, const char *text)
 {
     (void)ctx;
-    log_warn("net", "net.note", "peer connection", LOG_STR("err", text), LOG_END);
+    log_warn("net", "net.note", "a peer connection failed or was closed", LOG_STR("err", text),
+             LOG_END);
 }
 
 /* One that turns out to be a member greets again: only now can its name be compared, and what it says be kept. */

@@ -24,8 +24,13 @@ static void host_log(void *ctx, int level, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
-    log_event(at, "plugin", "plugin.note", "a plugin says", LOG_STR("plugin", name),
-              LOG_STR("text", text), LOG_END);
+    /* Every other warning has its cause in "err", and alerts are built on that field. */
+    if (at >= LOG_WARN)
+        log_event(at, "plugin", "plugin.note", "a plugin reports a problem",
+                  LOG_STR("plugin", name), LOG_STR("err", text), LOG_STR("text", text), LOG_END);
+    else
+        log_event(at, "plugin", "plugin.note", "a message from a plugin", LOG_STR("plugin", name),
+                  LOG_STR("text", text), LOG_END);
 }
 
 static uint64_t host_now_ms(void *ctx)
