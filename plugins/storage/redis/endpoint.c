@@ -87,12 +87,24 @@ static bool is_port(const char *port)
            isalpha((unsigned char)port[0]) && resolves_offline("127.0.0.1", port, AF_INET);
 }
 
+/* The interface that a zone names may appear later. */
+static bool is_ipv6(const char *host)
+{
+    char plain[HOST_BYTES];
+    const char *zone;
+
+    (void)snprintf(plain, sizeof(plain), "%s", host);
+    zone = cut(plain, '%');
+    return (zone == NULL || is_made_of(zone, NAME_BYTES)) &&
+           resolves_offline(plain, NULL, AF_INET6);
+}
+
 static bool is_host(const char *host)
 {
     if (strlen(host) >= HOST_BYTES)
         return false;
     if (strchr(host, ':') != NULL)
-        return resolves_offline(host, NULL, AF_INET6);
+        return is_ipv6(host);
     /* A bare port number would be read as an IPv4 address. */
     if (is_made_of(host, DIGITS))
         return strcmp(host, "0") == 0;
