@@ -85,13 +85,13 @@ static bool has_port(const char *host, size_t len)
 }
 
 /* A password may contain any character, so the credentials reach up to the last @. */
-static void mask_credentials(char *word, size_t len)
+static void mask_credentials(char *word, size_t len, bool is_value)
 {
     char *at = memrchr(word, '@', len);
     char *scheme = memmem(word, at == NULL ? len : (size_t)(at - word), "://", 3);
     char *colon = at == NULL ? NULL : memchr(word, ':', (size_t)(at - word));
 
-    if (memmem(word, len, PLACEHOLDER, sizeof(PLACEHOLDER) - 1) != NULL &&
+    if (!is_value && memmem(word, len, PLACEHOLDER, sizeof(PLACEHOLDER) - 1) != NULL &&
         memmem(word, len, "HOST", 4) != NULL)
         return;
     if (scheme != NULL && at != NULL)
@@ -100,15 +100,27 @@ static void mask_credentials(char *word, size_t len)
         mask_bad_port(scheme + 3, len - (size_t)(scheme + 3 - word));
     else if (colon != NULL && word[0] != '/')
         (void)mask(colon + 1, (size_t)(at - colon) - 1);
-    else if (at != NULL && memchr(word, '/', len) == NULL &&
-             has_port(at, len - (size_t)(at - word)))
+    else if (at != NULL &&
+             (is_value ? word[0] != '/'
+                       : memchr(word, '/', len) == NULL && has_port(at, len - (size_t)(at - word))))
         (void)mask(word, (size_t)(at - word));
+}
+
+/* A key in PEM format that was pasted in place of the name of its file. */
+static void mask_private_key(char *text)
+{
+    static const char header[] = "PRIVATE KEY-----";
+    char *found = strstr(text, header);
+
+    if (found != NULL)
+        (void)mask(found + strlen(header), strcspn(found + strlen(header), "\""));
 }
 
 void redact_message(char *text)
 {
+    mask_private_key(text);
     for (char *word = text; *word != '\0'; word += strspn(word, " ")) {
-        mask_credentials(word, strcspn(word, " "));
+        mask_credentials(word, strcspn(word, " "), false);
         word += strcspn(word, " ");
     }
     mask_parameters(text, " \"");
@@ -117,7 +129,8 @@ void redact_message(char *text)
 
 void redact_value(char *text)
 {
-    mask_credentials(text, strlen(text));
+    mask_private_key(text);
+    mask_credentials(text, strlen(text), true);
     mask_parameters(text, "");
     redact_tokens(text);
 }

@@ -1,5 +1,5 @@
 /* Masks the secrets that can be recognized inside other text: the credentials of a URL,
- * USER:PASSWORD@HOST, password=... of a connection string, and tokens of dkv.
+ * USER:PASSWORD@HOST, password=... of a connection string, private keys, and tokens of dkv.
  *
  * Pure functions; any thread.  They work in place and never make the text longer. */
 #ifndef BASE_REDACT_H

@@ -1,5 +1,6 @@
 #include "conf/options.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -58,6 +59,19 @@ static size_t size_of(uint32_t type)
 static const char *shown(const struct dkv_option *option, const char *text)
 {
     return (option->flags & DKV_OPTION_SECRET) != 0 ? "***" : text;
+}
+
+/* A refused value has an unknown syntax, so any part of it may be a secret.  Only a single word
+ * has no parts. */
+static const char *shown_refused(const struct dkv_option *option, const char *text)
+{
+    const char *signs = (option->flags & DKV_OPTION_FOLDER) != 0 ? ".-_/~" : ".-_+";
+
+    for (const char *at = text; *at != '\0'; at++) {
+        if (!isalnum((unsigned char)*at) && strchr(signs, *at) == NULL)
+            return "***";
+    }
+    return shown(option, text);
 }
 
 static const char *format_bound(uint32_t type, int64_t bound, char text[UNITS_TEXT_SIZE])
@@ -138,6 +152,14 @@ static const char *parse(struct conf *conf, const struct dkv_option *option, con
     return wrong;
 }
 
+bool options_parses(struct conf *conf, const struct dkv_option *option, const char *text)
+{
+    int64_t value = 0;
+    bool flag = false;
+
+    return is_known_type(option->type) && parse(conf, option, text, &value, &flag) == NULL;
+}
+
 static const char *store(struct filling *f, const struct dkv_option *option, const char *text)
 {
     int64_t value = 0;
@@ -193,8 +215,8 @@ static void fill_entry(struct filling *f, const struct dkv_option *option,
     if (wrong == NULL)
         wrong = store(f, option, item->text);
     if (wrong != NULL)
-        fail(f, &item->origin, "%s: \"%s\" %s", option->name,
-             shown(option, conf__shown(f->conf, item->text)), wrong);
+        fail(f, &item->origin, "%s: \"%s\" %s", option->name, shown_refused(option, item->text),
+             wrong);
     else if ((option->flags & DKV_OPTION_FOLDER) != 0 && f->conf->folders_count < CONF_SECTIONS_MAX)
         f->conf->folders[f->conf->folders_count++] = (struct conf_folder){f->section, entry};
 }

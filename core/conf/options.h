@@ -21,6 +21,9 @@ int options_fill(struct conf *conf, const struct conf_section *section,
                  const struct dkv_option *table, void *into, size_t into_size,
                  struct dkv_error *err);
 
+/* Whether the text is a value of the option's type, within its range. */
+bool options_parses(struct conf *conf, const struct dkv_option *option, const char *text);
+
 /* The text of `dkvd --plugin-help NAME`. */
 void options_print_help(const struct dkv_plugin *plugin, FILE *to);
 

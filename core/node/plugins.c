@@ -1,8 +1,10 @@
 #include "node/plugins.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/mem.h"
 #include "conf/options.h"
 #include "kv/command.h"
 #include "kv/record.h"
@@ -96,6 +98,33 @@ void plugins_close(struct plugins *plugins)
     *plugins = (struct plugins){0};
 }
 
+static bool accepts_options(struct conf *conf, const struct conf_section *section,
+                            const struct plugin *plugin)
+{
+    const struct dkv_plugin *descriptor = plugin->descriptor;
+    void *options = xcalloc(1, descriptor->options_size + 1);
+    struct dkv_error err = {0};
+    int status =
+        options_fill(conf, section, descriptor->options, options, descriptor->options_size, &err);
+
+    if (status == DKV_OK && plugin->storage.check != NULL)
+        status = plugin->storage.check(options, &err);
+    free(options);
+    return status == DKV_OK;
+}
+
+/* No pattern can find the secret in a value of unknown syntax, so only accepted ones are shown.
+ * A plugin judges its strings together. */
+static bool may_be_shown(struct conf *conf, const struct conf_section *section,
+                         const struct plugin *plugin, const struct dkv_option *option)
+{
+    if ((option->flags & DKV_OPTION_SECRET) != 0)
+        return false;
+    if (option->type == DKV_OPTION_STRING)
+        return accepts_options(conf, section, plugin);
+    return options_parses(conf, option, conf_section_get(section, option->name)->text);
+}
+
 bool plugins_is_secret(void *ctx, const struct conf_section *section, const char *key)
 {
     struct conf *conf = ctx;
@@ -111,7 +140,7 @@ bool plugins_is_secret(void *ctx, const struct conf_section *section, const char
         return true;
     for (option = plugin->descriptor->options; option != NULL && option->name != NULL; option++) {
         if (strcmp(option->name, key) == 0)
-            is_secret = (option->flags & DKV_OPTION_SECRET) != 0;
+            is_secret = !may_be_shown(conf, section, plugin, option);
     }
     plugin_free(&plugin);
     return is_secret;

@@ -25,8 +25,8 @@ const char *plugins_kind(const struct conf *conf, const char *name);
 int plugins_open(struct conf *conf, struct plugins *plugins_out, struct dkv_error *err);
 void plugins_close(struct plugins *plugins);
 
-/* For conf_dump, with a struct conf as ctx: what the plugin's table marks as secret, and what no table
- * says anything of, because it may be one. */
+/* For conf_dump, with a struct conf as ctx: what the plugin's table marks as secret, what no
+ * table says anything of, and what the plugin may have refused.  Refusals are added to conf. */
 bool plugins_is_secret(void *conf, const struct conf_section *section, const char *key);
 
 /* The text of `dkvd --plugin-help NAME`. */

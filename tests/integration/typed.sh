@@ -48,6 +48,24 @@ done >"$work/out" 2>&1
 check "values with passwords are shown masked" grep -qF 'redis://***@127.0.0.1:1/0' "$work/out"
 is "and the password nowhere" '' "$(grep hunter2 "$work/out")"
 
+for setting in server=hunter2@127.0.0.1 server=127.0.0.1:1:hunter2 'server=redis-cli -a hunter2 -h 127.0.0.1' \
+    'server=/no/socket -a hunter2' server=redis://:PASSWORDhunter2@HOST user=u:hunter2 'database=0 hunter2' \
+    'tls_key=-----BEGIN PRIVATE KEY----- hunter2'; do
+    for action in --dump-config --dump-config=json --check-config; do
+        "$DKVD" --dev --set storage.plugin=redis --set "storage.redis.$setting" "$action"
+    done
+done >"$work/out" 2>&1
+for setting in cluster.peers=n1=hunter2@127.0.0.1 'access.token_file=-----BEGIN PRIVATE KEY----- hunter2'; do
+    "$DKVD" --dev --set "$setting" --check-config
+done >>"$work/out" 2>&1
+is "nor is a secret in any other form shown" '' "$(grep hunter2 "$work/out")"
+if [ -e "${DKV_PLUGIN_PATH:-}/redis.so" ]; then
+    check "an option that its plugin accepts is shown" grep -q '^server = 127.0.0.1:1 ' \
+        <("$DKVD" --dev --set storage.redis.server=127.0.0.1:1 --dump-config)
+    check "the interface of an IPv6 zone may appear later" accepted --set storage.plugin=redis \
+        --set 'storage.redis.server=[fe80::1%later0]:1'
+fi
+
 printf '"%s"\n' "$token" >"$work/token"
 check "a token in quotes is refused" checked quotes
 printf 'Bearer %s\n' "$token" >"$work/token"

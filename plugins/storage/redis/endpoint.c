@@ -146,7 +146,8 @@ static int parse_path(const char *path, struct endpoint *e, struct dkv_error *er
         return invalid(err, "the path of a Unix socket must be absolute");
     if (strlen(path) >= sizeof((struct sockaddr_un){0}.sun_path))
         return invalid(err, "the path of a Unix socket has at most 107 bytes");
-    if (strstr(path, "password=") != NULL)
+    if (strstr(path, "password=") != NULL || strstr(path, " -a ") != NULL ||
+        strstr(path, " --") != NULL)
         return invalid(err, "a path takes no parameters: set \"password\"");
     (void)snprintf(e->location.host, sizeof(e->location.host), "%s", path);
     (void)snprintf(e->label, sizeof(e->label), "%s", path);

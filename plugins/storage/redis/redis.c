@@ -33,6 +33,7 @@ static const struct dkv_option option_table[] = {
      .help = "HOST:PORT, the path of a Unix socket, or a redis:// or rediss:// URL"},
     {.name = "user",
      .type = DKV_OPTION_STRING,
+     .flags = DKV_OPTION_SECRET, /* USER:PASSWORD is a valid name too */
      .offset = offsetof(struct redis_options, user),
      .help = "user of Redis; without it the password is that of the default user"},
     {.name = "password",

@@ -74,14 +74,12 @@ static void test_secrets_are_masked_and_the_rest_stays(void **state)
         {"redis://:a@b/c?d#e,f@h", "redis://***@h"},
         {"user:hunter2@h:1", "user:***@h:1"},
         {"hunter2@h:1", "***@h:1"},
-        {"anna@example.org", NULL},
         {"redis://user:hunter2", "redis://user:***"},
         {"redis://h:1?password=hunter2", "redis://h:1?password=***"},
         {"h:1,Password=hunter2,ssl=True", "h:1,Password=***"},
         {"https://h:8500/kv", NULL},
         {"dkv://cluster/node/n1", NULL},
         {"scheme://host:port,", NULL},
-        {"redis://[USER:PASSWORD@]HOST[:PORT]", NULL},
         {"/run/credentials/dkvd@1.service/key", NULL},
         {"auth=h:8300", NULL}};
     char text[128], wanted[128];
@@ -98,6 +96,13 @@ static void test_secrets_are_masked_and_the_rest_stays(void **state)
         redact_message(text);
         assert_string_equal(text, wanted);
     }
+    /* A sentence may name a mail address or show a syntax; in a value both can be a password. */
+    snprintf(text, sizeof(text), "anna@example.org: redis://[USER:PASSWORD@]HOST[:PORT]");
+    redact_message(text);
+    assert_string_equal(text, "anna@example.org: redis://[USER:PASSWORD@]HOST[:PORT]");
+    snprintf(text, sizeof(text), "hun/ter2@example.org");
+    redact_value(text);
+    assert_string_equal(text, "***@example.org");
     snprintf(text, sizeof(text), "redis://:two words@h");
     redact_value(text);
     assert_string_equal(text, "redis://***@h");
