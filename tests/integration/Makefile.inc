@@ -46,8 +46,9 @@ EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/i
 dist_check_SCRIPTS += tests/integration/plugin_abi.sh
 EXTRA_DIST += tests/plugins/abi-1.0
 dist_check_SCRIPTS += tests/integration/volumes.sh
-dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh
-EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.2.sh tests/integration/make_data_0.2.sh
+dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh
+EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.3.tar.xz
+EXTRA_DIST += tests/integration/sample.sh tests/integration/make_sample.sh
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
     tests/plugins/outside/Makefile

@@ -1,18 +1,19 @@
 #!/bin/bash
 # This version opens the data directories that release 0.2.0 has left, with every storage, tokens,
 # changed members and compacted logs. n1 and n5 were stopped, the others killed; n1 lags behind.
+# An argument selects the sample of another release.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
-# shellcheck source=tests/integration/data_0.2.sh
-. "$(dirname "$0")/data_0.2.sh"
+# shellcheck source=tests/integration/sample.sh
+. "$(dirname "$0")/sample.sh"
 need_tool curl jq tar xz
 for name in lmdb memory trie redis cache; do
     [ -e "${DKV_PLUGIN_PATH:-}/$name.so" ] || skip_all "missing: the $name plugin is not built"
 done
 
-# same FILE COMMAND...: the command prints what it did on release 0.2.0.
+# same FILE COMMAND...: the command prints what it did on that release.
 same() {
     "${@:2}" >"$work/got" && [ -s "$work/got" ] && cmp -s "$work/$1" "$work/got"
 }
@@ -25,6 +26,11 @@ check_same() {
 status_with() {
     as "$@"
     echo "$code"
+}
+
+# A cluster of 0.2 adopts one when all its members run.
+has_identity() {
+    [[ $(show "$1" /node .identity) =~ [0-9a-f]{32} ]]
 }
 
 check_cluster() {
@@ -41,12 +47,15 @@ check_cluster() {
             status_with revoked "$i" GET /kv/old/key1
         } | paste -sd' ')"
     done
+    wait_for 60 has_identity 1 || give_up "$1: the cluster has an identity"
+    [ -s "$work/identity" ] || show 1 /node .identity >"$work/identity"
+    for i in 1 2 3 4 5; do check_same "$1: n$i has the identity" identity show "$i" /node .identity; done
     check_same "$1: the tokens are the same" tokens tokens 1
     check_same "$1: and so are the members" members members 1
 }
 
 make_work
-tar -C "$work" --no-same-owner -xJf "$(dirname "$0")/data_0.2.tar.xz" || give_up "the data can be unpacked"
+tar -C "$work" --no-same-owner -xJf "$(dirname "$0")/data_${1:-0.2}.tar.xz" || give_up "the data can be unpacked"
 redis_start --dir "$work"
 configure_nodes
 

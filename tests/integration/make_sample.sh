@@ -1,18 +1,19 @@
 #!/bin/bash
-# Makes data_0.2.tar.xz: data directories of release 0.2.0, the dump of its Redis server, and what
-# that release answered about their content.
+# Makes data_MAJOR.MINOR.tar.xz for the upgrade test: data directories of a release, the dump of its
+# Redis server, and what that release answered about their content.
 #
-# usage: make_data_0.2.sh PREFIX    where release 0.2.0 is installed
+# usage: make_sample.sh PREFIX    where the release is installed
 # shellcheck disable=SC2317
 set -u
-DKVD=${1:?usage: make_data_0.2.sh PREFIX}/sbin/dkvd
+DKVD=${1:?usage: make_sample.sh PREFIX}/sbin/dkvd
 export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
-# shellcheck source=tests/integration/data_0.2.sh
-. "$(dirname "$0")/data_0.2.sh"
+# shellcheck source=tests/integration/sample.sh
+. "$(dirname "$0")/sample.sh"
 need_tool curl jq tar xz
-[ "$("$DKVD" --version)" = "dkvd 0.2.0" ] || give_up "$DKVD is release 0.2.0"
+[[ $("$DKVD" --version) =~ ^dkvd\ ([0-9]+\.[0-9]+) ]] || give_up "$DKVD tells its version"
+sample=data_${BASH_REMATCH[1]}.tar.xz
 
 # must NODE METHOD PATH [CURL-OPTION...]
 must() {
@@ -79,11 +80,12 @@ content 2 old/ >"$work/content_old"
 tokens 2 >"$work/tokens"
 members 2 >"$work/members"
 show 2 /node .digest >"$work/digest"
+show 2 /node .identity >"$work/identity"
 node_stop 5
 for i in 2 3 4 6; do node_kill "$i"; done
 redis-cli -s "$redis_socket" save >/dev/null
 cp "$redis_folder/dump.rdb" "$work"
 (cd "$work" && tar -cJ --sort=name --owner=0 --group=0 --numeric-owner n[1-5] dump.rdb ./*.token \
-    content content_old tokens members digest) >"$(dirname "$0")/data_0.2.tar.xz"
-ok "data_0.2.tar.xz is made"
+    content content_old tokens members digest identity) >"$(dirname "$0")/$sample"
+ok "$sample is made"
 finish

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# The cluster in data_0.2.tar.xz, shared by make_data_0.2.sh and upgrade_0.2.sh. Sourced after lib.sh.
+# The cluster in data_0.2.tar.xz and its successors, shared by make_sample.sh and upgrade_0.2.sh. Sourced after lib.sh.
 #
 # n1, n2 and n6 founded it. n3 and n4 joined as voters, n5 as a learner, and n6 was removed.
 
