@@ -20,7 +20,7 @@ lint_result "include/dkv is the ABI as recorded"
 
 # The check finds a member more in a struct that plugins embed.
 mkdir "$scratch/changed"
-cp -r include/dkv "$scratch/changed/"
+cp -r --no-preserve=mode include/dkv "$scratch/changed/"
 sed -i 's|^    uint64_t deadline_ms;|&\n    uint64_t one_more;|' "$scratch/changed/dkv/storage.h"
 # shellcheck disable=SC2046
 gcc -std=c11 -g -O0 -fPIC -shared -fvisibility=hidden -I"$scratch/changed" $(pkg-config --cflags libevent) \
