@@ -48,8 +48,8 @@ const struct conf_key conf_schema[] = {
      .help =
          "Name of this node, unique in the cluster. Default: as in data_dir, else the host name."},
     {KEY("node", "data_dir", TEXT), .flags = LIVE, .fallback = "/var/lib/dkv", FIELD(node.data_dir),
-     .help = "Directory for everything this node keeps: a whole path, whose parent exists. For one "
-             "dkvd only."},
+     .help = "Directory for everything this node keeps: an absolute path whose parent exists. For "
+             "one dkvd only."},
     {KEY("node", "allow_any_filesystem", BOOL), .fallback = "no", FIELD(node.allow_any_filesystem),
      .help = "Accept a data_dir on tmpfs, overlayfs, nfs and the like, which can lose data."},
     {KEY("node", "core_dumps", BOOL), .fallback = "no", .flags = RELOADABLE, FIELD(node.core_dumps),
@@ -72,7 +72,7 @@ const struct conf_key conf_schema[] = {
      .help =
          "Let in who asks to join, without an operator: for containers, where peers are trusted."},
     {KEY("cluster", "key_max", SIZE), .fallback = "500B", .min = 1, .max = KIB(1),
-     FIELD(cluster.key_max), .help = "Longest key. LMDB holds no more than 500B."},
+     FIELD(cluster.key_max), .help = "Longest key. LMDB holds no more than 510B."},
     {KEY("cluster", "value_max", SIZE), .fallback = "1MiB", .min = 1, .max = MIB(8),
      FIELD(cluster.value_max), .help = "Longest value."},
 
