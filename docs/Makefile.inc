@@ -1,10 +1,10 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-plugin-check.1
-EXTRA_DIST += docs/containers.md docs/glossary.md docs/log-events.md
-# Messages and dkvd(8) send operators to these pages.
-dist_doc_DATA = docs/operations.md docs/recovery.md
+# Messages and the manual pages send users to these pages.
+dist_doc_DATA = \
+    docs/containers.md docs/glossary.md docs/guarantees.md docs/http.md docs/log-events.md \
+    docs/operations.md docs/recovery.md docs/rest.md docs/security.md docs/storage.md
 EXTRA_DIST += \
-    docs/architecture.md docs/formats.md docs/http.md docs/rest.md docs/benchmarks.md docs/plugin-guide.md \
-    docs/guarantees.md docs/operations.md docs/security.md docs/storage.md docs/testing.md \
+    docs/architecture.md docs/formats.md docs/benchmarks.md docs/plugin-guide.md docs/testing.md \
     docs/decisions/0001-one-connection-each-way.md \
     docs/decisions/0002-node-ids-from-names.md \
     docs/decisions/0003-truncated-entries-are-unknown.md \
