@@ -121,6 +121,7 @@ systemctl() {
         [ -n "${pids[n]:-}" ] || DKV_PEER_LISTEN=${peer[n]} node_start "$n"
         wait_for 60 manual_has_started && kill -0 "${pids[n]}"
         ;;
+    daemon-reload) ;;
     'restart dkvd') systemctl stop dkvd && systemctl start dkvd ;;
     'reload dkvd') sudo -u dkv dkvd --check-config && kill -HUP "${pids[n]}" ;;
     *) return 1 ;;

@@ -28,6 +28,22 @@ cluster_new 5 lmdb
 peer[13]=${peer[5]}
 nodes=3
 
+# --- install: the real tools of systemd, confined to a directory ---
+
+systemd-sysusers() { command systemd-sysusers --root="$work/root" "$@"; }
+systemd-tmpfiles() { command systemd-tmpfiles --root="$work/root" "$@"; }
+if [ "$(id -u)" = 0 ] && type -P systemd-sysusers systemd-tmpfiles >/dev/null; then
+    mkdir -p "$work/root/etc" "$work/root/usr/lib"
+    cp -r "$lib_srcdir"/conf/{sysusers,tmpfiles}.d "$work/root/usr/lib"
+    on 1 install
+    is "the user dkv gets a private data directory" \
+        "700 $(awk -F: '$1 == "dkv" { print $3 }' "$work/root/etc/passwd")" \
+        "$(stat -c '%a %u' "$work/root/var/lib/dkv")"
+else
+    manual_text 1 install
+    ok "the user dkv gets a private data directory # SKIP it needs root and systemd"
+fi
+
 # --- first start ---
 
 for i in 1 2 3; do
