@@ -61,6 +61,11 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
             next
         is_ours = substr($0, RSTART, 1) == "\""
         name = substr($0, RSTART + 1, RLENGTH - 2)
+        if (name ~ /(^|\/)\.\.?\// || (!is_ours && ("core/" substr(name, 1, index(name, "/") - 1)) in allowed &&
+                                     (getline line < ("core/" name)) >= 0)) {
+            print file ":" part[2] ": write a header of the project in quotes, with its path below core/: " name
+            next
+        }
         if (!is_ours && name !~ /^(event2\/|openssl\/|hiredis|lmdb\.h|jansson\.h|xxhash\.h|curl\/|systemd\/)/)
             next
         if (!(folder in allowed)) {
@@ -103,7 +108,7 @@ until cmp -s "$scratch/reached" "$scratch/known"; do
         done >>"$scratch/reached"
     sort -u -o "$scratch/reached" "$scratch/reached"
 done
-xargs grep -n -E '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"](http/|api/|jansson)' /dev/null <"$scratch/reached" |
+xargs grep -n -E '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"](http/|api/|jansson|event2/http|nghttp2/)' /dev/null <"$scratch/reached" |
     sed 's|$|: core/service reaches this line|' >>"$findings"
 lint_result "core/service depends on neither HTTP nor JSON"
 

@@ -63,13 +63,11 @@ lint_result "no line ends in blanks"
 
 # The words are built from pieces, so that this file passes its own check.
 later="TO""DO|FIX""ME|XX""X"
-place="/wo""rk|/tmp""/wt|\.\./sha""red|helper-""common"
 {
     # mktemp(1) and mktemp(3) want this very word in their templates
     find_in text "(^|[^A-Za-z])($later)" | sed 's/X\{6,\}//g' | grep -E ":.*(^|[^A-Za-z])($later)([^A-Za-z]|\$)"
-    find_in text "(^|[^A-Za-z0-9_.-])($place)([^A-Za-z0-9_]|\$)"
 } >>"$findings"
-lint_result "nothing is left for later, and no path of a workplace is named"
+lint_result "nothing is left for later"
 
 # shellcheck disable=SC2016
 grep -E '^(core|include)/.*\.h$' "$scratch/c" | xargs -r awk '

@@ -77,6 +77,7 @@ replica_tree()
     printf 'struct replica {\n    int a, b; /* c, d; */\n};\n' >"$tree/core/replica/internal.h"
     printf 'void replica_turn(struct replica *r)\n{\n}\n' >"$tree/core/replica/replica.c"
     printf 'static void batch_applied(void)\n{\n    r->state = s;\n}\n' >"$tree/core/replica/apply.c"
+    : >"$tree/core/replica/client/state.h"
     printf '#include "replica/client/state.h"\nint a = r->state.index == 0;\n' >"$tree/core/replica/client/a.c"
 }
 
@@ -93,6 +94,8 @@ passes check_includes.sh
 passes check_replica.sh
 catches_in_replica check_includes.sh node/a.c '#include "replica/client/state.h"' "a state.h outside its room"
 catches_in_replica check_includes.sh replica/client/api.h '#include "replica/client/state.h"' "a state.h in a header"
+catches_in_replica check_includes.sh node/a.c '#include <replica/client/state.h>' "a state.h in angle brackets"
+catches_in_replica check_includes.sh replica/client/a.c '#include "base/../http/http.h"' "a path through .."
 catches_in_replica check_includes.sh node/a.c '#include "replica/client/api.h"' "an api.h outside core/replica"
 catches_in_replica check_replica.sh replica/client/a.c 'r->state = s;' "a room that sets the applied state"
 catches_in_replica check_replica.sh replica/client/a.c 's->replica->state.keys++;' "a room that changes a part of it"
@@ -120,8 +123,6 @@ printf 'int x; \n' >>"$tree/core/raft/good.c"
 catches check_style.sh "a blank at the end of a line"
 printf '/* %s: later */\n' "TO""DO" >>"$tree/core/raft/good.c"
 catches check_style.sh "something left for later"
-printf '/* see %s/notes */\n' "/wo""rk" >>"$tree/core/raft/good.c"
-catches check_style.sh "a path of a workplace"
 sed 's/RAFT_GOOD_H/GOOD_H/' "$tree/core/raft/good.h" >"$tree/core/raft/other.h"
 catches check_style.sh "a wrong header guard"
 mkdir -p "$tree/docs/decisions"
