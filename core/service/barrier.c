@@ -65,11 +65,14 @@ void service__when_readable(struct service_op *op, enum service_consistency cons
 
     dkv_assert(op->done != NULL);
     if (consistency == SERVICE_LINEARIZABLE) {
+        op->is_stale = false;
         op->proceed = proceed;
         ask_barrier(op, on_read_barrier, 0);
         return;
     }
-    status = begin_stale_read(op);
+    status = op->tokens_changed ? service__reauthorize(op) : DKV_OK;
+    if (status == DKV_OK)
+        status = begin_stale_read(op);
     if (status == DKV_OK)
         proceed(op);
     else

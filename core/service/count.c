@@ -113,6 +113,7 @@ void service_count(struct service_op *op, struct service_count *count,
     dkv_assert(count->prefix.len <= KV_KEY_BYTES_MAX && count->op == NULL);
     service__begin(op, done);
     op->query = count;
+    op->seen_keys = (struct dkv_slice){count->prefix.data, count->prefix.len};
     op->is_list = true;
     count->op = op;
     service__when_readable(op, consistency, count_later);

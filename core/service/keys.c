@@ -2,6 +2,7 @@
 #include "service/keys.h"
 
 #include "service/reads.h"
+#include "service/rights.h"
 
 /* --- get --- */
 
@@ -79,7 +80,7 @@ void service_get(struct service_op *op, struct dkv_slice key, enum service_consi
     dkv_assert((op->rights & ACCESS_READ) != 0);
     dkv_assert(key.len > 0 && key.len <= KV_KEY_BYTES_MAX);
     service__begin(op, done);
-    op->key = key;
+    op->key = op->seen_keys = key;
     op->is_list = false;
     service__when_readable(op, consistency, get_within_budget);
 }
@@ -98,6 +99,15 @@ void service_write(struct service_op *op, const struct kv_command *command, serv
     dkv_assert(op->is_write);
     dkv_assert((op->rights & (kv_key_is_own(command->key) ? ACCESS_ADMIN : ACCESS_WRITE)) != 0);
     service__begin(op, done);
+    /* The write names the new tokens to the leader, so they must allow it. */
+    if (op->tokens_changed && !kv_key_is_own(command->key)) {
+        int status = service_authorize(op, ACCESS_WRITE, command->key);
+
+        if (status != DKV_OK) {
+            service__finish(op, status);
+            return;
+        }
+    }
     op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
                                                 .tokens_revision = op->tokens_revision,
                                                 .done = on_written}};

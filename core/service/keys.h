@@ -15,7 +15,9 @@
 void service_get(struct service_op *op, struct dkv_slice key, enum service_consistency consistency,
                  service_done_fn *done);
 
-/* Proposes a copy of the command.  With DKV_OK, service_write_result says what it did. */
+/* Proposes a copy of the command.  With DKV_OK, service_write_result says what it did.
+ * The front end has refused a client's key that is empty, longer than service_key_max or begins
+ * with a zero byte, and a value longer than service_value_max. */
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done);
 
 static inline const struct kv_result *service_write_result(const struct service_op *op)

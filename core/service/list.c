@@ -83,6 +83,7 @@ void service_list(struct service_op *op, struct service_list *list,
     dkv_assert(list->limit > 0 && list->item != NULL && list->op == NULL);
     service__begin(op, done);
     op->query = list;
+    op->seen_keys = (struct dkv_slice){list->prefix.data, list->prefix.len};
     op->is_list = true;
     list->op = op;
     list->scan.item = on_item;

@@ -111,6 +111,7 @@ int service_admit(struct service_op *op, enum needs needs)
     op->rights = 0;
     op->caller = NULL;
     op->tokens_revision = 0;
+    op->tokens_changed = false;
     op->caller_version = access_guard_refresh(guard_of(op));
     op->is_free = is_open(guard_of(op), needs);
     if (op->is_free) {
@@ -139,6 +140,7 @@ static bool has_caller(struct service_op *op)
     if (version != op->caller_version) {
         find_caller(op);
         op->caller_version = version;
+        op->tokens_changed = true;
     }
     return op->caller != NULL;
 }
@@ -178,7 +180,9 @@ int service__reauthorize(struct service_op *op)
 {
     bool is_list = (op->rights & ACCESS_LIST) != 0;
 
-    if (op->is_free || MUTANT(412) || access_guard_refresh(guard_of(op)) == op->caller_version)
+    if (op->is_free || MUTANT(412))
+        return DKV_OK;
+    if (access_guard_refresh(guard_of(op)) == op->caller_version && !op->tokens_changed)
         return DKV_OK;
     if (!has_caller(op))
         return refuse_caller(op);

@@ -38,6 +38,7 @@ void service_op_init(struct service_op *op, struct service *service,
     op->is_held = false;
     op->is_closed = false;
     op->is_free = false;
+    op->tokens_changed = false;
     op->rights = 0;
 }
 

@@ -404,6 +404,53 @@ static void test_rights_are_checked_again_after_a_barrier(void **state)
     assert_ended(SERVICE_EUNAUTHENTICATED, "");
 }
 
+static void keep_open(struct service_op *op, int status)
+{
+    (void)op;
+    assert_int_equal(status, DKV_OK);
+}
+
+/* Authorizes three keys and reads the first, while the tokens change. */
+static void begin_several(const char *new_rules)
+{
+    publish_tokens(APP_RULES);
+    assert_int_equal(admit(SECRET, NEEDS_WRITE), DKV_OK);
+    client.op.is_write = true;
+    assert_int_equal(service_authorize(&client.op, ACCESS_WRITE, text("app/c")), DKV_OK);
+    assert_int_equal(service_authorize(&client.op, ACCESS_READ, text("app/b")), DKV_OK);
+    assert_int_equal(service_authorize(&client.op, ACCESS_READ, text("app/a")), DKV_OK);
+    service_get(&client.op, text("app/a"), SERVICE_LINEARIZABLE, keep_open);
+    publish_tokens(new_rules);
+    run();
+}
+
+static void test_each_operation_of_a_request_meets_the_new_rules(void **state)
+{
+    const struct kv_command command = {.op = KV_OP_PUT, .key = text("app/c"), .value = text("3")};
+
+    (void)state;
+    put("app/a", "one");
+    put("app/b", "two");
+    begin_several(APP_RULES ",\"deny write app/c\"");
+    service_write(&client.op, &command, done);
+    run();
+    assert_ended(SERVICE_EFORBIDDEN, "");
+
+    begin_several(APP_RULES ",\"deny read app/b\"");
+    service_get(&client.op, text("app/b"), SERVICE_LINEARIZABLE, get_done);
+    run();
+    assert_ended(SERVICE_EFORBIDDEN, "");
+
+    begin_several(APP_RULES ",\"deny read app/b\"");
+    service_get(&client.op, text("app/b"), SERVICE_STALE, get_done);
+    assert_ended(SERVICE_EFORBIDDEN, "");
+
+    begin_several(APP_RULES ",\"deny read app/b\"");
+    service_write(&client.op, &command, done);
+    run();
+    assert_ended(DKV_OK, "");
+}
+
 static void change_members_beside(const char *new_rules, int status)
 {
     struct service_change change = {.request = {.action = MEMBER_PROMOTE, .name = "n4"}};
@@ -473,6 +520,7 @@ int main(void)
         WITH(test_a_stale_get_needs_no_barrier_but_data),
         WITH(test_list_and_count),
         WITH(test_rights_are_checked_again_after_a_barrier),
+        WITH(test_each_operation_of_a_request_meets_the_new_rules),
         WITH(test_a_membership_change_is_admitted_again),
         WITH(test_reads_that_nobody_waits_for),
         WITH(test_an_op_outlives_its_timeout_while_the_storage_holds_it),
