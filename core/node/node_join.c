@@ -246,7 +246,8 @@ void node__greet_joiner(struct node *n, const struct net_hello *hello,
         snprintf(answer_out->why, sizeof(answer_out->why),
                  "node %s is of a cluster that is fenced, because an older one has its name",
                  n->identity.dir.node_name);
-    } else if (n->identity.is_joining || !replica_members_are_settled(n->replica, &index)) {
+    } else if (n->identity.is_joining || !replica_members_are_settled(n->replica, &index) ||
+               index < n->identity.dir.joined_index) {
         snprintf(answer_out->why, sizeof(answer_out->why),
                  "node %s is in no cluster itself, or knows no leader now%s",
                  n->identity.dir.node_name,
