@@ -12,9 +12,9 @@ static const char FILE_SUFFIX[] = "_FILE";
 static const char KEY_CHARACTERS[] =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
 
-/* Not settings: the plugin folder, and what our tests use. */
-static const char *const OTHER_VARIABLES[] = {"DKV_PLUGIN_PATH", "DKV_SRCDIR", "DKV_BUILDDIR",
-                                              "DKV_SHARED_DATA", NULL};
+/* Not settings: the plugin folder, and what our tests and docker-compose.yml use. */
+static const char *const OTHER_VARIABLES[] = {"DKV_PLUGIN_PATH", "DKV_SRCDIR",    "DKV_BUILDDIR",
+                                              "DKV_SHARED_DATA", "DKV_IMAGE_TAG", NULL};
 
 /* Kubernetes tells every container of a service called dkv where it is: DKV_SERVICE_HOST, DKV_PORT,
  * DKV_PORT_8500_TCP_ADDR; for dkv-peer DKV_PEER_PORT and so on. */

@@ -172,6 +172,7 @@ static void test_unknown_variables_are_errors_and_others_are_left_alone(void **s
                                               "DKV_ZEBRA=1",
                                               "DKV_PLUGIN_PATH=/p",
                                               "DKV_SRCDIR=x",
+                                              "DKV_IMAGE_TAG=x",
                                               "DKV_BUILDDIR=x",
                                               "DKV_SHARED_DATA=x",
                                               "DKVCTL_ENDPOINTS=x",
