@@ -145,20 +145,7 @@ void node__join_caller(struct node *n, const struct net_hello *hello)
     join_instead(n, why);
 }
 
-/* A mistyped address may lead to a cluster that has nothing to do with this configuration. */
-static bool is_of_wanted_cluster(const struct node *n, uint64_t peer_id,
-                                 const struct net_hello_answer *answer)
-{
-    const struct replica_member *called = replica_member(n->replica, peer_id);
-
-    if (answer->verdict == NET_WRONG_CLUSTER)
-        return !answer->claim.is_present ||
-               (called != NULL && strcmp(called->name, answer->name) == 0);
-    return answer->verdict == NET_OTHER_INCARNATION || answer->verdict == NET_REMOVED ||
-           answer->verdict == NET_WRONG_NODE;
-}
-
-bool node__hear_of_cluster(struct node *n, uint64_t peer_id, const struct net_hello_answer *answer)
+bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer)
 {
     if (n->stop != NODE_RUNNING)
         return true;
@@ -167,7 +154,9 @@ bool node__hear_of_cluster(struct node *n, uint64_t peer_id, const struct net_he
             join(n, answer);
         return true;
     }
-    if (answer->has_cluster && has_only_begun(n) && is_of_wanted_cluster(n, peer_id, answer)) {
+    if (answer->has_cluster && has_only_begun(n) &&
+        (answer->verdict == NET_WRONG_CLUSTER || answer->verdict == NET_OTHER_INCARNATION ||
+         answer->verdict == NET_REMOVED || answer->verdict == NET_WRONG_NODE)) {
         join_instead(n, answer->why);
         return true;
     }

@@ -283,6 +283,10 @@ static void greet_member(struct node *n, const struct net_hello *hello,
 
     if (!node__admits_cluster(n, hello, &caller, answer_out))
         return;
+    /* An empty node with a mistyped address must not be drawn into a cluster that it does not mean. */
+    if (caller.claim.is_present && !caller.calls_this_name &&
+        !replica_is_related(n->replica, &caller))
+        answer_out->has_cluster = false;
     if (!caller.has_same_cluster_id)
         refuse_hello(
             answer_out, NET_WRONG_CLUSTER,
@@ -408,7 +412,7 @@ static void on_refused(void *ctx, uint64_t peer_id, const struct net_hello_answe
 
     if (answer->verdict == NET_CONFLICT && !n->identity.is_joining)
         replica_hear_conflict(n->replica, answer->name, &answer->claim);
-    if (peer_id == 0 || node__hear_of_cluster(n, peer_id, answer))
+    if (peer_id == 0 || node__hear_of_cluster(n, answer))
         return;
     if ((answer->verdict != NET_OTHER_INCARNATION ||
          !replica_believes(n->replica, &answer->claim)) &&

@@ -225,7 +225,7 @@ void node__ask_to_join(struct node *n);  /* those that the configuration tells o
 void node__greet_joiner(struct node *n, const struct net_hello *hello,
                         struct net_hello_answer *answer_out);
 /* False if a refusal is as for every other node. */
-bool node__hear_of_cluster(struct node *n, uint64_t peer_id, const struct net_hello_answer *answer);
+bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer);
 void node__note_members(
     struct node *n); /* in the data directory: who is alone, and who is not any more */
 

@@ -214,7 +214,8 @@ printf 'PUT /kv/early HTTP/1.1\r\nHost: %s\r\nContent-Length: 1\r\n\r\nx' "${htt
 lives
 for i in 1 2 3; do [ "$i" = "$down" ] || kill -CONT "${pids[i]}"; done
 check "a node that lost its disk is not the member that it was: it asks to join" wait_for 30 asks_to_join "$down"
-check "and says why" grep -q "comes back with another data directory.*if that is lost, see RECOVERY in dkvd(8)" "$work/n$down.log"
+check "and says why" grep -q "node.joins_instead.*\(comes back with another data directory\|has called\)" \
+    "$work/n$down.log"
 is "its client heard at once that it begins anew" '"code":"stopping"' \
     "$(timeout "$lib_patience" cat <&"$client" | grep -o '"code":"[a-z_]*"')"
 exec {client}>&-
@@ -231,7 +232,7 @@ done
 : >"$work/n$down.log"
 node_start "$down"
 check "an empty node with other peers is told that there is a cluster" \
-    wait_for 30 grep -q "node.joins_instead.*with another list of first members" "$work/n$down.log"
+    wait_for 30 grep -q "node.joins_instead.*\(with another list of first members\|has called\)" "$work/n$down.log"
 check "and forms no second one: it asks to join" wait_for 30 asks_to_join "$down"
 for i in 1 2 3; do
     [ "$i" = "$down" ] || check "n$i lives" kill -0 "${pids[i]}"
@@ -260,14 +261,12 @@ node_start 2
 node_start 3
 wait_for 20 is_ready 3 || give_up "two empty nodes form a cluster"
 node_start 1
-one_has_ended() {
-    local i ended=0
-    for i in 1 2 3; do kill -0 "${pids[i]}" 2>/dev/null || ended=$((ended + 1)); done
-    [ "$ended" -ge 1 ]
-}
-check "nodes of two histories do not go on together" wait_for 15 one_has_ended
-check "and say why" grep -q "different data directories of node n2\|comes back with another data directory" \
-    "$work/n1.log" "$work/n2.log" "$work/n3.log"
+check "nodes of two histories say so" wait_for 15 logged 1 cluster.conflict
+check "on both sides" wait_for 15 logged 3 cluster.conflict
+check "and do not go on together" [ "$(field identity 1)" != "$(field identity 3)" ]
+ask_settled 3 GET /kv/early
+check "nor exchange entries" answers 404
+check "the node with the data keeps running" kill -0 "${pids[1]}"
 for i in 1 2 3; do node_kill "$i"; done
 
 # --- left behind, for longer than the log is kept ---

@@ -140,10 +140,13 @@ for i in 1 2 3; do empty "$i"; done
 configure 1 "peers = n1=${peer[1]}" 'auto_join = yes'
 for i in 2 3; do configure "$i" "join = n1=${peer[1]}"; done
 node_start 1
-stores 1 old stale && node_stop 1 && cp -a "$work/n1" "$work/copy" || give_up "a copy is made"
+stores 1 old stale || give_up "the founder takes a write"
+node_stop 1
+cp -a "$work/n1" "$work/copy"
 cluster_start
-wait_for 60 members_are 1 "n1 n2 n3" && stores 1 old data && wait_for 60 states_equal ||
-    give_up "the cluster grows"
+wait_for 60 members_are 1 "n1 n2 n3" || give_up "the cluster grows"
+stores 1 old data || give_up "it takes a write"
+wait_for 60 states_equal || give_up "all have everything"
 node_kill 1
 empty 1
 mv "$work/copy" "$work/n1"
@@ -195,6 +198,14 @@ done
 ask 1 POST /cluster/members --data-binary "{\"name\":\"n1\",\"peer\":\"${peer[2]}\"}"
 check "an address in the other cluster is refused" refused 409 not_possible none
 check "and fences nobody" shows 2 /node .conflict null
+empty 3
+configure 3 "peers = n3=${peer[3]}, n4=${peer[2]}"
+node_start 3
+wait_for 60 logged 3 net.refused || node_kill 3
+rc=0
+wait "${pids[3]}" || rc=$?
+pids[3]=
+is "a new node with a mistyped address is refused, and does not join that cluster" 65 "$rc"
 
 note "nobody to join"
 stop_all

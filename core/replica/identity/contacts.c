@@ -50,7 +50,7 @@ static bool is_unexpected(const struct identity_state *s, const struct cluster_i
 static bool was_emptied(const struct replica *r, const struct replica_contact *caller)
 {
     if (!replica_is_new(r) || !caller->claim.has_data ||
-        (!caller->calls_this_name && !identity__is_related(r, caller)) ||
+        (!caller->calls_this_name && !replica_is_related(r, caller)) ||
         cluster_identity_is_set(&r->identity->own) || MUTANT(605))
         return false;
     return caller->knows_other_data || caller->calls_other_id || r->config.members_count == 1 ||
@@ -73,7 +73,7 @@ enum replica_verdict replica_judge_caller(struct replica *replica,
         return is_unexpected(r->identity, &caller->claim.identity) ? VERDICT_LATER
                                                                    : VERDICT_COMPATIBLE;
     }
-    if (!identity__is_related(r, caller))
+    if (!replica_is_related(r, caller))
         return VERDICT_UNRELATED;
     theirs = identity__rival_claim(r, caller);
     identity__meet_rival(r, caller->name, &theirs, true);

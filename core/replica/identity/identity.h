@@ -34,6 +34,8 @@ enum replica_verdict {
 /* What this node says in hellos and answers. */
 void replica_claim(const struct replica *replica, struct cluster_claim *claim_out);
 
+/* The contact's cluster has the same first members as this one, or a member in common with it. */
+bool replica_is_related(const struct replica *r, const struct replica_contact *contact);
 /* Judges a hello.  VERDICT_CONFLICT may fence this cluster, so the answer's claim is taken after. */
 enum replica_verdict replica_judge_caller(struct replica *replica,
                                           const struct replica_contact *caller);

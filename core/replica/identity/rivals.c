@@ -33,7 +33,7 @@ static bool is_at(const struct replica_contact *contact, const char *name, const
            strcmp(contact->address, address) == 0;
 }
 
-bool identity__is_related(const struct replica *r, const struct replica_contact *contact)
+bool replica_is_related(const struct replica *r, const struct replica_contact *contact)
 {
     const struct former_member *former = find_former(r, contact->name);
     const struct replica_member *m;

@@ -72,7 +72,6 @@ void identity__on_announcement(struct replica *r, raft_id from, const struct blo
 
 /* rivals.c */
 bool identity__was_removed(const struct replica *r, const char *name);
-bool identity__is_related(const struct replica *r, const struct replica_contact *contact);
 /* The caller's claim.  That of release 0.2, which makes none, is inferred. */
 struct cluster_claim identity__rival_claim(struct replica *r, const struct replica_contact *caller);
 /* True if the caller is of the cluster from which this one was rolled back, and this one is fenced. */
