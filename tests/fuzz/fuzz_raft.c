@@ -306,7 +306,8 @@ static void change_members(struct life *l)
         changes[i].id = any_node(l);
         changes[i].to = next(l) % (RAFT_CHANGE_INFO + 1u);
     }
-    (void)step(l, (struct raft_event){.type = RAFT_CHANGE, .change = {changes, count, NULL}});
+    (void)step(l, (struct raft_event){.type = RAFT_CHANGE,
+                                      .change = {.changes = changes, .count = count}});
 }
 
 /* --- what the driver does --- */
