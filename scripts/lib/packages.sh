@@ -116,6 +116,6 @@ packages_for() {
     trixie) echo ca-certificates ;;
     esac
     case $1 in
-    gcc | asan | tsan | fuzz | distcheck) echo clang 'libclang-rt-14-dev|libclang-rt-dev' ;;
+    gcc | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;
     esac
 }

@@ -40,7 +40,8 @@ run_configure() {
     tsan) flags=(--with-sanitizer=thread) ;;
     fuzz) flags=(--with-fuzzer "--with-sanitizer=address,undefined") ;;
     esac
-    [ "$1" = gcc ] || flags+=(CC=clang CFLAGS='-O1 -gline-tables-only' --cache-file="$state/clang.cache")
+    # Each test program links the runtime of the sanitizer, for which lld takes half the time of ld.
+    [ "$1" = gcc ] || flags+=(CC=clang CFLAGS='-O1 -gline-tables-only' LDFLAGS=-fuse-ld=lld --cache-file="$state/clang.cache")
     # Dependency tracking serves the next build in the same directory, and takes most of the time of configure.
     [ "${CI:-}" != true ] || flags+=(--disable-dependency-tracking)
     "$srcdir/configure" -q --enable-werror "${flags[@]}"

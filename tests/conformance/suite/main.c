@@ -3,6 +3,7 @@
 #include <ftw.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -189,6 +190,16 @@ static void raise_files(void)
     }
 }
 
+/* Cases open a store thousands of times, and glibc would give its memory back to the kernel each
+ * time.  Page faults would then take most of the run. */
+static void keep_freed_memory(void)
+{
+#if defined(M_TRIM_THRESHOLD) && defined(M_MMAP_THRESHOLD)
+    (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
+    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
+#endif
+}
+
 int main(int argc, char **argv)
 {
     char scratch[] = "/var/tmp/dkv-check-XXXXXX", folder[64], conf[64];
@@ -200,6 +211,7 @@ int main(int argc, char **argv)
         return 64;
     }
     raise_files();
+    keep_freed_memory();
     (void)signal(SIGPIPE, SIG_IGN);
     if (mkdtemp(scratch) == NULL) {
         fprintf(stderr, "%s: %s\n", scratch, strerror(errno));
