@@ -27,6 +27,7 @@ struct opener {
     struct storage *storage;
     struct storage_config config; /* the thread's while that runs */
     struct thread thread;
+    bool is_joined;
     int fd;
     uint64_t reported_us;
     uint64_t misconfigured_us; /* since when attempts fail for the configuration; 0: they do not */
@@ -173,6 +174,13 @@ int opener_open(const struct opener_config *config, struct opener **opener_out,
     return DKV_OK;
 }
 
+static void join(struct opener *o)
+{
+    if (!o->is_joined)
+        thread_join(&o->thread);
+    o->is_joined = true;
+}
+
 int opener_status(struct opener *opener, struct dkv_error *err)
 {
     struct opener *o = opener;
@@ -187,6 +195,9 @@ int opener_status(struct opener *opener, struct dkv_error *err)
         *err = o->err;
     o->is_patient = o->is_patient || status == DKV_PENDING;
     pthread_mutex_unlock(&o->lock);
+    /* The thread has nothing left to do, and a node that fail-stops never closes the opener. */
+    if (status == DKV_OK)
+        join(o);
     return status;
 }
 
@@ -259,7 +270,7 @@ bool opener_close(struct opener **opener)
     *opener = NULL;
     if (!wait_for_its_end(o))
         return false;
-    thread_join(&o->thread);
+    join(o);
     release(o);
     return true;
 }
