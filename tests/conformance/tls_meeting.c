@@ -2,6 +2,7 @@
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,14 +60,18 @@ uint64_t clock_ahead_ms;
 
 static void keep_line(void *ctx, int level, const char *fmt, ...) DKV_PRINTF(3, 4);
 
+/* As with the daemon, any thread may log. */
 static void keep_line(void *ctx, int level, const char *fmt, ...)
 {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     va_list ap;
 
     (void)ctx;
     (void)level;
     va_start(ap, fmt);
+    pthread_mutex_lock(&lock);
     (void)vsnprintf(logged, sizeof(logged), fmt, ap);
+    pthread_mutex_unlock(&lock);
     va_end(ap);
 }
 

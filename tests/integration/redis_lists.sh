@@ -17,7 +17,7 @@ end_all() {
 trap end_all EXIT
 # shellcheck disable=SC2119
 redis_start
-cluster_new 1 redis '[storage "redis"]' "server = $redis_socket"
+cluster_new 1 redis '[storage "redis"]' "server = $redis_socket" '[http]' 'request_timeout = 25s'
 cluster_start
 wait_for 60 all_ready || give_up "a node with Redis is ready"
 
