@@ -147,10 +147,14 @@ cluster_start
 wait_for 60 members_are 1 "n1 n2 n3" || give_up "the cluster grows"
 stores 1 old data || give_up "it takes a write"
 wait_for 60 states_equal || give_up "all have everything"
-node_kill 1
+stop_all
 empty 1
 mv "$work/copy" "$work/n1"
+# A node that members reach before it has elected itself just follows them.
 node_start 1
+stores 1 old forked || give_up "the copy serves by itself"
+node_start 2
+node_start 3
 check "it is fenced" wait_for 60 is_fenced 1
 check "the members report it" wait_for 60 shows 2 /cluster "$conflict" "false this fenced"
 check "and go on" has 2 old data
