@@ -30,9 +30,12 @@ stage_long() {
     return "$rc"
 }
 
+# LeakSanitizer of clang 14 crashes when the thread-local block of a plugin lies at one offset in its page, which it
+# takes for a header of an old glibc (google/sanitizers#1322). It still finds such blocks through the loader.
 stage_asan() {
     built asan &&
-        ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1 run_suite asan asan
+        ASAN_OPTIONS=detect_leaks=1:abort_on_error=1:intercept_tls_get_addr=0 UBSAN_OPTIONS=print_stacktrace=1 \
+            run_suite asan asan
 }
 
 stage_tsan() {
