@@ -13,7 +13,8 @@ run_gcc_suite() {
 
 stage_main() {
     # The simulator gets a quarter of the seeds that it has in the stage gcc.
-    DKV_SIM_RUNS=${DKV_SIM_RUNS:-50} run_gcc_suite main
+    # The variable reaches every test, and dkvd refuses those that begin with DKV_.
+    SIM_RUNS=50 run_gcc_suite main
 }
 
 stage_gcc() {

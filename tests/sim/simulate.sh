@@ -5,7 +5,7 @@ set -u
 srcdir=${DKV_SRCDIR:-.}
 sim=${DKV_BUILDDIR:-.}/tests/sim/dkv-sim
 jobs=$(nproc)
-runs=${DKV_SIM_RUNS:-200}
+runs=${DKV_SIM_RUNS:-${SIM_RUNS:-200}}
 minutes=10
 # A sanitizer takes ten times as long.
 if grep -q '^#define DKV_SANITIZED' "${DKV_BUILDDIR:-.}/config.h"; then
