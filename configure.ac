@@ -26,6 +26,7 @@ DKV_DEPENDENCY([LIBEVENT], [libevent_core >= 2.1], [libevent-dev], [libevent-dev
 DKV_DEPENDENCY([JANSSON], [jansson >= 2.11], [libjansson-dev], [jansson-devel])
 DKV_DEPENDENCY([XXHASH], [libxxhash >= 0.8], [libxxhash-dev], [xxhash-devel])
 DKV_DEPENDENCY([CRYPTO], [libcrypto >= 1.1.1], [libssl-dev], [openssl-devel])
+DKV_DEPENDENCY([CURL], [libcurl >= 7.68], [libcurl4-openssl-dev], [libcurl-devel])
 
 DKV_PLUGIN([storage], [memory])
 DKV_PLUGIN([storage], [trie])

@@ -12,7 +12,7 @@ mkdir "$scratch/build"
 (cd "$scratch/build" && "$srcdir/configure" --disable-dependency-tracking PKG_CONFIG=/bin/false CC="${CC:-cc}" >out 2>&1 && echo "it is done" >>out)
 ! grep -qx "it is done" "$scratch/build/out" || echo "configure succeeds with nothing installed" >>"$findings"
 for package in libevent-dev libevent-devel libjansson-dev jansson-devel liblmdb-dev lmdb-devel \
-    libxxhash-dev xxhash-devel libssl-dev openssl-devel; do
+    libxxhash-dev xxhash-devel libssl-dev openssl-devel libcurl4-openssl-dev libcurl-devel; do
     grep -q -w -e "$package" "$scratch/build/out" || echo "configure does not name $package" >>"$findings"
 done
 lint_result "configure names what is missing, for Debian and Fedora"

@@ -8,7 +8,7 @@ command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not
 headers=$scratch/include
 arch=/usr/include/$(gcc -print-multiarch)
 mkdir -p "$headers/openssl"
-for name in event2 jansson.h jansson_config.h xxhash.h lmdb.h hiredis linux asm asm-generic; do
+for name in event2 jansson.h jansson_config.h xxhash.h lmdb.h hiredis curl linux asm asm-generic; do
     for dir in /usr/include "$arch"; do
         [ ! -e "$dir/$name" ] || ln -sfn "$dir/$name" "$headers/$name"
     done
@@ -19,7 +19,7 @@ done
 
 # Unit tests and their fixtures need cmocka, and `make` does not build them.
 {
-    find core plugins tests/conformance/*/ tests/bench tests/blackbox tests/sim -name '*.c' \
+    find core plugins cli tests/conformance/*/ tests/bench tests/blackbox tests/sim -name '*.c' \
         -exec grep -L '<cmocka.h>' {} +
     echo tests/integration/newer_snapshot.c tests/integration/impostor.c
 } | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
