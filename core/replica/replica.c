@@ -312,6 +312,9 @@ void replica_ask(struct replica *replica, struct request *request)
     case REQUEST_WRITE:
         replica__ask_write(replica, container_of(request, struct request_write, head));
         return;
+    case REQUEST_RENEW:
+        replica__ask_renewal(replica, container_of(request, struct request_renew, write.head));
+        return;
     case REQUEST_BARRIER:
         replica__ask_barrier(replica, container_of(request, struct request_barrier, head));
         return;

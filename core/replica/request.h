@@ -20,10 +20,16 @@ struct blob;
 #define MEMBER_STORAGE_MAX 32
 #define MEMBER_VERSION_MAX 32
 
-enum request_kind { REQUEST_WRITE, REQUEST_BARRIER, REQUEST_CLUSTER, REQUEST_MEMBERS };
+enum request_kind {
+    REQUEST_WRITE,
+    REQUEST_BARRIER,
+    REQUEST_CLUSTER,
+    REQUEST_MEMBERS,
+    REQUEST_RENEW
+};
 
 /* A status beside those of the ABI. */
-enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310 };
+enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310, REQUEST_EDEADLINES = -2340 };
 
 /* The head of every request: what the threads on its way need of it.
  *
@@ -36,6 +42,7 @@ enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310 };
  *   DKV_ENOTSUP     a member runs a dkvd that cannot read this; certainly not done
  *   DKV_ENOMEM      too much is waiting already; certainly not done
  *   DKV_ECANCELED   the node is stopping; certainly not done
+ *   REQUEST_EDEADLINES  it adds a lease or a receipt beyond cluster.max_deadlines; certainly not done
  *   REQUEST_EOUTDATED  the tokens that let it in were old; certainly not done
  *   REQUEST_EFENCED    this cluster has met an older one, and refuses clients; certainly not done */
 struct request {
@@ -73,6 +80,15 @@ struct request_write {
     bool is_relayed;     /* another node asked this one: it goes no further */
 };
 
+/* Renews a lease.  It travels as a write does, and ends with the same statuses.  DKV_OK: the lease
+ * lives for at least `ttl_ms` from the time of the request.  DKV_ENOENT: it does not exist.  Both
+ * answers are linearizable.  The caller checks who owns the lease. */
+struct request_renew {
+    struct request_write write; /* Only its head is the caller's; the kind is REQUEST_RENEW. */
+    uint64_t lease;
+    uint64_t ttl_ms; /* out */
+};
+
 /* Completes when this node's storage has everything that was committed when it was asked: a local
  * read is linearizable then. */
 struct request_barrier {
@@ -80,6 +96,8 @@ struct request_barrier {
     uint64_t wait_max_us; /* in: less than http.request_timeout; 0 for just that */
     bool ignores_fence;   /* in: for the node's own use, not for a client */
     uint64_t index;       /* out */
+    uint64_t revision;    /* out: of this node's state when the barrier completed */
+    uint64_t clock_ms;    /* out: the lease clock then, with the time since its last TICK */
 };
 
 enum view_role {
@@ -180,8 +198,11 @@ struct node_view {
     struct conflict_view conflict;
     enum view_role role;
     uint64_t term, commit_index, applied_index, keys;
-    uint64_t snapshot_index;  /* of the newest snapshot file; 0: none */
-    uint64_t damaged_entries; /* of its log; they are fetched from other nodes */
+    uint64_t revision;         /* of the entry at applied_index */
+    uint64_t leases, receipts; /* that exist */
+    uint64_t leases_expired;   /* by entries that this node has applied since its start */
+    uint64_t snapshot_index;   /* of the newest snapshot file; 0: none */
+    uint64_t damaged_entries;  /* of its log; they are fetched from other nodes */
     struct kv_digest digest;
     enum view_digest digest_check;
     uint64_t agreed_index; /* the newest at which another voter had the same digest */

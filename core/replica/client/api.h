@@ -12,6 +12,7 @@ void client__check(struct replica *r);
 
 /* writes.c */
 void replica__ask_write(struct replica *r, struct request_write *write);
+void replica__ask_renewal(struct replica *r, struct request_renew *renewal);
 void replica__propose(struct replica *r);
 void replica__answer_applied(struct replica *r, const struct kv_batch *batch);
 /* A snapshot has brought entries without saying what became of each. */

@@ -24,6 +24,8 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(const struct replica *r, struct request_barrier *barrier)
 {
+    barrier->revision = r->state.index;
+    barrier->clock_ms = 0;
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
 }
 

@@ -43,6 +43,15 @@ void replica__ask_write(struct replica *r, struct request_write *write)
     r->needs_turn = true;
 }
 
+/* No member reads RENEW yet, so the request waits for the next turn and is refused. */
+void replica__ask_renewal(struct replica *r, struct request_renew *renewal)
+{
+    renewal->write = (struct request_write){.head = renewal->write.head, .command = blob_try(1)};
+    dkv_assert(renewal->write.command != NULL);
+    renewal->write.command->bytes[0] = UINT8_MAX;
+    replica__ask_write(r, &renewal->write);
+}
+
 bool replica_has_writes(const struct replica *replica)
 {
     return replica->client->writes_count > 0;
@@ -125,8 +134,6 @@ static void refuse_unreadable(struct replica *r)
     struct list *at = r->client->writes_new.next;
     unsigned most = members__read_by_all(r);
 
-    if (most == r->config.entry_version)
-        return; /* nobody asks for more than this node reads */
     while (at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 

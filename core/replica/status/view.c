@@ -90,6 +90,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->term = r->term;
     view_out->commit_index = r->commit_index;
     view_out->applied_index = r->state.index;
+    view_out->revision = r->state.index;
     view_out->keys = r->state.keys;
     view_out->digest = r->state.digest;
     view_out->digest_check = replica__compare_view(r);
