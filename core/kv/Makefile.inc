@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/kv/changes.h core/kv/lease.h core/kv/receipt.h core/kv/timer.h core/kv/txn.h core/kv/txn_run.h \
     core/kv/check.h core/kv/check.c \
     core/kv/command.h core/kv/command.c \
     core/kv/machine.h core/kv/machine_private.h core/kv/machine.c core/kv/machine_state.c \

@@ -1,4 +1,4 @@
-/* What a log entry of type DATA says: one write to one key, with its condition.
+/* What a log entry of type DATA says.  Versions 1 and 2 are one write to one key, with its condition.
  *
  * The bytes are part of the replicated log, so they are versioned and never change meaning:
  *
@@ -7,7 +7,9 @@
  *
  * Little-endian.  Version 2 is for the daemon's own keys, which begin with a zero byte, as no user's key does.
  * They are replicated like any other, and no list, count or number of keys shows them.  A command that this version cannot read comes from a newer leader; the node
- * that meets one stops, because no replica may skip an entry. */
+ * that meets one stops, because no replica may skip an entry.
+ *
+ * Version 3 is u8 version (3) | u8 op | payload; kv/txn.h and kv/timer.h describe the payloads. */
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
@@ -25,12 +27,20 @@ struct blob;
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
 #define KV_COMMAND_VERSION 2u
 
-/* The daemon's own keys. */
+#define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
+
+/* The daemon's own keys; kv/lease.h and kv/receipt.h have more. */
 #define KV_KEY_TOKENS "\0access" /* who may do what: core/access */
 
 enum kv_op { /* append-only: on disk and on the wire */
              KV_OP_PUT = 1,
-             KV_OP_DELETE = 2
+             KV_OP_DELETE = 2,
+             KV_OP_TXN = 3,
+             KV_OP_TICK = 4,
+             KV_OP_RENEW = 5,
+             KV_OP_EXPIRE = 6,
+             KV_OP_COMPACT = 7, /* u64 revision */
+             KV_OP_RESTORE = 8  /* opaque here; it replaces the content, so no batch may have it */
 };
 
 /* Conditions, judged when the entry is applied; at most one. */
@@ -47,6 +57,7 @@ struct kv_command {
     struct dkv_slice value; /* PUT only */
     /* Out of decode: of 0.1, which let users delete keys that begin with a zero byte.  There never was one. */
     bool is_old;
+    struct dkv_slice payload; /* out of decode, version 3 only, which has no key and no value */
 };
 
 static inline bool kv_key_is_own(struct dkv_slice key)
@@ -57,11 +68,37 @@ static inline bool kv_key_is_own(struct dkv_slice key)
 /* Gives a blob with one reference, or NULL when memory is out.  Copies key and value. */
 struct blob *kv_command_encode(const struct kv_command *command);
 
+/* A command of version 3.  Both give a blob with one reference, or NULL when memory is out. */
+struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload);
+struct blob *kv_command_encode_compact(uint64_t revision);
+
+/* The op of a command of version 3, without validation; 0 for all others. */
+static inline unsigned kv_command_peek_op(const void *data, size_t len)
+{
+    const uint8_t *bytes = data;
+
+    return len >= 2 && bytes[0] == KV_COMMAND_VERSION_TXN ? bytes[1] : 0;
+}
+
 /* Of any version, also a newer one; 0 if there are no bytes. */
 unsigned kv_command_version(const void *data, size_t len);
 
-/* Borrows from data.  DKV_EINVAL if the bytes are not a command of this version. */
+/* Validates the payload too.  Borrows from data.  DKV_EINVAL if the bytes are not a command of this version. */
 int kv_command_decode(const void *data, size_t len, struct kv_command *command_out);
+
+/* What a leader must know before it proposes a command.  Both branches of a transaction count. */
+struct kv_command_traits {
+    enum kv_op op;
+    bool adds_data;         /* it puts a key or grants a lease; all others may use reserved space */
+    bool is_own;            /* a plain write to one of the daemon's own keys */
+    bool is_leader_only;    /* TICK, RENEW, EXPIRE and RESTORE are never forwarded */
+    bool sets_deadlines;    /* a TICK must precede it */
+    uint32_t new_deadlines; /* leases and receipts that it may create */
+    size_t key_max, value_max; /* the longest that it puts */
+};
+
+/* Validates as kv_command_decode does, and allocates nothing. */
+int kv_command_inspect(const void *data, size_t len, struct kv_command_traits *traits_out);
 
 /* What became of it. */
 enum kv_outcome {                      /* append-only: forwarded between nodes */
@@ -73,9 +110,48 @@ enum kv_outcome {                      /* append-only: forwarded between nodes *
                   KV_OUTCOME_CONDITION = 5  /* the condition does not hold; nothing changed */
 };
 
+/* Further outcomes, of version 3.  From KV_OUTCOME_REQUIRE on, no key and no lease has changed. */
+enum kv_txn_outcome {
+    KV_OUTCOME_SUCCEEDED = 6, /* the `then` branch ran; also of TICK, RENEW, EXPIRE and COMPACT */
+    KV_OUTCOME_ELSE = 7,      /* the `else` branch ran */
+    KV_OUTCOME_PARTIAL = 8,   /* a KV_DELETE_STEP has left keys, or an EXPIRE due leases */
+    KV_OUTCOME_REQUIRE = 9,   /* a `require` does not hold */
+    KV_OUTCOME_NO_LEASE = 10, /* a put or a revoke names a lease that does not exist */
+    KV_OUTCOME_LEASE_EXISTS = 11, /* a grant names one that does */
+    KV_OUTCOME_NOT_OWNER = 12,    /* the lease belongs to another name */
+    KV_OUTCOME_NO_KEY = 13,       /* KV_PUT_IGNORE_* for an absent key */
+    KV_OUTCOME_TOO_MANY = 14,     /* beyond the limits of an entry (kv/txn.h) */
+    KV_OUTCOME_LEASE_FULL = 15,   /* beyond the limits of a lease */
+    KV_OUTCOME_KEY_REUSED = 16,   /* the receipt is that of another request */
+    KV_OUTCOME_COMPACTED = 17,    /* COMPACT at or below the last one */
+    KV_OUTCOME_FUTURE = 18        /* COMPACT above the present revision */
+};
+
+#define KV_RESULT_OUTCOME_MASK  0x7fu
+#define KV_RESULT_REPLAYED      0x80u
+#define KV_RESULT_DELETED_SHIFT 16
+
+/* With the outcomes of version 3, `revision` is that of the entry; in a replay, of the first one. */
 struct kv_result {
-    uint32_t outcome;
+    uint32_t outcome;  /* after a command of version 3, read it with the functions below */
     uint64_t revision; /* of the key now; the present one after CONDITION; 0 = absent */
 };
+
+static inline unsigned kv_result_outcome(const struct kv_result *result)
+{
+    return result->outcome & KV_RESULT_OUTCOME_MASK;
+}
+
+/* The result comes from a receipt, and this entry has changed nothing. */
+static inline bool kv_result_is_replayed(const struct kv_result *result)
+{
+    return (result->outcome & KV_RESULT_REPLAYED) != 0;
+}
+
+/* How many keys that existed before a transaction are gone after it; 0 with KV_TXN_PLAIN. */
+static inline uint32_t kv_result_deleted(const struct kv_result *result)
+{
+    return result->outcome >> KV_RESULT_DELETED_SHIFT;
+}
 
 #endif

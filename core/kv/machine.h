@@ -9,9 +9,11 @@
 #define KV_MACHINE_H
 
 #include "dkv/storage.h"
+#include "kv/changes.h"
 #include "kv/command.h"
 #include "kv/record.h"
 #include "kv/state.h"
+#include "kv/timer.h"
 #include "raft/types.h"
 
 /* A run of committed entries.  The caller owns it, its entries and results until done(). */
@@ -28,6 +30,20 @@ struct kv_machine;
 
 enum { KV_EDAMAGED = -2202 }; /* a stored record is damaged */
 
+/* How the machine feeds the history window.  Home thread; all four are set, or none. */
+struct kv_history_hooks {
+    /* Before the storage sees the changes, and once, however often they are retried.  Borrows the
+     * blob (kv/changes.h), which is never empty; take a reference to keep it. */
+    void (*append)(void *ctx, struct blob *changes);
+    /* The storage has all up to this revision.  Also after entries that changed nothing. */
+    void (*publish)(void *ctx, uint64_t visible);
+    /* The content is about to be replaced: no read is exact until reset(). */
+    void (*close)(void *ctx);
+    /* Empties and opens the window, after each load.  Nothing has changed in (floor, visible]. */
+    void (*reset)(void *ctx, uint64_t floor, uint64_t visible);
+    void *ctx;
+};
+
 struct kv_machine_config {
     uint64_t hash_key[2]; /* secret and random */
     struct kv_home home;
@@ -38,6 +54,8 @@ struct kv_machine_config {
      * Home thread, before anybody hears of the batch.  Borrows the value.  NULL: nobody wants to know. */
     void (*tokens)(void *ctx, uint64_t revision, struct dkv_slice value);
     void *tokens_ctx;
+    struct kv_history_hooks history;
+    bool reports_deadlines; /* somebody calls kv_machine_take_deadlines */
 };
 
 /* Home thread, whose loop does not run.  Reads the state that the store has; borrows the store.  The
@@ -56,10 +74,21 @@ void kv_machine_close(struct kv_machine **machine);
  * below the applied index are skipped and get KV_OUTCOME_NONE.  Any error is for the whole batch:
  * the node must not go on to the next entry, but may give the same batch again, with its results and marks as
  * they were left.  DKV_ECORRUPT: an entry this version cannot read; KV_EDAMAGED: the
- * store has a record that it needs, and it is damaged. */
+ * store has a record that it needs, and it is damaged.
+ *
+ * A large batch reaches the storage in several parts, which the caller does not see: it succeeds
+ * as a whole, and kv_machine_state() moves only then. */
 int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch);
 
 const struct kv_state *kv_machine_state(const struct kv_machine *machine);
+
+/* Moves into *deadlines_out, which must be empty, what loads and successful batches have reported
+ * since the last call.  Any time on the home thread; it allocates nothing. */
+void kv_machine_take_deadlines(struct kv_machine *machine, struct kv_deadlines *deadlines_out);
+
+/* Call it before the store's content is replaced.  The history window stays closed until the next
+ * load or, if the content stayed after all, the next successful batch. */
+void kv_machine_close_history(struct kv_machine *machine);
 
 /* Caller-owned until it has completed. */
 struct kv_load {

@@ -2,10 +2,11 @@
  *
  * Plugins see opaque bytes.  Stored keys begin with a name-space byte, user values with a header:
  *
- *   u8 version (1) | u8 flags (0) | u16 zero | u32 changes | u64 create_revision
- *   | u64 revision | value
+ *   u8 version (1) | u8 flags | u16 zero | u32 changes | u64 create_revision
+ *   | u64 revision | u64 lease, if bit 0 of the flags is set | value
  *
- * A revision is the Raft index of the entry that last changed the key. */
+ * Bits 1 and 2 are reserved for two more optional u64.  A revision is kv_state.base plus the Raft
+ * index of the entry that last changed the key. */
 #ifndef KV_RECORD_H
 #define KV_RECORD_H
 
@@ -17,7 +18,13 @@
 #define KV_SPACE_USER          'k'
 #define KV_SPACE_OWN           'o' /* replicated as a user's, and shown to none: kv/command.h */
 #define KV_SPACE_META          'm'
-#define KV_RECORD_HEADER_BYTES 24u
+#define KV_RECORD_HEADER_BYTES 24u /* without a lease */
+
+/* What a storage must hold beyond cluster.key_max and cluster.value_max, and at least. */
+#define KV_STORED_KEY_EXTRA   11u
+#define KV_STORED_VALUE_EXTRA 48u
+#define KV_STORED_KEY_MIN     19u
+#define KV_STORED_VALUE_MIN   304u
 
 /* Whether the record is a part of the digest; what is not is written by the machine alone. */
 static inline bool kv_space_is_replicated(uint8_t space)
@@ -30,9 +37,20 @@ struct kv_record {
     uint64_t create_revision;
     uint64_t revision;
     struct dkv_slice value;
+    uint64_t lease; /* 0: none */
 };
 
-/* Writes KV_RECORD_HEADER_BYTES; the value follows them. */
+static inline size_t kv_record_header_size(const struct kv_record *record)
+{
+    return KV_RECORD_HEADER_BYTES + (record->lease != 0 ? sizeof(record->lease) : 0);
+}
+
+static inline size_t kv_record_size(const struct kv_record *record)
+{
+    return kv_record_header_size(record) + record->value.len;
+}
+
+/* Writes kv_record_header_size() bytes; the value follows them. */
 void kv_record_put_header(void *to, const struct kv_record *record);
 
 /* Borrows from data.  DKV_ECORRUPT if this is no record of this version. */

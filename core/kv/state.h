@@ -3,6 +3,10 @@
  *   u8 version (1) | 7 bytes of the data directory's id | u64 digest low | u64 digest high
  *   | u64 number of keys | cluster_id[16] | u64 term
  *
+ * Version 2 goes on, and is written from the first command of version 3 on:
+ *
+ *   | u64 base | u64 clock | u64 compacted | u64 changed | u64 leases | u64 attachments | u64 receipts
+ *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
  * say.  Little-endian. */
@@ -15,14 +19,26 @@
 #include "dkv/types.h"
 #include "kv/record.h"
 
-enum { KV_STATE_BYTES = 56 };
+enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_BYTES_MAX = 112 };
 
 /* What the state is after `index`, which the storage keeps by itself. */
 struct kv_state {
     uint64_t index, term; /* of the last entry that was applied */
     struct kv_digest digest;
     uint64_t keys;
+
+    bool is_v2;         /* all members read commands of version 3; without it the rest is 0 */
+    uint64_t base;      /* revision minus index; only a restore raises it */
+    uint64_t clock_ms;  /* the sum of all TICKs */
+    uint64_t compacted; /* the revision of the last COMPACT */
+    uint64_t changed;   /* no key has changed, and no lease begun or ended, after this revision */
+    uint64_t leases, attachments, receipts; /* numbers of records */
 };
+
+static inline uint64_t kv_state_revision(const struct kv_state *state)
+{
+    return state->base + state->index;
+}
 
 /* Where the content belongs. */
 struct kv_home {
@@ -30,17 +46,30 @@ struct kv_home {
     uint64_t directory; /* the random id of the data directory; 0: no matter which */
 };
 
-/* The digest and the number of keys in 64 bits, for nodes to compare; never 0.  It is on the wire. */
+/* The state in 64 bits, for nodes to compare; never 0.  It is on the wire.  The fields of version 2
+ * add nothing while they are 0, so that older nodes have the same mark. */
 static inline uint64_t kv_state_mark(const struct kv_state *state)
 {
     uint64_t mark = state->digest.low + state->digest.high + state->keys;
+    const uint64_t fields[] = {state->base,   state->clock_ms,    state->compacted, state->changed,
+                               state->leases, state->attachments, state->receipts};
+    uint64_t mixed = 0;
 
+    for (size_t i = 0; state->is_v2 && i < sizeof(fields) / sizeof(fields[0]); i++)
+        mixed = (mixed + fields[i]) * 0x9e3779b97f4a7c15u;
+    mark += mixed;
     return mark == 0 ? 1 : mark;
 }
 
 struct dkv_slice kv_state_key(void);
 bool kv_state_is_at(struct dkv_slice key);
 
+static inline size_t kv_state_size(const struct kv_state *state)
+{
+    return state->is_v2 ? KV_STATE_BYTES_MAX : KV_STATE_BYTES;
+}
+
+/* Writes kv_state_size() bytes. */
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home);
 /* Leaves the index alone.  DKV_ENOTSUP: of a newer version; DKV_ECORRUPT: no state; STATUS_EFOREIGN: of another
  * cluster; KV_EELSEWHERE: of another data directory. */

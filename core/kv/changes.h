@@ -1,0 +1,36 @@
+/* The changes of a run of entries, as one immutable blob for the history window.  Any thread.
+ *
+ *   u64 first revision | u64 last revision | u64 count
+ *   | { u64 revision | u32 key_len | u32 old_len | u32 new_len | key | old record | new record }*
+ *
+ * Revisions never fall, none is split over two blobs, and a key occurs once in a revision.  Users'
+ * keys are in it, and the key of a lease (kv_key_is_own) when it is granted or ends.  Renewals,
+ * attachments, receipts and tokens are not.  The format never leaves the process. */
+#ifndef KV_CHANGES_H
+#define KV_CHANGES_H
+
+#include "kv/record.h"
+
+struct blob;
+
+/* Everything is borrowed from the blob. */
+struct kv_change {
+    uint64_t revision;
+    struct dkv_slice key;
+    bool has_old, has_new; /* at least one */
+    struct kv_record old_record, new_record;
+};
+
+/* The revisions of the first and the last change, and the number of changes. */
+uint64_t kv_changes_first(const struct blob *changes);
+uint64_t kv_changes_last(const struct blob *changes);
+size_t kv_changes_count(const struct blob *changes);
+
+/* Reads the change at *offset, which begins as 0, and moves it on; false at the end.  An offset may
+ * be kept to read the same change again. */
+bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_change *change_out);
+
+/* Gives a blob with one reference, or NULL when memory is out.  count is at least 1. */
+struct blob *kv_changes_encode(const struct kv_change *changes, size_t count);
+
+#endif

@@ -1,0 +1,56 @@
+/* The records of leases.  They are own keys with the usual header, whose values are:
+ *
+ *   "\0l" id       lease:      u64 ttl_ms | u64 deadline_ms | u8 flags | u8 owner_len | owner
+ *   "\0x" id key   attachment: u32 size, which the key and its record count against the lease
+ *
+ * The id in a key is big-endian, so that a scan gives leases in the order of their ids. */
+#ifndef KV_LEASE_H
+#define KV_LEASE_H
+
+#include "kv/command.h"
+#include "kv/record.h"
+
+#define KV_LEASE_PREFIX      "\0l"
+#define KV_ATTACHMENT_PREFIX "\0x"
+#define KV_TTL_MS_MAX        UINT64_C(9000000000000)
+
+enum {
+    KV_OWN_PREFIX_BYTES = 2,
+    KV_LEASE_KEY_BYTES = KV_OWN_PREFIX_BYTES + 8,
+    KV_ATTACHMENT_KEY_BYTES_MAX = KV_LEASE_KEY_BYTES + KV_KEY_BYTES_MAX,
+    KV_OWNER_BYTES_MAX = 255,
+    KV_LEASE_VALUE_BYTES_MAX = 18 + KV_OWNER_BYTES_MAX
+};
+
+struct kv_lease {
+    uint64_t id; /* never 0 */
+    uint64_t ttl_ms;
+    uint64_t deadline_ms;   /* by kv_state.clock_ms */
+    bool ends_when_empty;   /* it ends with the entry that leaves it without keys */
+    struct dkv_slice owner; /* a token's name; empty: every writer may use it */
+};
+
+/* Each writes into `to` and gives a slice of it.  With an empty key, kv_attachment_key gives the
+ * prefix of all attachments of the lease. */
+struct dkv_slice kv_lease_key(uint8_t to[KV_LEASE_KEY_BYTES], uint64_t id);
+struct dkv_slice kv_attachment_key(uint8_t *to, uint64_t id, struct dkv_slice key);
+struct dkv_slice kv_lease_encode(uint8_t to[KV_LEASE_VALUE_BYTES_MAX],
+                                 const struct kv_lease *lease);
+
+/* Both take an own key and the value of its record, and borrow from them.  DKV_ENOENT: the key is
+ * of another kind; DKV_ECORRUPT: the record is damaged. */
+int kv_lease_decode(struct dkv_slice key, struct dkv_slice value, struct kv_lease *lease_out);
+
+struct kv_attachment {
+    uint64_t lease;
+    struct dkv_slice key;
+    uint32_t size;
+};
+
+int kv_attachment_decode(struct dkv_slice key, struct dkv_slice value,
+                         struct kv_attachment *attachment_out);
+
+/* Whether a caller may attach to the lease, renew, read or revoke it. */
+bool kv_lease_allows(struct dkv_slice owner, struct dkv_slice caller, bool is_admin);
+
+#endif

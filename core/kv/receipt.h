@@ -1,0 +1,36 @@
+/* The record by which a repeated write takes effect once.  It is an own key with the usual header:
+ *
+ *   "\0i" name     request[16] | u32 outcome | u64 revision | u64 deadline_ms
+ *
+ * Name and request are the first 16 bytes of cryptographic hashes, which the proposer makes. */
+#ifndef KV_RECEIPT_H
+#define KV_RECEIPT_H
+
+#include "kv/command.h"
+
+#define KV_RECEIPT_PREFIX "\0i"
+
+enum {
+    KV_RECEIPT_HASH_BYTES = 16,
+    KV_RECEIPT_KEY_BYTES = 2 + KV_RECEIPT_HASH_BYTES,
+    KV_RECEIPT_VALUE_BYTES = KV_RECEIPT_HASH_BYTES + 20
+};
+
+struct kv_receipt {
+    uint8_t name[KV_RECEIPT_HASH_BYTES];    /* of the caller and the idempotency key */
+    uint8_t request[KV_RECEIPT_HASH_BYTES]; /* of what was asked for */
+    struct kv_result result;
+    uint64_t deadline_ms; /* by kv_state.clock_ms */
+};
+
+/* Each writes into `to` and gives a slice of it. */
+struct dkv_slice kv_receipt_key(uint8_t to[KV_RECEIPT_KEY_BYTES],
+                                const uint8_t name[KV_RECEIPT_HASH_BYTES]);
+struct dkv_slice kv_receipt_encode(uint8_t to[KV_RECEIPT_VALUE_BYTES],
+                                   const struct kv_receipt *receipt);
+
+/* Takes an own key and the value of its record.  DKV_ENOENT: the key is of another kind;
+ * DKV_ECORRUPT: the record is damaged. */
+int kv_receipt_decode(struct dkv_slice key, struct dkv_slice value, struct kv_receipt *receipt_out);
+
+#endif

@@ -1,0 +1,160 @@
+/* A transaction as a tree, and as the payload of a TXN command (docs/formats.md).
+ *
+ * The proposer fills in the structs, which only borrow, and encodes them.  kv/txn_run.h evaluates
+ * them.  Any thread. */
+#ifndef KV_TXN_H
+#define KV_TXN_H
+
+#include "kv/lease.h"
+#include "kv/receipt.h"
+
+/* All of these are part of the replicated format. */
+enum {
+    KV_TXN_LIST_MAX = 128,                        /* members of one list */
+    KV_TXN_DEPTH_MAX = 16,                        /* levels; the outermost is 1 */
+    KV_TXN_MEMBERS_MAX = 16384,                   /* conditions and operations of all levels */
+    KV_TXN_BYTES_MAX = KV_VALUE_BYTES_MAX + 4096, /* of the command */
+
+    /* What one entry may change, and one lease may hold: keys, and their bytes with the old records. */
+    KV_CHANGE_KEYS_MAX = 10000,
+    KV_CHANGE_BYTES_MAX = 32 << 20,
+    /* What the conditions and writes of one transaction may read; gets do not count. */
+    KV_READ_KEYS_MAX = 4 * KV_CHANGE_KEYS_MAX,
+    KV_READ_BYTES_MAX = 3 * KV_CHANGE_BYTES_MAX
+};
+
+enum kv_range_kind {
+    KV_RANGE_KEY = 0,     /* only `key`, which is not empty and not an own key */
+    KV_RANGE_PREFIX = 1,  /* all that begin with `key`, which may be empty */
+    KV_RANGE_BETWEEN = 2, /* key <= k < end; an empty end is no bound */
+};
+
+/* Only users' keys are ever in a range.  Both slices have at most KV_KEY_BYTES_MAX bytes. */
+struct kv_range {
+    enum kv_range_kind kind;
+    struct dkv_slice key, end;
+};
+
+/* The order of memcmp, with the shorter key first. */
+int kv_key_compare(struct dkv_slice a, struct dkv_slice b);
+bool kv_range_contains(const struct kv_range *range, struct dkv_slice key);
+/* The longest part of range->key that all keys of the range begin with. */
+struct dkv_slice kv_range_prefix(const struct kv_range *range);
+
+enum kv_target {
+    KV_TARGET_EXISTS = 0,  /* 1 or 0 */
+    KV_TARGET_VERSION = 1, /* kv_record.changes */
+    KV_TARGET_CREATED = 2,
+    KV_TARGET_REVISION = 3,
+    KV_TARGET_LEASE = 4,
+    KV_TARGET_VALUE = 5
+};
+
+enum kv_relation { KV_EQUAL = 0, KV_NOT_EQUAL = 1, KV_LESS = 2, KV_GREATER = 3 };
+
+/* "The target is `relation` the operand" must hold for each key of the range.  An absent key and an
+ * empty range have zeros, and fail every condition on the value. */
+struct kv_condition {
+    struct kv_range range;
+    enum kv_target target;
+    enum kv_relation relation;
+    uint64_t number;        /* the operand, compared as unsigned */
+    struct dkv_slice value; /* the operand of KV_TARGET_VALUE */
+};
+
+enum kv_txn_op_kind {
+    KV_TXN_GET = 1,    /* range, limit */
+    KV_TXN_PUT = 2,    /* range (one key), value, lease (0: none) */
+    KV_TXN_DELETE = 3, /* range */
+    KV_TXN_GRANT = 4,  /* lease, ttl_ms; the caller is the owner */
+    KV_TXN_REVOKE = 5, /* lease; deletes its keys */
+    KV_TXN_REQUIRE =
+        6,           /* condition, which sees earlier operations; if it fails, nothing is written */
+    KV_TXN_INNER = 7 /* inner */
+};
+
+/* Flags of operations. */
+#define KV_OP_PREVIOUS       (1u << 0) /* put, delete: the visitor gets the old records */
+#define KV_GET_KEYS_ONLY     (1u << 1) /* records come without their values */
+#define KV_GET_COUNT         (1u << 2) /* count the whole range, whatever the limit */
+#define KV_GET_COUNT_ONLY    (1u << 3) /* the same, and no records */
+#define KV_PUT_IGNORE_VALUE  (1u << 4) /* keep the value; `value` is empty */
+#define KV_PUT_IGNORE_LEASE  (1u << 5) /* keep the lease; `lease` is 0 */
+#define KV_DELETE_STEP       (1u << 6) /* stop at the limits of an entry, with KV_OUTCOME_PARTIAL */
+#define KV_GRANT_UNTIL_EMPTY (1u << 7) /* kv_lease.ends_when_empty */
+
+struct kv_txn_block;
+
+/* The fields that a kind does not name are ignored. */
+struct kv_txn_op {
+    enum kv_txn_op_kind kind;
+    uint32_t flags;
+    struct kv_range range;
+    struct dkv_slice value;
+    uint64_t lease;
+    uint64_t ttl_ms; /* 1..KV_TTL_MS_MAX */
+    uint64_t limit;  /* 0: none */
+    const struct kv_condition *condition;
+    const struct kv_txn_block *inner;
+};
+
+/* The conditions of all levels see the state before the transaction. */
+struct kv_txn_block {
+    const struct kv_condition *conditions;
+    const struct kv_txn_op *then_ops, *else_ops;
+    size_t condition_count, then_count, else_count;
+};
+
+#define KV_TXN_ADMIN (1u << 0) /* the caller may use every lease */
+/* The result is that of a plain write.  `then` ends with a put or a delete of one key, and `else`
+ * is empty.  Refusals, from KV_OUTCOME_REQUIRE on, stay as they are. */
+#define KV_TXN_PLAIN (1u << 1)
+/* The result is stored, unless it is a refusal other than KV_OUTCOME_REQUIRE. */
+#define KV_TXN_RECEIPT (1u << 2)
+
+struct kv_txn {
+    uint32_t flags;
+    struct dkv_slice caller; /* a token's name of at most KV_OWNER_BYTES_MAX bytes, or empty */
+    uint8_t receipt_name[KV_RECEIPT_HASH_BYTES];
+    uint8_t receipt_request[KV_RECEIPT_HASH_BYTES];
+    uint64_t receipt_ttl_ms; /* 1..KV_TTL_MS_MAX */
+    struct kv_txn_block block;
+};
+
+/* Gives the whole command, with one reference.  DKV_ETOOBIG: beyond KV_TXN_BYTES_MAX; DKV_EINVAL: it
+ * breaks another rule of this header; DKV_ENOMEM. */
+int kv_txn_encode(const struct kv_txn *txn, struct blob **command_out);
+
+/* Takes kv_command.payload and borrows from it.  Gives one allocation, for free().  DKV_EINVAL. */
+int kv_txn_decode(struct dkv_slice payload, struct kv_txn **txn_out);
+
+/* For kv_command_inspect: validates the payload, and adds to the traits. */
+int kv_txn_inspect(struct dkv_slice payload, struct kv_command_traits *traits);
+
+/* Calls back for each condition, also of a `require`, and each operation, in both branches of all
+ * levels.  Either function may be NULL.  A result other than 0 ends the walk and is returned. */
+struct kv_txn_walker {
+    int (*condition)(void *ctx, const struct kv_condition *condition);
+    int (*op)(void *ctx, const struct kv_txn_op *op);
+    void *ctx;
+};
+
+int kv_txn_walk(const struct kv_txn *txn, const struct kv_txn_walker *walker);
+
+/* No branch has a put, delete, grant or revoke. */
+bool kv_txn_is_read_only(const struct kv_txn *txn);
+
+/* A plain write as a transaction, so that it can have a lease or a receipt.  It points into itself,
+ * and must not be moved. */
+struct kv_plain_txn {
+    struct kv_txn txn;
+    struct kv_condition conditions[2];
+    struct kv_txn_op ops[2];
+};
+
+/* lease 0: none.  With a ttl_ms the lease is granted first, with KV_GRANT_UNTIL_EMPTY.  The caller
+ * then adds its name, flags and receipt to plain_out->txn. */
+void kv_txn_from_command(const struct kv_command *command, uint64_t lease, uint64_t ttl_ms,
+                         struct kv_plain_txn *plain_out);
+
+#endif
