@@ -75,6 +75,12 @@ const struct conf_key conf_schema[] = {
      FIELD(cluster.key_max), .help = "Longest key. LMDB holds no more than 510B."},
     {KEY("cluster", "value_max", SIZE), .fallback = "1MiB", .min = 1, .max = MIB(8),
      FIELD(cluster.value_max), .help = "Longest value."},
+    {KEY("cluster", "max_deadlines", INT), .fallback = "4000000", .min = 1, .max = 100000000,
+     .flags = RELOADABLE, FIELD(cluster.max_deadlines),
+     .help = "Most leases and idempotency keys together; the leader refuses more."},
+    {KEY("cluster", "idempotency_ttl", DURATION), .fallback = "5m", .min = MS(1000),
+     .max = MIN(1440), FIELD(cluster.idempotency_ttl_us),
+     .help = "How long the result of a write with an Idempotency-Key is kept."},
 
     {KEY("http", "listen", ADDRESS_LIST), .flags = LIVE, .fallback = "127.0.0.1:8500",
      FIELD(http.listen),

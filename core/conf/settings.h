@@ -58,6 +58,7 @@ struct settings_cluster {
     bool bootstrap;
     bool auto_join;
     uint64_t key_max, value_max;
+    uint64_t max_deadlines, idempotency_ttl_us;
 };
 
 struct settings_http {
