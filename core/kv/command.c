@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
+#include "kv/timer.h"
+#include "kv/txn.h"
 
 enum { COMMAND_HEADER_BYTES = 24, VERSION_USERS = 1, VERSION_OWN = 2 };
 
@@ -35,6 +37,36 @@ struct blob *kv_command_encode(const struct kv_command *command)
     return blob;
 }
 
+struct blob *kv_command_allocate(enum kv_op op, size_t payload_len)
+{
+    struct blob *blob;
+
+    dkv_assert(op >= KV_OP_TXN && KV_PAYLOAD_OFFSET + payload_len <= KV_TXN_BYTES_MAX);
+    blob = blob_try((uint32_t)(KV_PAYLOAD_OFFSET + payload_len));
+    if (blob == NULL)
+        return NULL;
+    blob->bytes[0] = KV_COMMAND_VERSION_TXN;
+    blob->bytes[1] = (uint8_t)op;
+    return blob;
+}
+
+struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload)
+{
+    struct blob *blob = kv_command_allocate(op, payload.len);
+
+    if (blob != NULL && payload.len > 0)
+        memcpy(blob->bytes + KV_PAYLOAD_OFFSET, payload.data, payload.len);
+    return blob;
+}
+
+struct blob *kv_command_encode_compact(uint64_t revision)
+{
+    uint8_t payload[8];
+
+    put_u64(payload, revision);
+    return kv_command_encode_payload(KV_OP_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
+}
+
 unsigned kv_command_version(const void *data, size_t len)
 {
     return len == 0 ? 0 : *(const uint8_t *)data;
@@ -45,10 +77,18 @@ static bool condition_is_known(uint32_t flags)
     return (flags & ~KV_IF_ALL) == 0 && (flags & (flags - 1)) == 0;
 }
 
-int kv_command_decode(const void *data, size_t len, struct kv_command *command_out)
+/* Only the machine writes these keys, because it counts them and keeps a part in memory. */
+static bool is_machines_key(struct dkv_slice key)
+{
+    return kv_key_has_own_prefix(key, KV_LEASE_PREFIX) ||
+           kv_key_has_own_prefix(key, KV_ATTACHMENT_PREFIX) ||
+           kv_key_has_own_prefix(key, KV_RECEIPT_PREFIX);
+}
+
+static int decode_plain(const void *data, size_t len, struct kv_command *command_out)
 {
     struct decoder d;
-    struct kv_command c;
+    struct kv_command c = {0};
     uint8_t version, op;
 
     decoder_init(&d, data, len);
@@ -62,7 +102,7 @@ int kv_command_decode(const void *data, size_t len, struct kv_command *command_o
     c.match = decoder_u64(&d);
     c.key.data = decoder_bytes(&d, c.key.len);
     c.value.data = decoder_bytes(&d, c.value.len);
-    if (d.failed || decoder_left(&d) != 0 || version == 0 || version > KV_COMMAND_VERSION)
+    if (d.failed || decoder_left(&d) != 0 || version == 0 || version > VERSION_OWN)
         return DKV_EINVAL;
     if ((op != KV_OP_PUT && op != KV_OP_DELETE) || !condition_is_known(c.flags))
         return DKV_EINVAL;
@@ -70,10 +110,73 @@ int kv_command_decode(const void *data, size_t len, struct kv_command *command_o
         return DKV_EINVAL;
     if (op == KV_OP_DELETE && c.value.len != 0)
         return DKV_EINVAL;
-    if (version == VERSION_OWN && !kv_key_is_own(c.key))
+    if (version == VERSION_OWN && (!kv_key_is_own(c.key) || is_machines_key(c.key)))
         return DKV_EINVAL;
     c.op = (enum kv_op)op;
     c.is_old = version == VERSION_USERS && kv_key_is_own(c.key);
     *command_out = c;
+    return DKV_OK;
+}
+
+static int inspect_payload(const struct kv_command *command, struct kv_command_traits *traits)
+{
+    *traits = (struct kv_command_traits){
+        .op = command->op,
+        .is_leader_only = command->op != KV_OP_TXN && command->op != KV_OP_COMPACT,
+        .sets_deadlines = command->op == KV_OP_RENEW,
+    };
+    switch (command->op) {
+    case KV_OP_TXN:
+        return kv_txn_inspect(command->payload, traits);
+    case KV_OP_TICK:
+    case KV_OP_RENEW:
+    case KV_OP_EXPIRE:
+        return kv_timer_payload_is_valid(command->op, command->payload) ? DKV_OK : DKV_EINVAL;
+    case KV_OP_COMPACT:
+        return command->payload.len == sizeof(uint64_t) ? DKV_OK : DKV_EINVAL;
+    case KV_OP_RESTORE:
+        return DKV_OK;
+    case KV_OP_PUT:
+    case KV_OP_DELETE:
+        break;
+    }
+    return DKV_EINVAL;
+}
+
+static struct kv_command split_payload(const void *data, size_t len)
+{
+    return (struct kv_command){
+        .op = (enum kv_op)kv_command_peek_op(data, len),
+        .payload = {(const uint8_t *)data + KV_PAYLOAD_OFFSET, len - KV_PAYLOAD_OFFSET},
+    };
+}
+
+int kv_command_decode(const void *data, size_t len, struct kv_command *command_out)
+{
+    struct kv_command_traits traits;
+
+    if (kv_command_peek_op(data, len) == 0)
+        return decode_plain(data, len, command_out);
+    *command_out = split_payload(data, len);
+    return inspect_payload(command_out, &traits);
+}
+
+int kv_command_inspect(const void *data, size_t len, struct kv_command_traits *traits_out)
+{
+    struct kv_command command;
+
+    if (kv_command_peek_op(data, len) != 0) {
+        command = split_payload(data, len);
+        return inspect_payload(&command, traits_out);
+    }
+    if (decode_plain(data, len, &command) != DKV_OK)
+        return DKV_EINVAL;
+    *traits_out = (struct kv_command_traits){
+        .op = command.op,
+        .adds_data = command.op == KV_OP_PUT,
+        .is_own = kv_key_is_own(command.key) && !command.is_old,
+        .key_max = command.op == KV_OP_PUT ? command.key.len : 0,
+        .value_max = command.value.len,
+    };
     return DKV_OK;
 }

@@ -25,7 +25,7 @@ struct blob;
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
-#define KV_COMMAND_VERSION 2u
+#define KV_COMMAND_VERSION 3u
 
 #define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
 
@@ -65,10 +65,23 @@ static inline bool kv_key_is_own(struct dkv_slice key)
     return key.len > 0 && *(const uint8_t *)key.data == 0;
 }
 
+/* The second byte of an own key tells its kind. */
+enum { KV_OWN_PREFIX_BYTES = 2 };
+
+static inline bool kv_key_has_own_prefix(struct dkv_slice key, const char *prefix)
+{
+    return key.len >= KV_OWN_PREFIX_BYTES && kv_key_is_own(key) &&
+           ((const char *)key.data)[1] == prefix[1];
+}
+
 /* Gives a blob with one reference, or NULL when memory is out.  Copies key and value. */
 struct blob *kv_command_encode(const struct kv_command *command);
 
-/* A command of version 3.  Both give a blob with one reference, or NULL when memory is out. */
+enum { KV_PAYLOAD_OFFSET = 2 };
+
+/* A command of version 3.  Each gives a blob with one reference, or NULL when memory is out.  After
+ * kv_command_allocate the caller writes the payload, at KV_PAYLOAD_OFFSET. */
+struct blob *kv_command_allocate(enum kv_op op, size_t payload_len);
 struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload);
 struct blob *kv_command_encode_compact(uint64_t revision);
 

@@ -15,12 +15,16 @@
 #define KV_TTL_MS_MAX        UINT64_C(9000000000000)
 
 enum {
-    KV_OWN_PREFIX_BYTES = 2,
     KV_LEASE_KEY_BYTES = KV_OWN_PREFIX_BYTES + 8,
     KV_ATTACHMENT_KEY_BYTES_MAX = KV_LEASE_KEY_BYTES + KV_KEY_BYTES_MAX,
     KV_OWNER_BYTES_MAX = 255,
     KV_LEASE_VALUE_BYTES_MAX = 18 + KV_OWNER_BYTES_MAX
 };
+
+static inline bool kv_ttl_is_valid(uint64_t ttl_ms)
+{
+    return ttl_ms > 0 && ttl_ms <= KV_TTL_MS_MAX;
+}
 
 struct kv_lease {
     uint64_t id; /* never 0 */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/blob.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/mutant.h"
@@ -38,25 +39,21 @@ int kv_machine_open(struct dkv_store *store, struct event_base *home,
     int status;
 
     machine->store = store;
-    machine->home = config->home;
-    machine->tokens = config->tokens;
-    machine->tokens_ctx = config->tokens_ctx;
+    machine->config = *config;
     overlay_init(&machine->overlay, config->hash_key);
+    kv_lease_table_init(&machine->leases, config->hash_key);
+    machine__source_init(machine);
     status = store->ops->reader_open(store, home, &machine->reader, err);
-    if (status != DKV_OK)
-        goto fail_machine;
-    status = load_and_wait(machine, config, err);
-    if (status != DKV_OK)
-        goto fail_reader;
+    if (status == DKV_OK)
+        status = load_and_wait(machine, config, err);
+    else
+        machine->reader = NULL;
+    if (status != DKV_OK) {
+        kv_machine_close(&machine);
+        return status;
+    }
     *machine_out = machine;
     return DKV_OK;
-
-fail_reader:
-    store->ops->reader_close(machine->reader);
-fail_machine:
-    overlay_fini(&machine->overlay);
-    free(machine);
-    return status;
 }
 
 void kv_machine_seal(struct kv_machine *machine)
@@ -77,9 +74,14 @@ void kv_machine_close(struct kv_machine **machine)
     if (m->reader != NULL)
         kv_machine_seal(m);
     overlay_fini(&m->overlay);
-    buf_fini(&m->arena);
-    free(m->commands);
-    free(m->mutations);
+    kv_lease_table_fini(&m->leases);
+    kv_deadlines_fini(&m->deadlines);
+    kv_deadlines_fini(&m->next_deadlines);
+    kv_effects_fini(&m->effects);
+    buf_fini(&m->part.mutations);
+    buf_fini(&m->part.changes);
+    buf_fini(&m->emptied);
+    buf_fini(&m->scratch);
     free(m);
 }
 
@@ -88,17 +90,53 @@ const struct kv_state *kv_machine_state(const struct kv_machine *machine)
     return &machine->state;
 }
 
-/* --- step 1: read the commands, learn which keys they touch --- */
-
-static void reserve_commands(struct kv_machine *m, size_t count)
+void kv_machine_take_deadlines(struct kv_machine *machine, struct kv_deadlines *deadlines_out)
 {
-    if (count <= m->commands_cap)
-        return;
-    m->commands = xreallocarray(m->commands, count, sizeof(*m->commands));
-    m->mutations = xreallocarray(m->mutations, count + 1, sizeof(*m->mutations));
-    m->commands_cap = count;
-    m->mutations_cap = count + 1;
+    dkv_assert(deadlines_out->bytes.data == NULL);
+    *deadlines_out = machine->deadlines;
+    machine->deadlines = (struct kv_deadlines){0};
 }
+
+/* --- the history window --- */
+
+static bool feeds_history(const struct kv_machine *m)
+{
+    return m->config.history.append != NULL && !m->is_history_closed;
+}
+
+void kv_machine_close_history(struct kv_machine *machine)
+{
+    if (feeds_history(machine))
+        machine->config.history.close(machine->config.history.ctx);
+    machine->is_history_closed = true;
+}
+
+void machine__reset_history(struct kv_machine *m)
+{
+    uint64_t revision = kv_state_revision(&m->state);
+
+    m->is_history_closed = false;
+    if (feeds_history(m))
+        m->config.history.reset(m->config.history.ctx, m->state.is_v2 ? m->state.changed : revision,
+                                revision);
+}
+
+static int append_changes(const struct kv_machine *m)
+{
+    const struct buf *changes = &m->part.changes;
+    struct blob *blob;
+
+    if (!feeds_history(m) || changes->len == 0)
+        return DKV_OK;
+    blob = kv_changes_encode((const void *)changes->data, changes->len / sizeof(struct kv_change));
+    if (blob == NULL)
+        return DKV_ENOMEM;
+    m->config.history.append(m->config.history.ctx, blob);
+    blob_unref(blob);
+    return DKV_OK;
+}
+
+/* --- the entries of a part --- */
 
 static void clear_result(const struct kv_batch *batch, size_t i)
 {
@@ -107,327 +145,211 @@ static void clear_result(const struct kv_batch *batch, size_t i)
         batch->marks[i] = 0;
 }
 
-static int decode_commands(struct kv_machine *m, const struct kv_batch *batch, size_t *bytes_out)
+static void forget_entry(struct kv_machine *m)
 {
-    size_t bytes = KV_STATE_BYTES;
+    if (m->txn == NULL)
+        return;
+    machine__scans_free(m);
+    free(m->txn);
+    m->txn = NULL;
+}
 
-    for (size_t i = 0; i < batch->count; i++) {
-        const struct raft_entry *entry = &batch->entries[i];
-        struct kv_command *command = &m->commands[i];
+static void begin_part(struct kv_machine *m)
+{
+    overlay_reset(&m->overlay);
+    buf_reset(&m->part.mutations);
+    buf_reset(&m->part.changes);
+    m->part = (struct machine_part){
+        .first = m->cursor, .mutations = m->part.mutations, .changes = m->part.changes};
+}
 
-        clear_result(batch, i);
-        memset(command, 0, sizeof(*command));
-        if (entry->type != RAFT_ENTRY_DATA || (entry->index <= m->state.index && !MUTANT(60)))
-            continue;
-        if (kv_command_decode(entry->data, entry->len, command) != DKV_OK)
-            return DKV_ECORRUPT;
-        if (command->is_old) {
-            batch->results[i].outcome = KV_OUTCOME_NOT_FOUND;
-            command->key.len = 0;
-            continue;
-        }
-        bytes += 1 + command->key.len + KV_RECORD_HEADER_BYTES + command->value.len;
+/* The state follows entry by entry, because batches end at different entries on different nodes. */
+static int carry_out_entry(struct kv_machine *m)
+{
+    const struct raft_entry *entry = &m->batch->entries[m->cursor];
+    struct kv_result result = {.outcome = KV_OUTCOME_NONE};
+    int status;
+
+    m->revision = (MUTANT(733) ? 0 : m->next_state.base) + entry->index;
+    status = machine__carry_out(m, entry, &result);
+    if (status == DKV_PENDING) {
+        machine__read_ahead(m);
+        return status;
     }
-    *bytes_out = bytes;
+    forget_entry(m);
+    if (status != DKV_OK)
+        return status;
+    m->is_begun = true;
+    m->next_state.index = entry->index;
+    m->next_state.term = entry->term;
+    m->batch->results[m->cursor].outcome = result.outcome;
+    m->batch->results[m->cursor].revision = result.revision;
+    if (m->batch->marks != NULL)
+        m->batch->marks[m->cursor] = kv_state_mark(MUTANT(170) ? &m->state : &m->next_state);
+    m->cursor++;
     return DKV_OK;
 }
 
-static struct dkv_slice arena_add(struct kv_machine *m, uint8_t first, struct dkv_slice rest)
+static int carry_out_part(struct kv_machine *m)
 {
-    uint8_t *at = m->arena.data + m->arena.len;
+    int status = DKV_OK;
 
-    dkv_assert(m->arena.len + 1 + rest.len <= m->arena.cap);
-    at[0] = first;
-    memcpy(at + 1, rest.data, rest.len);
-    m->arena.len += 1 + rest.len;
-    return (struct dkv_slice){at, 1 + rest.len};
+    while (status == DKV_OK && m->cursor < m->batch->count && m->part.bytes < MACHINE__PART_BYTES &&
+           m->part.writes < MACHINE__PART_WRITES)
+        status = carry_out_entry(m);
+    return status == MACHINE__EFULL ? DKV_OK : status;
 }
 
-/* --- step 2: fetch what the storage has for them --- */
+/* --- writing a part --- */
 
-static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+/* One mutation for each changed key, and the new state. */
+static int seal_part(struct kv_machine *m)
 {
-    struct overlay_item *item = container_of(read, struct overlay_item, get.read);
-    struct kv_record record;
+    size_t state_len = kv_state_size(&m->next_state);
+    uint8_t *state = kv_arena_alloc(&m->overlay.arena, state_len);
+    int status = append_changes(m);
 
-    (void)key;
-    if (kv_record_decode(value, &record) != DKV_OK) {
-        item->fetch_status = DKV_ECORRUPT;
-        return 0;
+    dkv_assert(m->cursor > m->part.first);
+    if (status != DKV_OK)
+        return status;
+    for (const struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
+        if (item->changed && (item->exists || item->existed))
+            machine__mutate(m, item->changed_by, item->get.key,
+                            item->exists ? &item->stored : NULL);
     }
-    item->exists = item->existed = true;
-    item->changes = record.changes;
-    item->create_revision = record.create_revision;
-    item->revision = record.revision;
-    item->digest = kv_digest_of(item->key, value);
-    return 0;
+    kv_state_encode(state, &m->next_state, &m->config.home);
+    machine__mutate(m, kv_state_revision(&m->next_state), kv_state_key(),
+                    &(struct dkv_slice){state, state_len});
+    m->part.apply =
+        (struct dkv_apply){.index = m->next_state.index,
+                           .mutations = (const void *)m->part.mutations.data,
+                           .count = m->part.mutations.len / sizeof(struct dkv_mutation)};
+    m->part.is_sealed = true;
+    return DKV_OK;
 }
 
-static int of_storage(int status)
+static void part_stored(struct kv_machine *m)
 {
-    return status == DKV_ECORRUPT ? KV_EDAMAGED : status;
+    const struct overlay_item *tokens = m->part.tokens;
+
+    if (tokens != NULL && m->config.tokens != NULL)
+        m->config.tokens(m->config.tokens_ctx, tokens->changed_by,
+                         tokens->exists ? tokens->record.value : (struct dkv_slice){NULL, 0});
+    if (feeds_history(m))
+        m->config.history.publish(m->config.history.ctx, kv_state_revision(&m->next_state));
+    begin_part(m);
 }
 
-static void note_fetch(struct kv_machine *m, const struct overlay_item *item, int status)
-{
-    if (status == DKV_OK)
-        status = item->fetch_status;
-    if (status != DKV_OK && status != DKV_ENOENT && !MUTANT(65))
-        m->fetch_error = of_storage(status);
-}
+static void apply_done(struct dkv_op *op, int status);
 
-static int continue_batch(struct kv_machine *m);
-static void finish_async(struct kv_machine *m, int status);
-
-static void fetch_done(struct dkv_op *op, int status)
-{
-    struct overlay_item *item = container_of(op, struct overlay_item, get.read.op);
-    struct kv_machine *m = item->owner;
-
-    note_fetch(m, item, status);
-    if (--m->fetches_pending > 0 && !MUTANT(69))
-        return;
-    status = continue_batch(m);
-    if (status != DKV_PENDING)
-        finish_async(m, status);
-}
-
-static void fetch(struct kv_machine *m, struct overlay_item *item)
+static int write_part(struct kv_machine *m)
 {
     int status;
 
-    item->owner = m;
-    item->get.key =
-        arena_add(m, kv_key_is_own(item->key) ? KV_SPACE_OWN : KV_SPACE_USER, item->key);
-    item->get.read.emit = fetch_emit;
-    item->get.read.op.done = fetch_done;
-    status = m->reader->store->ops->get(m->reader, &item->get);
-    if (status == DKV_PENDING)
-        m->fetches_pending++;
-    else
-        note_fetch(m, item, status);
+    m->part.apply.op = (struct dkv_op){.done = apply_done};
+    status = machine__of_storage(m->store->ops->apply(m->store, &m->part.apply));
+    if (status == DKV_OK)
+        part_stored(m);
+    return status;
 }
 
-static void fetch_all(struct kv_machine *m)
-{
-    for (size_t i = 0; i < m->batch->count; i++) {
-        struct kv_command *command = &m->commands[i];
-        bool is_new;
-        struct overlay_item *item;
+/* --- a batch --- */
 
-        if (command->key.len == 0)
-            continue;
-        item = overlay_touch(&m->overlay, command->key, &is_new);
-        if (is_new)
-            fetch(m, item);
+static void keep_deadlines(struct kv_machine *m)
+{
+    struct buf *next = &m->next_deadlines.bytes;
+
+    if (m->deadlines.bytes.data == NULL) {
+        m->deadlines.bytes = *next;
+        *next = (struct buf){0};
+    } else if (next->len > 0) {
+        buf_add(&m->deadlines.bytes, next->data, next->len);
+        buf_fini(next);
     }
-}
-
-/* --- step 3: judge and carry out, in log order --- */
-
-static bool condition_holds(const struct overlay_item *item, const struct kv_command *command)
-{
-    if (command->flags & KV_IF_REVISION)
-        return item->exists && (item->revision == command->match ||
-                                (MUTANT(61) && item->revision > command->match));
-    if (command->flags & KV_IF_EXISTS)
-        return item->exists;
-    if (command->flags & KV_IF_ABSENT)
-        return MUTANT(62) ? !item->existed : !item->exists;
-    return true;
-}
-
-static void leave_state(struct kv_state *state, const struct overlay_item *item)
-{
-    kv_digest_subtract(&state->digest, item->digest);
-    state->keys -= !kv_key_is_own(item->key);
-}
-
-static void enter_state(struct kv_state *state, struct overlay_item *item)
-{
-    item->digest = kv_digest_of(item->key, item->stored);
-    kv_digest_add(&state->digest, item->digest);
-    state->keys += !kv_key_is_own(item->key);
-}
-
-static void carry_out_put(struct kv_machine *m, struct overlay_item *item,
-                          const struct kv_command *command, uint64_t index)
-{
-    struct kv_record record = {
-        .changes = item->exists ? item->changes + 1 : 1,
-        .create_revision = item->exists && !MUTANT(63) ? item->create_revision : index,
-        .revision = index,
-    };
-    uint8_t *at = m->arena.data + m->arena.len;
-    size_t len = KV_RECORD_HEADER_BYTES + command->value.len;
-
-    dkv_assert(m->arena.len + len <= m->arena.cap);
-    kv_record_put_header(at, &record);
-    if (command->value.len > 0)
-        memcpy(at + KV_RECORD_HEADER_BYTES, command->value.data, command->value.len);
-    m->arena.len += len;
-    item->stored = (struct dkv_slice){at, len};
-    item->exists = item->changed = true;
-    item->changed_by = index;
-    item->changes = record.changes;
-    item->create_revision = record.create_revision;
-    item->revision = index;
-}
-
-static struct kv_result carry_out(struct kv_machine *m, struct overlay_item *item,
-                                  const struct kv_command *command, uint64_t index)
-{
-    bool existed = item->exists;
-
-    if (!condition_holds(item, command))
-        return (struct kv_result){KV_OUTCOME_CONDITION, existed ? item->revision : 0};
-    if (existed && (command->op == KV_OP_PUT || !MUTANT(64)))
-        leave_state(&m->next_state, item);
-    if (command->op == KV_OP_PUT) {
-        carry_out_put(m, item, command, index);
-        enter_state(&m->next_state, item);
-        return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, index};
-    }
-    if (!existed && !MUTANT(68))
-        return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
-    item->exists = false;
-    item->changed = true;
-    item->changed_by = index;
-    item->revision = 0;
-    return (struct kv_result){KV_OUTCOME_DELETED, index};
-}
-
-/* The digest follows entry by entry, because batches end at different entries on different nodes. */
-static void carry_out_all(struct kv_machine *m)
-{
-    m->next_state = m->state;
-    for (size_t i = 0; i < m->batch->count; i++) {
-        uint64_t index = m->batch->entries[i].index;
-        bool is_new;
-
-        if (m->commands[i].key.len != 0)
-            m->batch->results[i] = carry_out(
-                m, overlay_touch(&m->overlay, m->commands[i].key, &is_new), &m->commands[i], index);
-        if (m->batch->marks != NULL && index > m->state.index)
-            m->batch->marks[i] = kv_state_mark(MUTANT(170) ? &m->state : &m->next_state);
-    }
-}
-
-/* --- step 4: one mutation for each changed key, and the new state --- */
-
-static void mutate(struct kv_machine *m, const struct overlay_item *item)
-{
-    if (kv_key_is_own(item->key))
-        m->own = item;
-    if (!item->exists && !item->existed)
-        return;
-    m->mutations[m->apply.count++] = (struct dkv_mutation){
-        .kind = item->exists ? DKV_PUT : DKV_DELETE,
-        .revision = item->changed_by,
-        .key = item->get.key,
-        .value = item->exists ? item->stored : (struct dkv_slice){NULL, 0},
-    };
-}
-
-static void apply_done(struct dkv_op *op, int status)
-{
-    struct kv_machine *m = container_of(op, struct kv_machine, apply.op);
-
-    if (m->batch == NULL)
-        dkv_panic_storage("has answered a batch twice");
-    finish_async(m, of_storage(status));
-}
-
-static void make_mutations(struct kv_machine *m)
-{
-    uint8_t *state;
-
-    m->own = NULL;
-    m->next_state.index = m->batch->entries[m->batch->count - 1].index;
-    m->next_state.term = m->batch->entries[m->batch->count - 1].term;
-    m->apply = (struct dkv_apply){.index = m->next_state.index, .mutations = m->mutations};
-    for (size_t i = 0; i < m->overlay.count; i++) {
-        if (m->overlay.items[i].changed)
-            mutate(m, &m->overlay.items[i]);
-    }
-    state = m->arena.data + m->arena.len;
-    dkv_assert(m->arena.len + KV_STATE_BYTES <= m->arena.cap);
-    kv_state_encode(state, &m->next_state, &m->home);
-    m->mutations[m->apply.count++] = (struct dkv_mutation){.kind = DKV_PUT,
-                                                           .revision = m->next_state.index,
-                                                           .key = kv_state_key(),
-                                                           .value = {state, KV_STATE_BYTES}};
-    dkv_assert(m->apply.count <= m->mutations_cap);
-}
-
-static int write_batch(struct kv_machine *m)
-{
-    m->apply.op = (struct dkv_op){.done = apply_done};
-    return of_storage(m->store->ops->apply(m->store, &m->apply));
-}
-
-/* --- the whole --- */
-
-static void tell_tokens(const struct kv_machine *m)
-{
-    const struct overlay_item *item = m->own;
-    struct dkv_slice value = {NULL, 0};
-
-    if (item == NULL || m->tokens == NULL || item->get.key.len != machine__tokens_key.len ||
-        memcmp(item->get.key.data, machine__tokens_key.data, machine__tokens_key.len) != 0)
-        return;
-    if (item->exists)
-        value = (struct dkv_slice){(const uint8_t *)item->stored.data + KV_RECORD_HEADER_BYTES,
-                                   item->stored.len - KV_RECORD_HEADER_BYTES};
-    m->tokens(m->tokens_ctx, item->changed_by, value);
 }
 
 static void finish(struct kv_machine *m, int status)
 {
     if (status == DKV_OK || MUTANT(67)) {
-        tell_tokens(m);
         m->state = m->next_state;
-        m->is_judged = false;
+        m->is_begun = false;
+        keep_deadlines(m);
+        if (m->is_history_closed)
+            machine__reset_history(m);
     }
+    forget_entry(m);
+    m->part.ahead = 0;
     m->batch->state = m->state;
     m->batch = NULL;
 }
 
-static void finish_async(struct kv_machine *m, int status)
+/* Gives the status of the batch, or DKV_PENDING. */
+static int continue_batch(struct kv_machine *m)
+{
+    int status = DKV_OK;
+
+    while (status == DKV_OK && m->part.first < m->batch->count) {
+        if (m->reader == NULL)
+            return DKV_ECANCELED;
+        if (m->part.is_sealed)
+            status = MUTANT(734) ? append_changes(m) : DKV_OK;
+        else
+            status = carry_out_part(m);
+        if (status == DKV_OK && !m->part.is_sealed)
+            status = seal_part(m);
+        if (status == DKV_OK)
+            status = write_part(m);
+    }
+    return status;
+}
+
+/* The storage has answered a call that was pending. */
+static void resume(struct kv_machine *m, int status)
 {
     struct kv_batch *batch = m->batch;
 
-    dkv_assert(m->is_async);
+    if (status == DKV_OK)
+        status = continue_batch(m);
+    if (status == DKV_PENDING)
+        return;
     finish(m, status);
     batch->done(batch, status);
 }
 
-static int continue_batch(struct kv_machine *m)
+void machine__read_done(struct kv_machine *m)
 {
-    if (m->fetch_error != DKV_OK)
-        return m->fetch_error;
-    carry_out_all(m);
-    make_mutations(m);
-    m->is_judged = true;
-    return write_batch(m);
+    int status = m->read_error;
+
+    dkv_assert(m->reads_pending > 0);
+    if (--m->reads_pending > 0 && !MUTANT(69))
+        return;
+    m->read_error = DKV_OK;
+    resume(m, status);
 }
 
-static int judge_batch(struct kv_machine *m)
+static void apply_done(struct dkv_op *op, int status)
 {
-    size_t bytes;
-    int status;
+    struct kv_machine *m = container_of(op, struct kv_machine, part.apply.op);
 
-    reserve_commands(m, m->batch->count);
-    status = decode_commands(m, m->batch, &bytes);
-    if (status != DKV_OK)
-        return status;
-    m->fetch_error = DKV_OK;
-    m->fetches_pending = 0;
-    overlay_reset(&m->overlay, m->batch->count);
-    buf_reset(&m->arena);
-    (void)buf_reserve(&m->arena, bytes);
-    fetch_all(m);
-    return m->fetches_pending > 0 ? DKV_PENDING : continue_batch(m);
+    if (m->batch == NULL || !m->part.is_sealed)
+        dkv_panic_storage("has answered a batch twice");
+    if (status == DKV_OK)
+        part_stored(m);
+    resume(m, machine__of_storage(status));
+}
+
+static void begin_batch(struct kv_machine *m)
+{
+    const struct kv_batch *batch = m->batch;
+
+    for (size_t i = 0; i < batch->count; i++)
+        clear_result(batch, i);
+    m->first_index = batch->entries[0].index;
+    m->next_state = m->state;
+    m->cursor = 0;
+    while (batch->entries[m->cursor].index <= m->state.index && !MUTANT(60))
+        m->cursor++;
+    begin_part(m);
 }
 
 int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
@@ -435,7 +357,7 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
     struct kv_machine *m = machine;
     int status;
 
-    dkv_assert(m->batch == NULL);
+    dkv_assert(m->batch == NULL && m->load.request == NULL);
     dkv_assert(batch->count > 0);
     if (batch->entries[batch->count - 1].index <= m->state.index) {
         for (size_t i = 0; i < batch->count; i++)
@@ -443,15 +365,15 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
         batch->state = m->state;
         return DKV_OK;
     }
-    /* The storage may have carried out what it answered with an error (DKV_EUNCERTAIN): judged again,
+    /* The storage may have carried out what it answered with an error (DKV_EUNCERTAIN): begun again,
      * the batch would meet its own effect. */
-    dkv_assert(!m->is_judged || m->next_state.index == batch->entries[batch->count - 1].index);
+    dkv_assert(!m->is_begun ||
+               (batch->entries[0].index == m->first_index && batch->count >= m->cursor));
     m->batch = batch;
-    m->is_async = false;
-    status = m->is_judged && !MUTANT(66) ? write_batch(m) : judge_batch(m);
-    if (status == DKV_PENDING)
-        m->is_async = true;
-    else
+    if (!m->is_begun || MUTANT(66))
+        begin_batch(m);
+    status = continue_batch(m);
+    if (status != DKV_PENDING)
         finish(m, status);
     return status;
 }

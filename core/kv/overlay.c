@@ -1,66 +1,69 @@
 #include "kv/overlay.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mem.h"
-#include "base/siphash.h"
+#include "kv/command.h"
+
+static struct dkv_slice key_of(const struct kv_table_link *link)
+{
+    return ((const struct overlay_item *)link)->key;
+}
 
 void overlay_init(struct overlay *o, const uint64_t hash_key[2])
 {
-    *o = (struct overlay){.hash_key = {hash_key[0], hash_key[1]}};
+    *o = (struct overlay){0};
+    kv_table_init(&o->table, hash_key, key_of);
 }
 
 void overlay_fini(struct overlay *o)
 {
-    free(o->items);
-    free(o->slots);
+    kv_table_fini(&o->table);
+    kv_arena_fini(&o->arena);
     *o = (struct overlay){0};
 }
 
-void overlay_reset(struct overlay *o, size_t keys_max)
+void overlay_reset(struct overlay *o)
 {
-    if (keys_max > o->cap) {
-        size_t slots_count = 16;
-
-        while (slots_count < keys_max * 2)
-            slots_count *= 2;
-        o->items = xreallocarray(o->items, keys_max, sizeof(*o->items));
-        o->slots = xreallocarray(o->slots, slots_count, sizeof(*o->slots));
-        o->cap = keys_max;
-        o->slots_count = slots_count;
-    }
-    if (o->slots_count > 0)
-        memset(o->slots, 0, o->slots_count * sizeof(*o->slots));
-    o->count = 0;
+    kv_table_clear(&o->table, NULL);
+    kv_arena_reset(&o->arena);
+    o->first = o->last = NULL;
 }
 
-static bool is_key_of(const struct overlay_item *item, uint64_t hash, struct dkv_slice key)
+struct dkv_slice overlay_stored_key(struct overlay *o, struct dkv_slice key)
 {
-    return item->hash == hash && item->key.len == key.len &&
-           memcmp(item->key.data, key.data, key.len) == 0;
+    uint8_t *at = kv_arena_alloc(&o->arena, 1 + key.len);
+
+    at[0] = kv_key_is_own(key) ? KV_SPACE_OWN : KV_SPACE_USER;
+    if (key.len > 0)
+        memcpy(at + 1, key.data, key.len);
+    return (struct dkv_slice){at, 1 + key.len};
 }
 
-struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key, bool *is_new_out)
+struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key)
 {
-    uint64_t hash = siphash13(key.data, key.len, o->hash_key);
-    size_t mask = o->slots_count - 1;
-    size_t at = (size_t)hash & mask;
-    struct overlay_item *item;
+    uint64_t hash = kv_table_hash(&o->table, key);
+    struct overlay_item *item = (struct overlay_item *)kv_table_find(&o->table, hash, key);
 
-    while (o->slots[at] != 0) {
-        item = &o->items[o->slots[at] - 1];
-        if (is_key_of(item, hash, key)) {
-            *is_new_out = false;
-            return item;
-        }
-        at = (at + 1) & mask;
-    }
-    dkv_assert(o->count < o->cap);
-    item = &o->items[o->count++];
-    *item = (struct overlay_item){.key = key, .hash = hash};
-    o->slots[at] = (uint32_t)o->count;
-    *is_new_out = true;
+    dkv_assert(key.len > 0);
+    if (item != NULL)
+        return item;
+    item = kv_arena_alloc(&o->arena, sizeof(*item));
+    *item = (struct overlay_item){.get = {.key = overlay_stored_key(o, key)}};
+    item->key = (struct dkv_slice){(const uint8_t *)item->get.key.data + 1, key.len};
+    kv_table_add(&o->table, hash, &item->link);
+    *(o->last != NULL ? &o->last->next : &o->first) = item;
+    o->last = item;
     return item;
+}
+
+int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
+{
+    int status;
+
+    dkv_assert(item->state != OVERLAY_KNOWN);
+    item->stored = kv_arena_copy(&o->arena, stored);
+    status = kv_record_decode(item->stored, &item->record);
+    item->exists = item->existed = status == DKV_OK;
+    return status;
 }

@@ -1,42 +1,47 @@
-/* The keys that one batch touches: their state before the batch, then after each of its entries,
- * so that a later condition of the same batch sees what an earlier entry did.
- *
- * Home thread.  Memory is kept from batch to batch. */
+/* The keys that one part of a batch touches: their state before it, then after each of its entries,
+ * so that a later entry sees what an earlier one did.  Home thread. */
 #ifndef KV_OVERLAY_H
 #define KV_OVERLAY_H
 
 #include <stdbool.h>
 
+#include "base/list.h"
 #include "dkv/storage.h"
+#include "kv/arena.h"
 #include "kv/record.h"
+#include "kv/table.h"
+
+enum overlay_state { OVERLAY_UNKNOWN, OVERLAY_FETCHING, OVERLAY_KNOWN };
 
 struct overlay_item {
-    struct dkv_get get;   /* fetches the state before the batch */
-    void *owner;          /* the machine */
-    struct dkv_slice key; /* the user's */
-    uint64_t hash;
+    struct kv_table_link link;
+    struct overlay_item *next; /* in the order of their first use */
+    struct dkv_get get;        /* get.key is the key as it is stored */
+    void *owner;               /* the machine */
+    struct dkv_slice key;      /* without the name-space byte */
+    enum overlay_state state;
+    bool is_awaited, is_dropped; /* while it is fetched */
     bool exists, existed, changed;
-    uint32_t changes;
-    uint64_t create_revision, revision;
-    uint64_t changed_by;     /* index of the last entry that changed it, if changed */
-    struct kv_digest digest; /* its part of the whole, if it exists */
-    struct dkv_slice stored; /* header and value, if exists and changed */
     int fetch_status;
+    uint64_t changed_by;     /* the revision of the last change, if changed */
+    struct dkv_slice stored; /* header and value, if it exists */
+    struct kv_record record; /* the same, decoded */
 };
 
 struct overlay {
-    struct overlay_item *items;
-    size_t count, cap;
-    uint32_t *slots;    /* item number + 1; 0 = free */
-    size_t slots_count; /* a power of two, at least twice cap */
-    uint64_t hash_key[2];
+    struct kv_table table;
+    struct overlay_item *first, *last;
+    struct kv_arena arena; /* has the items, and all else that lives as long as they do */
 };
 
 void overlay_init(struct overlay *o, const uint64_t hash_key[2]);
 void overlay_fini(struct overlay *o);
-/* Empties it and makes room for keys_max keys, so that items do not move afterwards. */
-void overlay_reset(struct overlay *o, size_t keys_max);
-/* The item of the key; a new one has only get.key unset and key, hash filled in.  Borrows key. */
-struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key, bool *is_new_out);
+void overlay_reset(struct overlay *o);
+/* The item of the key; a new one is OVERLAY_UNKNOWN.  Copies the key.  Items never move. */
+struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key);
+/* The key with its name-space byte, in the arena. */
+struct dkv_slice overlay_stored_key(struct overlay *o, struct dkv_slice key);
+/* Copies what the storage has for the item.  DKV_ECORRUPT if that is no record. */
+int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
 
 #endif

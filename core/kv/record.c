@@ -4,29 +4,48 @@
 
 #include "base/codec.h"
 
-enum { RECORD_VERSION = 1 };
+enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8 };
 
 void kv_record_put_header(void *to, const struct kv_record *record)
 {
     uint8_t *at = to;
 
-    put_u32(at, RECORD_VERSION); /* version, flags and the two zero bytes at once */
+    /* These are the version, the flags and the two zero bytes at once. */
+    put_u32(at, RECORD_VERSION | (record->lease != 0 ? HAS_LEASE : 0));
     put_u32(at + 4, record->changes);
     put_u64(at + 8, record->create_revision);
     put_u64(at + 16, record->revision);
+    if (record->lease != 0)
+        put_u64(at + KV_RECORD_HEADER_BYTES, record->lease);
+}
+
+struct dkv_slice kv_record_encode(void *to, const struct kv_record *record)
+{
+    kv_record_put_header(to, record);
+    if (record->value.len > 0)
+        memcpy((uint8_t *)to + kv_record_header_size(record), record->value.data,
+               record->value.len);
+    return (struct dkv_slice){to, kv_record_size(record)};
 }
 
 int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
 {
     const uint8_t *at = data.data;
 
-    if (data.len < KV_RECORD_HEADER_BYTES || get_u32(at) != RECORD_VERSION)
+    if (data.len < KV_RECORD_HEADER_BYTES || (get_u32(at) & ~(uint32_t)HAS_LEASE) != RECORD_VERSION)
         return DKV_ECORRUPT;
+    record_out->lease = 0;
+    if (get_u32(at) & HAS_LEASE) {
+        if (data.len >= KV_RECORD_HEADER_BYTES + sizeof(record_out->lease))
+            record_out->lease = get_u64(at + KV_RECORD_HEADER_BYTES);
+        if (record_out->lease == 0)
+            return DKV_ECORRUPT;
+    }
     record_out->changes = get_u32(at + 4);
     record_out->create_revision = get_u64(at + 8);
     record_out->revision = get_u64(at + 16);
-    record_out->value.data = at + KV_RECORD_HEADER_BYTES;
-    record_out->value.len = data.len - KV_RECORD_HEADER_BYTES;
+    record_out->value.data = at + kv_record_header_size(record_out);
+    record_out->value.len = data.len - kv_record_header_size(record_out);
     return DKV_OK;
 }
 

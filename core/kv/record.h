@@ -53,6 +53,9 @@ static inline size_t kv_record_size(const struct kv_record *record)
 /* Writes kv_record_header_size() bytes; the value follows them. */
 void kv_record_put_header(void *to, const struct kv_record *record);
 
+/* Writes header and value, kv_record_size() bytes, and gives a slice of them. */
+struct dkv_slice kv_record_encode(void *to, const struct kv_record *record);
+
 /* Borrows from data.  DKV_ECORRUPT if this is no record of this version. */
 int kv_record_decode(struct dkv_slice data, struct kv_record *record_out);
 

@@ -226,10 +226,12 @@ struct load {
     struct dkv_mutation *puts;
     size_t puts_cap;
     uint64_t index; /* of the snapshot */
+    const uint8_t *cluster_id;
     uint64_t records, keys;
     struct kv_digest digest;
-    uint64_t directory; /* that the content is for */
-    uint8_t state[KV_STATE_BYTES];
+    uint64_t directory;     /* that the content is for */
+    struct kv_state counts; /* of own records */
+    uint8_t state[KV_STATE_BYTES_MAX];
     size_t state_len; /* as it was there; 0: there is none */
 };
 
@@ -238,7 +240,7 @@ static struct dkv_slice own_state(struct load *l, struct dkv_slice value)
 {
     l->state_len = value.len;
     memcpy(l->state, value.data, value.len < sizeof(l->state) ? value.len : sizeof(l->state));
-    if (value.len != sizeof(l->state))
+    if (value.len < KV_STATE_BYTES || value.len > sizeof(l->state))
         return value; /* check_state says what is wrong with it */
     kv_state_move(l->state, l->directory);
     return (struct dkv_slice){l->state, value.len};
@@ -257,7 +259,7 @@ static int check_state(const struct load *l, const struct kv_snapshot_info *info
     if (status == DKV_ENOTSUP)
         return dkv_error_set(err, status, "the state in it is of a newer format");
     if (status != DKV_OK || state.keys != info->keys || state.digest.low != info->digest.low ||
-        state.digest.high != info->digest.high)
+        state.digest.high != info->digest.high || !kv_state_has_counts(&state, &l->counts))
         return dkv_error_set(err, DKV_ECORRUPT, "the state in it is not that of its records");
     return DKV_OK;
 }
@@ -266,10 +268,16 @@ static int check_state(const struct load *l, const struct kv_snapshot_info *info
 static uint64_t revision_of(const struct load *l, struct dkv_slice key, struct dkv_slice value)
 {
     struct kv_record record;
+    struct kv_state state = {.index = l->index};
+    struct kv_home home = {.directory = 0};
 
+    if (kv_state_is_at(key)) {
+        memcpy(home.cluster_id, l->cluster_id, sizeof(home.cluster_id));
+        (void)kv_state_decode(value, &home, &state); /* check_state reports a failure */
+    }
     if (!kv_space_is_replicated(*(const uint8_t *)key.data) ||
         kv_record_decode(value, &record) != DKV_OK)
-        return l->index;
+        return kv_state_revision(&state);
     return record.revision;
 }
 
@@ -291,6 +299,9 @@ static int load_chunk(void *ctx, const uint8_t *payload, size_t len)
             kv_digest_add(&l->digest,
                           kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
         l->keys += name[0] == KV_SPACE_USER;
+        if (name[0] == KV_SPACE_OWN &&
+            kv_state_count(&l->counts, (struct dkv_slice){name + 1, key.len - 1}, value) != DKV_OK)
+            return DKV_ECORRUPT;
         if (kv_state_is_at(key))
             value = own_state(l, value);
         if (count == l->puts_cap) {
@@ -313,8 +324,11 @@ static int load_all(struct fs_file *file, struct load *l, const struct kv_snapsh
                     uint64_t header_len, struct dkv_error *err)
 {
     uint64_t records;
-    int status = snapshot__walk(file, info, header_len, load_chunk, l, &records, err);
+    int status;
 
+    l->index = info->index;
+    l->cluster_id = info->cluster_id;
+    status = snapshot__walk(file, info, header_len, load_chunk, l, &records, err);
     if (status != DKV_OK)
         return status;
     if (records != l->records || info->keys != l->keys)
@@ -366,7 +380,6 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
 
     if (status != DKV_OK)
         goto done;
-    l.index = info->index;
     status = store->ops->restore_open(store, info->index, &l.restore);
     if (status != DKV_OK) {
         status = dkv_error_set(err, of_storage(status), "begin: %s", status_text(status));

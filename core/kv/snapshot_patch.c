@@ -12,8 +12,10 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/snapshot_format.h"
+#include "kv/state.h"
 
 enum {
+    EFOUND = -2212, /* ends a pass early, and never leaves this file */
     INDEX_BYTES = 8,
     SUM_BYTES = 4,
     BUCKETS_MIN = 8,
@@ -42,6 +44,7 @@ struct patching {
     const char *damaged;
 
     raft_index index; /* of the damaged file */
+    uint64_t base;    /* of the revisions in the whole file */
     size_t buckets;
     uint32_t *sums;
     struct buf head; /* the value of a patch's first record */
@@ -111,6 +114,28 @@ static int read_file(struct patching *p, int (*each)(struct patching *p, const s
     return snapshot__walk(p->file, &p->info, p->header_len, read_items, p, &records, &ignored);
 }
 
+static int take_base(struct patching *p, const struct item *item)
+{
+    struct kv_home home = {.directory = 0};
+    struct kv_state state;
+
+    if (!kv_state_is_at(item->key))
+        return DKV_OK;
+    memcpy(home.cluster_id, p->info.cluster_id, sizeof(home.cluster_id));
+    if (kv_state_decode(item->value, &home, &state) == DKV_OK && !MUTANT(710))
+        p->base = state.base;
+    return EFOUND;
+}
+
+/* The state may be anywhere in the file, so this takes a pass of its own.  If a restore lies between
+ * the two files, the damaged one has another base, and the digest of the result shows that. */
+static int read_base(struct patching *p)
+{
+    int status = read_file(p, take_base);
+
+    return status == EFOUND ? DKV_OK : status;
+}
+
 /* --- buckets --- */
 
 static size_t bucket_of(const struct patching *p, const struct item *item)
@@ -144,7 +169,7 @@ static bool is_bucket_sent(const struct patching *p, const struct item *item)
 /* The damaged file had this key, before the damage. */
 static bool is_old_key(const struct patching *p, const struct item *item)
 {
-    return item->is_replicated && item->record.create_revision <= p->index;
+    return item->is_replicated && item->record.create_revision <= p->base + p->index;
 }
 
 /* --- 1: the summary --- */
@@ -210,7 +235,9 @@ static int compare_sums(struct patching *p, const uint8_t *their_sums)
     int status;
 
     p->sums = xcalloc(p->buckets, sizeof(*p->sums));
-    status = read_file(p, add_old_key);
+    status = read_base(p);
+    if (status == DKV_OK)
+        status = read_file(p, add_old_key);
     buf_add_u64(&p->head, p->index);
     for (size_t i = 0; i < p->buckets; i++) {
         if (i % 8 == 0)
@@ -224,7 +251,7 @@ static int compare_sums(struct patching *p, const uint8_t *their_sums)
 static int add_if_missing(struct patching *p, const struct item *item)
 {
     if (is_old_key(p, item) && !is_bucket_sent(p, item)) {
-        if (item->record.revision <= p->index || MUTANT(302))
+        if (item->record.revision <= p->base + p->index || MUTANT(302))
             return DKV_OK;
         p->overwritten_count++;
     }
@@ -333,6 +360,9 @@ static int fill_repaired(void *ctx, struct snapshot__writer *writer)
     uint64_t records_max = p->info.bytes / (SNAPSHOT__RECORD_HEADER + KV_RECORD_HEADER_BYTES);
     int status;
 
+    status = read_base(p);
+    if (status != DKV_OK)
+        return status;
     p->writer = writer;
     p->overwritten_cap = records_max < OVERWRITTEN_MAX ? (size_t)records_max : OVERWRITTEN_MAX;
     p->overwritten = mem_try(p->overwritten_cap * sizeof(*p->overwritten));

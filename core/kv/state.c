@@ -4,9 +4,10 @@
 
 #include "base/codec.h"
 #include "base/error.h"
+#include "kv/lease.h"
+#include "kv/receipt.h"
 
 static const uint8_t KEY[] = {KV_SPACE_META, 's', 't', 'a', 't', 'e'};
-enum { STATE_VERSION = 1 };
 
 struct dkv_slice kv_state_key(void)
 {
@@ -20,17 +21,27 @@ bool kv_state_is_at(struct dkv_slice key)
 
 void kv_state_move(uint8_t *bytes, uint64_t directory)
 {
-    put_u64(bytes, STATE_VERSION | directory << 8);
+    put_u64(bytes, bytes[0] | directory << 8);
 }
 
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
 {
+    to[0] = state->is_v2 ? 2 : 1;
     kv_state_move(to, home->directory);
     put_u64(to + 8, state->digest.low);
     put_u64(to + 16, state->digest.high);
     put_u64(to + 24, state->keys);
     memcpy(to + 32, home->cluster_id, sizeof(home->cluster_id));
     put_u64(to + 48, state->term);
+    if (!state->is_v2)
+        return;
+    put_u64(to + 56, state->base);
+    put_u64(to + 64, state->clock_ms);
+    put_u64(to + 72, state->compacted);
+    put_u64(to + 80, state->changed);
+    put_u64(to + 88, state->leases);
+    put_u64(to + 96, state->attachments);
+    put_u64(to + 104, state->receipts);
 }
 
 /* Zero: it was stored before there was an id, or by a test that does not care. */
@@ -41,13 +52,29 @@ static bool is_elsewhere(const uint8_t *at, const struct kv_home *home)
     return stored != 0 && own != 0 && stored != own;
 }
 
+/* The decoder gives zeros beyond the end of a state of version 1. */
+static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
+{
+    struct decoder d;
+
+    decoder_init(&d, (const uint8_t *)value.data + KV_STATE_BYTES, value.len - KV_STATE_BYTES);
+    state_out->is_v2 = value.len > KV_STATE_BYTES;
+    state_out->base = decoder_u64(&d);
+    state_out->clock_ms = decoder_u64(&d);
+    state_out->compacted = decoder_u64(&d);
+    state_out->changed = decoder_u64(&d);
+    state_out->leases = decoder_u64(&d);
+    state_out->attachments = decoder_u64(&d);
+    state_out->receipts = decoder_u64(&d);
+}
+
 int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct kv_state *state_out)
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && at[0] != STATE_VERSION)
+    if (value.len > 0 && at[0] != 1 && at[0] != 2)
         return DKV_ENOTSUP;
-    if (value.len != KV_STATE_BYTES)
+    if (value.len == 0 || value.len != (at[0] == 1 ? KV_STATE_BYTES : KV_STATE_BYTES_MAX))
         return DKV_ECORRUPT;
     if (memcmp(at + 32, home->cluster_id, sizeof(home->cluster_id)) != 0)
         return STATUS_EFOREIGN;
@@ -55,5 +82,37 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->digest.high = get_u64(at + 16);
     state_out->keys = get_u64(at + 24);
     state_out->term = get_u64(at + 48);
+    decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
+}
+
+int kv_state_count(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored)
+{
+    struct kv_record record;
+    struct kv_lease lease;
+    struct kv_attachment attachment;
+    struct kv_receipt receipt;
+
+    /* The decoders below refuse an empty value. */
+    if (kv_record_decode(stored, &record) != DKV_OK)
+        record.value = (struct dkv_slice){NULL, 0};
+    if (kv_key_has_own_prefix(own_key, KV_LEASE_PREFIX)) {
+        counts->leases++;
+        return kv_lease_decode(own_key, record.value, &lease);
+    }
+    if (kv_key_has_own_prefix(own_key, KV_ATTACHMENT_PREFIX)) {
+        counts->attachments++;
+        return kv_attachment_decode(own_key, record.value, &attachment);
+    }
+    if (kv_key_has_own_prefix(own_key, KV_RECEIPT_PREFIX)) {
+        counts->receipts++;
+        return kv_receipt_decode(own_key, record.value, &receipt);
+    }
+    return DKV_OK;
+}
+
+bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts)
+{
+    return state->leases == counts->leases && state->attachments == counts->attachments &&
+           state->receipts == counts->receipts;
 }

@@ -4,8 +4,8 @@
  *   RENEW   { u64 lease | u64 extra_ms }+
  *   EXPIRE  { u8 kind | id[16] }+
  *
- * A timer is a record with a deadline: a lease or a receipt.  It is due when deadline_ms is at or
- * below kv_state.clock_ms, and exists until an EXPIRE ends it. */
+ * A timer is a record with a deadline: a lease or a receipt.  It exists until an EXPIRE ends it,
+ * and is due when kv_state.clock_ms is above deadline_ms: the clock is rounded down. */
 #ifndef KV_TIMER_H
 #define KV_TIMER_H
 
@@ -23,6 +23,7 @@ struct kv_timer {
 };
 
 struct kv_timer kv_timer_of_lease(uint64_t lease);
+struct kv_timer kv_timer_of_receipt(const uint8_t name[KV_TIMER_ID_BYTES]);
 uint64_t kv_timer_lease(const struct kv_timer *timer);
 
 /* The deadline becomes clock + TTL + extra_ms, unless it is later already.  A lease that does not

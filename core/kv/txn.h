@@ -20,8 +20,16 @@ enum {
     KV_CHANGE_BYTES_MAX = 32 << 20,
     /* What the conditions and writes of one transaction may read; gets do not count. */
     KV_READ_KEYS_MAX = 4 * KV_CHANGE_KEYS_MAX,
-    KV_READ_BYTES_MAX = 3 * KV_CHANGE_BYTES_MAX
+    KV_READ_BYTES_MAX = 3 * KV_CHANGE_BYTES_MAX,
+    KV_RANGE_COST_KEYS = 64, /* a scan counts as so many keys more */
+    KV_LEASE_OPS_MAX = 256   /* grants and revokes that one transaction may run */
 };
+
+/* What a key and its record count against these limits. */
+static inline size_t kv_change_size(struct dkv_slice key, const struct kv_record *record)
+{
+    return key.len + kv_record_size(record);
+}
 
 enum kv_range_kind {
     KV_RANGE_KEY = 0,     /* only `key`, which is not empty and not an own key */

@@ -63,17 +63,22 @@ struct kv_write {
     struct kv_record old_record, record;
 };
 
-/* What a transaction writes.  Zero-initialised is empty; runs may share one to reuse its memory.
+/* What a transaction writes.  Nothing after a refusal.  Zero-initialised is empty;
+ * runs may share one to reuse its memory.
  * It borrows from the transaction and the source. */
 struct kv_effects {
     struct kv_write *writes; /* in the order of their keys */
     size_t write_count, write_cap;
     const struct kv_txn_op *
         *lease_ops; /* grants and revokes in order; a lease has one of each at most */
-    size_t lease_op_count, lease_op_cap;
+    size_t lease_op_count;
 };
 
 void kv_effects_fini(struct kv_effects *effects);
+/* NULL if the key is not written. */
+struct kv_write *kv_effects_find(const struct kv_effects *effects, struct dkv_slice key);
+/* Whether there is this grant or revoke. */
+bool kv_effects_have(const struct kv_effects *effects, enum kv_txn_op_kind kind, uint64_t lease);
 
 struct kv_txn_run {
     const struct kv_txn *txn;
@@ -84,7 +89,7 @@ struct kv_txn_run {
 };
 
 /* DKV_OK with a result, DKV_PENDING, or an error of the source.  The keys of a revoked lease are
- * absent for later operations; the machine adds them to the writes and to kv_result_deleted.  It
+ * absent for later operations; the machine deletes them and adds them to kv_result_deleted.  It
  * also handles the receipt and the limits of leases. */
 int kv_txn_run(const struct kv_txn_run *run, struct kv_result *result_out);
 

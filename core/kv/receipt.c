@@ -1,0 +1,41 @@
+#include "kv/receipt.h"
+
+#include "base/codec.h"
+
+struct dkv_slice kv_receipt_key(uint8_t to[KV_RECEIPT_KEY_BYTES],
+                                const uint8_t name[KV_RECEIPT_HASH_BYTES])
+{
+    to[0] = (uint8_t)KV_RECEIPT_PREFIX[0];
+    to[1] = (uint8_t)KV_RECEIPT_PREFIX[1];
+    memcpy(to + KV_OWN_PREFIX_BYTES, name, KV_RECEIPT_HASH_BYTES);
+    return (struct dkv_slice){to, KV_RECEIPT_KEY_BYTES};
+}
+
+struct dkv_slice kv_receipt_encode(uint8_t to[KV_RECEIPT_VALUE_BYTES],
+                                   const struct kv_receipt *receipt)
+{
+    uint8_t *numbers = to + KV_RECEIPT_HASH_BYTES;
+
+    memcpy(to, receipt->request, KV_RECEIPT_HASH_BYTES);
+    put_u32(numbers, receipt->result.outcome);
+    put_u64(numbers + 4, receipt->result.revision);
+    put_u64(numbers + 12, receipt->deadline_ms);
+    return (struct dkv_slice){to, KV_RECEIPT_VALUE_BYTES};
+}
+
+int kv_receipt_decode(struct dkv_slice key, struct dkv_slice value, struct kv_receipt *receipt_out)
+{
+    const uint8_t *numbers;
+
+    if (!kv_key_has_own_prefix(key, KV_RECEIPT_PREFIX))
+        return DKV_ENOENT;
+    if (key.len != KV_RECEIPT_KEY_BYTES || value.len != KV_RECEIPT_VALUE_BYTES)
+        return DKV_ECORRUPT;
+    numbers = (const uint8_t *)value.data + KV_RECEIPT_HASH_BYTES;
+    memcpy(receipt_out->name, (const uint8_t *)key.data + KV_OWN_PREFIX_BYTES,
+           KV_RECEIPT_HASH_BYTES);
+    memcpy(receipt_out->request, value.data, KV_RECEIPT_HASH_BYTES);
+    receipt_out->result = (struct kv_result){get_u32(numbers), get_u64(numbers + 4)};
+    receipt_out->deadline_ms = get_u64(numbers + 12);
+    return receipt_out->deadline_ms != 0 ? DKV_OK : DKV_ECORRUPT;
+}

@@ -1,0 +1,118 @@
+#include "kv/txn.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+
+int kv_key_compare(struct dkv_slice a, struct dkv_slice b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
+
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+bool kv_range_contains(const struct kv_range *range, struct dkv_slice key)
+{
+    if (kv_key_is_own(key))
+        return false;
+    if (range->kind == KV_RANGE_BETWEEN)
+        return kv_key_compare(key, range->key) >= 0 &&
+               (range->end.len == 0 || kv_key_compare(key, range->end) < 0);
+    if (range->kind == KV_RANGE_PREFIX && key.len > range->key.len)
+        key.len = range->key.len;
+    return kv_key_compare(key, range->key) == 0;
+}
+
+struct dkv_slice kv_range_prefix(const struct kv_range *range)
+{
+    const uint8_t *key = range->key.data, *end = range->end.data;
+    size_t len = 0;
+
+    if (range->kind != KV_RANGE_BETWEEN)
+        return range->key;
+    while (len < range->key.len && len < range->end.len && key[len] == end[len])
+        len++;
+    /* Clients of etcd ask for the prefix "a/" as the range from "a/" to "a0". */
+    if (len < range->key.len && len + 1 == range->end.len && key[len] + 1 == end[len])
+        len++;
+    return (struct dkv_slice){key, len};
+}
+
+static int walk_block(const struct kv_txn_block *block, const struct kv_txn_walker *walker);
+
+static int walk_condition(const struct kv_condition *condition, const struct kv_txn_walker *walker)
+{
+    return walker->condition != NULL ? walker->condition(walker->ctx, condition) : 0;
+}
+
+static int walk_ops(const struct kv_txn_op *ops, size_t count, const struct kv_txn_walker *walker)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < count && result == 0; i++) {
+        if (walker->op != NULL)
+            result = walker->op(walker->ctx, &ops[i]);
+        if (result == 0 && ops[i].kind == KV_TXN_REQUIRE)
+            result = walk_condition(ops[i].condition, walker);
+        if (result == 0 && ops[i].kind == KV_TXN_INNER)
+            result = walk_block(ops[i].inner, walker);
+    }
+    return result;
+}
+
+static int walk_block(const struct kv_txn_block *block, const struct kv_txn_walker *walker)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < block->condition_count && result == 0; i++)
+        result = walk_condition(&block->conditions[i], walker);
+    if (result == 0)
+        result = walk_ops(block->then_ops, block->then_count, walker);
+    return result != 0 ? result : walk_ops(block->else_ops, block->else_count, walker);
+}
+
+int kv_txn_walk(const struct kv_txn *txn, const struct kv_txn_walker *walker)
+{
+    return walk_block(&txn->block, walker);
+}
+
+static int is_write(void *ctx, const struct kv_txn_op *op)
+{
+    (void)ctx;
+    return op->kind != KV_TXN_GET && op->kind != KV_TXN_REQUIRE && op->kind != KV_TXN_INNER;
+}
+
+bool kv_txn_is_read_only(const struct kv_txn *txn)
+{
+    return kv_txn_walk(txn, &(struct kv_txn_walker){.op = is_write}) == 0;
+}
+
+void kv_txn_from_command(const struct kv_command *command, uint64_t lease, uint64_t ttl_ms,
+                         struct kv_plain_txn *plain_out)
+{
+    const struct kv_range range = {.key = command->key};
+    struct kv_txn_block *block = &plain_out->txn.block;
+
+    dkv_assert(command->op == KV_OP_PUT || (command->op == KV_OP_DELETE && lease == 0));
+    dkv_assert(ttl_ms == 0 || lease != 0);
+    plain_out->txn = (struct kv_txn){
+        .flags = KV_TXN_PLAIN,
+        .block = {.conditions = plain_out->conditions, .then_ops = plain_out->ops},
+    };
+    if (command->flags != 0)
+        plain_out->conditions[block->condition_count++] = (struct kv_condition){
+            .range = range, .target = KV_TARGET_EXISTS, .number = command->flags != KV_IF_ABSENT};
+    if (command->flags == KV_IF_REVISION)
+        plain_out->conditions[block->condition_count++] = (struct kv_condition){
+            .range = range, .target = KV_TARGET_REVISION, .number = command->match};
+    if (ttl_ms != 0)
+        plain_out->ops[block->then_count++] = (struct kv_txn_op){
+            .kind = KV_TXN_GRANT, .flags = KV_GRANT_UNTIL_EMPTY, .lease = lease, .ttl_ms = ttl_ms};
+    plain_out->ops[block->then_count++] = (struct kv_txn_op){
+        .kind = command->op == KV_OP_PUT ? KV_TXN_PUT : KV_TXN_DELETE,
+        .range = range,
+        .value = command->value,
+        .lease = lease,
+    };
+}

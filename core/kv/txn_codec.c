@@ -1,0 +1,412 @@
+/* The payload of a TXN command.  Encoder and decoder share the rules, so that no node proposes what
+ * another one cannot read.
+ *
+ *   payload:   u8 flags | u8 caller_len | caller | [name[16] | request[16] | u64 ttl_ms] | block
+ *   block:     u8 conditions | u8 then | u8 else | condition* | op* | op*
+ *   condition: u8 target | u8 relation | range | u64 number, or value
+ *   op:        u8 kind | u8 flags | the fields of its kind, in the order of enum field
+ *   range:     u8 kind | u16 key_len | key | [u16 end_len | end]
+ *   value:     u32 len | bytes */
+#include "base/assert.h"
+#include "base/blob.h"
+#include "base/codec.h"
+#include "base/mutant.h"
+#include "kv/txn.h"
+
+/* --- the rules --- */
+
+enum field {
+    HAS_RANGE = 1 << 0,
+    HAS_VALUE = 1 << 1,
+    HAS_LEASE = 1 << 2,
+    HAS_TTL = 1 << 3,
+    HAS_LIMIT = 1 << 4,
+    HAS_CONDITION = 1 << 5,
+    HAS_BLOCK = 1 << 6
+};
+
+static const struct {
+    unsigned fields;
+    uint32_t flags;
+} kinds[] = {
+    [KV_TXN_GET] = {HAS_RANGE | HAS_LIMIT, KV_GET_KEYS_ONLY | KV_GET_COUNT | KV_GET_COUNT_ONLY},
+    [KV_TXN_PUT] = {HAS_RANGE | HAS_VALUE | HAS_LEASE,
+                    KV_OP_PREVIOUS | KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE},
+    [KV_TXN_DELETE] = {HAS_RANGE, KV_OP_PREVIOUS | KV_DELETE_STEP},
+    [KV_TXN_GRANT] = {HAS_LEASE | HAS_TTL, KV_GRANT_UNTIL_EMPTY},
+    [KV_TXN_REVOKE] = {HAS_LEASE, 0},
+    [KV_TXN_REQUIRE] = {HAS_CONDITION, 0},
+    [KV_TXN_INNER] = {HAS_BLOCK, 0},
+};
+
+/* 0 for an unknown kind. */
+static unsigned fields_of(enum kv_txn_op_kind kind)
+{
+    return (size_t)kind < sizeof(kinds) / sizeof(kinds[0]) ? kinds[kind].fields : 0;
+}
+
+static bool range_is_valid(const struct kv_range *range)
+{
+    if (range->key.len > KV_KEY_BYTES_MAX)
+        return false;
+    if (range->kind == KV_RANGE_KEY)
+        return range->key.len > 0 && (!kv_key_is_own(range->key) || MUTANT(700));
+    return range->kind == KV_RANGE_PREFIX ||
+           (range->kind == KV_RANGE_BETWEEN && range->end.len <= KV_KEY_BYTES_MAX);
+}
+
+static bool condition_is_valid(const struct kv_condition *condition)
+{
+    return range_is_valid(&condition->range) && (unsigned)condition->target <= KV_TARGET_VALUE &&
+           (unsigned)condition->relation <= KV_GREATER;
+}
+
+static bool put_is_valid(const struct kv_txn_op *op)
+{
+    return op->range.kind == KV_RANGE_KEY && op->value.len <= KV_VALUE_BYTES_MAX &&
+           (!(op->flags & KV_PUT_IGNORE_VALUE) || op->value.len == 0) &&
+           (!(op->flags & KV_PUT_IGNORE_LEASE) || op->lease == 0);
+}
+
+/* Without its condition and its block. */
+static bool op_is_valid(const struct kv_txn_op *op)
+{
+    unsigned fields = fields_of(op->kind);
+
+    if (fields == 0 || (op->flags & ~kinds[op->kind].flags) != 0)
+        return false;
+    if ((fields & HAS_RANGE) && !range_is_valid(&op->range))
+        return false;
+    if (op->kind == KV_TXN_PUT)
+        return put_is_valid(op);
+    return (!(fields & HAS_LEASE) || op->lease != 0) &&
+           (!(fields & HAS_TTL) || kv_ttl_is_valid(op->ttl_ms));
+}
+
+/* Adds the block's members to those of the transaction. */
+static bool block_fits(const struct kv_txn_block *block, unsigned depth, size_t *members)
+{
+    if (block->condition_count > KV_TXN_LIST_MAX || block->then_count > KV_TXN_LIST_MAX ||
+        block->else_count > KV_TXN_LIST_MAX)
+        return false;
+    *members += block->condition_count + block->then_count + block->else_count;
+    return (depth <= KV_TXN_DEPTH_MAX || MUTANT(701)) && *members <= KV_TXN_MEMBERS_MAX;
+}
+
+/* last_op is the last one of the outermost `then`, or NULL. */
+static bool head_is_valid(const struct kv_txn *txn, const struct kv_txn_op *last_op)
+{
+    if ((txn->flags & ~(KV_TXN_ADMIN | KV_TXN_PLAIN | KV_TXN_RECEIPT)) != 0 ||
+        txn->caller.len > KV_OWNER_BYTES_MAX)
+        return false;
+    if ((txn->flags & KV_TXN_RECEIPT) && !kv_ttl_is_valid(txn->receipt_ttl_ms))
+        return false;
+    return !(txn->flags & KV_TXN_PLAIN) ||
+           (txn->block.else_count == 0 && last_op != NULL && last_op->range.kind == KV_RANGE_KEY &&
+            (last_op->kind == KV_TXN_PUT || last_op->kind == KV_TXN_DELETE));
+}
+
+/* --- encoding: once to validate and measure, and once to write --- */
+
+struct writer {
+    uint8_t *to; /* NULL: only measure */
+    size_t len, members;
+};
+
+static void write_bytes(struct writer *w, const void *data, size_t len)
+{
+    if (w->to != NULL && len > 0)
+        memcpy(w->to + w->len, data, len);
+    w->len += len;
+}
+
+static void write_number(struct writer *w, uint64_t number, size_t len)
+{
+    uint8_t bytes[8];
+
+    put_u64(bytes, number);
+    write_bytes(w, bytes, len);
+}
+
+static void write_slice(struct writer *w, struct dkv_slice slice, size_t len_bytes)
+{
+    write_number(w, slice.len, len_bytes);
+    write_bytes(w, slice.data, slice.len);
+}
+
+static void write_range(struct writer *w, const struct kv_range *range)
+{
+    write_number(w, range->kind, 1);
+    write_slice(w, range->key, 2);
+    if (range->kind == KV_RANGE_BETWEEN)
+        write_slice(w, range->end, 2);
+}
+
+static bool write_condition(struct writer *w, const struct kv_condition *condition)
+{
+    write_number(w, condition->target, 1);
+    write_number(w, condition->relation, 1);
+    write_range(w, &condition->range);
+    if (condition->target == KV_TARGET_VALUE)
+        write_slice(w, condition->value, 4);
+    else
+        write_number(w, condition->number, 8);
+    return condition_is_valid(condition);
+}
+
+static bool write_block(struct writer *w, const struct kv_txn_block *block, unsigned depth);
+
+static bool write_op(struct writer *w, const struct kv_txn_op *op, unsigned depth)
+{
+    unsigned fields = fields_of(op->kind);
+
+    write_number(w, op->kind, 1);
+    write_number(w, op->flags, 1);
+    if (fields & HAS_RANGE)
+        write_range(w, &op->range);
+    if (fields & HAS_VALUE)
+        write_slice(w, op->value, 4);
+    if (fields & HAS_LEASE)
+        write_number(w, op->lease, 8);
+    if (fields & HAS_TTL)
+        write_number(w, op->ttl_ms, 8);
+    if (fields & HAS_LIMIT)
+        write_number(w, op->limit, 8);
+    if ((fields & HAS_CONDITION) && !write_condition(w, op->condition))
+        return false;
+    if ((fields & HAS_BLOCK) && !write_block(w, op->inner, depth + 1))
+        return false;
+    return op_is_valid(op);
+}
+
+static bool write_block(struct writer *w, const struct kv_txn_block *block, unsigned depth)
+{
+    bool is_valid = block_fits(block, depth, &w->members);
+
+    write_number(w, block->condition_count, 1);
+    write_number(w, block->then_count, 1);
+    write_number(w, block->else_count, 1);
+    for (size_t i = 0; is_valid && i < block->condition_count; i++)
+        is_valid = write_condition(w, &block->conditions[i]);
+    for (size_t i = 0; is_valid && i < block->then_count; i++)
+        is_valid = write_op(w, &block->then_ops[i], depth);
+    for (size_t i = 0; is_valid && i < block->else_count; i++)
+        is_valid = write_op(w, &block->else_ops[i], depth);
+    return is_valid;
+}
+
+static bool write_txn(struct writer *w, const struct kv_txn *txn)
+{
+    const struct kv_txn_block *block = &txn->block;
+
+    write_number(w, txn->flags, 1);
+    write_slice(w, txn->caller, 1);
+    if (txn->flags & KV_TXN_RECEIPT) {
+        write_bytes(w, txn->receipt_name, sizeof(txn->receipt_name));
+        write_bytes(w, txn->receipt_request, sizeof(txn->receipt_request));
+        write_number(w, txn->receipt_ttl_ms, 8);
+    }
+    return write_block(w, block, 1) &&
+           head_is_valid(txn,
+                         block->then_count > 0 ? &block->then_ops[block->then_count - 1] : NULL);
+}
+
+int kv_txn_encode(const struct kv_txn *txn, struct blob **command_out)
+{
+    struct writer w = {0};
+    bool is_valid = write_txn(&w, txn);
+    struct blob *blob;
+
+    if (KV_PAYLOAD_OFFSET + w.len > KV_TXN_BYTES_MAX)
+        return DKV_ETOOBIG;
+    if (!is_valid)
+        return DKV_EINVAL;
+    blob = kv_command_allocate(KV_OP_TXN, w.len);
+    if (blob == NULL)
+        return DKV_ENOMEM;
+    w = (struct writer){.to = blob->bytes + KV_PAYLOAD_OFFSET};
+    (void)write_txn(&w, txn);
+    dkv_assert(KV_PAYLOAD_OFFSET + w.len == blob->len);
+    *command_out = blob;
+    return DKV_OK;
+}
+
+/* --- decoding: once to validate and count, and once to fill the tree --- */
+
+struct parser {
+    struct decoder d;
+    struct kv_command_traits *traits;
+    size_t members;
+    struct kv_txn_op last_op; /* of the outermost block */
+    /* The arrays are NULL in the first pass. */
+    struct kv_condition *conditions;
+    struct kv_txn_op *ops;
+    struct kv_txn_block *blocks;
+    size_t condition_count, op_count, block_count;
+};
+
+static struct dkv_slice read_slice(struct decoder *d, size_t len)
+{
+    const uint8_t *bytes = decoder_bytes(d, len);
+
+    return (struct dkv_slice){bytes, bytes != NULL ? len : 0};
+}
+
+static void read_range(struct decoder *d, struct kv_range *range_out)
+{
+    range_out->kind = (enum kv_range_kind)decoder_u8(d);
+    range_out->key = read_slice(d, decoder_u16(d));
+    if (range_out->kind == KV_RANGE_BETWEEN)
+        range_out->end = read_slice(d, decoder_u16(d));
+}
+
+static bool read_condition(struct parser *p)
+{
+    struct kv_condition condition = {0};
+
+    condition.target = (enum kv_target)decoder_u8(&p->d);
+    condition.relation = (enum kv_relation)decoder_u8(&p->d);
+    read_range(&p->d, &condition.range);
+    if (condition.target == KV_TARGET_VALUE)
+        condition.value = read_slice(&p->d, decoder_u32(&p->d));
+    else
+        condition.number = decoder_u64(&p->d);
+    if (p->conditions != NULL)
+        p->conditions[p->condition_count] = condition;
+    p->condition_count++;
+    return !p->d.failed && condition_is_valid(&condition);
+}
+
+static void add_traits(struct kv_command_traits *traits, const struct kv_txn_op *op)
+{
+    if (op->kind == KV_TXN_GRANT) {
+        traits->adds_data = traits->sets_deadlines = true;
+        traits->new_deadlines++;
+    } else if (op->kind == KV_TXN_PUT) {
+        traits->adds_data = true;
+        if (op->range.key.len > traits->key_max)
+            traits->key_max = op->range.key.len;
+        if (op->value.len > traits->value_max)
+            traits->value_max = op->value.len;
+    }
+}
+
+static bool read_block(struct parser *p, unsigned depth, struct kv_txn_block *block_out);
+
+static bool read_nested(struct parser *p, unsigned depth, struct kv_txn_op *op)
+{
+    struct kv_txn_block unkept, *block = &unkept;
+
+    if (op->kind == KV_TXN_REQUIRE) {
+        op->condition = p->conditions != NULL ? &p->conditions[p->condition_count] : NULL;
+        return read_condition(p);
+    }
+    if (p->blocks != NULL)
+        op->inner = block = &p->blocks[p->block_count];
+    p->block_count++;
+    return read_block(p, depth + 1, block);
+}
+
+static bool read_op(struct parser *p, unsigned depth, struct kv_txn_op *op)
+{
+    unsigned fields;
+
+    *op = (struct kv_txn_op){.kind = (enum kv_txn_op_kind)decoder_u8(&p->d)};
+    op->flags = decoder_u8(&p->d);
+    fields = fields_of(op->kind);
+    if (fields & HAS_RANGE)
+        read_range(&p->d, &op->range);
+    if (fields & HAS_VALUE)
+        op->value = read_slice(&p->d, decoder_u32(&p->d));
+    if (fields & HAS_LEASE)
+        op->lease = decoder_u64(&p->d);
+    if (fields & HAS_TTL)
+        op->ttl_ms = decoder_u64(&p->d);
+    if (fields & HAS_LIMIT)
+        op->limit = decoder_u64(&p->d);
+    if ((fields & (HAS_CONDITION | HAS_BLOCK)) && !read_nested(p, depth, op))
+        return false;
+    add_traits(p->traits, op);
+    return !p->d.failed && op_is_valid(op);
+}
+
+static bool read_block(struct parser *p, unsigned depth, struct kv_txn_block *block_out)
+{
+    struct kv_txn_op *ops = p->ops != NULL ? &p->ops[p->op_count] : NULL;
+    struct kv_txn_block block = {.then_ops = ops};
+    bool is_valid;
+
+    block.condition_count = decoder_u8(&p->d);
+    block.then_count = decoder_u8(&p->d);
+    block.else_count = decoder_u8(&p->d);
+    if (ops != NULL) {
+        block.conditions = &p->conditions[p->condition_count];
+        block.else_ops = ops + block.then_count;
+    }
+    *block_out = block;
+    p->op_count += block.then_count + block.else_count;
+    is_valid = !p->d.failed && block_fits(&block, depth, &p->members);
+    for (size_t i = 0; is_valid && i < block.condition_count; i++)
+        is_valid = read_condition(p);
+    for (size_t i = 0; is_valid && i < block.then_count + block.else_count; i++) {
+        struct kv_txn_op op;
+
+        is_valid = read_op(p, depth, &op);
+        if (ops != NULL)
+            ops[i] = op;
+        if (depth == 1)
+            p->last_op = op;
+    }
+    return is_valid;
+}
+
+static bool read_txn(struct parser *p, struct dkv_slice payload, struct kv_txn *txn)
+{
+    decoder_init(&p->d, payload.data, payload.len);
+    *txn = (struct kv_txn){.flags = decoder_u8(&p->d)};
+    txn->caller = read_slice(&p->d, decoder_u8(&p->d));
+    if (txn->flags & KV_TXN_RECEIPT) {
+        const uint8_t *name = decoder_bytes(&p->d, sizeof(txn->receipt_name));
+        const uint8_t *request = decoder_bytes(&p->d, sizeof(txn->receipt_request));
+
+        if (name == NULL || request == NULL)
+            return false;
+        memcpy(txn->receipt_name, name, sizeof(txn->receipt_name));
+        memcpy(txn->receipt_request, request, sizeof(txn->receipt_request));
+        txn->receipt_ttl_ms = decoder_u64(&p->d);
+        p->traits->sets_deadlines = true;
+        p->traits->new_deadlines++;
+    }
+    return KV_PAYLOAD_OFFSET + payload.len <= KV_TXN_BYTES_MAX && read_block(p, 1, &txn->block) &&
+           decoder_left(&p->d) == 0 &&
+           head_is_valid(txn, txn->block.then_count > 0 ? &p->last_op : NULL);
+}
+
+int kv_txn_inspect(struct dkv_slice payload, struct kv_command_traits *traits)
+{
+    struct parser p = {.traits = traits};
+    struct kv_txn txn;
+
+    return read_txn(&p, payload, &txn) ? DKV_OK : DKV_EINVAL;
+}
+
+int kv_txn_decode(struct dkv_slice payload, struct kv_txn **txn_out)
+{
+    struct kv_command_traits traits = {0};
+    struct parser counted = {.traits = &traits}, p = counted;
+    struct kv_txn head, *txn;
+    bool is_valid;
+
+    if (!read_txn(&counted, payload, &head))
+        return DKV_EINVAL;
+    txn = xmalloc(sizeof(*txn) + counted.op_count * sizeof(*p.ops) +
+                  counted.condition_count * sizeof(*p.conditions) +
+                  counted.block_count * sizeof(*p.blocks));
+    p.ops = (void *)(txn + 1);
+    p.conditions = (void *)(p.ops + counted.op_count);
+    p.blocks = (void *)(p.conditions + counted.condition_count);
+    is_valid = read_txn(&p, payload, txn);
+    dkv_assert(is_valid);
+    *txn_out = txn;
+    return DKV_OK;
+}
