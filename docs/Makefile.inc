@@ -33,6 +33,7 @@ EXTRA_DIST += \
     docs/decisions/0030-alone.md docs/decisions/0031-own-checker.md \
     docs/decisions/0032-repair.md docs/decisions/0033-digests-are-compared.md \
     docs/decisions/0034-leases.md \
+    docs/decisions/0041-replicated-clock.md \
     docs/decisions/0044-libcurl.md \
     docs/decisions/0035-strangers.md \
     docs/decisions/0036-snapshot-patches.md docs/decisions/0039-cluster-identity.md docs/decisions/0037-handshakes.md

@@ -234,7 +234,7 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .is_volatile = n->datadir == NULL || n->identity.is_joining,
                                  .has_log = n->identity.dir.has_log,
                                  .state = n->state,
-                                 .entry_version = KV_COMMAND_VERSION,
+                                 .entry_version = node__entry_version(n),
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
@@ -255,6 +255,7 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
                                  .key_max = (uint32_t)s->cluster.key_max,
                                  .value_max = (uint32_t)s->cluster.value_max,
+                                 .deadlines_max = s->cluster.max_deadlines,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};
     memcpy(c->cluster_id, n->identity.dir.cluster_id, sizeof(c->cluster_id));

@@ -76,14 +76,31 @@ static void refuse_too_old(const struct node *n, const char *name, struct net_he
                    name, n->identity.dir.node_name, name);
 }
 
+/* The machine scans for commands of version 3.  A storage that is away has not told its capabilities,
+ * and its node must keep taking the log. */
+unsigned node__entry_version(const struct node *n)
+{
+    if (n->is_storage_away || (n->store->caps & DKV_CAP_SCAN) != 0)
+        return KV_COMMAND_VERSION;
+    return KV_COMMAND_VERSION_TXN - 1;
+}
+
 bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
                                  struct net_hello_answer *answer)
 {
     struct replica_contact joiner = {.claim.is_present = hello->claim.is_present};
 
-    if (replica_judge_welcome(n->replica, &joiner) != VERDICT_TOO_OLD)
+    if (replica_judge_welcome(n->replica, &joiner) == VERDICT_TOO_OLD) {
+        refuse_too_old(n, hello->name, answer);
+        return false;
+    }
+    if (replica_admits_version(n->replica, 1 + hello->features))
         return true;
-    refuse_too_old(n, hello->name, answer);
+    answer->verdict = NET_UNKNOWN_NODE;
+    (void)snprintf(answer->why, sizeof(answer->why),
+                   "the cluster uses transactions or leases, which node %s cannot apply: it needs "
+                   "dkvd 0.3 or newer, and a storage plugin that can scan",
+                   hello->name);
     return false;
 }
 

@@ -39,6 +39,7 @@ void node__adopt_limits(struct node *n)
                                            .log_keep_bytes = s->snapshot.keep_size,
                                            .log_catch_up_bytes = s->snapshot.catch_up_size,
                                            .snapshot_interval_us = s->snapshot.schedule_us,
+                                           .deadlines_max = s->cluster.max_deadlines,
                                            .key_max = n->key_max,
                                            .value_max = n->value_max};
 

@@ -566,7 +566,7 @@ int node__open_peers(struct node *n, struct dkv_error *err)
     if (s->peer.listen.host == NULL)
         return DKV_OK; /* nobody is to come */
     memcpy(config.hello.cluster_id, n->identity.dir.cluster_id, sizeof(config.hello.cluster_id));
-    config.hello.features = KV_COMMAND_VERSION - 1;
+    config.hello.features = node__entry_version(n) - 1;
     config.hello.from = n->identity.self;
     config.hello.incarnation = n->identity.dir.incarnation;
     snprintf(config.hello.name, sizeof(config.hello.name), "%s", n->identity.dir.node_name);

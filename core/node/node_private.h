@@ -211,6 +211,7 @@ struct replica_contact node__describe_caller(const struct node *n, const struct 
 /* These two fill in the answer if they return false. */
 bool node__admits_cluster(struct node *n, const struct net_hello *hello,
                           const struct replica_contact *caller, struct net_hello_answer *answer);
+unsigned node__entry_version(const struct node *n); /* the newest that this node applies */
 bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
                                  struct net_hello_answer *answer);
 /* For struct links_config; ctx is the node. */

@@ -97,6 +97,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     memcpy(config.machine.home.cluster_id, n->identity.dir.cluster_id,
            sizeof(config.machine.home.cluster_id));
     config.machine.home.directory = n->identity.dir.incarnation;
+    config.machine.reports_deadlines = true;
     config.machine.tokens = node__take_tokens;
     config.machine.tokens_ctx = n->access;
     status = applier_open(&config, &n->applier, &n->state, err);

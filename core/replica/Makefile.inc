@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/replica/start.c \
     core/replica/wire.c \
     core/replica/wire.h \
+    core/replica/client/admission.c \
     core/replica/client/api.h \
     core/replica/client/forward.c \
     core/replica/client/pending.c \
@@ -34,6 +35,15 @@ libdkvcore_a_SOURCES += \
     core/replica/identity/record.h \
     core/replica/identity/rivals.c \
     core/replica/identity/state.h \
+    core/replica/lease/api.h \
+    core/replica/lease/clock.c \
+    core/replica/lease/deadlines.c \
+    core/replica/lease/expiry.c \
+    core/replica/lease/renewals.c \
+    core/replica/lease/state.c \
+    core/replica/lease/state.h \
+    core/replica/lease/timers.c \
+    core/replica/lease/timers.h \
     core/replica/members/acknowledged.c \
     core/replica/members/api.h \
     core/replica/members/change.c \

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/client/api.h"
+#include "replica/lease/api.h"
 #include "replica/repair/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
@@ -103,6 +104,7 @@ static void looked(struct apply_job *job)
     struct replica *r = job->owner;
 
     r->apply->is_looking = false;
+    lease__take_report(r, &job->deadlines);
     if (job->err.status == DKV_EINVAL) {
         replica__fail(r, EXIT_CODE_CONFIG, "the storage is misconfigured: %s", job->err.text);
         return;
@@ -112,7 +114,7 @@ static void looked(struct apply_job *job)
         replica_storage_trouble(r, job->err.text);
 }
 
-/* Also once after the start, before anybody writes. */
+/* Also once for each new content, before anybody writes: that brings its deadlines. */
 void replica__look_at_storage(struct replica *r)
 {
     bool wants = r->apply->look_us == 0 || r->refuses_values != NULL || r->config.storage_explains;
@@ -131,9 +133,12 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
     r->lacks_content = state == NULL;
     if (state != NULL)
         r->storage_is_full = false;
+    lease__content_replaced(r);
+    if (r->state.is_v2)
+        r->apply->look_us = 0;
 }
 
-static void batch_applied(struct replica *r, const struct apply_job *job)
+static void batch_applied(struct replica *r, struct apply_job *job)
 {
     struct raft_event event = {.type = RAFT_APPLIED};
 
@@ -142,6 +147,8 @@ static void batch_applied(struct replica *r, const struct apply_job *job)
     r->state = job->state;
     note_room(r, job);
     site_pass("apply.stored");
+    lease__take_report(r, &job->deadlines);
+    lease__batch_applied(r, &job->batch);
     replica__answer_applied(r, &job->batch);
     site_pass("apply.answered");
     drop_entries(r);
@@ -246,6 +253,8 @@ void apply__open(struct replica *r)
 void apply__close(struct replica *r)
 {
     drop_entries(r);
+    kv_deadlines_fini(&r->apply->entries_job.deadlines);
+    kv_deadlines_fini(&r->apply->look_job.deadlines);
     free(r->apply->entries);
     free(r->apply->entry_results);
     free(r->apply->entry_marks);

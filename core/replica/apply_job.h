@@ -31,8 +31,16 @@ struct apply_job {
     struct dkv_snapshot *view;
     struct kv_state state; /* out: after the job */
     const char *full;      /* out: what the storage says is full; NULL: it takes new values */
+    struct kv_deadlines deadlines; /* out: of LOOK, and of ENTRIES with DKV_OK */
     char path[64];
     const atomic_bool *is_cancelled; /* RESTORE: the node stops; NULL: never */
 };
+
+/* For the applier, when the job has its status.  These jobs end in order, so their reports do. */
+static inline void apply_job_take_deadlines(struct apply_job *job, struct kv_machine *machine)
+{
+    if (job->kind == APPLY_LOOK || (job->kind == APPLY_ENTRIES && job->status == DKV_OK))
+        kv_machine_take_deadlines(machine, &job->deadlines);
+}
 
 #endif

@@ -99,6 +99,7 @@ struct replica {
     struct log_state *log;     /* log.c */
     struct client_state *client;
     struct identity_state *identity;
+    struct lease_state *lease;
     struct members_state *members;
     struct repair_state *repair;
     struct snapshots *snapshots;

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "replica/client/api.h"
 #include "replica/internal.h"
+#include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -13,6 +14,7 @@ void replica__check_invariants(struct replica *r)
     dkv_assert(r->role != RAFT_LEADER || r->leader == r->config.self);
     apply__check(r);
     client__check(r);
+    lease__check(r);
     members__check(r);
     snapshots__check(r);
     repair__check(r);

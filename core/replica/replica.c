@@ -13,6 +13,7 @@
 #include "base/site.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
+#include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -88,6 +89,7 @@ static void take_role(struct replica *r, const struct raft_output *out)
     r->role = out->role;
     r->term = out->term;
     r->leader = out->leader;
+    lease__role_changed(r);
     if (r->role == RAFT_LEADER) {
         site_pass("election.won");
         replica__begin_judging(r);
@@ -234,7 +236,9 @@ void replica_turn(struct replica *replica)
     tick(r);
     identity__turn(r);
     replica__watch_tokens(r);
+    lease__begin_turn(r);
     replica__propose(r);
+    lease__end_turn(r);
     replica__ask_reads(r);
     if (r->needs_poll) {
         r->needs_poll = false;
@@ -452,6 +456,7 @@ void replica_set_limits(struct replica *replica, const struct replica_limits *li
     replica->config.log_keep_bytes = limits->log_keep_bytes;
     replica->config.log_catch_up_bytes = limits->log_catch_up_bytes;
     replica->config.snapshot_interval_us = limits->snapshot_interval_us;
+    replica->config.deadlines_max = limits->deadlines_max;
     replica->config.key_max = limits->key_max;
     replica->config.value_max = limits->value_max;
 }

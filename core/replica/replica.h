@@ -112,6 +112,7 @@ struct replica_config {
     uint32_t
         file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
     uint32_t key_max, value_max;
+    uint64_t deadlines_max;     /* of leases and receipts together */
     uint64_t check_interval_us; /* how often the storage is looked through for damage; 0: never */
     size_t check_bytes;         /* that are read for it at once, each tenth of a second */
 };
@@ -187,6 +188,8 @@ void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
                        const char *storage);
 
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
+/* Whether a node that reads entries up to this version could follow the log. */
+bool replica_admits_version(const struct replica *replica, unsigned entry_version);
 
 /* A node that cannot apply its log, or does not get it, still forwards writes.  It must learn in another way that
  * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other.
@@ -201,6 +204,7 @@ struct replica_limits {
     uint64_t request_timeout_us, slow_request_us;
     uint64_t log_bytes_max, log_keep_bytes, log_catch_up_bytes, snapshot_interval_us;
     uint32_t key_max, value_max;
+    uint64_t deadlines_max;
 };
 void replica_set_limits(struct replica *replica, const struct replica_limits *limits);
 

@@ -76,13 +76,15 @@ struct request_write {
     /* The replica's own. */
     uint64_t accepted_us;
     uint64_t ticket;
-    uint64_t relayed_to; /* the node that was asked to do it; 0: none */
-    bool is_relayed;     /* another node asked this one: it goes no further */
+    uint64_t relayed_to;    /* the node that was asked to do it; 0: none */
+    uint32_t new_deadlines; /* that the leader has admitted */
+    bool is_relayed;        /* another node asked this one: it goes no further */
 };
 
 /* Renews a lease.  It travels as a write does, and ends with the same statuses.  DKV_OK: the lease
  * lives for at least `ttl_ms` from the time of the request.  DKV_ENOENT: it does not exist.  Both
- * answers are linearizable.  The caller checks who owns the lease. */
+ * answers are linearizable.  After any other status the lease may have been renewed all the same.
+ * The caller checks who owns the lease. */
 struct request_renew {
     struct request_write write; /* Only its head is the caller's; the kind is REQUEST_RENEW. */
     uint64_t lease;

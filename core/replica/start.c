@@ -12,6 +12,7 @@
 #include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
+#include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -407,6 +408,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
 
     r->config = *config;
     r->env = config->env;
+    lease__open(r);
     apply__open(r);
     client__open(r);
     members__open(r);
@@ -465,6 +467,7 @@ void replica_close(struct replica **replica)
     members__close(r);
     client__close(r);
     apply__close(r);
+    lease__close(r);
     wire_entries_fini(&r->received);
     buf_fini(&r->frame);
     free(r);

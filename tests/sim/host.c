@@ -203,6 +203,7 @@ void host_work(struct host *h, struct apply_job *job)
 {
     job->status = do_job(h, job);
     job->state = *kv_machine_state(h->machine);
+    apply_job_take_deadlines(job, h->machine);
     job->full = h->refuses_values ? "the fake is full" : NULL;
 }
 
@@ -273,6 +274,7 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes)
                                    .log_catch_up_bytes = 2 * log_bytes,
                                    .chunk_bytes = CHUNK,
                                    .key_max = 500,
+                                   .deadlines_max = 100000,
                                    .value_max = 64 << 10,
                                    .check_bytes = 4 << 10};
 }
@@ -280,7 +282,7 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes)
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,
                struct dkv_error *err)
 {
-    struct kv_machine_config machine = {.hash_key = {3, 4}};
+    struct kv_machine_config machine = {.hash_key = {3, 4}, .reports_deadlines = true};
     struct replica_config c = *config;
     int status;
 

@@ -13,6 +13,10 @@ void client__check(struct replica *r);
 /* writes.c */
 void replica__ask_write(struct replica *r, struct request_write *write);
 void replica__ask_renewal(struct replica *r, struct request_renew *renewal);
+void client__answer_renewal(struct replica *r, struct request_renew *renewal, int status,
+                            uint64_t ttl_ms);
+/* Moves accepted writes that may be repeated to the front of the new ones. */
+void client__retry_writes(struct replica *r, struct list *writes);
 void replica__propose(struct replica *r);
 void replica__answer_applied(struct replica *r, const struct kv_batch *batch);
 /* A snapshot has brought entries without saying what became of each. */
@@ -20,6 +24,9 @@ void replica__answer_overtaken(struct replica *r);
 void replica__drop_pending(struct replica *r, raft_index from, raft_term term);
 void replica__expire_writes(struct replica *r);
 void replica__cancel_writes(struct replica *r);
+
+/* admission.c */
+bool client__holds_all_writes(const struct replica *r); /* if it leads */
 
 /* forward.c */
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload);

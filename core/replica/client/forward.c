@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/command.h"
+#include "kv/timer.h"
 
 enum { FORWARD_BYTES_MAX = 1 << 20 };
 
@@ -16,7 +17,10 @@ enum { FORWARD_BYTES_MAX = 1 << 20 };
 
 /* A write that a peer relayed to this leader. */
 struct remote_write {
-    struct request_write write;
+    union {
+        struct request_write write;
+        struct request_renew renewal; /* begins with its write */
+    };
     struct replica *replica;
     raft_id from;
     uint64_t ticket;
@@ -75,19 +79,49 @@ static bool key_fits(const struct replica *r, struct dkv_slice key)
     return key.len <= r->config.key_max || (kv_key_is_own(key) && key.len < sizeof(KV_KEY_TOKENS));
 }
 
-/* A command that cannot be read would stop every replica that applies it. */
-static int judge(const struct replica *r, const struct relay_write *write)
+static bool fits(const struct replica *r, const struct relay_write *write,
+                 const struct kv_command_traits *traits)
 {
     struct kv_command command;
+
+    if (traits->value_max > r->config.value_max)
+        return false;
+    if (traits->op != KV_OP_PUT && traits->op != KV_OP_DELETE)
+        return traits->key_max <= r->config.key_max;
+    return kv_command_decode(write->command, write->command_len, &command) == DKV_OK &&
+           key_fits(r, command.key);
+}
+
+/* A follower asks for the renewal of one lease.  The leader decides what gets into the log. */
+static int judge_renewal(const struct relay_write *write, struct remote_write *remote)
+{
+    struct kv_renewal renewal, second;
+    struct kv_command command;
+
+    if (kv_command_decode(write->command, write->command_len, &command) != DKV_OK ||
+        !kv_renew_at(&command, 0, &renewal) || renewal.extra_ms != 0 ||
+        kv_renew_at(&command, 1, &second))
+        return DKV_EINVAL;
+    remote->write.head.kind = REQUEST_RENEW;
+    remote->renewal.lease = renewal.lease;
+    return DKV_OK;
+}
+
+/* A command that cannot be read would stop every replica that applies it. */
+static int judge(const struct replica *r, const struct relay_write *write,
+                 struct remote_write *remote)
+{
+    struct kv_command_traits traits;
 
     if (r->client->writes_count >= r->config.requests_pending_max)
         return DKV_ENOMEM;
     if (kv_command_version(write->command, write->command_len) > r->config.entry_version)
         return DKV_ENOTSUP; /* of a node that was upgraded before this one */
-    if (kv_command_decode(write->command, write->command_len, &command) != DKV_OK ||
-        !key_fits(r, command.key) || command.value.len > r->config.value_max)
+    if (kv_command_inspect(write->command, write->command_len, &traits) != DKV_OK)
         return DKV_EINVAL;
-    return DKV_OK;
+    if (traits.op == KV_OP_RENEW)
+        return judge_renewal(write, remote);
+    return !traits.is_leader_only && fits(r, write, &traits) ? DKV_OK : DKV_EINVAL;
 }
 
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)
@@ -97,13 +131,13 @@ void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)
 
     decoder_init(&d, payload->bytes, payload->len);
     while (relay_write_next(&d, &relayed)) {
-        struct remote_write *remote;
-        struct blob *command;
-        int status = judge(r, &relayed);
+        struct remote_write *remote = xcalloc(1, sizeof(*remote));
+        int status = judge(r, &relayed, remote);
+        struct blob *command = status == DKV_OK ? blob_try(relayed.command_len) : NULL;
 
-        command = status == DKV_OK ? blob_try(relayed.command_len) : NULL;
-        remote = xcalloc(1, sizeof(*remote));
-        *remote = (struct remote_write){.replica = r, .from = from, .ticket = relayed.ticket};
+        remote->replica = r;
+        remote->from = from;
+        remote->ticket = relayed.ticket;
         list_init(&remote->write.head.link);
         remote->write.head.done = on_remote_done;
         remote->write.head.tokens_revision = relayed.tokens_revision;

@@ -9,6 +9,7 @@
 #include "base/site.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
+#include "replica/lease/api.h"
 
 static void complete(struct request_barrier *barrier, int status)
 {
@@ -24,8 +25,8 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(const struct replica *r, struct request_barrier *barrier)
 {
-    barrier->revision = r->state.index;
-    barrier->clock_ms = 0;
+    barrier->revision = r->state.base + r->state.index;
+    barrier->clock_ms = lease__clock_ms(r);
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
 }
 

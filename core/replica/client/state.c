@@ -56,6 +56,7 @@ static void check_writes(struct replica *r)
     dkv_assert(last == NULL || r->is_restoring || last->term == raft_term_at(r->raft, last->index));
     dkv_assert(relayed == NULL ||
                container_of(relayed, struct request_write, head)->ticket < r->client->next_ticket);
+    dkv_assert(r->client->writes_count > 0 || r->client->new_deadlines == 0);
     dkv_assert(r->client->writes_count > 0 ||
                (relayed == NULL && list_is_empty(&r->client->writes_new)));
 }

@@ -26,6 +26,7 @@ struct client_state {
     uint64_t refused_until_us;
     uint64_t next_ticket;
     size_t writes_count;
+    uint64_t new_deadlines;        /* the sum over all writes */
     struct phases phases;          /* of this leader's entries */
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
@@ -44,6 +45,11 @@ struct client_state {
     raft_index tokens_unknown_index; /* a new leader waits until this is applied; 0: it is */
     struct tokens_news tokens_newest, tokens_next;
 };
+
+/* admission.c */
+/* Refuses new writes, and gives renewals to the lease room.  True if the rest is to be proposed. */
+bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
+int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

@@ -10,10 +10,9 @@
 #include "base/mutant.h"
 #include "base/site.h"
 #include "kv/command.h"
-#include "replica/identity/api.h"
+#include "kv/timer.h"
 #include "replica/identity/identity.h"
-#include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/lease/api.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
@@ -26,6 +25,9 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
     write->command = NULL;
     write->result = result;
     r->client->writes_count--;
+    r->client->new_deadlines -= write->new_deadlines;
+    if (write->head.kind == REQUEST_RENEW)
+        container_of(write, struct request_renew, write)->ttl_ms = result.revision;
     request_answer(&write->head, status);
 }
 
@@ -36,6 +38,7 @@ void replica__fail_write(struct replica *r, struct request_write *write, int sta
 
 void replica__ask_write(struct replica *r, struct request_write *write)
 {
+    write->new_deadlines = 0;
     write->accepted_us = r->now_us;
     write->head.deadline_us = write->accepted_us + r->config.request_timeout_us;
     r->client->writes_count++;
@@ -43,13 +46,29 @@ void replica__ask_write(struct replica *r, struct request_write *write)
     r->needs_turn = true;
 }
 
-/* No member reads RENEW yet, so the request waits for the next turn and is refused. */
+/* Its command is only for the way to the leader, which merges the renewals of a turn. */
 void replica__ask_renewal(struct replica *r, struct request_renew *renewal)
 {
-    renewal->write = (struct request_write){.head = renewal->write.head, .command = blob_try(1)};
-    dkv_assert(renewal->write.command != NULL);
-    renewal->write.command->bytes[0] = UINT8_MAX;
+    struct request head = renewal->write.head;
+
+    renewal->write = (struct request_write){
+        .head = head, .command = kv_renew_encode(&(struct kv_renewal){.lease = renewal->lease}, 1)};
+    dkv_assert(renewal->write.command != NULL); /* Its few bytes fail only where xmalloc would. */
     replica__ask_write(r, &renewal->write);
+}
+
+/* FORWARD_RESULT carries the TTL in the place of a revision. */
+void client__answer_renewal(struct replica *r, struct request_renew *renewal, int status,
+                            uint64_t ttl_ms)
+{
+    replica__complete_write(r, &renewal->write, status, (struct kv_result){.revision = ttl_ms});
+}
+
+void client__retry_writes(struct replica *r, struct list *writes)
+{
+    list_splice(writes, &r->client->writes_new);
+    list_splice(&r->client->writes_new, writes);
+    r->needs_turn = true;
 }
 
 bool replica_has_writes(const struct replica *replica)
@@ -83,66 +102,6 @@ static uint32_t collect(struct replica *r)
     return count;
 }
 
-/* Deletes make room.  And the token of a client who fills the store must be revocable; all tokens together are
- * small. */
-static bool may_use_reserve(const struct request_write *write)
-{
-    struct kv_command command;
-
-    return kv_command_decode(write->command->bytes, write->command->len, &command) == DKV_OK &&
-           (command.op == KV_OP_DELETE || (kv_key_is_own(command.key) && !command.is_old));
-}
-
-/* True if something is left to propose.  What a leader cannot apply would be done, and nobody would hear of
- * it: its deletes wait until it has handed over to a node that can. */
-static bool refuse_for_space(struct replica *r)
-{
-    struct list *at = r->client->writes_new.next;
-    bool takes_deletes;
-
-    if (!replica__lacks_space(r))
-        return true;
-    takes_deletes = !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_heir(r));
-    while (at != &r->client->writes_new) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
-        if (!takes_deletes || !may_use_reserve(write))
-            replica__fail_write(r, write, DKV_ENOSPC);
-    }
-    return !r->storage_is_full && !list_is_empty(&r->client->writes_new);
-}
-
-static void refuse_values(struct replica *r)
-{
-    struct list *at = r->client->writes_new.next;
-
-    while (at != &r->client->writes_new) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-        struct kv_command command;
-
-        at = at->next;
-        if (kv_command_decode(write->command->bytes, write->command->len, &command) == DKV_OK &&
-            command.op == KV_OP_PUT && !may_use_reserve(write))
-            replica__fail_write(r, write, DKV_ENOSPC);
-    }
-}
-
-/* Refuses the new writes that some member cannot read. */
-static void refuse_unreadable(struct replica *r)
-{
-    struct list *at = r->client->writes_new.next;
-    unsigned most = members__read_by_all(r);
-
-    while (at != &r->client->writes_new) {
-        struct request_write *write = container_of(at, struct request_write, head.link);
-
-        at = at->next;
-        if (kv_command_version(write->command->bytes, write->command->len) > most)
-            replica__fail_write(r, write, DKV_ENOTSUP);
-    }
-}
-
 static void propose_as_leader(struct replica *r)
 {
     raft_index first = 0;
@@ -169,34 +128,19 @@ static void propose_as_leader(struct replica *r)
 
 static void expire_list(struct replica *r, struct list *writes, uint64_t now_us, int status);
 
-static bool waits_for_identity(const struct replica *r)
-{
-    return (identity__is_founding(r) && !MUTANT(602)) || identity__must_wait(r);
-}
-
 void replica__propose(struct replica *r)
 {
+    bool sets_deadlines = false;
+
     if (replica_is_fenced(r))
         expire_list(r, &r->client->writes_new, UINT64_MAX, REQUEST_EFENCED);
-    if (r->role == RAFT_LEADER)
-        replica__refuse_outdated(r);
     if (list_is_empty(&r->client->writes_new))
         return;
-    if (r->role == RAFT_LEADER && !refuse_for_space(r))
-        return;
-    if (r->role == RAFT_LEADER && replica__cannot_judge(r))
-        return; /* it cannot judge them, and hands over */
-    if (r->role == RAFT_LEADER && (replica__writes_wait_for_tokens(r) || waits_for_identity(r)))
-        return;
-    if (r->role == RAFT_LEADER && r->refuses_values != NULL)
-        refuse_values(r);
-    if (r->role == RAFT_LEADER) {
-        refuse_unreadable(r);
-        if (!list_is_empty(&r->client->writes_new))
-            propose_as_leader(r);
-        return;
-    }
-    replica__forward(r);
+    if (r->role != RAFT_LEADER)
+        replica__forward(r);
+    else if (client__admit_writes(r, &sets_deadlines) &&
+             (!sets_deadlines || MUTANT(752) || lease__flush_clock(r)))
+        propose_as_leader(r);
 }
 
 /* --- results --- */
@@ -285,20 +229,12 @@ static void expire_pending(struct replica *r, uint64_t now_us, int status)
     }
 }
 
-/* Why this node has held back what was asked of it. */
-static int held_for(const struct replica *r)
-{
-    if (r->role != RAFT_LEADER || replica__cannot_judge(r))
-        return DKV_EUNAVAIL;
-    if (r->storage_is_full)
-        return DKV_ENOSPC;
-    /* DKV_ENOMEM: too much is not committed yet. */
-    return replica__writes_wait_for_tokens(r) || waits_for_identity(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
-}
-
 void replica__expire_writes(struct replica *r)
 {
-    expire_list(r, &r->client->writes_new, r->now_us, held_for(r));
+    int status = client__hold_status(r);
+
+    expire_list(r, &r->client->writes_new, r->now_us, status);
+    lease__time_out_renewals(r, r->now_us, status);
     replica__expire_forwarded(r, r->now_us);
     expire_pending(r, r->now_us, MUTANT(82) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
 }
@@ -306,6 +242,7 @@ void replica__expire_writes(struct replica *r)
 void replica__cancel_writes(struct replica *r)
 {
     expire_list(r, &r->client->writes_new, UINT64_MAX, DKV_ECANCELED);
+    lease__time_out_renewals(r, UINT64_MAX, DKV_ECANCELED);
     replica__expire_forwarded(r, UINT64_MAX);
     expire_pending(r, UINT64_MAX, DKV_EUNCERTAIN);
 }

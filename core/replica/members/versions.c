@@ -9,6 +9,7 @@
 #include <limits.h>
 
 #include "base/exit_codes.h"
+#include "base/mutant.h"
 #include "kv/command.h"
 
 static unsigned version_of(const struct raft_entry *entry)
@@ -39,7 +40,16 @@ unsigned members__read_by_all(const struct replica *r)
         if (r->peers[i].member.id != r->config.self && version < least)
             least = version;
     }
+    /* All members had announced version 3 when its first entry was proposed, and no older node is
+     * admitted since.  Otherwise leases would stop when a leader restarts while a member is down. */
+    if (r->state.is_v2 && least < KV_COMMAND_VERSION_TXN && !MUTANT(756))
+        return KV_COMMAND_VERSION_TXN;
     return least;
+}
+
+bool replica_admits_version(const struct replica *replica, unsigned entry_version)
+{
+    return !replica->state.is_v2 || entry_version >= KV_COMMAND_VERSION_TXN;
 }
 
 /* Version 0.1 stops when its members change. */

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -90,7 +91,10 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->term = r->term;
     view_out->commit_index = r->commit_index;
     view_out->applied_index = r->state.index;
-    view_out->revision = r->state.index;
+    view_out->revision = r->state.base + r->state.index;
+    view_out->leases = r->state.leases;
+    view_out->receipts = r->state.receipts;
+    view_out->leases_expired = lease__expired(r);
     view_out->keys = r->state.keys;
     view_out->digest = r->state.digest;
     view_out->digest_check = replica__compare_view(r);

@@ -11,6 +11,16 @@ tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c tests/
 tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_change_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_leases
+tests_unit_replica_test_leases_SOURCES = tests/unit/replica/test_leases.c $(replica_world)
+tests_unit_replica_test_leases_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_leases_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_timers
+tests_unit_replica_test_timers_SOURCES = tests/unit/replica/test_timers.c
+tests_unit_replica_test_timers_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_timers_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_view
 tests_unit_replica_test_view_SOURCES = tests/unit/replica/test_view.c $(replica_world)
 tests_unit_replica_test_view_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

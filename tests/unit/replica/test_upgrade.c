@@ -9,17 +9,19 @@
 #include "base/blob.h"
 #include "replicas.h"
 
+enum { NEXT_VERSION = KV_COMMAND_VERSION + 1 };
+
 /* As a build of the next version would write it. */
 static void write_newer(struct replicas *all, uint32_t n, struct client_write *w)
 {
     replicas_write(all, n, w, "new", "v");
-    w->write.command->bytes[0] = 3;
+    w->write.command->bytes[0] = NEXT_VERSION;
 }
 
 static void upgrade(struct replicas *all, uint32_t n)
 {
     replicas_kill(all, n);
-    all->nodes[n].entry_version = 3;
+    all->nodes[n].entry_version = NEXT_VERSION;
     replicas_start(all, n);
     replicas_run(all, 5 * T_US);
 }
@@ -36,7 +38,7 @@ static void test_what_one_member_cannot_read_is_not_proposed(void **state)
     }
     replicas_kill(all, old); /* away, it is a member all the same */
     leader = replicas_leader(all);
-    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(3 - leader - old), 3);
+    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(3 - leader - old), NEXT_VERSION);
     write_newer(all, leader, &w);
     replicas_run(all, T_US);
     assert_answer(&w, DKV_ENOTSUP);
@@ -76,8 +78,8 @@ static void test_who_cannot_read_an_entry_stops_before_it_has_it(void **state)
     third = 3 - leader - old;
     replicas_start(all, old);
     replicas_run(all, T_US);
-    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(old), 3);
-    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(third), 3);
+    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(old), NEXT_VERSION);
+    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(third), NEXT_VERSION);
     node->may_stop = true;
     replicas_cut(all, third, true);
     write_newer(all, leader, &w);
@@ -88,7 +90,7 @@ static void test_who_cannot_read_an_entry_stops_before_it_has_it(void **state)
     replicas_kill(all, leader);
     replicas_kill(all, old);
     node->may_stop = false;
-    node->entry_version = 3;
+    node->entry_version = NEXT_VERSION;
     replicas_start(all, old);
     replicas_cut(all, third, false);
     replicas_write(all, replicas_leader(all), &w, "k", "v");

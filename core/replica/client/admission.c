@@ -1,0 +1,157 @@
+/* Which of the new writes a leader proposes, refuses or holds back. */
+#include "replica/client/state.h"
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "kv/command.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/lease/api.h"
+#include "replica/members/api.h"
+#include "replica/status/api.h"
+
+static struct request_write *write_at(struct list *link)
+{
+    return container_of(link, struct request_write, head.link);
+}
+
+static unsigned version_of(const struct request_write *write)
+{
+    return kv_command_version(write->command->bytes, write->command->len);
+}
+
+/* --- space --- */
+
+/* Deletes and revocations make room, and a lease must not end for lack of it.  The token of a client
+ * who fills the store must be revocable; all tokens together are small. */
+static bool may_use_reserve(const struct request_write *write)
+{
+    struct kv_command_traits traits;
+
+    return kv_command_inspect(write->command->bytes, write->command->len, &traits) == DKV_OK &&
+           (!traits.adds_data || traits.is_own || (MUTANT(753) && traits.op == KV_OP_TXN));
+}
+
+static void refuse_for_space(struct replica *r, bool has_reserve)
+{
+    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;) {
+        struct request_write *write = write_at(at);
+
+        at = at->next;
+        if (!has_reserve || !may_use_reserve(write))
+            replica__fail_write(r, write, DKV_ENOSPC);
+    }
+}
+
+/* What a leader cannot apply would be done, and nobody would hear of it.  So its deletes wait until
+ * it has handed over to a node that can. */
+static bool has_reserve(const struct replica *r)
+{
+    return !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_heir(r));
+}
+
+/* --- holds --- */
+
+static bool waits_for_identity(const struct replica *r)
+{
+    return (identity__is_founding(r) && !MUTANT(602)) || identity__must_wait(r);
+}
+
+bool client__holds_all_writes(const struct replica *r)
+{
+    return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r);
+}
+
+/* The state says whether all members read version 3.  A new leader may not have applied the entry
+ * that made it so. */
+static bool waits_for_state(const struct replica *r)
+{
+    if (r->state.term == r->term || r->config.entry_version < KV_COMMAND_VERSION_TXN ||
+        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN || MUTANT(754))
+        return false;
+    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
+         at = at->next) {
+        if (version_of(write_at(at)) == KV_COMMAND_VERSION_TXN)
+            return true;
+    }
+    return false;
+}
+
+static bool must_wait(const struct replica *r)
+{
+    return client__holds_all_writes(r) || replica__writes_wait_for_tokens(r) || waits_for_state(r);
+}
+
+int client__hold_status(const struct replica *r)
+{
+    if (r->role != RAFT_LEADER || replica__cannot_judge(r))
+        return DKV_EUNAVAIL;
+    if (r->storage_is_full)
+        return DKV_ENOSPC;
+    /* DKV_ENOMEM: too much is not committed yet. */
+    return must_wait(r) ? DKV_EUNAVAIL : DKV_ENOMEM;
+}
+
+/* --- commands of version 3 --- */
+
+/* The deadlines of writes that are not applied yet count too. */
+static int reserve_deadlines(struct replica *r, struct request_write *write, uint32_t count)
+{
+    uint64_t used = r->state.leases + r->state.receipts;
+
+    if (count == 0 || write->new_deadlines != 0)
+        return DKV_OK;
+    if (used + (MUTANT(755) ? 0 : r->client->new_deadlines) + count > r->config.deadlines_max)
+        return REQUEST_EDEADLINES;
+    write->new_deadlines = count;
+    r->client->new_deadlines += count;
+    return DKV_OK;
+}
+
+static int admit_version_3(struct replica *r, struct request_write *write, bool *sets_deadlines)
+{
+    struct kv_command_traits traits;
+
+    if (write->head.kind == REQUEST_RENEW) {
+        lease__renew(r, container_of(write, struct request_renew, write));
+        return DKV_OK;
+    }
+    if (kv_command_inspect(write->command->bytes, write->command->len, &traits) != DKV_OK ||
+        traits.is_leader_only)
+        return DKV_EINVAL;
+    *sets_deadlines = *sets_deadlines || traits.sets_deadlines;
+    return reserve_deadlines(r, write, traits.new_deadlines);
+}
+
+static void admit_each(struct replica *r, bool *sets_deadlines)
+{
+    unsigned readable = members__read_by_all(r);
+
+    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;) {
+        struct request_write *write = write_at(at);
+        int status = DKV_OK;
+
+        at = at->next;
+        if (version_of(write) > readable)
+            status = DKV_ENOTSUP;
+        else if (version_of(write) == KV_COMMAND_VERSION_TXN)
+            status = admit_version_3(r, write, sets_deadlines);
+        if (status != DKV_OK)
+            replica__fail_write(r, write, status);
+    }
+}
+
+bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
+{
+    dkv_assert(r->role == RAFT_LEADER);
+    *sets_deadlines_out = false;
+    replica__refuse_outdated(r);
+    if (replica__lacks_space(r))
+        refuse_for_space(r, has_reserve(r));
+    if (r->storage_is_full || must_wait(r))
+        return false;
+    if (r->refuses_values != NULL)
+        refuse_for_space(r, true);
+    admit_each(r, sets_deadlines_out);
+    return !list_is_empty(&r->client->writes_new);
+}

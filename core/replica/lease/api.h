@@ -1,0 +1,39 @@
+/* The lease room owns the table of deadlines, which every node keeps, and what a leader does with
+ * it: it moves the clock with TICK, answers renewals, and proposes EXPIRE for what is due. */
+#ifndef REPLICA_LEASE_API_H
+#define REPLICA_LEASE_API_H
+
+#include "replica/internal.h"
+
+/* state.c */
+void lease__open(struct replica *r);
+void lease__close(struct replica *r);
+void lease__check(const struct replica *r);
+/* Call it when the role or the term has changed. */
+void lease__role_changed(struct replica *r);
+/* Call these in each turn, before and after the writes of clients are proposed. */
+void lease__begin_turn(struct replica *r);
+void lease__end_turn(struct replica *r);
+
+/* deadlines.c */
+/* The table is out of date until the next report of the machine has been read. */
+void lease__content_replaced(struct replica *r);
+/* Takes the report of an apply job, and leaves it empty. */
+void lease__take_report(struct replica *r, struct kv_deadlines *report);
+uint64_t lease__expired(const struct replica *r); /* leases, since the start */
+
+/* clock.c */
+void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
+/* Proposes the time that was counted.  An entry that sets a deadline may follow only if this has
+ * returned true in the same turn, or its lease would end early. */
+bool lease__flush_clock(struct replica *r);
+/* Estimates the present clock on any node.  No decision may depend on it. */
+uint64_t lease__clock_ms(const struct replica *r);
+
+/* renewals.c */
+/* The leader's room keeps the renewal until it answers it or hands it back to the client room. */
+void lease__renew(struct replica *r, struct request_renew *renewal);
+/* Fails the renewals whose deadline is not after now_us; `status` is for those without an entry. */
+void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);
+
+#endif

@@ -1,0 +1,115 @@
+/* The leader's side of the replicated clock, which only TICK entries move.
+ *
+ * A leader counts monotonic time from its election on, and each microsecond at most once.  So the
+ * clock never runs faster than real time, whoever leads.  Time in which no client could have
+ * renewed a lease is not counted. */
+#include "replica/lease/state.h"
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "replica/status/api.h"
+
+enum {
+    /* A leader that was paused reads the renewals in its sockets before much time has passed. */
+    TURN_MAX_US = 250 * 1000,
+    /* This much counted time is lost at most when a leader fails. */
+    TICK_INTERVAL_US = 1000 * 1000
+};
+
+static bool has_unapplied_tick(const struct replica *r)
+{
+    return r->lease->clock.tick_index > r->state.index;
+}
+
+static bool is_stalled(const struct replica *r)
+{
+    return has_unapplied_tick(r) && !MUTANT(745) &&
+           r->now_us >= r->lease->clock.waiting_us + r->config.election_us;
+}
+
+void lease__count_time(struct replica *r)
+{
+    struct lease_clock *c = &r->lease->clock;
+    uint64_t passed_us = r->now_us - c->turn_us;
+
+    dkv_assert(r->role == RAFT_LEADER && r->now_us >= c->turn_us);
+    c->turn_us = r->now_us;
+    if (is_stalled(r) || (!lease__can_write(r) && !MUTANT(746)))
+        return;
+    c->counted_us += passed_us < TURN_MAX_US || MUTANT(747) ? passed_us : TURN_MAX_US;
+}
+
+uint64_t lease__projected_ms(const struct replica *r)
+{
+    const struct lease_clock *c = &r->lease->clock;
+    uint64_t unapplied_ms = has_unapplied_tick(r) ? c->unapplied_ms : 0;
+
+    dkv_assert(r->role == RAFT_LEADER && r->state.term == r->term);
+    return r->state.clock_ms + unapplied_ms + c->counted_us / 1000;
+}
+
+/* Less than a millisecond stays behind.  That is why a timer is due only after its deadline. */
+bool lease__flush_clock(struct replica *r)
+{
+    struct lease_clock *c = &r->lease->clock;
+    uint64_t elapsed_ms = c->counted_us / 1000;
+    raft_index index;
+
+    if (elapsed_ms == 0)
+        return true;
+    index = lease__propose(r, kv_tick_encode(elapsed_ms));
+    if (index == 0)
+        return false;
+    if (!has_unapplied_tick(r)) {
+        c->unapplied_ms = 0;
+        c->waiting_us = r->now_us;
+    }
+    c->tick_index = index;
+    c->unapplied_ms += elapsed_ms;
+    c->counted_us %= 1000;
+    return true;
+}
+
+/* The reserve of a full log is kept for the entries that are needed. */
+void lease__tick_if_due(struct replica *r)
+{
+    const struct lease_state *s = r->lease;
+
+    if (s->timers.count > 0 && s->clock.counted_us >= TICK_INTERVAL_US && !replica__lacks_space(r))
+        (void)lease__flush_clock(r);
+}
+
+static void tick_applied(struct replica *r, const struct raft_entry *entry)
+{
+    struct lease_clock *c = &r->lease->clock;
+    struct kv_command tick;
+
+    r->lease->ticked_us = r->now_us;
+    /* A rebuilt storage gets entries a second time. */
+    if (entry->term != c->term || entry->index <= c->applied_index ||
+        kv_command_decode(entry->data, entry->len, &tick) != DKV_OK)
+        return;
+    dkv_assert(c->unapplied_ms >= kv_tick_elapsed_ms(&tick));
+    c->unapplied_ms -= kv_tick_elapsed_ms(&tick);
+    c->applied_index = entry->index;
+    c->waiting_us = r->now_us;
+}
+
+void lease__batch_applied(struct replica *r, const struct kv_batch *batch)
+{
+    for (size_t i = 0; r->state.is_v2 && i < batch->count; i++) {
+        const struct raft_entry *entry = &batch->entries[i];
+
+        if (entry->type == RAFT_ENTRY_DATA &&
+            kv_command_peek_op(entry->data, entry->len) == KV_OP_TICK)
+            tick_applied(r, entry);
+    }
+    lease__end_entry_rounds(r);
+}
+
+uint64_t lease__clock_ms(const struct replica *r)
+{
+    uint64_t since_us = r->now_us - r->lease->ticked_us;
+
+    return r->state.clock_ms + (since_us < TICK_INTERVAL_US ? since_us : TICK_INTERVAL_US) / 1000;
+}

@@ -1,0 +1,111 @@
+/* Keeps the table of deadlines equal to the records in the storage, by the machine's reports.
+ *
+ * Followers keep it too, so that a new leader has nothing to load.  The report after a start or a
+ * snapshot has all deadlines, and is read in slices between which the Raft loop turns. */
+#include "replica/lease/state.h"
+
+#include "base/assert.h"
+#include "base/mutant.h"
+
+/* A slice takes a few milliseconds. */
+enum { SLICE = 4096 };
+
+bool lease__is_current(const struct replica *r)
+{
+    return !r->lease->awaits_report && (r->lease->backlog.bytes.len == 0 || MUTANT(743));
+}
+
+uint64_t lease__expired(const struct replica *r)
+{
+    return r->lease->expired;
+}
+
+void lease__content_replaced(struct replica *r)
+{
+    r->lease->awaits_report = true;
+}
+
+/* Clients may choose the ids of leases, so the hash has a secret key. */
+static void choose_hash_key(struct replica *r)
+{
+    struct timers *t = &r->lease->timers;
+
+    dkv_assert(t->count == 0);
+    t->hash_key[0] = r->env->ops->random(r->env);
+    t->hash_key[1] = r->env->ops->random(r->env);
+}
+
+static void note(struct replica *r, const struct kv_deadline *deadline)
+{
+    struct timers *t = &r->lease->timers;
+    struct timer_node *node;
+
+    if (deadline->deadline_ms != 0) {
+        if (t->cap == 0)
+            choose_hash_key(r);
+        timers_set(t, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+        return;
+    }
+    node = timers_find(t, &deadline->timer);
+    if (node == NULL)
+        return;
+    if (node->timer.kind == KV_TIMER_LEASE && timers_deadline_ms(t, node) < r->state.clock_ms)
+        r->lease->expired++;
+    timers_remove(t, node);
+}
+
+static void read_backlog(struct replica *r, size_t count)
+{
+    struct lease_state *s = r->lease;
+    struct kv_deadline deadline;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!kv_deadlines_next(&s->backlog, &s->backlog_at, &deadline)) {
+            kv_deadlines_fini(&s->backlog);
+            s->backlog_at = 0;
+            return;
+        }
+        note(r, &deadline);
+    }
+    r->needs_turn = true;
+}
+
+void lease__read_backlog(struct replica *r)
+{
+    if (r->lease->backlog.bytes.len > 0)
+        read_backlog(r, SLICE);
+}
+
+/* Each deadline that is added takes one out, so the backlog cannot grow. */
+static void append_to_backlog(struct replica *r, const struct kv_deadlines *report)
+{
+    struct kv_deadline deadline;
+    size_t count = 0;
+
+    for (size_t at = 0; kv_deadlines_next(report, &at, &deadline); count++)
+        kv_deadlines_add(&r->lease->backlog, &deadline);
+    read_backlog(r, count);
+}
+
+void lease__take_report(struct replica *r, struct kv_deadlines *report)
+{
+    struct lease_state *s = r->lease;
+    struct kv_deadline deadline;
+
+    s->awaits_report = false;
+    if (report->replaces_all) {
+        if (!MUTANT(744))
+            timers_clear(&s->timers);
+        kv_deadlines_fini(&s->backlog);
+        s->backlog = *report;
+        s->backlog_at = 0;
+        *report = (struct kv_deadlines){0};
+        read_backlog(r, SLICE);
+    } else if (s->backlog.bytes.len > 0) {
+        append_to_backlog(r, report);
+    } else {
+        for (size_t at = 0; kv_deadlines_next(report, &at, &deadline);)
+            note(r, &deadline);
+    }
+    kv_deadlines_fini(report);
+}

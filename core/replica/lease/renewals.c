@@ -1,0 +1,230 @@
+/* Renewals on the leader.  None is answered from its memory alone.
+ *
+ * Those of a turn that must move a deadline share one RENEW entry.  The others share one barrier:
+ * their lease is unknown, or its stored deadline is a whole TTL away already.  Both are answered
+ * from the table once the entry is applied or the barrier has passed. */
+#include "replica/lease/state.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "replica/client/api.h"
+
+static struct request_renew *renewal_at(struct list *link)
+{
+    return container_of(link, struct request_renew, write.head.link);
+}
+
+static struct renewal_round *round_at(struct list *link)
+{
+    return container_of(link, struct renewal_round, link);
+}
+
+static void move(struct list *to, struct request_renew *renewal)
+{
+    list_remove(&renewal->write.head.link);
+    list_push(to, &renewal->write.head.link);
+}
+
+void lease__renew(struct replica *r, struct request_renew *renewal)
+{
+    dkv_assert(r->role == RAFT_LEADER);
+    move(&r->lease->renewals, renewal);
+}
+
+static struct timer_node *find_lease(const struct replica *r, const struct request_renew *renewal)
+{
+    struct kv_timer timer = kv_timer_of_lease(renewal->lease);
+
+    dkv_assert(lease__is_current(r));
+    return timers_find(&r->lease->timers, &timer);
+}
+
+static bool needs_entry(const struct replica *r, const struct timer_node *lease)
+{
+    uint64_t clock_ms = MUTANT(749) ? r->state.clock_ms : lease__projected_ms(r);
+
+    return lease != NULL && timers_deadline_ms(&r->lease->timers, lease) < clock_ms + lease->ttl_ms;
+}
+
+static uint32_t now_ms(const struct replica *r)
+{
+    return (uint32_t)(r->now_us / 1000);
+}
+
+/* A lease that is renewed often gets a reserve, so that its next renewals need no entry. */
+static uint64_t extra_ms(const struct replica *r, const struct timer_node *lease)
+{
+    uint64_t quarter_ms = lease->ttl_ms / 4;
+
+    return lease->renewed_ms != 0 && now_ms(r) - lease->renewed_ms < quarter_ms ? quarter_ms : 0;
+}
+
+static void answer(struct replica *r, struct request_renew *renewal, struct timer_node *lease)
+{
+    if (lease != NULL)
+        lease->renewed_ms = now_ms(r);
+    client__answer_renewal(r, renewal, lease != NULL ? DKV_OK : DKV_ENOENT,
+                           lease != NULL ? lease->ttl_ms : 0);
+}
+
+/* --- the end of a round --- */
+
+/* What the round has not answered goes into the next one. */
+static void end_round(struct replica *r, struct renewal_round *round)
+{
+    r->needs_turn = r->needs_turn || !list_is_empty(&round->renewals);
+    list_splice(&r->lease->renewals, &round->renewals);
+    list_remove(&round->link);
+    free(round);
+}
+
+void lease__end_entry_rounds(struct replica *r)
+{
+    struct list *rounds = &r->lease->entry_rounds;
+
+    while (!list_is_empty(rounds) && round_at(rounds->next)->index <= r->state.index) {
+        struct renewal_round *round = round_at(list_pop(rounds));
+
+        while (lease__is_current(r) && !list_is_empty(&round->renewals)) {
+            struct request_renew *renewal = renewal_at(round->renewals.next);
+
+            answer(r, renewal, find_lease(r, renewal));
+        }
+        end_round(r, round);
+    }
+}
+
+/* The round is empty if the role has changed.  A lease may have been granted, or the clock may have
+ * moved, since it began. */
+static void barrier_done(struct request *request)
+{
+    struct renewal_round *round = container_of(request, struct renewal_round, barrier.head);
+    struct replica *r = round->replica;
+    int status = request->status == DKV_EUNCERTAIN ? DKV_EUNAVAIL : request->status;
+
+    for (struct list *at = round->renewals.next; at != &round->renewals;) {
+        struct request_renew *renewal = renewal_at(at);
+
+        at = at->next;
+        if (status != DKV_OK)
+            client__answer_renewal(r, renewal, status, 0);
+        else if (lease__is_current(r) && r->state.term == r->term &&
+                 !needs_entry(r, find_lease(r, renewal)))
+            answer(r, renewal, find_lease(r, renewal));
+    }
+    end_round(r, round);
+}
+
+/* --- the beginning --- */
+
+static struct renewal_round *new_round(struct replica *r, struct list *rounds,
+                                       struct list *renewals)
+{
+    struct renewal_round *round = xcalloc(1, sizeof(*round));
+
+    dkv_assert(!list_is_empty(renewals));
+    round->replica = r;
+    list_init(&round->renewals);
+    list_splice(&round->renewals, renewals);
+    list_push(rounds, &round->link);
+    return round;
+}
+
+static void begin_barrier_round(struct replica *r, struct list *renewals)
+{
+    struct renewal_round *round = new_round(r, &r->lease->barrier_rounds, renewals);
+
+    round->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = barrier_done};
+    if (MUTANT(750))
+        request_answer(&round->barrier.head, DKV_OK);
+    else
+        replica__ask_barrier(r, &round->barrier);
+}
+
+/* If Raft takes no entry now, the renewals stay in the list. */
+static void begin_entry_round(struct replica *r, struct list *renewals, size_t count)
+{
+    struct kv_renewal *members;
+    raft_index index;
+    size_t i = 0;
+
+    if (!MUTANT(751) && !lease__flush_clock(r))
+        return;
+    members = xreallocarray(NULL, count, sizeof(*members));
+    for (struct list *at = renewals->next; at != renewals; at = at->next) {
+        const struct request_renew *renewal = renewal_at(at);
+
+        members[i++] = (struct kv_renewal){renewal->lease, extra_ms(r, find_lease(r, renewal))};
+    }
+    dkv_assert(i == count);
+    index = lease__propose(r, kv_renew_encode(members, count));
+    free(members);
+    if (index != 0)
+        new_round(r, &r->lease->entry_rounds, renewals)->index = index;
+}
+
+void lease__begin_rounds(struct replica *r)
+{
+    struct list *waiting = &r->lease->renewals;
+    struct list for_entry, for_barrier;
+    size_t count = 0;
+
+    list_init(&for_entry);
+    list_init(&for_barrier);
+    while (!list_is_empty(waiting) && count < KV_RENEW_MAX) {
+        struct request_renew *renewal = renewal_at(waiting->next);
+        bool is_written = needs_entry(r, find_lease(r, renewal));
+
+        move(is_written ? &for_entry : &for_barrier, renewal);
+        count += is_written;
+    }
+    if (!list_is_empty(&for_barrier))
+        begin_barrier_round(r, &for_barrier);
+    if (count > 0)
+        begin_entry_round(r, &for_entry, count);
+    if (list_is_empty(&for_entry) && !list_is_empty(waiting))
+        r->needs_turn = true;
+    list_splice(&for_entry, waiting);
+    list_splice(waiting, &for_entry);
+}
+
+/* --- other ends --- */
+
+/* A renewal may be repeated, so the next leader gets it even if this one has written it. */
+void lease__hand_back_renewals(struct replica *r)
+{
+    struct lease_state *s = r->lease;
+    struct list *link;
+
+    while ((link = list_pop(&s->entry_rounds)) != NULL)
+        end_round(r, round_at(link));
+    for (struct list *at = s->barrier_rounds.next; at != &s->barrier_rounds; at = at->next)
+        list_splice(&s->renewals, &round_at(at)->renewals);
+    if (!list_is_empty(&s->renewals))
+        client__retry_writes(r, &s->renewals);
+}
+
+static void time_out(struct replica *r, struct list *renewals, uint64_t now_us, int status)
+{
+    for (struct list *at = renewals->next; at != renewals;) {
+        struct request_renew *renewal = renewal_at(at);
+
+        at = at->next;
+        if (renewal->write.head.deadline_us <= now_us)
+            client__answer_renewal(r, renewal, status, 0);
+    }
+}
+
+void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status)
+{
+    struct lease_state *s = r->lease;
+
+    time_out(r, &s->renewals, now_us, status);
+    for (struct list *at = s->barrier_rounds.next; at != &s->barrier_rounds; at = at->next)
+        time_out(r, &round_at(at)->renewals, now_us, status);
+    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds; at = at->next)
+        time_out(r, &round_at(at)->renewals, now_us, DKV_EUNCERTAIN);
+}

@@ -1,0 +1,106 @@
+/* The life cycle, the turn and the invariants of the lease room. */
+#include "replica/lease/state.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "replica/client/api.h"
+#include "replica/status/api.h"
+
+void lease__open(struct replica *r)
+{
+    struct lease_state *s = xcalloc(1, sizeof(*s));
+
+    list_init(&s->renewals);
+    list_init(&s->entry_rounds);
+    list_init(&s->barrier_rounds);
+    r->lease = s;
+}
+
+void lease__close(struct replica *r)
+{
+    struct lease_state *s = r->lease;
+    struct list *link;
+
+    dkv_assert(list_is_empty(&s->renewals) && list_is_empty(&s->barrier_rounds));
+    while ((link = list_pop(&s->entry_rounds)) != NULL)
+        free(container_of(link, struct renewal_round, link));
+    timers_clear(&s->timers);
+    kv_deadlines_fini(&s->backlog);
+    free(s);
+    r->lease = NULL;
+}
+
+void lease__check(const struct replica *r)
+{
+    const struct lease_state *s = r->lease;
+
+    dkv_assert(r->role == RAFT_LEADER ||
+               (list_is_empty(&s->renewals) && list_is_empty(&s->entry_rounds)));
+    dkv_assert(s->backlog_at <= s->backlog.bytes.len);
+}
+
+void lease__role_changed(struct replica *r)
+{
+    struct lease_state *s = r->lease;
+    raft_term term = r->role == RAFT_LEADER ? r->term : 0;
+
+    if (term == s->clock.term)
+        return;
+    /* Time before the election may be in the TICKs of an earlier leader. */
+    s->clock = (struct lease_clock){
+        .term = term, .turn_us = r->now_us, .counted_us = MUTANT(741) ? r->config.election_us : 0};
+    s->expire_index = 0;
+    s->expire_us = 0;
+    lease__hand_back_renewals(r);
+}
+
+bool lease__can_write(const struct replica *r)
+{
+    return r->role == RAFT_LEADER && !client__holds_all_writes(r) && !r->storage_is_full &&
+           !(MUTANT(742) ? replica__lacks_space(r) : replica__lacks_reserve(r));
+}
+
+raft_index lease__propose(struct replica *r, struct blob *command)
+{
+    raft_index index = 0;
+    struct raft_event event = {.type = RAFT_PROPOSE};
+    struct raft_payload payload;
+
+    dkv_assert(r->role == RAFT_LEADER);
+    if (command == NULL)
+        return 0;
+    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
+    event.propose.payloads = &payload;
+    event.propose.count = 1;
+    event.propose.first_out = &index;
+    if (replica__step(r, &event) != DKV_OK)
+        index = 0;
+    blob_unref(command);
+    return index;
+}
+
+void lease__begin_turn(struct replica *r)
+{
+    lease__read_backlog(r);
+    if (r->role == RAFT_LEADER)
+        lease__count_time(r);
+}
+
+void lease__end_turn(struct replica *r)
+{
+    const struct lease_state *s = r->lease;
+
+    if (r->role != RAFT_LEADER || (s->timers.count == 0 && list_is_empty(&s->renewals)))
+        return;
+    /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
+    if (r->state.term != r->term || !lease__is_current(r) || !lease__can_write(r))
+        return;
+    lease__begin_rounds(r);
+    /* A renewal that could not be proposed must not be overtaken by the EXPIRE of its lease. */
+    if (list_is_empty(&s->renewals))
+        lease__expire_due(r);
+    lease__tick_if_due(r);
+}

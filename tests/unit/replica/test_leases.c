@@ -1,0 +1,562 @@
+/* Leases on whole replicas: none ends early, all end, and no fault resets one. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "kv/txn.h"
+#include "replica/relay.h"
+#include "replicas.h"
+
+#define MS(n) ((uint64_t)(n)*1000)
+
+/* A due lease waits for the leader's next periodic turn. */
+enum { LATE_MS = 150 };
+
+struct client_renewal {
+    struct request_renew renew;
+    unsigned done;
+};
+
+static void write_done(struct request *request)
+{
+    container_of(request, struct client_write, write.head)->done++;
+}
+
+static void ask(struct replicas *all, uint32_t n, struct client_write *w, const struct kv_txn *txn)
+{
+    *w = (struct client_write){.write.head = {.kind = REQUEST_WRITE, .done = write_done}};
+    assert_int_equal(kv_txn_encode(txn, &w->write.command), DKV_OK);
+    replica_ask(all->nodes[n].replica, &w->write.head);
+}
+
+static void ask_op(struct replicas *all, uint32_t n, struct client_write *w, struct kv_txn_op op)
+{
+    ask(all, n, w, &(struct kv_txn){.block = {.then_ops = &op, .then_count = 1}});
+}
+
+/* No time passes in this and in renew(). */
+static int run_op(struct replicas *all, uint32_t n, struct kv_txn_op op)
+{
+    struct client_write w;
+
+    ask_op(all, n, &w, op);
+    replicas_settle(all);
+    assert_int_equal(w.done, 1);
+    if (w.write.head.status == DKV_OK)
+        assert_int_equal(kv_result_outcome(&w.write.result), KV_OUTCOME_SUCCEEDED);
+    return w.write.head.status;
+}
+
+static struct kv_txn_op grant_of(uint64_t lease, uint64_t ttl_ms)
+{
+    return (struct kv_txn_op){.kind = KV_TXN_GRANT, .lease = lease, .ttl_ms = ttl_ms};
+}
+
+static struct kv_txn_op revoke_of(uint64_t lease)
+{
+    return (struct kv_txn_op){.kind = KV_TXN_REVOKE, .lease = lease};
+}
+
+static struct kv_txn_op put_of(uint64_t lease)
+{
+    return (struct kv_txn_op){
+        .kind = KV_TXN_PUT, .range.key = {"a", 1}, .value = {"v", 1}, .lease = lease};
+}
+
+static void grant(struct replicas *all, uint32_t n, uint64_t lease, uint64_t ttl_ms)
+{
+    assert_int_equal(run_op(all, n, grant_of(lease, ttl_ms)), DKV_OK);
+}
+
+static void renewal_done(struct request *request)
+{
+    container_of(request, struct client_renewal, renew.write.head)->done++;
+}
+
+static void ask_renewal(struct replicas *all, uint32_t n, struct client_renewal *r, uint64_t lease)
+{
+    *r = (struct client_renewal){
+        .renew = {.write.head = {.kind = REQUEST_RENEW, .done = renewal_done}, .lease = lease}};
+    replica_ask(all->nodes[n].replica, &r->renew.write.head);
+}
+
+static int status_of(const struct client_renewal *r)
+{
+    assert_int_equal(r->done, 1);
+    return r->renew.write.head.status;
+}
+
+/* Returns the TTL, or a status. */
+static int64_t renew(struct replicas *all, uint32_t n, uint64_t lease)
+{
+    struct client_renewal r;
+
+    ask_renewal(all, n, &r, lease);
+    replicas_settle(all);
+    return status_of(&r) == DKV_OK ? (int64_t)r.renew.ttl_ms : status_of(&r);
+}
+
+static bool exists(const struct replicas *all, uint32_t n, uint64_t lease)
+{
+    uint8_t key[1 + KV_LEASE_KEY_BYTES] = {KV_SPACE_OWN};
+
+    (void)kv_lease_key(key + 1, lease);
+    return fake_store_find(all->nodes[n].store, key, sizeof(key)) != NULL;
+}
+
+/* It ends at the earliest at `from_us`, and at the latest `late_ms` after that. */
+static void assert_ends(struct replicas *all, uint32_t n, uint64_t lease, uint64_t from_us,
+                        uint64_t late_ms)
+{
+    assert_true(exists(all, n, lease));
+    while (exists(all, n, lease)) {
+        assert_true(all->now_us < from_us + MS(late_ms));
+        replicas_run(all, MS(10));
+    }
+    assert_true(all->now_us >= from_us);
+}
+
+static uint64_t commit_of(const struct replicas *all, uint32_t n)
+{
+    return replicas_view(all, n).commit_index;
+}
+
+static void restart(struct replicas *all, uint32_t n)
+{
+    replicas_kill(all, n);
+    replicas_start(all, n);
+}
+
+/* --- the clock --- */
+
+static void test_a_lease_ends_with_its_keys_and_then_nothing_is_written(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+    uint64_t index;
+
+    grant(all, follower, 1, 2500);
+    assert_int_equal(run_op(all, leader, put_of(1)), DKV_OK);
+    assert_int_equal(replicas_view(all, leader).leases, 1);
+    assert_ends(all, leader, 1, all->now_us + MS(2500), LATE_MS);
+    replicas_run(all, T_US);
+    for (uint32_t n = 0; n < 3; n++) {
+        struct node_view view = replicas_view(all, n);
+
+        assert_true(view.keys == 0 && view.leases == 0 && view.leases_expired == 1);
+    }
+    index = commit_of(all, leader);
+    replicas_run(all, MS(3000));
+    assert_int_equal(renew(all, follower, 1), DKV_ENOENT);
+    assert_int_equal(commit_of(all, leader), index);
+}
+
+static void test_a_deadline_counts_from_the_request_not_from_the_last_tick(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct client_read read;
+    uint64_t clock_ms;
+
+    grant(all, leader, 1, 60000);
+    replicas_read(all, leader, &read);
+    replicas_settle(all);
+    clock_ms = read.barrier.clock_ms;
+    replicas_run(all, MS(900));
+    replicas_read(all, leader, &read);
+    replicas_settle(all);
+    assert_int_equal(read.barrier.clock_ms, clock_ms + 900);
+    assert_int_equal(read.barrier.revision, commit_of(all, leader));
+    grant(all, leader, 2, 1000);
+    assert_ends(all, leader, 2, all->now_us + MS(1000), LATE_MS);
+    grant(all, leader, 3, 1000);
+    replicas_run(all, MS(900));
+    assert_int_equal(renew(all, leader, 3), 1000);
+    assert_ends(all, leader, 3, all->now_us + MS(1000), LATE_MS);
+}
+
+/* The old leader has proposed all that it has counted, so time that the new one adds would show. */
+static void test_a_handover_takes_no_time_from_a_lease(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t end_us = all->now_us + MS(2000);
+
+    grant(all, leader, 1, 2000);
+    (void)replica_resign(all->nodes[leader].replica);
+    replicas_settle(all);
+    assert_int_not_equal(replicas_leader(all), leader);
+    assert_ends(all, leader, 1, end_us, LATE_MS);
+}
+
+static void test_an_election_adds_its_length_and_a_second_at_most(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t end_us = all->now_us + MS(6000), lost_us;
+
+    grant(all, leader, 1, 6000);
+    replicas_run(all, MS(3900));
+    replicas_kill(all, leader);
+    lost_us = all->now_us;
+    leader = replicas_leader(all);
+    assert_ends(all, leader, 1, end_us, (all->now_us - lost_us) / 1000 + 1000);
+}
+
+static void test_a_restart_of_all_nodes_does_not_reset_a_lease(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t end_us = all->now_us + MS(6000), lost_us;
+
+    grant(all, leader, 1, 6000);
+    replicas_run(all, MS(4100));
+    lost_us = all->now_us;
+    for (uint32_t n = 0; n < 3; n++)
+        restart(all, n);
+    leader = replicas_leader(all);
+    assert_ends(all, leader, 1, end_us, (all->now_us - lost_us) / 1000 + 1000);
+}
+
+static void test_a_leader_that_was_paused_reads_the_renewals_first(void **state)
+{
+    struct replicas *all = *state;
+
+    grant(all, replicas_leader(all), 1, 1000);
+    replicas_set_clock(all, all->now_us + MS(60000));
+    replicas_settle(all);
+    assert_int_equal(renew(all, 0, 1), 1000);
+}
+
+static void test_no_time_counts_while_the_storage_stands_still(void **state)
+{
+    struct replicas *all = *state;
+
+    grant(all, replicas_leader(all), 1, 3000);
+    all->nodes[0].is_storage_slow = true;
+    replicas_run(all, MS(5000));
+    all->nodes[0].is_storage_slow = false;
+    replicas_run(all, MS(200));
+    assert_int_equal(renew(all, 0, 1), 3000);
+}
+
+static void test_no_time_counts_while_the_storage_is_full(void **state)
+{
+    struct replicas *all = *state;
+    struct client_write w;
+
+    grant(all, replicas_leader(all), 1, 1000);
+    all->nodes[0].is_storage_full = true;
+    replicas_write(all, 0, &w, "k", "v");
+    replicas_run(all, MS(5000));
+    all->nodes[0].is_storage_full = false;
+    replicas_run(all, MS(300));
+    assert_int_equal(renew(all, 0, 1), 1000);
+}
+
+/* --- renewals --- */
+
+static void test_the_renewals_of_a_turn_share_an_entry(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct client_renewal renewals[20];
+    uint64_t index;
+
+    for (uint64_t i = 0; i < 19; i++)
+        grant(all, leader, 1 + i, 5000 + i);
+    replicas_run(all, MS(500));
+    index = commit_of(all, leader);
+    for (uint64_t i = 0; i < 20; i++)
+        ask_renewal(all, (leader + 1) % 3, &renewals[i], 1 + i);
+    replicas_settle(all);
+    for (uint64_t i = 0; i < 19; i++)
+        assert_true(status_of(&renewals[i]) == DKV_OK && renewals[i].renew.ttl_ms == 5000 + i);
+    assert_int_equal(status_of(&renewals[19]), DKV_ENOENT);
+    assert_int_equal(commit_of(all, leader), index + 2); /* TICK and RENEW */
+}
+
+static void test_frequent_renewals_need_few_entries(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t index = commit_of(all, leader);
+
+    grant(all, leader, 1, 2000);
+    for (uint32_t i = 0; i < 100; i++) {
+        replicas_run(all, MS(20));
+        assert_int_equal(renew(all, i % 3, 1), 2000);
+    }
+    assert_in_range(commit_of(all, leader) - index, 4, 16);
+    assert_ends(all, leader, 1, all->now_us + MS(2000), 2000 / 4 + LATE_MS);
+}
+
+/* Its table says that the first lease is covered, and that the second does not exist. */
+static void test_a_deposed_leader_answers_no_renewal_from_memory(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t old = replicas_leader(all), leader;
+    struct client_renewal covered, unknown;
+
+    grant(all, old, 1, 60000);
+    replicas_cut(all, old, true);
+    ask_renewal(all, old, &covered, 1);
+    ask_renewal(all, old, &unknown, 2);
+    leader = replicas_leader(all);
+    assert_true(covered.done == 0 && unknown.done == 0);
+    assert_int_equal(run_op(all, leader, revoke_of(1)), DKV_OK);
+    grant(all, leader, 2, 60000);
+    replicas_cut(all, old, false);
+    replicas_run(all, 2 * T_US);
+    assert_int_equal(status_of(&covered), DKV_ENOENT);
+    assert_int_equal(status_of(&unknown), DKV_OK);
+}
+
+static void test_renewals_end_when_their_time_is_up_or_the_node_stops(void **state)
+{
+    struct replicas *all = *state;
+    struct client_renewal written, unknown;
+
+    grant(all, replicas_leader(all), 1, 60000);
+    replicas_run(all, MS(100));
+    all->nodes[0].is_storage_slow = true;
+    ask_renewal(all, 0, &written, 1);
+    replicas_run(all, TIMEOUT_US + T_US);
+    assert_int_equal(status_of(&written), DKV_EUNCERTAIN);
+    ask_renewal(all, 0, &unknown, 2);
+    replicas_settle(all);
+    replicas_kill(all, 0);
+    assert_int_equal(status_of(&unknown), DKV_ECANCELED);
+}
+
+/* --- the table of deadlines --- */
+
+static void test_a_snapshot_replaces_the_deadlines(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), behind = (leader + 1) % 3;
+    uint64_t end_us;
+
+    grant(all, leader, 1, 60000);
+    replicas_run(all, T_US);
+    replicas_cut(all, behind, true);
+    replica_peer_lost(all->nodes[leader].replica, REPLICA_ID(behind));
+    assert_int_equal(run_op(all, leader, revoke_of(1)), DKV_OK);
+    end_us = all->now_us + MS(9000);
+    grant(all, leader, 2, 9000);
+    replicas_fill(all, leader, "k", 8 * LOG_SIZE);
+    replicas_cut(all, behind, false);
+    replicas_run(all, 4 * T_US);
+    assert_true(all->sent[FRAME_SNAPSHOT_CHUNK] > 0);
+    replicas_kill(all, 3 - leader - behind);
+    grant(all, leader, 3, 1);
+    (void)replica_resign(all->nodes[leader].replica);
+    replicas_run(all, T_US);
+    assert_int_equal(replicas_leader(all), behind);
+    assert_int_equal(renew(all, behind, 1), DKV_ENOENT);
+    assert_ends(all, behind, 2, end_us, 1000);
+}
+
+/* They are more than one slice of the report, and more than one round of EXPIRE. */
+static void test_many_leases_are_loaded_and_end_together(void **state)
+{
+    enum { TXNS = 130, GRANTS = 64, TTL_MS = 2000 };
+    struct replicas *all = *state;
+    struct kv_txn_op ops[GRANTS];
+    struct client_renewal last;
+    struct client_write w;
+
+    all->log_size = 8 << 20;
+    restart(all, 0);
+    (void)replicas_leader(all);
+    for (uint64_t i = 0; i < TXNS; i++) {
+        for (uint64_t k = 0; k < GRANTS; k++)
+            ops[k] = grant_of(1 + i * GRANTS + k, TTL_MS);
+        ask(all, 0, &w, &(struct kv_txn){.block = {.then_ops = ops, .then_count = GRANTS}});
+        replicas_settle(all);
+        assert_answer(&w, DKV_OK);
+    }
+    restart(all, 0);
+    ask_renewal(all, 0, &last, (uint64_t)TXNS * GRANTS);
+    (void)replicas_leader(all);
+    assert_int_equal(status_of(&last), DKV_OK);
+    for (int i = 0; i < TTL_MS / 10 && replicas_view(all, 0).leases == (uint64_t)TXNS * GRANTS; i++)
+        replicas_run(all, MS(10));
+    assert_in_range(replicas_view(all, 0).leases, 0, 1);
+}
+
+static void allow_three_deadlines(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)all;
+    (void)n;
+    config->deadlines_max = 3;
+}
+
+static void test_max_deadlines_counts_receipts_and_what_is_not_applied(void **state)
+{
+    const struct kv_txn_op put = put_of(0);
+    const struct kv_txn with_receipt = {.flags = KV_TXN_RECEIPT,
+                                        .receipt_ttl_ms = 1000,
+                                        .block = {.then_ops = &put, .then_count = 1}};
+    struct replicas *all = *state;
+    struct client_write w[4];
+    uint32_t follower;
+
+    all->adapt = allow_three_deadlines;
+    for (uint32_t n = 0; n < 3; n++)
+        restart(all, n);
+    follower = (replicas_leader(all) + 1) % 3;
+    ask(all, follower, &w[0], &with_receipt);
+    for (uint64_t i = 1; i < 4; i++)
+        ask_op(all, follower, &w[i], grant_of(i, 60000));
+    replicas_run(all, MS(500));
+    for (size_t i = 0; i < 4; i++)
+        assert_answer(&w[i], i < 3 ? DKV_OK : REQUEST_EDEADLINES);
+    assert_int_equal(run_op(all, follower, grant_of(3, 60000)), REQUEST_EDEADLINES);
+    assert_int_equal(run_op(all, follower, put_of(1)), DKV_OK);
+    assert_int_equal(renew(all, follower, 1), 60000);
+    replicas_run(all, MS(500 + LATE_MS));
+    grant(all, follower, 3, 60000);
+}
+
+/* --- full disks --- */
+
+static void fill_log(struct replicas *all)
+{
+    static char value[20001];
+    struct client_write w = {0};
+
+    memset(value, 'x', sizeof(value) - 1);
+    fs_mem_set_capacity(all->nodes[0].fs, 1);
+    all->nodes[0].is_sync_failing = true;
+    for (int i = 0; w.write.head.status != DKV_ENOSPC; i++) {
+        assert_true(i < 400);
+        replicas_write(all, 0, &w, "k", value);
+        replicas_settle(all);
+        assert_int_equal(w.done, 1);
+    }
+}
+
+static void test_a_full_log_takes_renewals_revocations_and_expiry(void **state)
+{
+    struct replicas *all = *state;
+    uint64_t index;
+
+    grant(all, replicas_leader(all), 1, 4000);
+    grant(all, 0, 2, 60000);
+    fill_log(all);
+    assert_int_equal(run_op(all, 0, grant_of(3, 1000)), DKV_ENOSPC);
+    assert_int_equal(run_op(all, 0, put_of(1)), DKV_ENOSPC);
+    assert_int_equal(run_op(all, 0, revoke_of(2)), DKV_OK);
+    index = commit_of(all, 0);
+    replicas_run(all, MS(3000));
+    assert_int_equal(commit_of(all, 0), index);
+    assert_int_equal(renew(all, 0, 1), 4000);
+    assert_ends(all, 0, 1, all->now_us + MS(4000), LATE_MS);
+}
+
+/* --- upgrades --- */
+
+static void test_version_3_waits_for_the_last_member(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), old = (leader + 1) % 3;
+    uint64_t index;
+
+    all->nodes[old].entry_version = 2;
+    restart(all, old);
+    replicas_run(all, T_US);
+    index = commit_of(all, leader);
+    assert_int_equal(run_op(all, 3 - leader - old, grant_of(1, 1000)), DKV_ENOTSUP);
+    assert_int_equal(renew(all, leader, 1), DKV_ENOTSUP);
+    replicas_run(all, MS(2000));
+    assert_int_equal(commit_of(all, leader), index);
+    assert_true(replica_admits_version(all->nodes[leader].replica, 2));
+    all->nodes[old].entry_version = 3;
+    restart(all, old);
+    replicas_run(all, T_US);
+    grant(all, old, 1, 1000);
+    assert_false(replica_admits_version(all->nodes[leader].replica, 2));
+}
+
+/* Neither of the two has met the third since its start. */
+static void test_leases_go_on_when_the_leader_restarts_while_a_member_is_down(void **state)
+{
+    struct replicas *all = *state;
+    struct client_renewal renewals[2];
+    uint32_t leader;
+
+    grant(all, replicas_leader(all), 1, 3000);
+    replicas_run(all, T_US);
+    replicas_kill(all, 2);
+    for (uint32_t n = 0; n < 2; n++) {
+        restart(all, n);
+        ask_renewal(all, n, &renewals[n], 1);
+    }
+    leader = replicas_leader(all);
+    assert_true(status_of(&renewals[0]) == DKV_OK && status_of(&renewals[1]) == DKV_OK);
+    grant(all, leader, 2, 500);
+    assert_ends(all, leader, 2, all->now_us + MS(500), LATE_MS);
+}
+
+static void test_a_peer_cannot_forward_what_only_a_leader_makes(void **state)
+{
+    const struct kv_renewal renewals[] = {{1, 0}, {1, 0}, {1, 1000}};
+    const struct kv_timer timer = kv_timer_of_lease(1);
+    struct blob *commands[] = {
+        kv_tick_encode(100000), kv_expire_encode(&timer, 1), kv_renew_encode(renewals, 2),
+        kv_renew_encode(renewals + 2, 1),
+        kv_command_encode_payload(KV_OP_RESTORE, (struct dkv_slice){"x", 1})};
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct buf frame = {0};
+    struct blob *payload;
+    uint64_t index;
+
+    grant(all, leader, 1, 1000);
+    replicas_run(all, MS(100));
+    index = commit_of(all, leader);
+    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
+        relay_write_encode(&frame,
+                           &(struct relay_write){i, commands[i]->bytes, commands[i]->len, 0});
+        blob_unref(commands[i]);
+    }
+    payload = blob_try((uint32_t)frame.len);
+    memcpy(payload->bytes, frame.data, frame.len);
+    replica_frame(all->nodes[leader].replica, REPLICA_ID((leader + 1) % 3), FRAME_FORWARD, payload);
+    blob_unref(payload);
+    buf_fini(&frame);
+    replicas_settle(all);
+    assert_int_equal(all->longest[FRAME_FORWARD_RESULT], 5 * RELAY_RESULT_BYTES);
+    assert_int_equal(commit_of(all, leader), index);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        DURABLE(test_a_lease_ends_with_its_keys_and_then_nothing_is_written),
+        DURABLE(test_a_deadline_counts_from_the_request_not_from_the_last_tick),
+        DURABLE(test_a_handover_takes_no_time_from_a_lease),
+        DURABLE(test_an_election_adds_its_length_and_a_second_at_most),
+        BOTH(test_a_restart_of_all_nodes_does_not_reset_a_lease),
+        ONE_DURABLE(test_a_leader_that_was_paused_reads_the_renewals_first),
+        ONE_DURABLE(test_no_time_counts_while_the_storage_stands_still),
+        ONE_DURABLE(test_no_time_counts_while_the_storage_is_full),
+        DURABLE(test_the_renewals_of_a_turn_share_an_entry),
+        DURABLE(test_frequent_renewals_need_few_entries),
+        DURABLE(test_a_deposed_leader_answers_no_renewal_from_memory),
+        ONE_DURABLE(test_renewals_end_when_their_time_is_up_or_the_node_stops),
+        DURABLE(test_a_snapshot_replaces_the_deadlines),
+        ONE_DURABLE(test_many_leases_are_loaded_and_end_together),
+        DURABLE(test_max_deadlines_counts_receipts_and_what_is_not_applied),
+        ONE_DURABLE(test_a_full_log_takes_renewals_revocations_and_expiry),
+        DURABLE(test_version_3_waits_for_the_last_member),
+        BOTH(test_leases_go_on_when_the_leader_restarts_while_a_member_is_down),
+        DURABLE(test_a_peer_cannot_forward_what_only_a_leader_makes),
+    };
+
+    return cmocka_run_group_tests_name("leases", tests, NULL, NULL);
+}
