@@ -39,6 +39,9 @@ void snapshot__leave_storage(struct replica *r);
 
 /* send.c */
 void snapshot__tick(struct replica *r);
+/* False unless a snapshot is being sent to the peer. */
+bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uint64_t *total_out,
+                        uint64_t *started_us_out);
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 void replica__stop_snapshot(struct replica *r, raft_id to);
 void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload);

@@ -372,6 +372,19 @@ void snapshot__tick(struct replica *r)
     }
 }
 
+bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uint64_t *total_out,
+                        uint64_t *started_us_out)
+{
+    const struct snapshot_sender *s = peer->sender;
+
+    if (s == NULL || s->total == 0)
+        return false;
+    *sent_out = s->acked;
+    *total_out = s->total;
+    *started_us_out = s->started_us;
+    return true;
+}
+
 void snapshot__senders_fini(struct replica *r)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
