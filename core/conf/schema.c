@@ -189,7 +189,8 @@ const struct conf_key conf_schema[] = {
 
     {KEY("wal", "segment_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),
-     .help = "Size of one log file. There are four at least: make them smaller on a small disk."},
+     .help = "Size of one log file; there are four at least. Unless it is set, they grow to it "
+             "from 4MiB."},
 
     {KEY("threads", "workers", INT), .fallback = "0", .max = 64, FIELD(threads.workers),
      .help =

@@ -34,6 +34,7 @@ enum {
     UNCOMMITTED_BYTES_MAX = 64 << 20, /* more writes wait, then get 429 */
     LOG_MEMORY_BYTES = 16 << 20,      /* newest entries, for slower nodes */
     SPARE_SEGMENTS = 3,               /* log files made ahead; two are a reserve */
+    FIRST_SEGMENT_BYTES = 4 << 20,    /* of a log whose segments grow */
     STORAGE_CHECK_BYTES = 4 << 20     /* read at once, to look for damage */
 };
 #define HOLD_US ((uint64_t)2 * 1000 * 1000)
@@ -204,6 +205,19 @@ static uint64_t hold_us(const struct node *n)
     return n->identity.members_count > 1 ? HOLD_US : LISTEN_US;
 }
 
+/* A configured size holds for every segment. Otherwise they begin so large that the reserve for a
+ * full disk holds the largest entry. */
+static uint64_t first_segment_bytes(const struct node *n)
+{
+    uint64_t bytes = FIRST_SEGMENT_BYTES;
+
+    if (conf_origin(n->conf, "wal.segment_size")->layer != CONF_DEFAULT)
+        return 0;
+    while (bytes < 4 * n->settings->cluster.value_max)
+        bytes *= 2;
+    return bytes;
+}
+
 void node__configure_replica(const struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
@@ -247,6 +261,7 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
                                  .segment_bytes = s->wal.segment_size,
+                                 .first_segment_bytes = first_segment_bytes(n),
                                  .spare_segments = SPARE_SEGMENTS,
                                  .log_bytes_max = s->snapshot.log_size,
                                  .log_keep_bytes = s->snapshot.keep_size,

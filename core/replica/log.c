@@ -72,6 +72,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
     struct wal_config config = {.env = r->env,
                                 .identity = {.node_id = c->self, .incarnation = c->incarnation},
                                 .segment_bytes = c->segment_bytes,
+                                .first_segment_bytes = c->first_segment_bytes,
                                 .spare_segments = c->spare_segments,
                                 .reserve = c->spare_segments > 2 ? 2 : c->spare_segments - 1,
                                 .is_volatile = c->is_volatile,

@@ -105,6 +105,7 @@ struct replica_config {
     uint64_t slow_request_us; /* a write that takes longer gets a line; 0 = none does */
     uint32_t message_bytes_max, messages_in_flight, requests_pending_max;
     uint64_t uncommitted_bytes_max, log_memory_bytes;
+    uint64_t first_segment_bytes; /* as in struct wal_config */
     uint64_t segment_bytes, log_bytes_max, log_keep_bytes, log_catch_up_bytes;
     uint64_t
         snapshot_interval_us; /* a file is made at least so often if there is anything new; 0: no */

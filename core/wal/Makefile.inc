@@ -4,6 +4,7 @@ libdkvcore_a_SOURCES += \
     core/wal/check.c \
     core/wal/compact.c \
     core/wal/format.h core/wal/format.c \
+    core/wal/growth.c \
     core/wal/holes.c \
     core/wal/job.c \
     core/wal/loss.c \

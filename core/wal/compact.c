@@ -79,10 +79,12 @@ static void compact_done(struct env_job *job)
     struct wal *w = c->wal;
 
     w->compaction = NULL;
-    if (c->status != DKV_OK)
+    if (c->status != DKV_OK) {
         wal__fail(w, "record where the log begins", c->status);
-    else if (c->recycled_id != 0)
+    } else if (c->recycled_id != 0) {
         w->recycled_id = c->recycled_id;
+        w->recycled_bytes = c->gone[0].file_bytes;
+    }
     free_compaction(c);
     wal__make_spares(w);
     wal__start_jobs(w);
@@ -121,6 +123,12 @@ raft_index wal_cut_for(const struct wal *wal, uint64_t file_bytes)
     return 0;
 }
 
+/* On a full disk a file that the log has outgrown is better than none. */
+static bool is_worth_recycling(const struct wal *w, uint64_t bytes)
+{
+    return wal__is_valid_size(w, bytes) && (bytes >= w->spare_bytes || w->is_full);
+}
+
 static void start_compaction(struct wal *w, struct compaction *c)
 {
     uint32_t count = count_gone(w, c->base.index);
@@ -130,7 +138,7 @@ static void start_compaction(struct wal *w, struct compaction *c)
     for (uint32_t i = 0; i < count; i++)
         c->gone[i] = w->segments[i].super;
     c->gone_count = count;
-    if (count > 0 && w->recycled_id == 0 && c->gone[0].file_bytes == w->config.segment_bytes)
+    if (count > 0 && w->recycled_id == 0 && is_worth_recycling(w, c->gone[0].file_bytes))
         c->recycled_id = w->next_spare_id++;
     forget_first(w, count);
     c->base.first_seq = w->segments[0].super.seq;

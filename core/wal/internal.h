@@ -64,9 +64,11 @@ struct wal__job {
 
 struct wal__spare {
     uint64_t id;
+    uint64_t bytes;
     struct fs_file *file;
-    bool is_recycled; /* was a segment: its blocks are there, its bytes are to be wiped */
-    uint64_t reach;   /* then up to here, in its header zone */
+    bool replaces_old; /* A recycled file with this id has the wrong size, and is removed first. */
+    bool is_recycled;  /* was a segment: its blocks are there, its bytes are to be wiped */
+    uint64_t reach;    /* then up to here, in its header zone */
 };
 
 struct wal__base {
@@ -120,6 +122,9 @@ struct wal {
     int spare_status;
     uint64_t next_spare_id;
     uint64_t recycled_id; /* of the file that the next spare is made from; 0 = none */
+    uint64_t recycled_bytes;
+    uint64_t spare_bytes;  /* of new spares */
+    uint64_t rolled_bytes; /* written to segments that have ended */
 
     struct compaction *compaction; /* under way */
 
@@ -143,8 +148,17 @@ void wal__segment_path(char to[WAL__PATH_MAX], const struct wal__super *super);
 struct wal__segment *wal__add_segment(struct wal *w, const struct wal__super *super);
 void wal__segment_add(struct wal__segment *s, raft_index index, uint64_t offset);
 void wal__segment_cut(struct wal__segment *s, raft_index from);
-struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index first_index);
+struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index first_index,
+                                 uint64_t bytes);
 int wal__write(struct fs_file *file, const void *data, size_t len, uint64_t offset);
+
+/* growth.c */
+bool wal__is_valid_size(const struct wal *w, uint64_t bytes);
+void wal__resume_growth(struct wal *w); /* after recovery */
+/* Ends the last segment, and returns the size of the next, whose first entry has len bytes. */
+uint64_t wal__next_segment_bytes(struct wal *w, uint32_t len);
+/* The size of the spare that the first job waits for; 0: it waits for none. */
+uint64_t wal__awaited_bytes(const struct wal *w);
 
 /* job.c */
 void wal__encode_job(struct wal__job *job, raft_index durable, uint32_t batch_seq, uint64_t salt);
@@ -162,7 +176,7 @@ int wal__renew_last(struct wal *w);
 
 /* spare.c */
 void wal__make_spares(struct wal *w);
-bool wal__take_spare(struct wal *w, struct wal__spare *spare_out);
+bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out);
 void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id);
 void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id);
 int wal__find_spares(struct wal *w);

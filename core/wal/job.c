@@ -20,7 +20,7 @@ static void pad_to_block(struct buf *bytes, uint64_t offset, uint64_t file_bytes
 void wal__encode_job(struct wal__job *job, raft_index durable, uint32_t batch_seq, uint64_t salt)
 {
     uint64_t slots_at = WAL__ZONE_OFFSET + (uint64_t)job->slot * WAL__RECORD_HEADER;
-    uint64_t file_bytes = job->wal->config.segment_bytes;
+    uint64_t file_bytes = job->wal->current_super.file_bytes;
     size_t at = 0;
 
     buf_reset(&job->slots);

@@ -99,6 +99,7 @@ static int open_folder(struct wal *w, struct wal_recovery *recovery, struct dkv_
         return dkv_error_set(err, status, WAL__DIR ": write what the start has found: %s",
                              status_text(status));
     site_pass("start.copies_repaired");
+    wal__resume_growth(w);
     return wal__find_spares(w);
 }
 
@@ -108,8 +109,11 @@ int wal_open(const struct wal_config *config, struct wal **wal_out,
     struct wal *w = xcalloc(1, sizeof(*w));
     int status = DKV_OK;
 
-    dkv_assert(config->spare_segments <= WAL__SPARES_MAX);
+    dkv_assert(config->spare_segments < WAL__SPARES_MAX);
     w->config = *config;
+    if (config->first_segment_bytes == 0 || config->first_segment_bytes > config->segment_bytes)
+        w->config.first_segment_bytes = config->segment_bytes;
+    w->spare_bytes = w->config.first_segment_bytes;
     w->next_seq = 1;
     list_init(&w->jobs);
     *recovery_out = (struct wal_recovery){0};

@@ -16,7 +16,7 @@ enum { BLOCK_SHARE = 16 };
 /* What may be written to a spare before it has a name. */
 static uint64_t copy_max(const struct wal *w)
 {
-    uint64_t bytes = w->config.segment_bytes;
+    uint64_t bytes = w->ready[0].bytes;
 
     return wal__data_end(bytes, wal__reach_first(bytes)) - wal__data_offset(bytes);
 }
@@ -25,7 +25,7 @@ static uint64_t copy_max(const struct wal *w)
 static bool may_be_short(const struct wal *w, const struct wal__segment *s)
 {
     return s->count <= WAL__JOB_RECORDS_MAX &&
-           s->count * (uint64_t)WAL__RECORD_HEADER <= wal__reach_first(w->config.segment_bytes) &&
+           s->count * (uint64_t)WAL__RECORD_HEADER <= wal__reach_first(w->ready[0].bytes) &&
            s->data_end - wal__data_offset(s->super.file_bytes) <= copy_max(w) * BLOCK_SHARE;
 }
 
@@ -46,9 +46,10 @@ static uint64_t keep_file(struct wal *w, const struct wal__super *old)
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
     uint64_t id;
 
-    if (w->recycled_id != 0 || old->file_bytes != w->config.segment_bytes)
+    if (w->recycled_id != 0 || !wal__is_valid_size(w, old->file_bytes))
         return w->recycled_id;
     id = w->next_spare_id++;
+    w->recycled_bytes = old->file_bytes;
     wal__segment_path(from, old);
     wal__recycled_path(to, id);
     return fs->ops->link(fs, from, to) == DKV_OK ? id : 0;
@@ -64,7 +65,7 @@ static int write_copy(struct wal *w, const struct wal_read *old)
     job->super = wal__last_segment(w)->super;
     for (uint32_t i = 0; i < old->count; i++)
         wal__gather(w, job, (uint8_t)old->entries[i].type, &old->entries[i]);
-    (void)wal__take_spare(w, &spare);
+    (void)wal__take_spare(w, job->super.file_bytes, &spare);
     job->spare_id = spare.id;
     w->current = spare.file;
     (void)wal__prepare_job(w, job);
@@ -81,8 +82,8 @@ static int replace(struct wal *w, const struct wal_read *read)
     int status;
 
     *s = (struct wal__segment){
-        .super = wal__new_super(w, old.super.seq, old.super.first_index),
-        .data_end = wal__data_offset(w->config.segment_bytes),
+        .super = wal__new_super(w, old.super.seq, old.super.first_index, w->ready[0].bytes),
+        .data_end = wal__data_offset(w->ready[0].bytes),
     };
     recycled_id = keep_file(w, &old.super);
     site_pass("start.segment_linked");

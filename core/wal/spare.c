@@ -57,16 +57,20 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
     return status;
 }
 
-static int create(struct fs *fs, uint64_t bytes, struct wal__spare *spare)
+static int create(struct fs *fs, struct wal__spare *spare)
 {
     char path[WAL__PATH_MAX];
     int status;
 
+    if (spare->replaces_old) {
+        wal__recycled_path(path, spare->id);
+        (void)fs->ops->remove(fs, path);
+    }
     making_path(path, spare->id);
     status = fs->ops->open(fs, path, FS_READ | FS_WRITE | FS_CREATE, &spare->file);
     if (status != DKV_OK)
         return status;
-    status = fs->ops->allocate(spare->file, bytes);
+    status = fs->ops->allocate(spare->file, spare->bytes);
     if (status != DKV_OK) {
         (void)fs->ops->close(spare->file);
         (void)fs->ops->remove(fs, path);
@@ -111,16 +115,15 @@ static int fill_part(struct wal__spare *spare, size_t len, uint64_t offset)
 /* A step is a few parts, because the next step waits until the raft loop asks for it, and a busy loop on a
  * busy machine takes longer for that than the disk for a part.  It is not the whole file, because others
  * wait for this queue too. */
-static int step(struct fs *fs, uint64_t bytes, struct wal__spare *spare, uint64_t *offset,
-                bool *is_made_out)
+static int step(struct fs *fs, struct wal__spare *spare, uint64_t *offset, bool *is_made_out)
 {
     int status = DKV_OK;
 
     *is_made_out = false;
     if (spare->file == NULL)
-        status = spare->is_recycled ? reopen(fs, spare) : create(fs, bytes, spare);
+        status = spare->is_recycled ? reopen(fs, spare) : create(fs, spare);
     for (int i = 0; i < STEP_PARTS && status == DKV_OK; i++) {
-        size_t len = next_part(bytes, spare->reach, offset);
+        size_t len = next_part(spare->bytes, spare->reach, offset);
 
         if (len == 0) {
             status = finish(fs, spare);
@@ -137,8 +140,7 @@ static void spare_work(struct env_job *job)
 {
     struct wal *w = container_of(job, struct wal, spare_job);
 
-    w->spare_status = step(w->config.env->fs, w->config.segment_bytes, &w->making, &w->spare_offset,
-                           &w->spare_is_made);
+    w->spare_status = step(w->config.env->fs, &w->making, &w->spare_offset, &w->spare_is_made);
 }
 
 static void discard(struct fs *fs, struct wal__spare *spare)
@@ -163,7 +165,7 @@ static void give_up(struct wal *w)
         return;
     }
     discard(w->config.env->fs, &w->making);
-    w->is_full = w->ready_count <= w->config.reserve;
+    w->is_full = w->ready_count <= w->config.reserve || wal__awaited_bytes(w) != 0;
     w->spare_due_us = w->config.env->ops->now_us(w->config.env) + RETRY_US;
 }
 
@@ -185,18 +187,35 @@ static void spare_done(struct env_job *job)
     wal__make_spares(w);
 }
 
+/* Chooses the next spare, which must have the size `awaited` unless that is 0. */
+static struct wal__spare plan_spare(struct wal *w, uint64_t awaited)
+{
+    struct wal__spare spare = {.id = w->recycled_id,
+                               .bytes = awaited != 0 ? awaited : w->spare_bytes};
+
+    w->recycled_id = 0;
+    if (spare.id == 0) {
+        spare.id = w->next_spare_id++;
+    } else if (awaited == 0 || awaited == w->recycled_bytes) {
+        spare.is_recycled = true;
+        spare.bytes = w->recycled_bytes;
+    } else {
+        spare.replaces_old = true;
+    }
+    return spare;
+}
+
 void wal__make_spares(struct wal *w)
 {
     if (w->spare_is_busy || w->has_failed || w->config.is_volatile)
         return;
     if (w->making.id == 0) {
-        if (w->ready_count >= w->config.spare_segments)
+        uint64_t awaited = wal__awaited_bytes(w);
+
+        if (w->ready_count >= w->config.spare_segments && awaited == 0)
             return;
-        if (w->recycled_id != 0)
-            w->making = (struct wal__spare){.id = w->recycled_id, .is_recycled = true};
-        else
-            w->making = (struct wal__spare){.id = w->next_spare_id++};
-        w->recycled_id = 0;
+        dkv_assert(w->ready_count < WAL__SPARES_MAX);
+        w->making = plan_spare(w, awaited);
         w->spare_offset = 0;
     }
     w->spare_is_busy = true;
@@ -221,35 +240,47 @@ uint64_t wal_deadline_us(const struct wal *wal)
     return mark_us < wal->spare_due_us ? mark_us : wal->spare_due_us;
 }
 
-bool wal__take_spare(struct wal *w, struct wal__spare *spare_out)
+bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out)
 {
-    if (w->ready_count == 0)
+    uint32_t i = 0;
+
+    while (i < w->ready_count && w->ready[i].bytes != bytes)
+        i++;
+    if (i == w->ready_count)
         return false;
-    *spare_out = w->ready[0];
+    *spare_out = w->ready[i];
     w->ready_count--;
-    memmove(w->ready, w->ready + 1, w->ready_count * sizeof(w->ready[0]));
+    memmove(w->ready + i, w->ready + i + 1, (w->ready_count - i) * sizeof(w->ready[0]));
     return true;
 }
 
 /* --- at the start --- */
 
+/* An older version writes more to a spare before it has a name. */
+static uint64_t reach_of_spare(struct wal *w, uint64_t bytes)
+{
+    const struct wal__segment *last = wal__last_segment(w);
+
+    return last == NULL || last->super.reach == 0 ? 0 : wal__reach_first(bytes);
+}
+
 /* A crash can leave one that was already written to, before it had its name, and of what was
  * written any part may have reached the disk: up to its reach all of it has to be zero. */
-static bool is_unused(struct fs *fs, const char *path, uint64_t bytes_wanted, uint64_t reach)
+static bool is_unused(struct wal *w, const char *path, uint64_t size)
 {
+    struct fs *fs = w->config.env->fs;
     uint8_t *bytes;
     struct fs_file *file;
-    uint64_t size = 0, at = 0;
+    uint64_t reach = reach_of_spare(w, size), at = 0;
     size_t got = 0, want;
-    bool is_blank;
+    bool is_blank = true;
 
     if (MUTANT(122))
         return true;
     /* Past the page cache, as it was written. */
     if (fs->ops->open(fs, path, FS_READ | FS_DIRECT, &file) != DKV_OK)
         return false;
-    bytes = xmalloc(bytes_wanted < PART_BYTES ? (size_t)bytes_wanted : PART_BYTES);
-    is_blank = fs->ops->size(file, &size) == DKV_OK && size == bytes_wanted;
+    bytes = xmalloc(size < PART_BYTES ? (size_t)size : PART_BYTES);
     while (is_blank && (want = next_part(size, reach, &at)) > 0) {
         is_blank = fs->ops->read(file, bytes, want, at, &got) == DKV_OK && got == want &&
                    wal__is_blank(bytes, got);
@@ -280,15 +311,8 @@ static bool is_reusable(struct wal *w, uint64_t id)
         if (w->segments[i].super.salt == super.salt && !MUTANT(123))
             return false;
     }
-    return size == w->config.segment_bytes;
-}
-
-/* An older version writes more to a spare before it has a name. */
-static uint64_t reach_of_spares(struct wal *w)
-{
-    const struct wal__segment *last = wal__last_segment(w);
-
-    return last == NULL || last->super.reach == 0 ? 0 : wal__reach_first(w->config.segment_bytes);
+    w->recycled_bytes = size;
+    return wal__is_valid_size(w, size);
 }
 
 static int note_spare(void *ctx, const char *name)
@@ -309,9 +333,13 @@ static int note_spare(void *ctx, const char *name)
         return 0;
     wal__spare_path(path, id);
     spare = &w->ready[w->ready_count];
-    if (!is_unused(fs, path, w->config.segment_bytes, reach_of_spares(w)) ||
-        fs->ops->open(fs, path, FS_READ | FS_WRITE, &spare->file) != DKV_OK)
+    if (fs->ops->open(fs, path, FS_READ | FS_WRITE, &spare->file) != DKV_OK)
         return 0;
+    if (fs->ops->size(spare->file, &spare->bytes) != DKV_OK ||
+        !wal__is_valid_size(w, spare->bytes) || !is_unused(w, path, spare->bytes)) {
+        (void)fs->ops->close(spare->file);
+        return 0;
+    }
     spare->id = id;
     w->ready_count++;
     return 0;
@@ -361,18 +389,16 @@ int wal__find_spares(struct wal *w)
 int wal__first_spare(struct wal *w)
 {
     struct fs *fs = w->config.env->fs;
-    struct wal__spare spare = {.id = w->recycled_id, .is_recycled = w->recycled_id != 0};
-    uint64_t bytes = w->config.segment_bytes, offset = 0;
+    struct wal__spare spare;
+    uint64_t offset = 0;
     size_t len;
     int status;
 
     if (w->ready_count > 0)
         return DKV_OK;
-    w->recycled_id = 0;
-    if (!spare.is_recycled)
-        spare.id = w->next_spare_id++;
-    status = spare.is_recycled ? reopen(fs, &spare) : create(fs, bytes, &spare);
-    while (status == DKV_OK && (len = next_part(bytes, spare.reach, &offset)) > 0) {
+    spare = plan_spare(w, 0);
+    status = spare.is_recycled ? reopen(fs, &spare) : create(fs, &spare);
+    while (status == DKV_OK && (len = next_part(spare.bytes, spare.reach, &offset)) > 0) {
         status = fs->ops->write_zeros(spare.file, len, offset);
         offset += len;
     }

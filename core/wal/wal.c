@@ -158,10 +158,10 @@ static struct wal__job *open_job(struct wal *w)
                : last;
 }
 
-struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index first_index)
+struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index first_index,
+                                 uint64_t bytes)
 {
     struct env *env = w->config.env;
-    uint64_t bytes = w->config.segment_bytes;
 
     return (struct wal__super){.identity = w->config.identity,
                                .seq = seq,
@@ -173,9 +173,11 @@ struct wal__super wal__new_super(const struct wal *w, uint64_t seq, raft_index f
 }
 
 /* A segment of its own from first_index on; what earlier ones have from there is void. */
-static struct wal__job *roll(struct wal *w, struct wal__job *job, raft_index first_index)
+static struct wal__job *roll(struct wal *w, struct wal__job *job, raft_index first_index,
+                             uint32_t first_len)
 {
-    struct wal__super super = wal__new_super(w, w->next_seq++, first_index);
+    uint64_t bytes = wal__next_segment_bytes(w, first_len);
+    struct wal__super super = wal__new_super(w, w->next_seq++, first_index, bytes);
 
     if (job->records_count > 0 || job->opens_segment)
         job = wal__new_job(w);
@@ -247,7 +249,7 @@ void wal__gather(struct wal *w, struct wal__job *job, uint8_t type, const struct
 static bool job_is_full(const struct wal *w, const struct wal__job *job, uint32_t len)
 {
     const struct wal__segment *s;
-    uint64_t bytes = w->config.segment_bytes, reach = wal__reach_first(bytes);
+    uint64_t bytes = job->super.file_bytes, reach = wal__reach_first(bytes);
 
     if (!job->opens_segment)
         return job->records_count >= WAL__JOB_RECORDS_MAX;
@@ -265,7 +267,7 @@ static struct wal__job *job_for(struct wal *w, struct wal__job *job, const struc
         job = wal__new_job(w);
     if (w->has_segment && wal__has_room(w, job, entry->len))
         return job;
-    job = roll(w, job, entry->index);
+    job = roll(w, job, entry->index, entry->len);
     return job_is_full(w, job, entry->len) ? wal__new_job(w) : job;
 }
 
@@ -306,7 +308,7 @@ void wal_submit(struct wal *wal, const struct wal_batch *batch)
     }
     if (batch->truncate_from != 0) {
         dkv_assert(batch->truncate_from <= wal->last_index);
-        job = roll(wal, job, batch->truncate_from);
+        job = roll(wal, job, batch->truncate_from, 0);
         wal__keep_holes(wal, 0, batch->truncate_from - 1);
         wal->last_index = job->last_index = batch->truncate_from - 1;
     }
@@ -344,7 +346,7 @@ void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const v
         wal->segments[i].count = 0;
     }
     wal->holes_count = 0;
-    job = roll(wal, job, index + 1);
+    job = roll(wal, job, index + 1, 0);
     wal->last_index = job->last_index = index;
     wal__start_jobs(wal);
 }
@@ -390,7 +392,7 @@ static bool give_file(struct wal *w, struct wal__job *job)
     struct wal__spare spare;
 
     if (job->needs_spare && !w->config.is_volatile) {
-        if (!wal__take_spare(w, &spare)) {
+        if (!wal__take_spare(w, job->super.file_bytes, &spare)) {
             wal__make_spares(w);
             return false;
         }

@@ -8,7 +8,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/alone.sh tests/integration/two_clusters.sh tests/integration/recovery_manual.sh
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
-dist_check_SCRIPTS += tests/integration/moves.sh
+dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/footprint.sh
 
 noinst_PROGRAMS += tests/integration/newer_snapshot
 tests_integration_newer_snapshot_SOURCES = tests/integration/newer_snapshot.c

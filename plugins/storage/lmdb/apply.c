@@ -37,7 +37,7 @@ static bool has_room(const struct lmdb_store *store, size_t cost, size_t count)
 static bool is_full(const struct lmdb_store *store, const struct generation *generation)
 {
     return generation->count >= (size_t)store->options.commit_ops ||
-           generation->bytes >= store->options.commit_bytes;
+           generation->bytes >= store->commit_limit;
 }
 
 static int insert(struct lmdb_store *store, const struct dkv_apply *apply)

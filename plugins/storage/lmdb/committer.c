@@ -20,8 +20,9 @@
 #include "value.h"
 #include "write.h"
 
-#define RETRY_MS 1000 /* after ENOSPC */
-#define PAGE     4096u
+#define RETRY_MS        1000 /* after ENOSPC */
+#define RESERVE_COMMITS 16   /* that the reserve holds, up to its maximum */
+#define PAGE            4096u
 
 uint64_t store__now_ms(void)
 {
@@ -66,6 +67,19 @@ static int pages_release(struct lmdb_store *store)
     return lmdb_status(code) == DKV_ENOSPC ? 0 : code;
 }
 
+/* What the overlay holds has to fit into what is taken of the disk, and so has what comes after it until
+ * everybody knows that the disk is full. */
+void committer_set_limits(struct lmdb_store *store)
+{
+    uint64_t limit = store->env.disk_reserve / 2;
+
+    if (limit > store->options.overlay_max)
+        limit = store->options.overlay_max;
+    store->overlay_limit = (size_t)limit;
+    store->commit_limit =
+        store->options.commit_bytes < limit / 2 ? store->options.commit_bytes : limit / 2;
+}
+
 static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
@@ -79,9 +93,12 @@ static int commit(struct lmdb_store *store, const struct generation *generation)
         return code;
     fault_point("begin");
     code = env_write(&store->env, &write);
-    if (code == 0)
-        env_measure(&store->env);
-    return code;
+    if (code != 0)
+        return code;
+    /* The reserve limits the overlay, so it has to grow with the write rate too. */
+    env_grow_reserve(&store->env, RESERVE_COMMITS * (uint64_t)generation->bytes);
+    env_measure(&store->env);
+    return 0;
 }
 
 /* store->lock is held from here on, but for the calls into LMDB. */
@@ -135,6 +152,8 @@ static void commit_done(struct lmdb_store *store)
     store->failure = DKV_OK;
     atomic_store(&store->is_stuck, false);
     store->pressed = false;
+    if (!atomic_load(&store->env.disk_full))
+        committer_set_limits(store);
     pthread_mutex_unlock(&store->lock);
     generation_unref(generation);
     pthread_mutex_lock(&store->lock);
@@ -210,7 +229,7 @@ static bool wants_commit(const struct lmdb_store *store, uint64_t now_ms)
     if (current->count == 0)
         return store->stop && store->committed < store->applied;
     return store->stop || store->pressed || current->count >= (size_t)store->options.commit_ops ||
-           current->bytes >= store->options.commit_bytes ||
+           current->bytes >= store->commit_limit ||
            now_ms >= current->born_ms + store->options.commit_interval_ms;
 }
 

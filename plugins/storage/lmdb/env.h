@@ -39,10 +39,11 @@ struct env {
     const char *path;
     int lock_fd;
     const struct dkv_host *host;
-    uint64_t limit;        /* bytes in use from which on no new values are wanted */
-    atomic_bool full;      /* they are */
-    uint64_t disk_reserve; /* bytes taken behind the end of the file */
-    atomic_bool disk_full; /* there is less than that */
+    uint64_t limit;                /* bytes in use from which on no new values are wanted */
+    atomic_bool full;              /* they are */
+    _Atomic uint64_t disk_reserve; /* bytes taken behind the end of the file */
+    uint64_t disk_reserve_max;     /* to which that grows */
+    atomic_bool disk_full;         /* there is less than that */
     _Atomic uint64_t room; /* bytes that commits can still write, on the disk and in the map */
     _Atomic uint64_t file_bytes; /* of pages that were ever in use, as after the last commit */
     _Atomic uint64_t free_bytes; /* of those, on the free list */
@@ -64,7 +65,7 @@ struct env_config {
     const char *path;
     uint64_t map_size;     /* the limit */
     uint64_t reserve;      /* what may be applied after it is reached */
-    uint64_t disk_reserve; /* taken of the disk in advance */
+    uint64_t disk_reserve; /* taken of the disk in advance, at most */
     unsigned max_readers;
     const struct dkv_host *host;
     bool is_anew; /* what is there is damaged and is set aside */
@@ -97,6 +98,8 @@ int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state);
 void env_measure(struct env *env);
 /* So much of the disk is taken in advance, or less if it is a small one.  Before the first measure. */
 void env_reserve(struct env *env, const char *path, uint64_t bytes);
+/* Doubles the reserve until it has so many bytes or its maximum; env_measure takes the space. */
+void env_grow_reserve(struct env *env, uint64_t bytes);
 /* Whether so many bytes of values fit, as it was at the last measure, and leave what deletes need. */
 bool env_has_room_for(const struct env *env, uint64_t bytes);
 

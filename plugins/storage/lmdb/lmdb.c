@@ -85,17 +85,16 @@ static const char *lmdb_full(struct dkv_store *base)
                : NULL;
 }
 
-/* What the overlay holds has to fit into what is taken of the disk, and so has what comes after it until
- * everybody knows that the disk is full. */
-static void limits_set(struct lmdb_store *store)
+static void lmdb_stats(struct dkv_store *base,
+                       void (*each)(void *ctx, const char *name, uint64_t value), void *ctx)
 {
-    uint64_t limit = store->env.disk_reserve / 2;
+    const struct env *env = &store_of(base)->env;
+    uint64_t file = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
 
-    if (limit > store->options.overlay_max)
-        limit = store->options.overlay_max;
-    store->overlay_limit = (size_t)limit;
-    if (store->options.commit_bytes > limit / 2)
-        store->options.commit_bytes = limit / 2;
+    each(ctx, "size_bytes", file > unused ? file - unused : 0);
+    each(ctx, "limit_bytes", env->limit);
+    each(ctx, "file_bytes", file);
+    each(ctx, "reserve_bytes", atomic_load(&env->disk_reserve));
 }
 
 static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error *err)
@@ -115,7 +114,7 @@ static int content_open(struct lmdb_store *store, bool is_anew, struct dkv_error
     if (status != DKV_OK)
         return status;
     full_text_make(store);
-    limits_set(store);
+    committer_set_limits(store);
     store->active = state.active;
     store->applied = store->committed = state.index;
     store->current = generation_new(state.index);
@@ -283,6 +282,7 @@ static const struct dkv_storage_ops operations = {
     .restore_commit = lmdb_restore_commit,
     .restore_abort = lmdb_restore_abort,
     .full = lmdb_full,
+    .stats = lmdb_stats,
     .check = lmdb_check,
     .limits = lmdb_limits,
 };

@@ -95,6 +95,7 @@ static int flush(struct lmdb_store *store, struct lmdb_restore *restore)
 static bool is_due(const struct lmdb_store *store, const struct lmdb_restore *restore)
 {
     return restore->batch->bytes >= store->options.commit_bytes ||
+           restore->batch->bytes >= store->env.disk_reserve_max / 4 ||
            (restore->batch->bytes >= IN_ORDER_BYTES && !restore->is_unordered);
 }
 

@@ -10,18 +10,10 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define DISK_SHARE 16                  /* of a small disk no more than this part is taken */
-#define DISK_LEFT  ((uint64_t)1 << 20) /* for the names of files: the log has to begin new ones */
-#define KEPT_SHARE 4                   /* and of that, this part is not for values alone */
-
-void env_reserve(struct env *env, const char *path, uint64_t bytes)
-{
-    struct statvfs disk;
-
-    env->disk_reserve = bytes;
-    if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_blocks * disk.f_frsize / DISK_SHARE < bytes)
-        env->disk_reserve = (uint64_t)disk.f_blocks * disk.f_frsize / DISK_SHARE;
-}
+#define DISK_SHARE    16                  /* of a small disk no more than this part is taken */
+#define DISK_LEFT     ((uint64_t)1 << 20) /* for the names of files: the log has to begin new ones */
+#define FIRST_RESERVE ((uint64_t)8 << 20) /* of an empty store */
+#define KEPT_SHARE    4                   /* and of that, this part is not for values alone */
 
 /* What is taken of the disk behind the end of what is in use. */
 static uint64_t taken_bytes(mdb_filehandle_t fd, uint64_t used)
@@ -30,6 +22,32 @@ static uint64_t taken_bytes(mdb_filehandle_t fd, uint64_t used)
     uint64_t taken = fstat(fd, &file) == 0 ? (uint64_t)file.st_blocks * 512 : 0;
 
     return taken > used ? taken - used : 0;
+}
+
+void env_grow_reserve(struct env *env, uint64_t bytes)
+{
+    uint64_t reserve = atomic_load(&env->disk_reserve);
+
+    while (reserve < bytes && reserve < env->disk_reserve_max)
+        reserve *= 2;
+    atomic_store(&env->disk_reserve,
+                 reserve < env->disk_reserve_max ? reserve : env->disk_reserve_max);
+}
+
+void env_reserve(struct env *env, const char *path, uint64_t bytes)
+{
+    struct statvfs disk;
+    mdb_filehandle_t fd;
+    uint64_t taken = 0;
+
+    env->disk_reserve_max = bytes;
+    if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_blocks * disk.f_frsize / DISK_SHARE < bytes)
+        env->disk_reserve_max = (uint64_t)disk.f_blocks * disk.f_frsize / DISK_SHARE;
+    /* The reserve of an earlier start stays. The file system's own blocks must not double it. */
+    if (mdb_env_get_fd(env->mdb, &fd) == 0)
+        taken = taken_bytes(fd, atomic_load(&env->file_bytes));
+    atomic_store(&env->disk_reserve, FIRST_RESERVE);
+    env_grow_reserve(env, taken - taken / 8);
 }
 
 /* Takes what is missing of the reserve, as far as there is. */
@@ -73,8 +91,12 @@ static uint64_t map_room(const struct env *env, uint64_t used)
 void env_measure(struct env *env)
 {
     uint64_t used = atomic_load(&env->file_bytes);
-    uint64_t disk = disk_room(env, used), map = map_room(env, used);
+    uint64_t disk, map;
 
+    /* Deletes may have to copy every page. */
+    env_grow_reserve(env, used);
+    disk = disk_room(env, used);
+    map = map_room(env, used);
     atomic_store(&env->full, used >= env->limit + atomic_load(&env->free_bytes));
     atomic_store(&env->disk_full, disk < env->disk_reserve);
     atomic_store(&env->room, disk < map ? disk : map);

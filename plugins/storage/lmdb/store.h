@@ -66,9 +66,10 @@ struct lmdb_store {
     struct env env;
     const struct dkv_host *host;
     uint64_t hash_key[2];
-    char full_text[200];  /* what lmdb_full() says */
-    atomic_bool is_stuck; /* a commit found no room, and waits for it */
-    size_t overlay_limit; /* what the overlay may hold while commits find room */
+    char full_text[200];   /* what lmdb_full() says */
+    atomic_bool is_stuck;  /* a commit found no room, and waits for it */
+    uint64_t commit_limit; /* commit_bytes, or less while the reserve is small */
+    size_t overlay_limit;  /* what the overlay may hold while commits find room */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;    /* the committer has something to look at */
@@ -125,6 +126,7 @@ void gate_open(struct lmdb_store *store);
 /* committer.c */
 int committer_start(struct lmdb_store *store, struct dkv_error *err);
 /* Commits what is left, waits for the thread. */
+void committer_set_limits(struct lmdb_store *store); /* with the lock, or before the start */
 void committer_stop(struct lmdb_store *store);
 /* What is on the disk is unknown: nothing is written any more.  store->lock is held. */
 void committer_poison(struct lmdb_store *store, int code);

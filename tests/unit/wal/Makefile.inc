@@ -32,3 +32,8 @@ check_PROGRAMS += tests/unit/wal/test_verdict
 tests_unit_wal_test_verdict_SOURCES = tests/unit/wal/test_verdict.c $(wal_log_fixture)
 tests_unit_wal_test_verdict_CPPFLAGS = $(wal_test_cppflags)
 tests_unit_wal_test_verdict_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/wal/test_growth
+tests_unit_wal_test_growth_SOURCES = tests/unit/wal/test_growth.c $(wal_log_fixture)
+tests_unit_wal_test_growth_CPPFLAGS = $(wal_test_cppflags)
+tests_unit_wal_test_growth_LDADD = $(UNIT_LIBS)

@@ -35,6 +35,7 @@ int log_try_open(struct fixture *f)
     struct wal_config config = {.env = &f->e.env,
                                 .identity = f->identity,
                                 .segment_bytes = f->segment_bytes,
+                                .first_segment_bytes = f->first_segment_bytes,
                                 .spare_segments = 2,
                                 .is_alone = f->is_alone,
                                 .was_used = f->was_used,

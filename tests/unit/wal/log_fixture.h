@@ -27,6 +27,7 @@ struct fixture {
     raft_index last;
     raft_term term;
     uint64_t segment_bytes; /* of new ones; SEGMENT at first */
+    uint64_t first_segment_bytes;
     bool is_alone, was_used;
 };
 

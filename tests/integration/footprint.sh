@@ -1,0 +1,52 @@
+#!/bin/bash
+# An empty node with default settings takes at most 40 MB of disk, and its files grow with use.
+# shellcheck source=tests/integration/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+need_tool du
+ask_plainly=1
+
+has_three_spares() {
+    local spares=("$work"/n1/wal/*.spare)
+    [ "${#spares[@]}" = 3 ]
+}
+
+has_spare_above() {
+    [ -n "$(find "$work/n1/wal" -name '*.spare' -size "+$1")" ]
+}
+
+start() {
+    node_start 1
+    wait_for 60 is_ready 1 && wait_for 60 has_three_spares || give_up "the node does not start"
+}
+
+is_small() {
+    local bytes
+    read -r bytes _ < <(du -s -B1 "$work/n1")
+    note "$bytes bytes"
+    [ "$bytes" -le 40000000 ]
+}
+
+for storage in memory lmdb; do
+    [ -z "${pids[1]:-}" ] || node_kill 1
+    rm -rf "$work/n1"
+    cluster_new 1 "$storage" '# segment_size has its default'
+    start
+    check "$storage: an empty node takes at most 40 MB" is_small
+    node_stop 1
+    start
+    node_kill 1
+    start
+    check "$storage: also after a restart and a crash" is_small
+done
+
+head -c 1048576 /dev/urandom >"$work/value"
+for i in {1..18}; do
+    put_settled 1 "k$i" "@$work/value" || give_up "a value of the largest size is refused"
+done
+check "segments grow with the log" wait_for 60 has_spare_above 4M
+node_kill 1
+start
+ask_settled 1 GET /kv/k18
+check "segments of several sizes are recovered" cmp "$work/body" "$work/value"
+finish

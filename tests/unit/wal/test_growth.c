@@ -1,0 +1,115 @@
+/* Segments begin small and grow with the log, and every entry still finds one that holds it. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "tests/unit/wal/log_fixture.h"
+#include "wal/internal.h"
+
+enum { LARGEST = 8 * SEGMENT };
+
+static int setup(void **state)
+{
+    struct fixture *f;
+
+    if (log_setup(state) != 0)
+        return -1;
+    f = *state;
+    f->first_segment_bytes = SEGMENT;
+    f->segment_bytes = LARGEST;
+    log_open_again(f);
+    return 0;
+}
+#define WITH_GROWING_LOG(test) cmocka_unit_test_setup_teardown(test, setup, log_teardown)
+
+static uint64_t last_bytes(struct fixture *f)
+{
+    return wal__last_segment(f->wal)->super.file_bytes;
+}
+
+static void write_until_size(struct fixture *f, uint64_t bytes)
+{
+    do {
+        log_write(f, 100);
+        assert_in_range(f->last, 1, 50000);
+    } while (last_bytes(f) < bytes);
+}
+
+static void test_restarts_do_not_grow_segments(void **state)
+{
+    struct fixture *f = *state;
+
+    for (int i = 0; i < 20; i++) {
+        log_write(f, 1);
+        log_open_again(f);
+        assert_int_equal(last_bytes(f), SEGMENT);
+        assert_int_equal(log_files(f, "").count, 5);
+    }
+}
+
+static void test_segments_grow_to_the_limit_and_stay_there(void **state)
+{
+    struct fixture *f = *state;
+
+    write_until_size(f, LARGEST);
+    log_open_again(f);
+    assert_int_equal(f->wal->spare_bytes, LARGEST);
+    log_write(f, 5000);
+    assert_int_equal(last_bytes(f), LARGEST);
+    log_assert_readable(f, 1, 100);
+    log_assert_readable(f, f->last - 100, f->last);
+}
+
+static void test_a_burst_finds_spares_of_its_sizes(void **state)
+{
+    struct fixture *f = *state;
+
+    log_write(f, 12000);
+    assert_int_equal(f->durable, f->ticket);
+    assert_true(last_bytes(f) > SEGMENT);
+    log_open_again(f);
+    assert_int_equal(f->found.last_index, 12000);
+}
+
+static void test_an_entry_above_every_spare_gets_a_larger_one(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t *data = xcalloc(3, SEGMENT);
+    struct raft_entry entry = {
+        .index = 2, .term = 1, .type = RAFT_ENTRY_DATA, .len = 3 * SEGMENT, .data = data};
+
+    log_write(f, 1);
+    wal_submit(f->wal, &(struct wal_batch){.ticket = ++f->ticket, .entries = &entry, .count = 1});
+    env_test_run(&f->e);
+    free(data);
+    assert_int_equal(f->durable, f->ticket);
+    log_open_again(f);
+    assert_int_equal(f->found.last_index, 2);
+}
+
+/* Release 0.2 opens a log in the same way. */
+static void test_a_fixed_size_opens_a_grown_log(void **state)
+{
+    struct fixture *f = *state;
+    raft_index last;
+
+    write_until_size(f, 2 * (uint64_t)SEGMENT);
+    last = f->last;
+    f->first_segment_bytes = 0;
+    log_open_again(f);
+    assert_int_equal(f->found.last_index, last);
+    log_write(f, 1);
+    assert_int_equal(last_bytes(f), LARGEST);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_GROWING_LOG(test_restarts_do_not_grow_segments),
+        WITH_GROWING_LOG(test_segments_grow_to_the_limit_and_stay_there),
+        WITH_GROWING_LOG(test_a_burst_finds_spares_of_its_sizes),
+        WITH_GROWING_LOG(test_an_entry_above_every_spare_gets_a_larger_one),
+        WITH_GROWING_LOG(test_a_fixed_size_opens_a_grown_log),
+    };
+
+    return cmocka_run_group_tests_name("wal growth", tests, NULL, NULL);
+}
