@@ -12,6 +12,8 @@ libdkvcore_a_SOURCES += \
     core/api/native/keys.c \
     core/api/native/list.c \
     core/api/native/members.h core/api/native/members.c \
+    core/api/meter.h core/api/meter.c core/api/native/metrics.c \
+    core/api/native/stats.h core/api/native/stats.c \
     core/api/reply.h core/api/reply.c \
     core/api/router.c core/api/routes.h \
     core/api/text.h core/api/text.c \

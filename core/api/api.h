@@ -22,6 +22,10 @@ void api_handle(void *ctx, struct http_request *request);
 uint64_t api_body_limit(void *ctx, struct http_request *request);
 /* Probes are answered also when the node is full. */
 bool api_is_probe(void *ctx, const struct http_request *request);
+void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us);
+void api_count_connections(struct api *api, uint64_t connections);
+/* The handler of metrics.listen: /metrics without a token, and nothing else. */
+void api_handle_metrics(void *ctx, struct http_request *request);
 /* The body of an error that the server answers by itself. */
 const char *api_error_body(void *ctx, const struct http_error *error, struct buf *body);
 

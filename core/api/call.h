@@ -13,6 +13,7 @@
 struct api {
     struct service *service;
     const struct api_access *origins;
+    struct meter *meter;
     struct list free_calls;
     size_t free_count, live_count;
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/call.h"
+#include "api/meter.h"
 #include "api/reply.h"
 #include "api/routes.h"
 #include "base/mem.h"
@@ -57,6 +58,8 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS},
     {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
+    {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
@@ -69,6 +72,7 @@ static const struct route routes[] = {
     {"/status", ROUTE_EXACT, route_hraftd_status, .reading = NEEDS_TOKEN},
 };
 enum { ROUTES = sizeof(routes) / sizeof(routes[0]) };
+_Static_assert((int)ROUTES < (int)METER_ROUTES, "each route has a label, and 0 stands for none");
 
 const struct route *route_at(size_t i)
 {
@@ -115,6 +119,7 @@ struct api *api_new(struct service *service, const struct api_access *origins)
 
     api->service = service;
     api->origins = origins;
+    api->meter = meter_acquire();
     list_init(&api->free_calls);
     return api;
 }
@@ -127,6 +132,7 @@ void api_free(struct api **api)
         return;
     while ((node = list_pop(&(*api)->free_calls)) != NULL)
         free(container_of(node, struct call, link));
+    meter_release(&(*api)->meter);
     free(*api);
     *api = NULL;
 }
@@ -206,6 +212,39 @@ void api_handle(void *ctx, struct http_request *request)
     len = strlen(route->path);
     route->handle(
         call, (struct dkv_slice){(const char *)request->path.data + len, request->path.len - len});
+}
+
+void api_handle_metrics(void *ctx, struct http_request *request)
+{
+    struct call *call = call_new(ctx, request);
+    const struct route *route = find_route(request->path);
+
+    if (!is_allowed(call->api, request))
+        refuse_caller(call);
+    else if (route == NULL || route->handle != route_metrics)
+        reply_problem(call, &problem_no_route, "this port serves only /metrics");
+    else
+        route_metrics(call, (struct dkv_slice){NULL, 0});
+}
+
+static bool is_about_keys(enum needs needs)
+{
+    return needs == NEEDS_READ || needs == NEEDS_WRITE || needs == NEEDS_LIST;
+}
+
+void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us)
+{
+    const struct route *route = NULL;
+    struct api *api = ctx;
+
+    meter_count(api->meter, 0, request->method, status, elapsed_us);
+    if (route != NULL && (is_about_keys(route->reading) || is_about_keys(route->writing)))
+        meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
+}
+
+void api_count_connections(struct api *api, uint64_t connections)
+{
+    meter_set_connections(api->meter, connections);
 }
 
 bool api_is_probe(void *ctx, const struct http_request *request)

@@ -9,6 +9,7 @@ libdkvcore_a_SOURCES += \
     core/base/env.h core/base/fs.h core/base/fs_posix.c \
     core/base/error.h core/base/error.c \
     core/base/exit_codes.h core/base/exit_codes.c \
+    core/base/exposition.h core/base/exposition.c core/base/histogram.h \
     core/base/exposure.h \
     core/base/list.h core/base/mutant.h core/base/name.h core/base/scratch.h \
     core/base/log.h core/base/log.c \
@@ -25,6 +26,7 @@ libdkvcore_a_SOURCES += \
     core/base/rng.h core/base/rng.c \
     core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \
+    core/base/slowlog.h core/base/slowlog.c \
     core/base/thread.h core/base/thread.c \
     core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c

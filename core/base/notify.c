@@ -56,6 +56,7 @@ static void extend_until_told(void *ctx)
         struct timespec next;
 
         send_text("EXTEND_TIMEOUT_USEC=90000000");
+        notify_watchdog();
         if (atomic_load(&extender.is_stopping))
             stop_extensions++;
         (void)clock_gettime(CLOCK_MONOTONIC, &next);
@@ -110,6 +111,12 @@ void notify_reloading(void)
     snprintf(text, sizeof(text), "RELOADING=1\nMONOTONIC_USEC=%llu",
              (unsigned long long)now.tv_sec * 1000000 + (unsigned long long)now.tv_nsec / 1000);
     send_text(text);
+}
+
+void notify_watchdog(void)
+{
+    if (getenv("WATCHDOG_USEC") != NULL)
+        send_text("WATCHDOG=1");
 }
 
 void notify_stopping(void)

@@ -10,6 +10,7 @@
 void notify_ready(void);
 void notify_reloading(void); /* notify_ready ends it */
 void notify_stopping(void);
+void notify_watchdog(void); /* the keep-alive for WatchdogSec=, if that is set */
 /* One line for `systemctl status`: what the node does now. */
 void notify_status(const char *fmt, ...) DKV_PRINTF(1, 2);
 

@@ -138,6 +138,25 @@ static bool is_same_place(const struct conf_address *a, const struct conf_addres
            (covers(a->host, b->host) || covers(b->host, a->host));
 }
 
+static void check_metrics_listen(struct conf *conf)
+{
+    const struct settings *s = &conf->settings;
+    const char *taken_by = NULL;
+
+    if (s->metrics.listen.host == NULL || !is_good(conf, "metrics", "listen"))
+        return;
+    if (is_good(conf, "peer", "listen") && is_same_place(&s->metrics.listen, &s->peer.listen))
+        taken_by = "peer.listen";
+    for (size_t i = 0; is_good(conf, "http", "listen") && i < s->http.listen.count; i++) {
+        if (is_same_place(&s->metrics.listen, &s->http.listen.items[i]))
+            taken_by = "http.listen";
+    }
+    if (taken_by != NULL)
+        conf_error(conf, &item_of(conf, "metrics", "listen")->origin,
+                   "metrics.listen = %s is taken by %s; give it a port of its own",
+                   s->metrics.listen.text, taken_by);
+}
+
 static void check_listen(struct conf *conf)
 {
     const struct conf_address_list *http = &conf->settings.http.listen;
@@ -373,6 +392,7 @@ void conf__check(struct conf *conf)
     find_self(conf);
     check_peer_advertise(conf);
     check_listen(conf);
+    check_metrics_listen(conf);
     check_advertise(conf);
     check_allowed_hosts(conf);
     check_allowed_origins(conf);

@@ -39,6 +39,7 @@ const struct conf_section_help conf_schema_sections[] = {
     {"snapshot", "Snapshots and log compaction."},
     {"wal", "The log on disk."},
     {"threads", "Threads."},
+    {"metrics", "Prometheus metrics, which http.listen serves too."},
     {"log", "Messages of the daemon."},
     {NULL, NULL},
 };
@@ -197,6 +198,9 @@ const struct conf_key conf_schema[] = {
          "Threads for clients, for many lists over lmdb; 0 = they are served on the Raft thread."},
     {KEY("threads", "apply", BOOL), .fallback = "off", FIELD(threads.apply),
      .help = "A thread of its own for the storage: for data beyond memory, and more cores."},
+
+    {KEY("metrics", "listen", ADDRESS), .sample = "127.0.0.1:9500", FIELD(metrics.listen),
+     .help = "A port that serves only /metrics, in plain HTTP and without a token. Default: none."},
 
     {KEY("log", "level", LOG_LEVELS), .fallback = "info", .flags = RELOADABLE, FIELD(log.level),
      .help = "debug, info, warn, error or fatal; some parts otherwise: info, net=error."},

@@ -147,6 +147,10 @@ struct settings_log {
     uint64_t slow_request_us;
 };
 
+struct settings_metrics {
+    struct conf_address listen; /* host NULL: none */
+};
+
 struct settings {
     bool dev;
     struct settings_node node;
@@ -160,6 +164,7 @@ struct settings {
     struct settings_snapshot snapshot;
     struct settings_wal wal;
     struct settings_threads threads;
+    struct settings_metrics metrics;
     struct settings_log log;
 };
 

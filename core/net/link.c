@@ -437,6 +437,17 @@ bool link_is_ready(const struct link *link)
     return link->state == LINK_READY;
 }
 
+uint64_t link_rtt_us(const struct link *link)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof(info);
+
+    if (link->state != LINK_READY ||
+        getsockopt(bufferevent_getfd(link->bev), IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+        return 0;
+    return info.tcpi_rtt;
+}
+
 const char *link_lost(const struct link *link)
 {
     return link->lost;

@@ -51,6 +51,7 @@ void link_free(struct link **link); /* waits for nothing; a name look-up under w
 /* From now on this address is tried too, in turn with the present one.  A connection that is open stays. */
 void link_move(struct link *link, const char *address);
 bool link_is_ready(const struct link *link);
+uint64_t link_rtt_us(const struct link *link); /* as TCP estimates it; 0: unknown */
 /* "NAME: why", if the last attempt has failed or the connection was lost; "" if it is ready. */
 const char *link_lost(const struct link *link);
 /* Where to put a frame with this payload, or NULL when the link is not ready or its queue is full.

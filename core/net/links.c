@@ -17,7 +17,7 @@ enum { CHECK_NAMES_S = 20 };
 struct peer {
     uint64_t id;
     struct link *link;
-    uint64_t dropped;
+    uint64_t dropped, sent_bytes;
     uint32_t verdict; /* of its last answer; NET_WELCOME: none, or it let this node in */
 };
 
@@ -307,7 +307,17 @@ bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
         return false;
     }
     frame_add(output, type, payload);
+    peer->sent_bytes += FRAME_HEADER_BYTES + payload->len;
     return true;
+}
+
+void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,
+                   uint64_t *sent_bytes_out)
+{
+    const struct peer *peer = find(links, peer_id);
+
+    *rtt_us_out = peer == NULL ? 0 : link_rtt_us(peer->link);
+    *sent_bytes_out = peer == NULL ? 0 : peer->sent_bytes;
 }
 
 void links_flush(struct links *links)

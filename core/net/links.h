@@ -61,6 +61,9 @@ void links_tell_lost(const struct links *links, char *text_out, size_t size);
 void links_set_members_index(struct links *links, uint64_t index);
 void links_set_known(struct links *links, const struct net_known *known, uint32_t count);
 bool links_is_ready(const struct links *links, uint64_t peer_id);
+/* Both are 0 for an unknown peer. */
+void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,
+                   uint64_t *sent_bytes_out);
 /* False if the frame was dropped.  An urgent one may arrive before those that were sent earlier. */
 bool links_send(struct links *links, uint64_t peer_id, enum frame_type type,
                 const struct buf *payload, bool is_urgent);

@@ -60,6 +60,8 @@ int addresses_probe(const struct conf *conf, struct dkv_error *err)
 
     for (size_t i = 0; i < s->http.listen.count && status == DKV_OK; i++)
         status = probe("http.listen", s->http.listen.items[i].text, err);
+    if (status == DKV_OK && s->metrics.listen.host != NULL)
+        status = probe("metrics.listen", s->metrics.listen.text, err);
     if (status != DKV_OK || s->peer.listen.host == NULL)
         return status;
     status = probe("peer.listen", s->peer.listen.text, err);

@@ -17,7 +17,6 @@
 #include "base/thread.h"
 #include "node/addresses.h"
 #include "node/core_dumps.h"
-#include "node/descriptors.h"
 #include "datadir/fs_kind.h"
 #include "datadir/identity_file.h"
 #include "node/node_private.h"
@@ -34,7 +33,6 @@ enum {
     UNCOMMITTED_BYTES_MAX = 64 << 20, /* more writes wait, then get 429 */
     LOG_MEMORY_BYTES = 16 << 20,      /* newest entries, for slower nodes */
     SPARE_SEGMENTS = 3,               /* log files made ahead; two are a reserve */
-    FIRST_SEGMENT_BYTES = 4 << 20,    /* of a log whose segments grow */
     STORAGE_CHECK_BYTES = 4 << 20     /* read at once, to look for damage */
 };
 #define HOLD_US ((uint64_t)2 * 1000 * 1000)
@@ -205,19 +203,6 @@ static uint64_t hold_us(const struct node *n)
     return n->identity.members_count > 1 ? HOLD_US : LISTEN_US;
 }
 
-/* A configured size holds for every segment. Otherwise they begin so large that the reserve for a
- * full disk holds the largest entry. */
-static uint64_t first_segment_bytes(const struct node *n)
-{
-    uint64_t bytes = FIRST_SEGMENT_BYTES;
-
-    if (conf_origin(n->conf, "wal.segment_size")->layer != CONF_DEFAULT)
-        return 0;
-    while (bytes < 4 * n->settings->cluster.value_max)
-        bytes *= 2;
-    return bytes;
-}
-
 void node__configure_replica(const struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
@@ -261,7 +246,7 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
                                  .segment_bytes = s->wal.segment_size,
-                                 .first_segment_bytes = first_segment_bytes(n),
+                                 .first_segment_bytes = node__first_segment_bytes(n),
                                  .spare_segments = SPARE_SEGMENTS,
                                  .log_bytes_max = s->snapshot.log_size,
                                  .log_keep_bytes = s->snapshot.keep_size,
@@ -315,6 +300,7 @@ static int open_workers(struct node *n, struct dkv_error *err)
                                    .connections_max = n->connections_max,
                                    .ctx = n,
                                    .node_view = node__node_view,
+                                   .stats = node__stats,
                                    .members = node__members};
     uint64_t wanted = n->settings->threads.workers;
 
@@ -331,27 +317,6 @@ static int open_workers(struct node *n, struct dkv_error *err)
     return DKV_OK;
 }
 
-/* Each worker has a server of its own, and its part of what there is room for. */
-static int reserve_descriptors(struct node *n, struct dkv_error *err)
-{
-    const struct settings *s = n->settings;
-    uint64_t servers = s->threads.workers > 0 ? s->threads.workers : 1;
-    uint64_t wanted = s->http.max_connections * servers, got;
-    uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
-    int status = descriptors_reserve(wanted, n->identity.members_count + more, s->threads.workers,
-                                     &got, err);
-
-    if (status != DKV_OK)
-        return status;
-    if (got < wanted)
-        log_warn("node", "node.few_descriptors",
-                 "the limit of open files leaves room for fewer client connections than "
-                 "http.max_connections; raise it (ulimit -n, LimitNOFILE=)",
-                 LOG_U64("connections", got), LOG_END);
-    n->connections_max = (uint32_t)(got / servers);
-    return DKV_OK;
-}
-
 static int open_rest(struct node *n, struct dkv_error *err)
 {
     struct rest_config config = {.settings = n->settings,
@@ -364,6 +329,7 @@ static int open_rest(struct node *n, struct dkv_error *err)
                                  .ops = &node__local_ops,
                                  .access = n->access,
                                  .has_company = true,
+                                 .serves_metrics = true,
                                  .connections_max = n->connections_max,
                                  .ctx = n};
     int status;
@@ -406,7 +372,7 @@ static int open_all(struct node *n)
     if (status != DKV_OK)
         return fail(n, status, &err);
     notify_status("opening the storage");
-    status = reserve_descriptors(n, &err);
+    status = node__reserve_descriptors(n, &err);
     if (status == DKV_OK && n->plugins.http == NULL)
         status = plugins_open(n->conf, &n->plugins, &err);
     if (status == DKV_OK) {
@@ -430,6 +396,7 @@ static int open_all(struct node *n)
     status = open_replica(n);
     if (status != DKV_OK)
         return status;
+    node__open_monitor(n);
     node__watch_mail(n);
     node__watch_keys(n);
     status = node__open_access(n, &err);
@@ -473,6 +440,7 @@ static void close_all(struct node *n)
         replica_seal(n->replica);
     atomic_store(&n->addresses_are_left, true);
     daemon_env_close(&n->env);
+    node__close_monitor(n);
     node__close_storage(n);
     outlast_promise(n);
     replica_close(&n->replica);

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/notify.h"
 #include "node/node_private.h"
 
 /* --- REST on the raft thread --- */
@@ -38,8 +37,13 @@ static void local_members(struct service_backend *backend, struct cluster_view *
     replica_members(n->replica, view_out);
 }
 
+static void local_stats(struct service_backend *backend, struct node_stats *stats_out)
+{
+    node__measure(rest_ctx(backend), stats_out);
+}
+
 const struct service_backend_ops node__local_ops = {
-    .ask = local_ask, .node_view = local_node_view, .members = local_members};
+    .ask = local_ask, .node_view = local_node_view, .members = local_members, .stats = local_stats};
 
 /* --- workers --- */
 
@@ -95,7 +99,7 @@ void node__tell_role(struct node *n)
         snprintf(n->role_text, sizeof(n->role_text), "follows %s in term %llu", view.leader, term);
     else
         snprintf(n->role_text, sizeof(n->role_text), "knows of no leader in term %llu", term);
-    notify_status("%s", n->role_text);
+    node__report_status(n);
     dkv_panic_hook(say_role, n);
 }
 

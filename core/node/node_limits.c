@@ -1,6 +1,7 @@
 /* Limits that change while the node runs: with the configuration that is read again, and with what
  * the other members hold. */
 #include "base/log.h"
+#include "node/descriptors.h"
 #include "node/node_private.h"
 
 static const struct settings *latest_settings(const struct node *n)
@@ -78,4 +79,38 @@ void node__find_size_limits(struct node *n)
                  "not every member holds what cluster.key_max and cluster.value_max of this node "
                  "allow; until they do, this is accepted",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
+}
+
+/* A configured size holds for every segment. Otherwise they begin so large that the reserve for a
+ * full disk holds the largest entry. */
+uint64_t node__first_segment_bytes(const struct node *n)
+{
+    uint64_t bytes = 4 << 20;
+
+    if (conf_origin(n->conf, "wal.segment_size")->layer != CONF_DEFAULT)
+        return 0;
+    while (bytes < 4 * n->settings->cluster.value_max)
+        bytes *= 2;
+    return bytes;
+}
+
+/* Each worker has a server of its own, and its part of what there is room for. */
+int node__reserve_descriptors(struct node *n, struct dkv_error *err)
+{
+    const struct settings *s = n->settings;
+    uint64_t servers = s->threads.workers > 0 ? s->threads.workers : 1;
+    uint64_t wanted = s->http.max_connections * servers, got;
+    uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
+    int status = descriptors_reserve(wanted, n->identity.members_count + more, s->threads.workers,
+                                     &got, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (got < wanted)
+        log_warn("node", "node.few_descriptors",
+                 "the limit of open files leaves room for fewer client connections than "
+                 "http.max_connections; raise it (ulimit -n, LimitNOFILE=)",
+                 LOG_U64("connections", got), LOG_END);
+    n->connections_max = (uint32_t)(got / servers);
+    return DKV_OK;
 }

@@ -228,6 +228,7 @@ static void turn(struct node *n)
     node__follow_members(n);
     node__publish(n);
     node__tell_role(n);
+    node__monitor(n);
     known_peers_tick(&n->known);
     flush(n);
     if (n->stop != NODE_RUNNING)

@@ -5,6 +5,7 @@
 
 #include "base/exit_codes.h"
 #include "base/log.h"
+#include "base/slowlog.h"
 #include "node/node_private.h"
 #include "replica/wire.h"
 
@@ -139,6 +140,7 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .remember = remember,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
+                                              .slow_write = slowlog_add,
                                               .begin_anew = begin_anew};
 
 static void hear_of_self(struct node *n, const struct net_known *self)

@@ -92,6 +92,7 @@ struct node {
     uint32_t key_max, value_max; /* of writes; every member that was met holds them */
     uint64_t members_version;    /* of the list that the connections follow */
 
+    struct node_monitor *monitor;
     uint64_t reported_roles;
     char role_text[192]; /* for the service manager and for a failed assertion */
 
@@ -160,6 +161,8 @@ void node__begin_again(struct node *n); /* it has lost something, or is there at
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);
+uint64_t node__first_segment_bytes(const struct node *n); /* as in struct wal_config */
+int node__reserve_descriptors(struct node *n, struct dkv_error *err);
 void node__adopt_limits(struct node *n);     /* after a change of the settings */
 void node__find_size_limits(struct node *n); /* after a change of what the members hold */
 
@@ -197,6 +200,14 @@ void node__read_keys(struct node *n, struct conf *conf);
 extern const struct replica_ops node__replica_ops;
 int node__open_peers(struct node *n, struct dkv_error *err);
 void node__follow_members(struct node *n); /* connects to who came, forgets who went */
+
+/* node_monitor.c */
+void node__open_monitor(struct node *n);
+void node__close_monitor(struct node *n); /* after the workers and the env */
+void node__monitor(struct node *n);       /* each turn of the loop */
+void node__report_status(struct node *n); /* to the service manager, if it has changed */
+void node__measure(const struct node *n, struct node_stats *stats_out);
+void node__stats(void *ctx, struct node_stats *stats_out); /* any thread: as last published */
 
 /* node_probe.c */
 int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);

@@ -81,5 +81,6 @@ libdkvcore_a_SOURCES += \
     core/replica/status/node_info.c \
     core/replica/status/state.c \
     core/replica/status/state.h \
+    core/replica/status/stats.c core/replica/stats.h \
     core/replica/status/transfer.c \
     core/replica/status/view.c

@@ -16,6 +16,7 @@
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
+#include "replica/status/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
 
@@ -143,6 +144,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     struct raft_event event = {.type = RAFT_APPLIED};
 
     r->storage_is_full = false;
+    status__time_apply(r);
     replica__note_marks(r, &job->batch);
     r->state = job->state;
     note_room(r, job);

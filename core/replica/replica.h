@@ -20,6 +20,7 @@
 
 struct replica;
 struct replica_member;
+struct slow_entry;
 
 /* What a member had on its disk, as it reported to the leader of `term`: its log, up to this entry. */
 struct replica_acknowledged {
@@ -49,6 +50,7 @@ struct replica_ops {
     /* Follows, maybe much later, when the content can be had in another way.  The owner stops the replica
      * soon, as for a restart, and opens the storage anew. */
     void (*begin_anew)(void *ctx);
+    void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
 };
 
 struct replica_member {

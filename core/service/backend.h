@@ -10,6 +10,7 @@
 #include "kv/reader.h"
 #include "replica/request.h"
 
+struct node_stats;
 struct service_backend;
 
 struct service_backend_ops {
@@ -18,6 +19,8 @@ struct service_backend_ops {
     void (*node_view)(struct service_backend *backend, struct node_view *view_out);
     /* The members this node knows, itself among them; no indexes. */
     void (*members)(struct service_backend *backend, struct cluster_view *view_out);
+    /* At once; on a worker they may be a few tenths of a second old.  Optional. */
+    void (*stats)(struct service_backend *backend, struct node_stats *stats_out);
 };
 
 struct service_backend {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "replica/stats.h"
 #include "service/private.h"
 
 struct service *service_new(struct service_backend *backend)
@@ -124,6 +125,14 @@ uint32_t service_value_max(const struct service *service)
 void service_node_view(const struct service *service, struct node_view *view_out)
 {
     service->backend->ops->node_view(service->backend, view_out);
+}
+
+void service_node_stats(const struct service *service, struct node_stats *stats_out)
+{
+    if (service->backend->ops->stats == NULL)
+        *stats_out = (struct node_stats){0};
+    else
+        service->backend->ops->stats(service->backend, stats_out);
 }
 
 void service_known_members(const struct service *service, struct cluster_view *view_out)

@@ -9,6 +9,7 @@
 
 #include "replica/request.h"
 
+struct node_stats;
 struct service;
 struct service_backend;
 
@@ -34,6 +35,7 @@ uint32_t service_key_max(const struct service *service);
 uint32_t service_value_max(const struct service *service);
 
 void service_node_view(const struct service *service, struct node_view *view_out);
+void service_node_stats(const struct service *service, struct node_stats *stats_out);
 /* The members that this node knows, without their indexes. */
 void service_known_members(const struct service *service, struct cluster_view *view_out);
 /* In seconds since 1970; 0 if the node has no certificate. */

@@ -223,10 +223,12 @@ static void fill_done(struct env_job *job)
     struct wal__filling *f = container_of(job, struct wal__filling, job);
     struct wal__hole *hole = hole_of(f->wal, &f->entry);
 
-    if (f->status == DKV_OK && hole != NULL)
+    if (f->status == DKV_OK && hole != NULL) {
         hole->is_filled = true;
-    else if (f->status != DKV_OK && f->status != DKV_ENOSPC && f->status != DKV_EUNAVAIL)
+        f->wal->stats.holes_filled++;
+    } else if (f->status != DKV_OK && f->status != DKV_ENOSPC && f->status != DKV_EUNAVAIL) {
         wal__fail(f->wal, "write a repaired entry", f->status);
+    }
     free_filling(f->wal);
 }
 

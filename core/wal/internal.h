@@ -60,6 +60,7 @@ struct wal__job {
     struct fs_file *closes; /* the segment before, which it ends */
     const char *what;       /* failed, for the message */
     int status;
+    uint64_t took_us;
 };
 
 struct wal__spare {
@@ -125,6 +126,8 @@ struct wal {
     uint64_t recycled_bytes;
     uint64_t spare_bytes;  /* of new spares */
     uint64_t rolled_bytes; /* written to segments that have ended */
+
+    struct wal_stats stats; /* but for file_bytes */
 
     struct compaction *compaction; /* under way */
 

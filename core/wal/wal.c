@@ -111,6 +111,17 @@ uint64_t wal_bytes_after(const struct wal *wal, raft_index index)
     return bytes;
 }
 
+void wal_stats(const struct wal *wal, struct wal_stats *stats_out)
+{
+    *stats_out = wal->stats;
+    for (uint32_t i = 0; i < wal->segments_count; i++)
+        stats_out->file_bytes += wal->segments[i].super.file_bytes;
+    for (uint32_t i = 0; i < wal->ready_count; i++)
+        stats_out->file_bytes += wal->ready[i].bytes;
+    if (wal->recycled_id != 0)
+        stats_out->file_bytes += wal->recycled_bytes;
+}
+
 bool wal_is_full(const struct wal *wal)
 {
     return wal->is_full;
@@ -354,8 +365,11 @@ void wal_submit_reset(struct wal *wal, raft_index index, raft_term term, const v
 static void work(struct env_job *base)
 {
     struct wal__job *job = container_of(base, struct wal__job, job);
+    struct env *env = job->wal->config.env;
+    uint64_t since_us = env->ops->now_us(env);
 
     job->status = job->wal->config.is_volatile ? DKV_OK : wal__run_job(job);
+    job->took_us = env->ops->now_us(env) - since_us;
 }
 
 static void done(struct env_job *base)
@@ -372,6 +386,9 @@ static void done(struct env_job *base)
     }
     if (job->last_index != 0)
         w->durable_index = job->last_index;
+    w->stats.written_bytes += job->data.len + job->slots.len;
+    if (job->records_count > 0 && !job->is_mark)
+        histogram_observe(&w->stats.sync, job->took_us);
     w->idle_since_us = w->config.env->ops->now_us(w->config.env);
     if (job->is_reset) {
         w->base_index = job->base_index;

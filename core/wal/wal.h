@@ -16,6 +16,7 @@
 #define WAL_WAL_H
 
 #include "base/env.h"
+#include "base/histogram.h"
 #include "raft/types.h"
 
 #define WAL_BASE_DATA_MAX (16u << 10)
@@ -170,6 +171,13 @@ bool wal_is_exhausted(const struct wal *wal);
  * is UINT64_MAX if the log is idle. */
 void wal_tick(struct wal *wal, uint64_t now_us);
 uint64_t wal_deadline_us(const struct wal *wal);
+
+struct wal_stats {
+    struct histogram sync; /* of the jobs that write and sync */
+    uint64_t written_bytes, holes_filled;
+    uint64_t file_bytes; /* of segments and spares */
+};
+void wal_stats(const struct wal *wal, struct wal_stats *stats_out);
 
 /* Writes what is queued, seals the log, blocking: no job may be under way any more. */
 void wal_seal(struct wal *wal);

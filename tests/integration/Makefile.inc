@@ -9,6 +9,8 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/footprint.sh
+dist_check_SCRIPTS += tests/integration/metrics.sh
+EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh contrib/monitoring
 
 noinst_PROGRAMS += tests/integration/newer_snapshot
 tests_integration_newer_snapshot_SOURCES = tests/integration/newer_snapshot.c

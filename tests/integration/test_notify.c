@@ -111,13 +111,15 @@ static void test_the_daemon_says_what_it_does(void **state)
     assert_int_equal(setenv("NOTIFY_SOCKET", name, 1), 0);
     daemon = fork();
     if (daemon == 0) {
-        if (freopen("/dev/null", "w", stderr) == NULL)
+        if (setenv("WATCHDOG_USEC", "60000000", 1) != 0 ||
+            freopen("/dev/null", "w", stderr) == NULL)
             _exit(126);
         (void)execl(program, program, "--dev", "--set", "http.listen=127.0.0.1:0", (char *)NULL);
         _exit(127);
     }
     wait_for(fd, "READY=1");
-    wait_for(fd, "STATUS=leads in term 1");
+    wait_for(fd, "STATUS=leads in term 1; applied ");
+    wait_for(fd, "WATCHDOG=1");
     assert_int_equal(kill(daemon, SIGTERM), 0);
     wait_for(fd, "STOPPING=1");
     assert_int_equal(waitpid(daemon, &status, 0), daemon);

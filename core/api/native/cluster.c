@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "api/conflict.h"
+#include "api/native/stats.h"
 #include "api/reply.h"
 #include "api/routes.h"
 #include "base/list.h"
@@ -62,7 +63,7 @@ static const char *const check_names[] = {
     [VIEW_CHECK_FAILED] = "failed",
 };
 
-static bool is_plain_read(struct call *call)
+bool cluster_is_plain_read(struct call *call)
 {
     static const char *const no_parameters[] = {NULL};
 
@@ -135,7 +136,7 @@ static json_t *refused(void)
     return object;
 }
 
-static json_t *time_or_null(time_t at)
+json_t *cluster_time_or_null(time_t at)
 {
     char text[40];
     struct tm parts;
@@ -151,7 +152,7 @@ static void add_certificate(json_t *body, const struct service *service)
     enum { SOON_S = 14 * 24 * 3600 };
     int64_t at = service_certificate_expires(service);
 
-    json_object_set_new(body, "certificate_expires", time_or_null((time_t)at));
+    json_object_set_new(body, "certificate_expires", cluster_time_or_null((time_t)at));
     json_object_set_new(body, "certificate_expires_soon",
                         json_boolean(at != 0 && at - clock_wall_s() < SOON_S));
 }
@@ -162,7 +163,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_t *body;
 
     (void)rest;
-    if (!is_plain_read(call))
+    if (!cluster_is_plain_read(call))
         return;
     service_node_view(call->op.service, &view);
     body = json_object();
@@ -190,6 +191,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "storage_stats", storage_stats(call->op.service));
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));
+    stats_add_to_node(body, call->op.service, &view);
     add_certificate(body, call->op.service);
     json_object_set_new(body, "refused", refused());
     reply_json(call, body);
@@ -307,6 +309,6 @@ static void show_cluster(struct call *call, int status, const struct cluster_vie
 void route_cluster(struct call *call, struct dkv_slice rest)
 {
     (void)rest;
-    if (is_plain_read(call))
+    if (cluster_is_plain_read(call))
         cluster_ask(call, show_cluster);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/native/stats.h"
 #include "api/reply.h"
 #include "base/mem.h"
 
@@ -127,6 +128,16 @@ static void live_checks(struct call *call, struct health *h)
                   ? "the disk is full: free space in node.data_dir; writes are refused until then"
                   : "the disk has no room for a snapshot that another node needs: free space in "
                     "node.data_dir");
+}
+
+void health_each_check(struct call *call, void (*each)(void *ctx, const char *name, bool is_ok),
+                       void *ctx)
+{
+    struct health h = {.is_ready_asked = true};
+
+    live_checks(call, &h);
+    for (size_t i = 0; i < h.count; i++)
+        each(ctx, h.checks[i].name, h.checks[i].is_ok);
 }
 
 static const char *why_no_read(struct call *call, int status)

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/slowlog.h"
 #include "http/http.h"
 
 struct rest {
@@ -21,6 +22,7 @@ struct rest {
     struct api *api;
     struct api_access *access;
     struct http_server *server;
+    struct http_server *metrics_server; /* NULL: there is none on this thread */
     struct event *turn, *sweep;
     uint64_t turn_us; /* not before */
 };
@@ -144,6 +146,18 @@ static void warn(void *ctx, const char *text)
              LOG_END);
 }
 
+static void keep_slow(const struct http_request *req, int status, uint64_t elapsed_us)
+{
+    struct slow_entry entry = {
+        .kind = SLOW_REQUEST,
+        .duration_us = elapsed_us,
+        .bytes = req->body.len,
+        .request = {.method = http_method_text(req->method), .status = status, .id = req->id}};
+
+    slowlog_set_path(&entry.request, req->path.data, req->path.len);
+    slowlog_add(&entry);
+}
+
 /* Without what is private: of the path the first part, and a hash of the rest. */
 static void slow(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us)
 {
@@ -152,6 +166,7 @@ static void slow(void *ctx, const struct http_request *req, int status, uint64_t
     char first[16], id[17];
 
     (void)ctx;
+    keep_slow(req, status, elapsed_us);
     second = len > 1 ? memchr(path + 1, '/', len - 1) : NULL;
     if (second != NULL)
         len = (size_t)(second - path) + 1;
@@ -288,6 +303,28 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
     rest->backend.reads_max = limits->requests_in_flight_max / 2;
 }
 
+/* Anybody may connect here, so it has little to spend. */
+static int listen_for_metrics(struct rest *rest, struct dkv_error *err)
+{
+    enum { CONNECTIONS_MAX = 16, BYTES_MAX = 1 << 20, BODY_MAX = 1024 };
+    const struct conf_address *listen = &rest->config.settings->metrics.listen;
+    const struct http_handler handler = {
+        .ctx = rest->api, .request = api_handle_metrics, .error_body = api_error_body};
+    struct http_config http;
+
+    if (!rest->config.serves_metrics || listen->host == NULL)
+        return DKV_OK;
+    http_config_init(&http);
+    http.connections_max = CONNECTIONS_MAX;
+    http.pipeline_max = 1;
+    http.body_max = BODY_MAX;
+    http.in_flight_bytes_max = BYTES_MAX;
+    http.turn_max_us = READ_TURN_US;
+    http.warn = warn;
+    rest->metrics_server = http_server_new(&http, rest->config.base, &handler);
+    return http_server_listen(rest->metrics_server, listen->text, err);
+}
+
 int rest_listen(struct rest *rest, struct dkv_error *err)
 {
     const struct conf_address_list *listen = &rest->config.settings->http.listen;
@@ -298,12 +335,15 @@ int rest_listen(struct rest *rest, struct dkv_error *err)
         if (status != DKV_OK)
             return status;
     }
-    return DKV_OK;
+    return listen_for_metrics(rest, err);
 }
 
 void rest_flush(struct rest *rest)
 {
     http_server_flush(rest->server);
+    if (rest->metrics_server != NULL)
+        http_server_flush(rest->metrics_server);
+    api_count_connections(rest->api, http_server_stats(rest->server)->connections);
 }
 
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx)
@@ -324,6 +364,8 @@ void rest_close(struct rest **rest)
     event_free(r->turn);
     event_free(r->sweep);
     http_server_free(&r->server);
+    if (r->metrics_server != NULL)
+        http_server_free(&r->metrics_server);
     api_free(&r->api);
     service_free(&r->service);
     api_access_free(&r->access);

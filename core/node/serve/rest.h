@@ -30,6 +30,7 @@ struct rest_config {
     void *ctx;                   /* rest_ctx gives it back */
     bool has_company;            /* Raft lives on this thread too */
     bool reuse_port;
+    bool serves_metrics; /* on metrics.listen, if that is set */
     uint32_t connections_max;
 };
 

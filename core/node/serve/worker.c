@@ -74,8 +74,15 @@ static void on_members(struct service_backend *backend, struct cluster_view *vie
     w->config.members(w->config.ctx, view_out);
 }
 
+static void on_stats(struct service_backend *backend, struct node_stats *stats_out)
+{
+    struct worker *w = rest_ctx(backend);
+
+    w->config.stats(w->config.ctx, stats_out);
+}
+
 static const struct service_backend_ops worker_ops = {
-    .ask = on_ask, .node_view = on_node_view, .members = on_members};
+    .ask = on_ask, .node_view = on_node_view, .members = on_members, .stats = on_stats};
 
 /* --- its loop --- */
 
@@ -114,6 +121,7 @@ static int begin(void *ctx, struct dkv_error *err)
                                .access = w->config.access,
                                .ctx = w,
                                .connections_max = w->config.connections_max,
+                               .serves_metrics = w->config.number == 1,
                                .reuse_port = true};
     int status;
 

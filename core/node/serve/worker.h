@@ -20,6 +20,7 @@ struct worker_config {
     void *ctx;
     void (*node_view)(void *ctx, struct node_view *view_out); /* any thread */
     void (*members)(void *ctx, struct cluster_view *view_out);
+    void (*stats)(void *ctx, struct node_stats *stats_out);
 };
 
 /* Listens when it returns.  DKV_EUNAVAIL: an address is in use. */

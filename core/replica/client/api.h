@@ -53,6 +53,7 @@ bool replica__must_wait_for_tokens(const struct replica *r, const struct request
 bool replica__is_outdated(const struct replica *r, const struct request *request);
 
 /* slow.c */
+size_t client__writes_count(const struct replica *r);
 void client__note_progress(struct replica *r, const struct raft_output *out);
 
 #endif

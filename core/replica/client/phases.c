@@ -31,6 +31,11 @@ uint64_t phases_when(const struct phases *p, enum phase phase, raft_index index)
     return at_us;
 }
 
+raft_index phases_last(const struct phases *p, enum phase phase)
+{
+    return p->of[phase].count == 0 ? 0 : p->of[phase].marks[p->of[phase].newest].index;
+}
+
 void phases_forget(struct phases *p)
 {
     for (int i = 0; i < PHASE_COUNT; i++)

@@ -33,6 +33,8 @@ struct phase_times {
 void phases_note(struct phases *p, enum phase phase, raft_index index, uint64_t now_us);
 /* When index had passed; 0 = it has not. */
 uint64_t phases_when(const struct phases *p, enum phase phase, raft_index index);
+/* The last index that has passed; 0 = none. */
+raft_index phases_last(const struct phases *p, enum phase phase);
 /* A new leader's log may be shorter than what was noted. */
 void phases_forget(struct phases *p);
 /* Of a write that was taken at accepted_us and is answered now; what has not happened yet lasts. */

@@ -1,17 +1,29 @@
 /* Writes that took long: a line for the oldest of a batch, with what it waited for. */
 #include "replica/client/state.h"
 
-#include "replica/request.h"
+#include <stdio.h>
+
 #include "base/log.h"
+#include "base/slowlog.h"
+#include "replica/request.h"
+#include "replica/status/api.h"
+
+size_t client__writes_count(const struct replica *r)
+{
+    return r->client->writes_count;
+}
 
 void client__note_progress(struct replica *r, const struct raft_output *out)
 {
-    if (out->role_changed)
+    if (out->role_changed) {
         phases_forget(&r->client->phases);
+        status__count_role_change(r, out);
+    }
     if (out->role != RAFT_LEADER)
         return;
     phases_note(&r->client->phases, PHASE_DURABLE, out->durable, r->now_us);
     phases_note(&r->client->phases, PHASE_COMMITTED, out->commit, r->now_us);
+    status__time_commit(r, out, phases_last(&r->client->phases, PHASE_PROPOSED));
 }
 
 /* The voter that has least of the log. */
@@ -34,6 +46,25 @@ static const char *who_is_behind(struct replica *r)
     return name;
 }
 
+static void keep(struct replica *r, const struct request_write *write, raft_index index,
+                 const struct phase_times *t)
+{
+    const char *peer = who_is_behind(r);
+    struct slow_entry entry = {.kind = SLOW_WRITE,
+                               .duration_us = r->now_us - write->accepted_us,
+                               .bytes = write->command->len,
+                               .write = {.index = index,
+                                         .queue_us = t->queue_us,
+                                         .disk_us = t->disk_us,
+                                         .peers_us = t->commit_us,
+                                         .storage_us = t->storage_us,
+                                         .waited_for = t->waited_for}};
+
+    if (peer != NULL)
+        (void)snprintf(entry.write.slowest_peer, sizeof(entry.write.slowest_peer), "%s", peer);
+    r->config.ops->slow_write(&entry);
+}
+
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index)
 {
     uint64_t accepted_us = write->accepted_us, now_us = replica__now(r);
@@ -42,6 +73,8 @@ bool replica__tell_if_slow(struct replica *r, const struct request_write *write,
     if (r->config.slow_request_us == 0 || now_us < accepted_us + r->config.slow_request_us)
         return false;
     phases_explain(&r->client->phases, index, accepted_us, now_us, &t);
+    if (r->config.ops->slow_write != NULL)
+        keep(r, write, index, &t);
     log_warn("raft", "raft.slow_write", "a write took long", LOG_U64("index", index),
              LOG_U64("bytes", write->command->len), LOG_MS("dur_ms", now_us - accepted_us),
              LOG_STR("waited_for", t.waited_for), LOG_MS("queue_ms", t.queue_us),

@@ -27,6 +27,13 @@ bool replica__lacks_space(const struct replica *r);
 bool replica__lacks_reserve(const struct replica *r); /* of the logs: not even deletes */
 void replica__tell_if_others_are_full(struct replica *r);
 
+/* stats.c */
+void status__count_failed_write(struct replica *r, int status);
+void status__count_role_change(struct replica *r, const struct raft_output *out);
+void status__time_apply(struct replica *r); /* a batch has just been applied */
+/* After each poll of a leader. `proposed` is the last index that it has proposed for a client. */
+void status__time_commit(struct replica *r, const struct raft_output *out, raft_index proposed);
+
 /* transfer.c */
 void replica__give_way(struct replica *r);       /* if this leader cannot do its work */
 bool replica__has_heir(const struct replica *r); /* it will, to somebody who can */

@@ -2,6 +2,7 @@
 #ifndef REPLICA_STATUS_STATE_H
 #define REPLICA_STATUS_STATE_H
 
+#include "replica/stats.h"
 #include "replica/status/api.h"
 
 struct status_state {
@@ -13,6 +14,13 @@ struct status_state {
     uint64_t info_sent_us, info_sent_index;
     struct member_report info_sent_report;
     bool info_sent_space, info_sent_reserve, info_sent_stuck;
+
+    /* Metrics. */
+    struct replica_counters counters;
+    raft_term leader_term;     /* the last in which a leader was seen */
+    raft_index proposed_index; /* the last of this leader */
+    raft_index timed_index;    /* whose commit is being timed; 0: none */
+    uint64_t timed_since_us;
 
     /* Leadership transfer. */
     uint64_t full_since_us;   /* this leader; 0: it is not */

@@ -136,6 +136,12 @@ bool link_is_ready(const struct link *link)
     return link->is_ready;
 }
 
+uint64_t link_rtt_us(const struct link *link)
+{
+    (void)link;
+    return 0;
+}
+
 const char *link_lost(const struct link *link)
 {
     return link->is_ready ? "" : "no answer";

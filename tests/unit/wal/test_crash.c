@@ -19,7 +19,7 @@
 #include "fs_mem.h"
 #include "wal/wal.h"
 
-enum { BATCHES = 24, ENTRIES_MAX = 600, BATCH_ENTRIES = 14, PAYLOAD_MAX = 3000, SEEDS = 4 };
+enum { BATCHES = 24, ENTRIES_MAX = 600, BATCH_ENTRIES = 14, PAYLOAD_MAX = 3000, SEEDS = 6 };
 
 struct log_state {
     raft_index begins; /* what is not above it is unknown: a snapshot replaced it */
@@ -30,6 +30,7 @@ struct log_state {
 
 /* What one run did: states[k] is the log after step k. */
 struct history {
+    bool grows; /* its segments, which begin tiny, so that a short run has several sizes */
     struct log_state states[BATCHES + 1];
     uint64_t submitted, durable, reset;
     uint64_t voted;   /* the vote of this one was reported durable, ahead of its entries */
@@ -64,6 +65,7 @@ static int open_wal(struct env_test *e, struct history *h, struct wal **wal_out,
     struct wal_config config = {.env = &e->env,
                                 .identity = {{1}, 1, 1},
                                 .segment_bytes = 64u << 10,
+                                .first_segment_bytes = h->grows ? 16u << 10 : 0,
                                 .spare_segments = 2,
                                 .is_alone = true,
                                 .ctx = h,
@@ -190,6 +192,7 @@ static void play(struct history *h, struct fs *fs, uint64_t seed, uint64_t off_a
     uint64_t durable, voted;
 
     memset(h, 0, sizeof(*h));
+    h->grows = seed > SEEDS - 2;
     env_test_init(&e, fs, seed);
     rng_init(&rng, seed);
     fs_mem_power_off_at(fs, off_at);

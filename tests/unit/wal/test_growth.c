@@ -86,6 +86,24 @@ static void test_an_entry_above_every_spare_gets_a_larger_one(void **state)
     assert_int_equal(f->found.last_index, 2);
 }
 
+static void test_a_full_disk_reuses_outgrown_segments(void **state)
+{
+    struct fixture *f = *state;
+    struct wal_stats stats;
+
+    write_until_size(f, 2 * (uint64_t)SEGMENT);
+    wal_stats(f->wal, &stats);
+    fs_mem_set_capacity(f->fs, stats.file_bytes + SEGMENT / 2);
+    while (!wal_is_full(f->wal))
+        log_write(f, 100);
+    for (int i = 0; i < 100; i++) {
+        wal_compact(f->wal, f->last, f->term, "", 0);
+        env_test_run(&f->e);
+        log_write(f, 100);
+        assert_int_equal(f->durable, f->ticket);
+    }
+}
+
 /* Release 0.2 opens a log in the same way. */
 static void test_a_fixed_size_opens_a_grown_log(void **state)
 {
@@ -108,6 +126,7 @@ int main(void)
         WITH_GROWING_LOG(test_segments_grow_to_the_limit_and_stay_there),
         WITH_GROWING_LOG(test_a_burst_finds_spares_of_its_sizes),
         WITH_GROWING_LOG(test_an_entry_above_every_spare_gets_a_larger_one),
+        WITH_GROWING_LOG(test_a_full_disk_reuses_outgrown_segments),
         WITH_GROWING_LOG(test_a_fixed_size_opens_a_grown_log),
     };
 

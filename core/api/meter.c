@@ -1,0 +1,136 @@
+#include "api/meter.h"
+
+#include <stdatomic.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+enum { METERS_MAX = 72, CODES_PER_CLASS = 32, CACHE_LINE = 64 };
+
+struct route_counters {
+    _Atomic uint64_t requests[METER_METHODS][METER_CODES];
+    _Atomic uint64_t buckets[HISTOGRAM_BUCKETS], sum_us;
+};
+
+struct meter {
+    _Alignas(CACHE_LINE) atomic_bool is_taken;
+    _Atomic uint64_t reads, writes, connections;
+    struct route_counters *_Atomic routes[METER_ROUTES]; /* allocated by the first request */
+};
+
+static struct meter meters[METERS_MAX];
+
+static uint64_t load(const _Atomic uint64_t *counter)
+{
+    return atomic_load_explicit(counter, memory_order_relaxed);
+}
+
+static void add(_Atomic uint64_t *counter, uint64_t n)
+{
+    atomic_store_explicit(counter, load(counter) + n, memory_order_relaxed);
+}
+
+struct meter *meter_acquire(void)
+{
+    size_t i = 0;
+
+    while (i < METERS_MAX && atomic_exchange(&meters[i].is_taken, true))
+        i++;
+    dkv_assert(i < METERS_MAX);
+    return &meters[i];
+}
+
+void meter_release(struct meter **meter)
+{
+    meter_set_connections(*meter, 0);
+    atomic_store(&(*meter)->is_taken, false);
+    *meter = NULL;
+}
+
+/* HTTP says to treat an unknown status as the first of its class. */
+static unsigned code_of(int status)
+{
+    int detail = status % 100 < CODES_PER_CLASS ? status % 100 : 0;
+
+    if (status < 200 || status > 599)
+        return 0;
+    return (unsigned)(1 + (status / 100 - 2) * CODES_PER_CLASS + detail);
+}
+
+int meter_status(unsigned code)
+{
+    dkv_assert(code < METER_CODES);
+    if (code == 0)
+        return 0;
+    return (int)(200 + (code - 1) / CODES_PER_CLASS * 100 + (code - 1) % CODES_PER_CLASS);
+}
+
+void meter_count(struct meter *meter, unsigned route, unsigned method, int status,
+                 uint64_t elapsed_us)
+{
+    struct route_counters *counters;
+
+    dkv_assert(route < METER_ROUTES && method < METER_METHODS);
+    counters = atomic_load_explicit(&meter->routes[route], memory_order_relaxed);
+    if (counters == NULL) {
+        counters = xcalloc(1, sizeof(*counters));
+        atomic_store(&meter->routes[route], counters);
+    }
+    add(&counters->requests[method][code_of(status)], 1);
+    if (elapsed_us == UINT64_MAX)
+        return;
+    add(&counters->buckets[histogram_bucket(elapsed_us)], 1);
+    add(&counters->sum_us, elapsed_us);
+}
+
+void meter_count_data_request(struct meter *meter, bool is_write)
+{
+    add(is_write ? &meter->writes : &meter->reads, 1);
+}
+
+void meter_set_connections(struct meter *meter, uint64_t connections)
+{
+    atomic_store_explicit(&meter->connections, connections, memory_order_relaxed);
+}
+
+static void merge(struct meter_route *sum, const struct route_counters *counters)
+{
+    for (size_t method = 0; method < METER_METHODS; method++) {
+        for (size_t code = 0; code < METER_CODES; code++)
+            sum->requests[method][code] += load(&counters->requests[method][code]);
+    }
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
+        sum->duration.buckets[i] += load(&counters->buckets[i]);
+    sum->duration.sum_us += load(&counters->sum_us);
+}
+
+bool meter_sum_route(unsigned route, struct meter_route *sum_out)
+{
+    bool is_used = false;
+
+    dkv_assert(route < METER_ROUTES);
+    for (size_t i = 0; i < METERS_MAX; i++) {
+        const struct route_counters *counters = atomic_load(&meters[i].routes[route]);
+
+        if (counters == NULL)
+            continue;
+        if (!is_used)
+            memset(sum_out, 0, sizeof(*sum_out));
+        is_used = true;
+        merge(sum_out, counters);
+    }
+    return is_used;
+}
+
+struct meter_totals meter_sum_totals(void)
+{
+    struct meter_totals totals = {0};
+
+    for (size_t i = 0; i < METERS_MAX; i++) {
+        totals.reads += load(&meters[i].reads);
+        totals.writes += load(&meters[i].writes);
+        totals.connections += load(&meters[i].connections);
+    }
+    return totals;
+}

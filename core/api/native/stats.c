@@ -1,0 +1,158 @@
+/* Measurements as JSON: those in GET /node, and GET /slowlog. */
+#include "api/native/stats.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/reply.h"
+#include "api/routes.h"
+#include "base/mem.h"
+#include "base/slowlog.h"
+#include "replica/stats.h"
+
+static void note_size(void *ctx, const char *name, uint64_t value)
+{
+    struct storage_size *size = ctx;
+
+    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
+        size->bytes = value;
+    else if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
+        size->limit_bytes = value;
+}
+
+struct storage_size stats_storage_size(const struct service *service)
+{
+    struct storage_size size = {0};
+
+    service_storage_stats(service, note_size, &size);
+    return size;
+}
+
+static json_t *number(uint64_t n)
+{
+    return json_integer((json_int_t)n);
+}
+
+static json_t *number_or_null(uint64_t n)
+{
+    return n == 0 ? json_null() : number(n);
+}
+
+static json_t *text_or_null(const char *text)
+{
+    return text[0] == '\0' ? json_null() : json_string(text);
+}
+
+static json_t *milliseconds(uint64_t us)
+{
+    return json_real((double)us / 1000);
+}
+
+static json_t *disk(const struct system_stats *system)
+{
+    if (system->disk_bytes == 0)
+        return json_null();
+    return json_pack("{so so}", "size_bytes", number(system->disk_bytes), "available_bytes",
+                     number(system->disk_available_bytes));
+}
+
+static json_t *transfer(const struct peer_stats *peer)
+{
+    if (peer->snapshot_bytes == 0)
+        return json_null();
+    return json_pack("{so so so}", "sent_bytes", number(peer->snapshot_sent_bytes), "total_bytes",
+                     number(peer->snapshot_bytes), "elapsed_ms", number(peer->snapshot_us / 1000));
+}
+
+static json_t *peers(const struct replica_stats *stats)
+{
+    json_t *list = json_array();
+
+    for (const struct peer_stats *p = stats->peers; p < stats->peers + stats->peers_count; p++)
+        json_array_append_new(list, json_pack("{ss sb so so}", "name", p->name, "connected",
+                                              p->is_connected, "rtt_us", number_or_null(p->rtt_us),
+                                              "snapshot", transfer(p)));
+    return list;
+}
+
+static json_t *members(const struct service *service)
+{
+    struct cluster_view view;
+    json_t *list = json_array();
+
+    service_known_members(service, &view);
+    for (const struct member_view *m = view.members; m < view.members + view.members_count; m++)
+        json_array_append_new(list, json_pack("{ss ss so ss}", "name", m->name, "peer", m->peer,
+                                              "http", text_or_null(m->http), "role",
+                                              m->is_voter ? "voter" : "learner"));
+    return list;
+}
+
+void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view)
+{
+    struct storage_size size = stats_storage_size(service);
+    struct node_stats stats;
+
+    service_node_stats(service, &stats);
+    json_object_set_new(body, "cluster_name", json_string(stats.cluster_name));
+    json_object_set_new(body, "uptime_s", number(stats.uptime_s));
+    json_object_set_new(body, "leader_for_s",
+                        view->leader[0] == '\0' ? json_null()
+                                                : number(stats.replica.leader_for_us / 1000000));
+    json_object_set_new(body, "disk", disk(&stats.system));
+    json_object_set_new(body, "storage_bytes", number_or_null(size.bytes));
+    json_object_set_new(body, "storage_limit_bytes", number_or_null(size.limit_bytes));
+    json_object_set_new(
+        body, "rates",
+        json_pack("{sf sf}", "reads", stats.reads_per_s, "writes", stats.writes_per_s));
+    json_object_set_new(body, "members", members(service));
+    json_object_set_new(body, "peers", peers(&stats.replica));
+}
+
+static json_t *slow_request(const struct slow_request *request)
+{
+    return json_pack("{ss ss ss si so}", "kind", "request", "method", request->method, "path",
+                     request->path, "status", request->status, "request_id",
+                     json_sprintf("%016llx", (unsigned long long)request->id));
+}
+
+static json_t *slow_write(const struct slow_write *write)
+{
+    return json_pack("{ss so ss s{so so so so} so}", "kind", "write", "index", number(write->index),
+                     "waited_for", write->waited_for, "phases", "queue_ms",
+                     milliseconds(write->queue_us), "disk_ms", milliseconds(write->disk_us),
+                     "peers_ms", milliseconds(write->peers_us), "storage_ms",
+                     milliseconds(write->storage_us), "slowest_peer",
+                     text_or_null(write->slowest_peer));
+}
+
+static json_t *slow_entries(void)
+{
+    struct slow_entry *entries = xreallocarray(NULL, SLOWLOG_MAX, sizeof(*entries));
+    size_t count = slowlog_read(entries);
+    json_t *list = json_array();
+
+    for (const struct slow_entry *e = entries; e < entries + count; e++) {
+        json_t *object = json_pack("{so so so so}", "id", number(e->id), "time",
+                                   cluster_time_or_null((time_t)e->time_s), "duration_ms",
+                                   milliseconds(e->duration_us), "bytes", number(e->bytes));
+
+        json_object_update_new(object, e->kind == SLOW_REQUEST ? slow_request(&e->request)
+                                                               : slow_write(&e->write));
+        json_array_append_new(list, object);
+    }
+    free(entries);
+    return list;
+}
+
+void route_slowlog(struct call *call, struct dkv_slice rest)
+{
+    struct node_stats stats;
+
+    (void)rest;
+    if (!cluster_is_plain_read(call))
+        return;
+    service_node_stats(call->op.service, &stats);
+    reply_json(call, json_pack("{so so}", "threshold_ms", milliseconds(stats.slow_request_us),
+                               "entries", slow_entries()));
+}

@@ -1,0 +1,26 @@
+/* Private to core/api: what GET /node and GET /metrics share. */
+#ifndef API_NATIVE_STATS_H
+#define API_NATIVE_STATS_H
+
+#include <jansson.h>
+
+#include "api/call.h"
+
+/* What the storage plugin says of its size; 0 where it says nothing. */
+struct storage_size {
+    uint64_t bytes, limit_bytes;
+};
+struct storage_size stats_storage_size(const struct service *service);
+
+/* Adds the measured fields of GET /node. */
+void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view);
+
+/* health.c: the checks of /readyz that need no other node. */
+void health_each_check(struct call *call, void (*each)(void *ctx, const char *name, bool is_ok),
+                       void *ctx);
+
+/* cluster.c */
+bool cluster_is_plain_read(struct call *call); /* GET or HEAD without a query; else it answers */
+json_t *cluster_time_or_null(time_t at);
+
+#endif

@@ -1,0 +1,191 @@
+/* What the node measures beside its work, and what it tells the service manager. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/meter.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/notify.h"
+#include "node/node_private.h"
+#include "node/system_stats.h"
+
+enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };
+
+struct rate_sample {
+    uint64_t at_us;
+    struct meter_totals totals;
+};
+
+struct node_monitor {
+    uint64_t publish_us, sample_us; /* when they are due */
+    struct rate_sample rates[RATE_SAMPLES];
+    uint64_t rates_count;
+    char status[256]; /* as the service manager has it */
+
+    struct system_stats system;
+    struct env_job job;
+    bool is_busy;
+    const char *data_dir;
+    struct system_stats fresh; /* the job's */
+
+    pthread_mutex_t lock;
+    struct node_stats published; /* for the workers */
+};
+
+/* These outlast a restart within the process. Only the Raft thread uses them. */
+static uint64_t started_us, start_time_s, storage_repairs;
+
+static void add_rates(const struct node_monitor *m, struct node_stats *stats)
+{
+    const struct rate_sample *oldest, *newest;
+    double seconds;
+
+    if (m->rates_count < 2)
+        return;
+    newest = &m->rates[(m->rates_count - 1) % RATE_SAMPLES];
+    oldest = &m->rates[m->rates_count < RATE_SAMPLES ? 0 : m->rates_count % RATE_SAMPLES];
+    seconds = (double)(newest->at_us - oldest->at_us) / 1e6;
+    stats->reads_per_s = (double)(newest->totals.reads - oldest->totals.reads) / seconds;
+    stats->writes_per_s = (double)(newest->totals.writes - oldest->totals.writes) / seconds;
+}
+
+void node__measure(const struct node *n, struct node_stats *stats_out)
+{
+    struct replica_stats *replica = &stats_out->replica;
+
+    *stats_out = (struct node_stats){.system = n->monitor->system,
+                                     .start_time_s = start_time_s,
+                                     .uptime_s = (clock_now_us() - started_us) / 1000000,
+                                     .storage_repairs = storage_repairs,
+                                     .slow_request_us = node__rest_limits(n).slow_request_us};
+    (void)snprintf(stats_out->cluster_name, sizeof(stats_out->cluster_name), "%s",
+                   n->settings->cluster.name);
+    add_rates(n->monitor, stats_out);
+    replica_stats(n->replica, replica);
+    for (uint32_t i = 0; n->links != NULL && i < replica->peers_count; i++) {
+        struct peer_stats *peer = &replica->peers[i];
+
+        links_measure(n->links, peer->id, &peer->rtt_us, &peer->sent_bytes);
+    }
+}
+
+static void publish(struct node *n)
+{
+    struct node_stats stats;
+
+    node__measure(n, &stats);
+    pthread_mutex_lock(&n->monitor->lock);
+    n->monitor->published = stats;
+    pthread_mutex_unlock(&n->monitor->lock);
+}
+
+void node__stats(void *ctx, struct node_stats *stats_out)
+{
+    struct node_monitor *m = ((struct node *)ctx)->monitor;
+
+    pthread_mutex_lock(&m->lock);
+    *stats_out = m->published;
+    pthread_mutex_unlock(&m->lock);
+}
+
+static const char *activity(const struct node_view *view)
+{
+    if (view->is_restoring)
+        return "; restoring a snapshot";
+    if (view->storage_trouble[0] != '\0')
+        return "; the storage does not answer";
+    if (view->content == VIEW_CONTENT_LOST)
+        return "; rebuilding the storage";
+    if (view->is_recovering)
+        return "; recovering lost entries";
+    if (view->is_disk_full || view->full[0] != '\0')
+        return "; full, writes are refused";
+    return "";
+}
+
+void node__report_status(struct node *n)
+{
+    struct node_monitor *m = n->monitor;
+    char status[sizeof(m->status)];
+    struct node_view view;
+
+    replica_node_view(n->replica, &view);
+    (void)snprintf(status, sizeof(status), "%.120s; applied %llu of %llu%s", n->role_text,
+                   (unsigned long long)view.applied_index, (unsigned long long)view.commit_index,
+                   activity(&view));
+    if (n->role_text[0] == '\0' || strcmp(status, m->status) == 0)
+        return;
+    memcpy(m->status, status, sizeof(status));
+    notify_status("%s", status);
+}
+
+static void read_system(struct env_job *job)
+{
+    struct node_monitor *m = container_of(job, struct node_monitor, job);
+
+    system_stats_read(m->data_dir, &m->fresh);
+}
+
+static void take_system(struct env_job *job)
+{
+    struct node_monitor *m = container_of(job, struct node_monitor, job);
+
+    m->system = m->fresh;
+    m->is_busy = false;
+}
+
+static void sample(struct node *n, uint64_t now_us)
+{
+    struct node_monitor *m = n->monitor;
+    struct env *env = daemon_env_base(n->env);
+
+    m->sample_us = now_us + SAMPLE_US;
+    m->rates[m->rates_count++ % RATE_SAMPLES] = (struct rate_sample){now_us, meter_sum_totals()};
+    notify_watchdog();
+    node__report_status(n);
+    if (m->is_busy)
+        return;
+    m->is_busy = true;
+    m->job = (struct env_job){.work = read_system, .done = take_system};
+    env->ops->submit(env, ENV_QUEUE_BACKGROUND, &m->job);
+}
+
+void node__monitor(struct node *n)
+{
+    struct node_monitor *m = n->monitor;
+    uint64_t now_us = clock_now_us();
+
+    if (now_us < m->publish_us)
+        return;
+    m->publish_us = now_us + PUBLISH_US;
+    if (now_us >= m->sample_us)
+        sample(n, now_us);
+    if (n->workers_count > 0)
+        publish(n);
+}
+
+void node__open_monitor(struct node *n)
+{
+    struct node_monitor *m = xcalloc(1, sizeof(*m));
+
+    if (started_us == 0) {
+        started_us = n->begun_us;
+        start_time_s = (uint64_t)clock_wall_s() - (clock_now_us() - started_us) / 1000000;
+    }
+    storage_repairs += n->is_anew;
+    m->data_dir = n->datadir == NULL ? NULL : datadir_path(n->datadir);
+    system_stats_read(m->data_dir, &m->system);
+    pthread_mutex_init(&m->lock, NULL);
+    n->monitor = m;
+    publish(n);
+}
+
+void node__close_monitor(struct node *n)
+{
+    if (n->monitor == NULL)
+        return;
+    pthread_mutex_destroy(&n->monitor->lock);
+    free(n->monitor);
+    n->monitor = NULL;
+}

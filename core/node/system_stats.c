@@ -1,0 +1,66 @@
+#include "node/system_stats.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+static void read_memory(struct system_stats *stats)
+{
+    uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    char text[128] = "", *rest = text;
+
+    if (fd < 0)
+        return;
+    if (read(fd, text, sizeof(text) - 1) > 0) {
+        stats->virtual_bytes = strtoull(text, &rest, 10) * page;
+        stats->resident_bytes = strtoull(rest, NULL, 10) * page;
+    }
+    (void)close(fd);
+}
+
+static uint64_t count_descriptors(void)
+{
+    const struct dirent *entry;
+    struct stat folder;
+    uint64_t count = 0;
+    DIR *dir;
+
+    /* Since Linux 6.2 the size of this directory is the count. */
+    if (stat("/proc/self/fd", &folder) == 0 && folder.st_size > 0)
+        return (uint64_t)folder.st_size;
+    dir = opendir("/proc/self/fd");
+    if (dir == NULL)
+        return 0;
+    while ((entry = readdir(dir)) != NULL)
+        count += entry->d_name[0] != '.';
+    (void)closedir(dir);
+    return count;
+}
+
+static uint64_t microseconds(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+}
+
+void system_stats_read(const char *data_dir, struct system_stats *stats_out)
+{
+    struct statvfs disk;
+    struct rusage usage;
+    struct rlimit limit;
+
+    *stats_out = (struct system_stats){.open_fds = count_descriptors()};
+    read_memory(stats_out);
+    if (data_dir != NULL && statvfs(data_dir, &disk) == 0) {
+        stats_out->disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+        stats_out->disk_available_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    }
+    if (getrusage(RUSAGE_SELF, &usage) == 0)
+        stats_out->cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+        stats_out->max_fds = limit.rlim_cur;
+}

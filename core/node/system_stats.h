@@ -1,0 +1,10 @@
+/* Asks the operating system about this process and its disk. Blocking; any thread. */
+#ifndef NODE_SYSTEM_STATS_H
+#define NODE_SYSTEM_STATS_H
+
+#include "replica/stats.h"
+
+/* data_dir is NULL if there is none. */
+void system_stats_read(const char *data_dir, struct system_stats *stats_out);
+
+#endif

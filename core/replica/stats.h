@@ -1,0 +1,65 @@
+/* What a node measures, for GET /metrics and GET /node. The Raft thread fills it in. */
+#ifndef REPLICA_STATS_H
+#define REPLICA_STATS_H
+
+#include "base/histogram.h"
+#include "replica/request.h"
+
+enum proposal_failure {
+    FAILURE_NO_LEADER,
+    FAILURE_TIMEOUT,
+    FAILURE_NO_SPACE,
+    FAILURE_OVERLOADED,
+    FAILURE_STOPPING,
+    FAILURE_REJECTED,
+    PROPOSAL_FAILURES
+};
+
+/* These count from the replica's start. */
+struct replica_counters {
+    uint64_t leader_changes;
+    uint64_t proposals_failed[PROPOSAL_FAILURES];
+    struct histogram commit, apply;
+};
+
+struct peer_stats {
+    uint64_t id;
+    char name[MEMBER_NAME_MAX];
+    bool is_connected;
+    bool has_lag; /* Only a leader knows it. */
+    uint64_t lag;
+    uint64_t snapshot_sent_bytes, snapshot_bytes, snapshot_us; /* snapshot_bytes 0: no transfer */
+    uint64_t rtt_us, sent_bytes;                               /* of core/node; rtt_us 0: unknown */
+};
+
+struct replica_stats {
+    struct replica_counters counters;
+    uint64_t proposals_pending, frames_refused;
+    uint64_t leader_for_us; /* if a leader is known */
+    struct histogram wal_sync;
+    uint64_t wal_written_bytes, wal_file_bytes, wal_entries_repaired;
+    uint32_t peers_count;
+    struct peer_stats peers[MEMBERS_MAX]; /* without this node */
+};
+
+/* What the operating system says. 0 stands for unknown. */
+struct system_stats {
+    uint64_t disk_bytes, disk_available_bytes;
+    uint64_t cpu_us, resident_bytes, virtual_bytes, open_fds, max_fds;
+};
+
+struct node_stats {
+    struct replica_stats replica;
+    struct system_stats system;
+    char cluster_name[MEMBER_NAME_MAX];
+    uint64_t start_time_s, uptime_s; /* of the process */
+    uint64_t storage_repairs;
+    uint64_t slow_request_us;
+    double reads_per_s, writes_per_s;
+};
+
+/* Fills in all but what core/node knows of the peers. */
+struct replica;
+void replica_stats(const struct replica *replica, struct replica_stats *stats_out);
+
+#endif
