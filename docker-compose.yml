@@ -1,6 +1,6 @@
 # Four dkv nodes on one machine, with clients on 127.0.0.1:8501 to 8504:
 #   docker compose up -d --build
-# docs/containers.md describes the profiles n5, more, tls and redis.
+# docs/containers.md describes the profiles n5, more, tls, redis and monitoring.
 
 x-dkv: &dkv
   image: "dkv:${DKV_IMAGE_TAG:-latest}"
@@ -22,6 +22,8 @@ x-environment: &environment
   DKV_CLUSTER_AUTO_JOIN: "yes"
   # Allows peers without authentication. It has no effect with TLS.
   DKV_PEER_INSECURE: "yes"
+  # For the profile monitoring. This port is not published.
+  DKV_METRICS_LISTEN: "0.0.0.0:9500"
 
 services:
   n1:
@@ -107,6 +109,17 @@ services:
     security_opt: ["no-new-privileges:true"]
     networks: [peers]
 
+  prometheus:
+    image: "prom/prometheus:v2.53.0"
+    profiles: [monitoring]
+    restart: unless-stopped
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    ports: ["127.0.0.1:9090:9090"]
+    volumes: ["./contrib/monitoring:/etc/prometheus:ro", "prometheus:/prometheus"]
+    networks: [clients, peers]
+
   # Creates a CA and certificates, and renews them 30 days before they expire. Each node gets only
   # its own key, and no node gets the CA's.
   certs:
@@ -149,6 +162,7 @@ volumes:
   n4-tls: {}
   n5-tls: {}
   ca: {}
+  prometheus: {}
 
 networks:
   # Peer traffic: the names in cluster.peers resolve only here.

@@ -111,6 +111,7 @@ packages_for() {
             ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs
         ;;
     clients) client_packages ;;
+    monitoring) packages_of prometheus=prometheus promtool='promtool|prometheus' ;;
     containers) echo debootstrap ca-certificates && container_packages ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     trixie) echo ca-certificates ;;

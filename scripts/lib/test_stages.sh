@@ -62,6 +62,10 @@ stage_clients() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script clients tests/integration/clients/clients.sh
 }
 
+stage_monitoring() {
+    built gcc && DKV_BUILDDIR=$work/gcc run_script monitoring tests/integration/monitoring.sh
+}
+
 stage_packages() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script packages tests/integration/packages.sh
 }

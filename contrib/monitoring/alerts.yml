@@ -1,0 +1,107 @@
+# Alert rules for dkv. docs/monitoring.md says what to do about each.
+# Those on up and on file descriptors expect the job to be named dkv.
+groups:
+  - name: dkv
+    rules:
+      - alert: DkvMemberDown
+        expr: up{job="dkv"} == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node does not answer scrapes.
+      - alert: DkvNoLeader
+        expr: dkv_raft_has_leader == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: A dkv node has no leader.
+      - alert: DkvPeerDisconnected
+        expr: dkv_peer_connected == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node cannot connect to a peer.
+      - alert: DkvFrequentLeaderChanges
+        expr: increase(dkv_raft_leader_changes_total[15m]) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The dkv leader changes often.
+      - alert: DkvFollowerLagging
+        expr: dkv_raft_follower_lag_entries > 50000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv follower is far behind the leader.
+      - alert: DkvWritesFailing
+        expr: rate(dkv_raft_proposals_failed_total[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: dkv writes are failing.
+      - alert: DkvServerErrors
+        expr: >-
+          sum by (job, instance) (rate(dkv_http_requests_total{code=~"5..",route!~"/readyz|/livez|/health"}[5m]))
+          / sum by (job, instance) (rate(dkv_http_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 5 % of the requests to a dkv node fail.
+      - alert: DkvSlowFsync
+        expr: histogram_quantile(0.99, rate(dkv_wal_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of a dkv node syncs slowly.
+      - alert: DkvSlowCommits
+        expr: histogram_quantile(0.99, rate(dkv_raft_commit_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: dkv commits slowly.
+      - alert: DkvDiskAlmostFull
+        expr: dkv_disk_available_bytes / dkv_disk_size_bytes < 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of a dkv node is over 80 % full.
+      - alert: DkvStorageAlmostFull
+        expr: dkv_storage_size_bytes / dkv_storage_limit_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The storage of a dkv node is over 80 % of its limit.
+      - alert: DkvHealthCheckFailing
+        expr: dkv_healthcheck == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A health check of a dkv node fails.
+      - alert: DkvDataRepaired
+        expr: increase(dkv_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node has repaired corrupted data.
+      - alert: DkvBackupFailing
+        expr: dkv_backup_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The last scheduled backup of a dkv node failed.
+      - alert: DkvBackupTooOld
+        expr: time() - dkv_backup_last_success_timestamp_seconds > 2 * dkv_backup_interval_seconds
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node has missed two scheduled backups.
+      - alert: DkvCertificateExpiring
+        expr: dkv_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate of a dkv node expires within 14 days.
+      - alert: DkvFileDescriptorsLow
+        expr: process_open_fds{job="dkv"} / process_max_fds > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node uses over 80 % of its file descriptors.

@@ -1,0 +1,223 @@
+# promtool test rules alerts_test.yml
+# Each alert is silent in the first minute, and fires once the fault has lasted.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="dkv",instance="n1"}'
+        values: 1 0x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvMemberDown}
+      - eval_time: 40m
+        alertname: DkvMemberDown
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node does not answer scrapes.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_raft_has_leader{job="dkv",instance="n1"}'
+        values: 1 0x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvNoLeader}
+      - eval_time: 40m
+        alertname: DkvNoLeader
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: critical}
+            exp_annotations:
+              summary: A dkv node has no leader.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_peer_connected{job="dkv",instance="n1",peer="n2"}'
+        values: 1 0x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvPeerDisconnected}
+      - eval_time: 40m
+        alertname: DkvPeerDisconnected
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning, peer: n2}
+            exp_annotations:
+              summary: A dkv node cannot connect to a peer.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_raft_leader_changes_total{job="dkv",instance="n1"}'
+        values: 0+1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvFrequentLeaderChanges}
+      - eval_time: 40m
+        alertname: DkvFrequentLeaderChanges
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The dkv leader changes often.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_raft_follower_lag_entries{job="dkv",instance="n1",peer="n2"}'
+        values: 0 90000x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvFollowerLagging}
+      - eval_time: 40m
+        alertname: DkvFollowerLagging
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning, peer: n2}
+            exp_annotations:
+              summary: A dkv follower is far behind the leader.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_raft_proposals_failed_total{job="dkv",instance="n1",reason="timeout"}'
+        values: 0+60x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvWritesFailing}
+      - eval_time: 40m
+        alertname: DkvWritesFailing
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning, reason: timeout}
+            exp_annotations:
+              summary: dkv writes are failing.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_http_requests_total{job="dkv",instance="n1",code="503",route="/kv/*"}'
+        values: 0+10x200
+      - series: 'dkv_http_requests_total{job="dkv",instance="n1",code="200",route="/kv/*"}'
+        values: 0+90x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvServerErrors}
+      - eval_time: 40m
+        alertname: DkvServerErrors
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: Over 5 % of the requests to a dkv node fail.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_wal_fsync_duration_seconds_bucket{job="dkv",instance="n1",le="0.1024"}'
+        values: 0x200
+      - series: 'dkv_wal_fsync_duration_seconds_bucket{job="dkv",instance="n1",le="+Inf"}'
+        values: 0+60x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvSlowFsync}
+      - eval_time: 40m
+        alertname: DkvSlowFsync
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The disk of a dkv node syncs slowly.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_raft_commit_duration_seconds_bucket{job="dkv",instance="n1",le="0.4096"}'
+        values: 0x200
+      - series: 'dkv_raft_commit_duration_seconds_bucket{job="dkv",instance="n1",le="+Inf"}'
+        values: 0+60x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvSlowCommits}
+      - eval_time: 40m
+        alertname: DkvSlowCommits
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: dkv commits slowly.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_disk_available_bytes{job="dkv",instance="n1"}'
+        values: 50 10x200
+      - series: 'dkv_disk_size_bytes{job="dkv",instance="n1"}'
+        values: 100x201
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvDiskAlmostFull}
+      - eval_time: 40m
+        alertname: DkvDiskAlmostFull
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The disk of a dkv node is over 80 % full.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_storage_size_bytes{job="dkv",instance="n1"}'
+        values: 50 90x200
+      - series: 'dkv_storage_limit_bytes{job="dkv",instance="n1"}'
+        values: 100x201
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvStorageAlmostFull}
+      - eval_time: 40m
+        alertname: DkvStorageAlmostFull
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The storage of a dkv node is over 80 % of its limit.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_healthcheck{job="dkv",instance="n1",name="disk_writable"}'
+        values: 1 0x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvHealthCheckFailing}
+      - eval_time: 40m
+        alertname: DkvHealthCheckFailing
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: critical, name: disk_writable}
+            exp_annotations:
+              summary: A health check of a dkv node fails.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_repairs_total{job="dkv",instance="n1",kind="log_entry"}'
+        values: 0 0 1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvDataRepaired}
+      - eval_time: 40m
+        alertname: DkvDataRepaired
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning, kind: log_entry}
+            exp_annotations:
+              summary: A dkv node has repaired corrupted data.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_backup_failing{job="dkv",instance="n1"}'
+        values: 0 1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvBackupFailing}
+      - eval_time: 40m
+        alertname: DkvBackupFailing
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The last scheduled backup of a dkv node failed.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_backup_last_success_timestamp_seconds{job="dkv",instance="n1"}'
+        values: 1x201
+      - series: 'dkv_backup_interval_seconds{job="dkv",instance="n1"}'
+        values: 300x201
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvBackupTooOld}
+      - eval_time: 40m
+        alertname: DkvBackupTooOld
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node has missed two scheduled backups.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_tls_cert_expiry_timestamp_seconds{job="dkv",instance="n1"}'
+        values: 1210000x201
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvCertificateExpiring}
+      - eval_time: 40m
+        alertname: DkvCertificateExpiring
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A certificate of a dkv node expires within 14 days.
+  - interval: 1m
+    input_series:
+      - series: 'process_open_fds{job="dkv",instance="n1"}'
+        values: 10 90x200
+      - series: 'process_max_fds{job="dkv",instance="n1"}'
+        values: 100x201
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvFileDescriptorsLow}
+      - eval_time: 40m
+        alertname: DkvFileDescriptorsLow
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node uses over 80 % of its file descriptors.
