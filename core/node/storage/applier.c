@@ -45,6 +45,7 @@ static void hand_back(struct applier *a, struct apply_job *job, int status)
         status = DKV_EUNAVAIL;
     }
     job->status = status;
+    apply_job_take_deadlines(job, a->machine);
     job->state = *kv_machine_state(a->machine);
     job->full = a->store->ops->full == NULL ? NULL : a->store->ops->full(a->store);
     if (a->store->ops->explain != NULL && job->err.text[0] == '\0')
