@@ -1,0 +1,33 @@
+/* The state at an earlier revision, as the difference from what the storage shows.
+ *
+ * A read at revision R calls history_prepare, asks the storage, and only then opens the past.  A key
+ * that has changed after R was then what the old record of its first such change says, and every
+ * other key was what the storage has shown.  That holds for whatever moment the storage showed,
+ * because changes enter the window before they reach the storage.  Any thread. */
+#ifndef REPLICA_HISTORY_PAST_H
+#define REPLICA_HISTORY_PAST_H
+
+#include "replica/history/history.h"
+
+struct history_past;
+
+/* DKV_OK with the epoch for history_past_open, HISTORY_ECOMPACTED or HISTORY_EREPLACED.  The
+ * revision is at most `visible`.  DKV_PENDING: it has spent about a millisecond on indexes, and
+ * wants to be called again. */
+int history_prepare(struct history *history, uint64_t revision, uint64_t *epoch_out);
+
+/* The keys from `first` to `last`, both included.  The slices are borrowed until the past is closed. */
+struct history_keys {
+    struct dkv_slice first, last;
+    bool skips_first;
+};
+
+/* DKV_OK, HISTORY_ECOMPACTED or HISTORY_EREPLACED.  Close it before the thread does anything else. */
+int history_past_open(struct history *history, uint64_t revision, uint64_t epoch,
+                      const struct history_keys *keys, struct history_past **past_out);
+/* Gives the first change after the revision of the next key that has one, in the order of the keys;
+ * false at the end.  The change is borrowed until the past is closed. */
+bool history_past_next(struct history_past *past, struct kv_change *change_out);
+void history_past_close(struct history_past **past);
+
+#endif
