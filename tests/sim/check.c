@@ -212,8 +212,13 @@ static void check_files(struct node *n)
 static raft_index must_have(const struct node *n)
 {
     raft_index committed = ledger_committed(n->world);
+    raft_index index = n->seen.kept.acked < committed ? n->seen.kept.acked : committed;
 
-    return n->seen.kept.acked < committed ? n->seen.kept.acked : committed;
+    /* What was committed in a later term is not what this node has confirmed at that index. */
+    while (index > 0 && ledger_term(n->world, index) > n->seen.kept.acked_term &&
+           n->seen.kept.acked_term != 0)
+        index--;
+    return index;
 }
 
 static bool is_synced_in(struct node *n, const struct wal__segment *s, raft_index index)

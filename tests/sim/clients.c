@@ -12,6 +12,7 @@
 #include "clusters.h"
 #include "kv/command.h"
 #include "kv/record.h"
+#include "model.h"
 
 enum { PATIENCE_US = 500000, RETRY_US = 30000, PUT_BYTES = 8 };
 
@@ -19,13 +20,17 @@ struct operation {
     union {
         struct request head;
         struct request_write write;
+        struct request_renew renewal;
         struct request_barrier barrier;
     };
     struct world *world;
     uint32_t client, node, key;
     struct kv_command command; /* op 0: a read */
+    struct txn_request txn;    /* if it has a number, the command does not count */
     uint64_t put, value_len, asked_us;
-    raft_index since; /* everything up to here was applied somewhere before it was asked */
+    uint64_t txn_hash, txn_asked_us;
+    bool was_upgraded; /* the clock had ticked before it was asked */
+    raft_index since;  /* everything up to here was applied somewhere before it was asked */
 };
 
 struct client {
@@ -187,6 +192,36 @@ static raft_index index_of_answer(const struct operation *o)
                : o->write.result.revision;
 }
 
+static bool has_answer(const struct operation *o)
+{
+    return o->head.status == DKV_OK || (o->txn.is_renewal && o->head.status == DKV_ENOENT);
+}
+
+static void check_txn(struct operation *o)
+{
+    struct world *w = o->world;
+
+    w->totals.writes++;
+    if (o->txn.is_renewal)
+        txn_check_renewal(w->nodes[o->node], &o->renewal, o->since, o->txn_asked_us);
+    else
+        ledger_claim_result(w, o->node, o->txn_hash, o->since, &o->write.result);
+}
+
+/* A cluster that has applied a command of version 3 takes them for good. */
+static void check_refusal(struct operation *o)
+{
+    struct world *w = o->world;
+
+    w->totals.refused++;
+    if (o->put != 0)
+        ledger_refuse(w, o->node, o->put);
+    if (o->head.status == DKV_EINVAL)
+        world_fail(w, o->node, "L-5: a valid command is refused as invalid");
+    if (o->head.status == DKV_ENOTSUP && o->was_upgraded)
+        world_fail(w, o->node, "L-5: a command of version 3 is refused after the upgrade");
+}
+
 static void check_answer(struct operation *o)
 {
     struct world *w = o->world;
@@ -196,10 +231,10 @@ static void check_answer(struct operation *o)
         w->totals.unknown++;
         return;
     }
-    if (was_certainly_not_done(status)) {
-        w->totals.refused++;
-        if (o->put != 0)
-            ledger_refuse(w, o->node, o->put);
+    if (o->txn.number != 0 && has_answer(o)) {
+        check_txn(o);
+    } else if (was_certainly_not_done(status)) {
+        check_refusal(o);
     } else if (status != DKV_OK) {
         w->totals.unknown++;
     } else if (world_has_clusters(w)) {
@@ -215,19 +250,29 @@ static void check_answer(struct operation *o)
     }
 }
 
+/* A client of a transaction may miss its answer.  One that must wait for an upgrade, or for leases to
+ * end, does something else meanwhile. */
+static bool is_tried_again(const struct operation *o)
+{
+    if (o->head.status == DKV_ENOTSUP || o->head.status == REQUEST_EDEADLINES)
+        return false;
+    return !has_answer(o) || o->world->nodes[o->node]->is_dying ||
+           (o->txn.number != 0 && world_chance(o->world, 8) == 0);
+}
+
 static void on_done(struct request *request)
 {
     struct operation *o = container_of(request, struct operation, head);
     struct world *w = o->world;
     struct client *client = &w->clients->client[o->client];
 
-    world_note(w, o->node, o->command.op == 0 ? "read answered" : "write answered",
-               (uint64_t)-request->status, o->put);
+    world_note(w, o->node, request->kind == REQUEST_BARRIER ? "read answered" : "write answered",
+               (uint64_t)-request->status, o->put + o->txn.number);
     check_answer(o);
     w->clients->open--;
     if (client->waits_for == o) {
         client->waits_for = NULL;
-        if (request->status != DKV_OK || w->nodes[o->node]->is_dying) {
+        if (is_tried_again(o)) {
             client->again = *o;
             act_in(w, o->client, RETRY_US + world_chance(w, RETRY_US));
         } else {
@@ -244,6 +289,10 @@ static void choose_command(struct world *w, const struct client *client, struct 
     const struct plan_settings *s = &w->plan->settings;
     uint64_t dice = world_chance(w, 100);
 
+    if (s->txn_percent != 0 && world_chance(w, 100) < s->txn_percent) {
+        o->txn = txn_choose(w);
+        return;
+    }
     o->key = (uint32_t)world_chance(w, s->keys);
     if (s->cold_keys != 0 && world_chance(w, 4) == 0)
         o->key = (uint32_t)(s->keys + world_chance(w, s->cold_keys));
@@ -279,6 +328,20 @@ static void encode(struct operation *o)
     o->write.command = kv_command_encode(&command);
 }
 
+static void encode_txn(struct operation *o)
+{
+    o->head.kind = o->txn.is_renewal ? REQUEST_RENEW : REQUEST_WRITE;
+    o->txn_asked_us = model_now_us(o->world);
+    o->was_upgraded = o->world->model->clock_ms != 0;
+    if (o->txn.is_renewal) {
+        o->renewal.lease = o->txn.lease;
+        return;
+    }
+    o->write.command = txn_encode(&o->txn);
+    o->txn_hash = ledger_hash(&(struct raft_entry){
+        .type = RAFT_ENTRY_DATA, .data = o->write.command->bytes, .len = o->write.command->len});
+}
+
 static struct node *any_node(struct world *w)
 {
     for (uint32_t tries = 0; tries < 2 * w->count; tries++) {
@@ -299,6 +362,7 @@ static void ask(struct world *w, uint32_t number, struct node *n)
         o->key = client->again.key;
         o->command = client->again.command;
         o->value_len = client->again.value_len;
+        o->txn = client->again.txn;
         client->again.world = NULL;
     } else {
         choose_command(w, client, o);
@@ -311,7 +375,9 @@ static void ask(struct world *w, uint32_t number, struct node *n)
     o->head.done = on_done;
     o->head.kind = o->command.op == 0 ? REQUEST_BARRIER : REQUEST_WRITE;
     list_init(&o->head.link);
-    if (o->command.op != 0)
+    if (o->txn.number != 0)
+        encode_txn(o);
+    else if (o->command.op != 0)
         encode(o);
     client->waits_for = o;
     client->acts_us = NEVER;

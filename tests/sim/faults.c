@@ -3,6 +3,9 @@
 #include "clusters.h"
 #include "raft/raft.h"
 
+/* The clock of leases moves by no more than this in one turn. */
+enum { JUMP_COUNTED_US = 250 * 1000 };
+
 static void until(const struct world *w, uint64_t *end_us, uint64_t for_us)
 {
     if (*end_us < w->now_us + for_us)
@@ -78,6 +81,7 @@ static void to_process(struct node *n, const struct plan_item *item)
         break;
     case PLAN_JUMP:
         n->clock_us += item->amount;
+        n->world->jumped_us += item->amount < JUMP_COUNTED_US ? item->amount : JUMP_COUNTED_US;
         node_touch(n);
         node_touched(n);
         break;

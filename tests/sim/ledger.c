@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "model.h"
 
 #define REFUSED UINT64_MAX
 
@@ -17,6 +18,7 @@ struct record { /* an entry */
     raft_term term;
     uint64_t hash;   /* 0: it is committed, and nobody has applied it yet */
     uint64_t digest; /* of the state after it; 0: no node has stopped there */
+    uint64_t mark;   /* of that state, by the first node that has applied the entry */
     struct kv_result result;
     bool is_claimed;
 };
@@ -176,6 +178,8 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
         return (struct kv_result){KV_OUTCOME_NONE, 0};
     if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
+    if (model_judges(&c))
+        return model_apply(w, node, &c, e->index);
     key = find_key(w, c.key);
     now = newest(key);
     revision = now == NULL || now->put == 0 ? 0 : now->since;
@@ -191,6 +195,17 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     if (c.op == KV_OP_DELETE)
         return (struct kv_result){KV_OUTCOME_DELETED, e->index};
     return (struct kv_result){revision == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED, e->index};
+}
+
+/* Each node ends its batches elsewhere. */
+static void check_mark(struct node *n, struct record *r, raft_index index, uint64_t mark)
+{
+    if (n->world->hand != NULL || host_has_diverged(n->host) || mark == 0)
+        return;
+    if (r->mark != 0 && r->mark != mark)
+        world_fail(n->world, n->number, "I-21: after entry %llu the state is not that of others",
+                   (unsigned long long)index);
+    r->mark = mark;
 }
 
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
@@ -221,6 +236,8 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
                 w, n->number, "I-21: entry %llu ends with %u and revision %llu, not %u and %llu",
                 (unsigned long long)e->index, result->outcome, (unsigned long long)result->revision,
                 r->result.outcome, (unsigned long long)r->result.revision);
+        if (world_checks(w, CHECK_CONTENT))
+            check_mark(n, r, e->index, batch->marks[i]);
     }
 }
 
@@ -231,6 +248,8 @@ void ledger_state(struct world *w, struct node *n, const struct kv_state *state)
 
     if (state->index == 0 || state->index > w->ledger->applied)
         return;
+    if (w->plan->settings.txn_percent != 0)
+        model_check_node(n, state);
     r = record_at(w->ledger, state->index);
     if (r->digest == 0)
         r->digest = digest | 1;
@@ -280,6 +299,24 @@ void ledger_claim(struct world *w, uint32_t node, uint32_t key, uint64_t put, ui
     if (put != 0 ? l->puts[put] != revision : ledger_revision(w, key, revision) != 0)
         world_fail(w, node, "D3-11: entry %llu is the answer to another request",
                    (unsigned long long)revision);
+}
+
+void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_index since,
+                         const struct kv_result *result)
+{
+    struct ledger *l = w->ledger;
+
+    for (raft_index index = since + 1; index <= l->applied; index++) {
+        struct record *r = &l->records[index];
+
+        if (r->hash == hash && !r->is_claimed && r->result.outcome == result->outcome &&
+            r->result.revision == result->revision) {
+            r->is_claimed = true;
+            return;
+        }
+    }
+    world_fail(w, node, "D3-11: no entry of a request has its answer, outcome %u and revision %llu",
+               result->outcome, (unsigned long long)result->revision);
 }
 
 /* The newest version that is not younger; NULL: there was none. */

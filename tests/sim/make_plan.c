@@ -93,6 +93,7 @@ static void set_common(struct plan_settings *s, uint64_t seed, uint64_t seconds)
                                 .reads_percent = 40,
                                 .deletes_percent = 8,
                                 .conditions_percent = 15,
+                                .txn_percent = seed % 8 == 1 ? 0 : 30,
                                 .delay_us = 200,
                                 .jitter_us = 200,
                                 .disk_us = 300,
@@ -360,6 +361,7 @@ static void make_clusters(struct rng *rng, struct plan *plan)
     s->nodes = founders;
     s->nodes_max = s->nodes == 5 ? 5 : between(rng, 3, 5);
     s->clients = 4;
+    s->txn_percent = 0;
     s->loss_ppm = s->duplicate_ppm = s->reorder_ppm = s->queue_frames = s->check_ms = 0;
     for (uint64_t n = s->nodes; n < s->nodes_max; n++)
         plan_add(plan, &(struct plan_item){.at_us = rng_below(rng, 8000000), .verb = PLAN_GROW});
@@ -407,6 +409,9 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         make_clusters(&rng, plan_out);
         return true;
     }
+    /* TICK and EXPIRE add entries, so clients ask less often and a run costs the same. */
+    if (plan_out->settings.txn_percent != 0)
+        plan_out->settings.think_us += plan_out->settings.think_us / 2;
     if (p->is_drawn && seed % 5 == 0)
         add_upgrades(&rng, plan_out);
     if (p->has_changes || !p->is_drawn)

@@ -247,6 +247,8 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
     c.members_count = n->members_count > 0 ? n->members_count : s->nodes;
     c.lease_reads = (s->leases >> n->number & 1) != 0;
     c.check_interval_us = 1000 * s->check_ms;
+    if (s->txn_percent != 0 && s->seed % 8 == 2)
+        c.deadlines_max = 6;
     c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;
     return c;
 }
@@ -277,6 +279,7 @@ void node_start(struct node *n)
     fs_mem_fail_at(n->host->fs, 0, DKV_OK);
     n->host->may_stop = w->now_us < n->full_until_us;
     n->host->may_be_damaged = !world_has_clusters(w);
+    n->host->entry_version = n->is_old ? KV_COMMAND_VERSION_TXN - 1 : KV_COMMAND_VERSION;
     n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)

@@ -21,6 +21,7 @@ struct plan_settings {
     uint64_t file_chunk_bytes; /* of snapshots; 0: as in the daemon, so that a file has one */
     uint64_t idle_us; /* in place of think_us while there is no burst; 0: clients are always busy */
     uint64_t reads_percent, deletes_percent, conditions_percent;
+    uint64_t txn_percent;         /* of all requests: transactions, leases and renewals */
     uint64_t delay_us, jitter_us; /* of a frame */
     uint64_t loss_ppm, duplicate_ppm, reorder_ppm;
     uint64_t queue_frames; /* a link takes no more while so many are on their way; 0: any number */

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "clusters.h"
+#include "model.h"
 
 #define SETTLE_US ((uint64_t)30 * 1000 * 1000)
 
@@ -214,6 +215,7 @@ static void settle(struct world *w)
     elections = w->totals.elections;
     run_until(w, w->now_us + 2 * SETTLE_US, NULL);
     greeting_check_end(w);
+    model_check_end(w);
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
 }
 
@@ -256,6 +258,7 @@ struct world *world_open(const struct plan *plan, bool is_verbose)
     w->now_us = 1000;
     rng_init(&w->rng, plan->settings.seed);
     ledger_new(w);
+    model_new(w);
     past_new(w);
     dkv_assert(plan->settings.nodes > 0 && plan->settings.nodes <= NODES_MAX);
     w->count = (uint32_t)plan->settings.nodes;
@@ -283,6 +286,7 @@ void world_close(struct world *w)
     members_free(w);
     histories_free(w);
     ledger_free(w);
+    model_free(w);
     past_free(w);
     free(w->heap);
     free(w);

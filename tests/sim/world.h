@@ -142,6 +142,7 @@ struct moment { /* for people */
 struct change;
 struct histories;
 struct ledger;
+struct model;
 struct past;
 struct clients;
 
@@ -159,6 +160,7 @@ struct world {
     struct replica_member members[NODES_MAX]; /* of the first start */
     struct link links[NODES_MAX][NODES_MAX];  /* from, to */
     uint64_t loss_until_us, loss_ppm;
+    uint64_t jumped_us; /* what leaders may have counted of all jumps of clocks */
     bool is_healed;
     struct node *loser;    /* has just lost something that it had promised to keep */
     raft_index lost_until; /* entries up to here may have one copy less because of such a loss */
@@ -174,6 +176,7 @@ struct world {
 
     struct histories *histories;
     struct ledger *ledger;
+    struct model *model;
     struct past *past;
     struct clients *clients;
     struct change *changes[CHANGES_MAX];
@@ -181,6 +184,7 @@ struct world {
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
+        uint64_t renewals, expired, replays;
     } totals;
 };
 
@@ -297,6 +301,9 @@ uint64_t ledger_new_put(struct world *w);
 void ledger_refuse(struct world *w, uint32_t node, uint64_t put);
 /* Its client got this revision as the answer.  No entry is the answer to two requests. */
 void ledger_claim(struct world *w, uint32_t node, uint32_t key, uint64_t put, uint64_t revision);
+/* The same for a command with this hash, whose entry must have come after `since`. */
+void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_index since,
+                         const struct kv_result *result);
 /* At some time after `since`, the key had this revision; 0 = there was none. */
 bool ledger_had(const struct world *w, uint32_t key, uint64_t revision, raft_index since);
 /* The key when all up to the index was applied; 0 = there was none. */

@@ -381,7 +381,10 @@ static void test_many_leases_are_loaded_and_end_together(void **state)
     }
     restart(all, 0);
     ask_renewal(all, 0, &last, (uint64_t)TXNS * GRANTS);
+    all->nodes[0].is_storage_slow = true; /* so that the report comes when it leads already */
     (void)replicas_leader(all);
+    all->nodes[0].is_storage_slow = false;
+    replicas_settle(all);
     assert_int_equal(status_of(&last), DKV_OK);
     for (int i = 0; i < TTL_MS / 10 && replicas_view(all, 0).leases == (uint64_t)TXNS * GRANTS; i++)
         replicas_run(all, MS(10));

@@ -1,0 +1,304 @@
+/* The model's leases, receipts and clock, and the promise that none of them expires early. */
+#include "model.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/mem.h"
+
+#define U(x) ((unsigned long long)(x))
+
+/* The entry that is applied, and the keys after it. */
+struct step {
+    struct world *world;
+    uint32_t node;
+    struct model_version after;
+};
+
+static void add_version(struct model *m, const struct model_version *version)
+{
+    if (m->versions_count == m->versions_max) {
+        m->versions_max = m->versions_max == 0 ? 1 : 4 * m->versions_max;
+        m->versions = xreallocarray(m->versions, m->versions_max, sizeof(*m->versions));
+    }
+    m->versions[m->versions_count++] = *version;
+}
+
+void model_new(struct world *w)
+{
+    w->model = xcalloc(1, sizeof(*w->model));
+    add_version(w->model, &(struct model_version){0});
+    (void)model_new_request(w);
+}
+
+void model_free(struct world *w)
+{
+    free(w->model->requests);
+    free(w->model->versions);
+    free(w->model);
+}
+
+uint64_t model_now_us(const struct world *w)
+{
+    return w->now_us + w->now_us * w->plan->settings.drift_ppm / 1000000 + w->jumped_us;
+}
+
+uint64_t model_new_request(struct world *w)
+{
+    struct model *m = w->model;
+
+    if (m->requests_count == m->requests_max) {
+        m->requests_max = m->requests_max == 0 ? 1 : 4 * m->requests_max;
+        m->requests = xreallocarray(m->requests, m->requests_max, sizeof(*m->requests));
+    }
+    m->requests[m->requests_count] = (struct model_request){.asked_us = model_now_us(w)};
+    return m->requests_count++;
+}
+
+const struct model_version *model_version_at(const struct world *w, raft_index index)
+{
+    size_t low = 0, high = w->model->versions_count;
+
+    while (high - low > 1) {
+        size_t middle = low + (high - low) / 2;
+
+        if (w->model->versions[middle].index <= index)
+            low = middle;
+        else
+            high = middle;
+    }
+    return &w->model->versions[low];
+}
+
+struct dkv_slice model_key_name(uint32_t key)
+{
+    static const char names[MODEL_KEYS][3] = {"t0", "t1", "t2", "t3", "t4", "t5"};
+
+    dkv_assert(key < MODEL_KEYS);
+    return (struct dkv_slice){names[key], 2};
+}
+
+bool model_judges(const struct kv_command *command)
+{
+    return command->op >= KV_OP_TXN || *(const char *)command->key.data == 't';
+}
+
+/* --- timers --- */
+
+static void check_promise(struct world *w, uint32_t node, const struct model_timer *timer,
+                          uint64_t number)
+{
+    if (timer->expired_us != 0 && timer->expired_us < timer->promised_us)
+        world_fail(w, node, "L-1: entry %llu ends the %s of request %llu too early, by %llu us",
+                   U(timer->ended),
+                   timer == &w->model->requests[number].lease ? "lease" : "receipt", U(number),
+                   U(timer->promised_us - timer->expired_us));
+}
+
+void model_promise(struct world *w, uint32_t node, uint64_t lease, uint64_t until_us)
+{
+    struct model_timer *timer = &w->model->requests[lease].lease;
+
+    if (until_us > timer->promised_us)
+        timer->promised_us = until_us;
+    check_promise(w, node, timer, lease);
+}
+
+static void begin_timer(struct step *s, struct model_timer *timer, uint64_t number, uint64_t ttl_ms)
+{
+    const struct model *m = s->world->model;
+
+    dkv_assert(!timer->exists);
+    *timer = (struct model_timer){.exists = true,
+                                  .lives = timer->lives + 1,
+                                  .deadline_ms = m->clock_ms + ttl_ms,
+                                  .begun = s->after.index,
+                                  .promised_us = m->requests[number].asked_us + 1000 * ttl_ms};
+}
+
+static void end_lease(struct step *s, uint64_t id)
+{
+    struct model_timer *lease = &s->world->model->requests[id].lease;
+
+    dkv_assert(lease->exists);
+    lease->exists = false;
+    lease->ended = s->after.index;
+    s->world->model->leases--;
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (s->after.keys[i].lease == id)
+            s->after.keys[i] = (struct model_key){0};
+    }
+}
+
+static void expire(struct step *s, const struct kv_timer *named)
+{
+    struct model *m = s->world->model;
+    uint64_t number = get_u64(named->id);
+    struct model_timer *timer;
+
+    dkv_assert(number < m->requests_count);
+    timer =
+        named->kind == KV_TIMER_LEASE ? &m->requests[number].lease : &m->requests[number].receipt;
+    if (!timer->exists || timer->deadline_ms >= m->clock_ms)
+        return;
+    if (named->kind == KV_TIMER_LEASE)
+        end_lease(s, number);
+    else
+        m->receipts--;
+    timer->exists = false;
+    timer->ended = s->after.index;
+    timer->expired_us = model_now_us(s->world);
+    s->world->totals.expired++;
+    check_promise(s->world, s->node, timer, number);
+}
+
+static void renew(struct model *m, const struct kv_renewal *renewal)
+{
+    struct model_request *of = &m->requests[renewal->lease];
+    uint64_t deadline_ms = m->clock_ms + of->ttl_ms + renewal->extra_ms;
+
+    if (of->lease.exists && deadline_ms > of->lease.deadline_ms)
+        of->lease.deadline_ms = deadline_ms;
+}
+
+/* --- transactions --- */
+
+static void grant(struct step *s, const struct kv_txn *txn, const struct kv_txn_op *op)
+{
+    struct model_request *of = &s->world->model->requests[op->lease];
+
+    begin_timer(s, &of->lease, op->lease, op->ttl_ms);
+    of->ttl_ms = op->ttl_ms;
+    of->ends_when_empty = (op->flags & KV_GRANT_UNTIL_EMPTY) != 0;
+    of->owner = txn->caller.len == 0 ? 0 : *(const char *)txn->caller.data;
+    s->world->model->leases++;
+}
+
+static void end_if_empty(struct step *s, uint64_t id)
+{
+    const struct model_request *of = &s->world->model->requests[id];
+
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (s->after.keys[i].lease == id)
+            return;
+    }
+    if (of->lease.exists && of->ends_when_empty)
+        end_lease(s, id);
+}
+
+static void commit(struct step *s, const struct model_run *run)
+{
+    s->after = run->after;
+    if (run->grant != NULL)
+        grant(s, run->txn, run->grant);
+    if (run->revoked != 0)
+        end_lease(s, run->revoked);
+    for (uint32_t i = 0; i < MODEL_KEYS; i++)
+        end_if_empty(s, run->before->keys[i].lease);
+}
+
+static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
+{
+    struct model *m = s->world->model;
+    uint64_t number = (txn->flags & KV_TXN_RECEIPT) != 0 ? get_u64(txn->receipt_name) : 0;
+    struct model_request *of = &m->requests[number];
+    struct model_run run = {
+        .model = m, .txn = txn, .before = &m->versions[m->versions_count - 1], .after = s->after};
+    struct kv_result result;
+
+    if (of->receipt.exists && of->receipt_request != txn->receipt_request[0])
+        return (struct kv_result){KV_OUTCOME_KEY_REUSED, s->after.index};
+    if (of->receipt.exists) {
+        s->world->totals.replays++;
+        return (struct kv_result){of->result.outcome | KV_RESULT_REPLAYED, of->result.revision};
+    }
+    result = model_run_txn(&run);
+    if (kv_result_outcome(&result) < KV_OUTCOME_REQUIRE)
+        commit(s, &run);
+    if (number != 0 && kv_result_outcome(&result) <= KV_OUTCOME_REQUIRE) {
+        begin_timer(s, &of->receipt, number, txn->receipt_ttl_ms);
+        of->receipt_request = txn->receipt_request[0];
+        of->result = result;
+        m->receipts++;
+    }
+    return result;
+}
+
+static struct kv_result apply_encoded_txn(struct step *s, struct dkv_slice payload)
+{
+    struct kv_txn *txn = NULL;
+    struct kv_result result;
+
+    if (kv_txn_decode(payload, &txn) != DKV_OK)
+        world_fail(s->world, s->node, "I-3: entry %llu is no transaction", U(s->after.index));
+    result = apply_txn(s, txn);
+    free(txn);
+    return result;
+}
+
+/* Clients send these without a condition. */
+static struct kv_result apply_plain(struct step *s, const struct kv_command *command)
+{
+    const struct kv_txn_op op = {.kind = command->op == KV_OP_PUT ? KV_TXN_PUT : KV_TXN_DELETE,
+                                 .range.key = command->key,
+                                 .value = command->value};
+
+    dkv_assert(command->flags == 0);
+    return apply_txn(
+        s, &(struct kv_txn){.flags = KV_TXN_PLAIN, .block = {.then_ops = &op, .then_count = 1}});
+}
+
+/* --- entries --- */
+
+static uint32_t compact(struct step *s, uint64_t revision)
+{
+    if (revision <= s->world->model->compacted)
+        return KV_OUTCOME_COMPACTED;
+    if (revision >= s->after.index)
+        return KV_OUTCOME_FUTURE;
+    s->world->model->compacted = revision;
+    return KV_OUTCOME_SUCCEEDED;
+}
+
+static struct kv_result apply(struct step *s, const struct kv_command *command)
+{
+    struct model *m = s->world->model;
+    struct kv_renewal renewal;
+    struct kv_timer timer;
+
+    if (command->op == KV_OP_PUT || command->op == KV_OP_DELETE)
+        return apply_plain(s, command);
+    if (command->op == KV_OP_TXN)
+        return apply_encoded_txn(s, command->payload);
+    if (command->op == KV_OP_COMPACT)
+        return (struct kv_result){compact(s, get_u64(command->payload.data)), s->after.index};
+    if (command->op == KV_OP_TICK) {
+        m->clock_ms += kv_tick_elapsed_ms(command);
+        m->ticked_us = s->world->now_us;
+    }
+    for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++)
+        renew(m, &renewal);
+    for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
+        expire(s, &timer);
+    return (struct kv_result){KV_OUTCOME_SUCCEEDED, s->after.index};
+}
+
+struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
+                             raft_index index)
+{
+    const struct model_version *before = model_version_at(w, index);
+    struct step step = {.world = w, .node = node, .after = *before};
+    struct kv_result result;
+
+    step.after.index = index;
+    result = apply(&step, command);
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (step.after.keys[i].revision != before->keys[i].revision) {
+            add_version(w->model, &step.after);
+            break;
+        }
+    }
+    return result;
+}

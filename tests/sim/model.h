@@ -1,0 +1,102 @@
+/* What the log must make of transactions, leases and receipts, worked out without the state machine.
+ * It has keys of its own, "t0" to "t5", whose values have one byte.
+ *
+ * Each request has a number.  It is also the id of the lease that the request grants, and the name
+ * of its receipt. */
+#ifndef SIM_MODEL_H
+#define SIM_MODEL_H
+
+#include "kv/txn.h"
+#include "world.h"
+
+enum { MODEL_KEYS = 6 };
+
+struct model_key {
+    uint64_t created, revision, lease; /* all is 0 if the key is absent */
+    uint32_t changes;
+    uint8_t value;
+};
+
+/* The keys from an entry on. */
+struct model_version {
+    raft_index index;
+    struct model_key keys[MODEL_KEYS];
+};
+
+/* A lease or a receipt. */
+struct model_timer {
+    bool exists;
+    uint32_t lives; /* how often it was created */
+    uint64_t deadline_ms;
+    raft_index begun, ended;
+    uint64_t promised_us; /* by model_now_us: it must not expire before */
+    uint64_t expired_us;  /* likewise; 0: it has not */
+};
+
+struct model_request {
+    uint64_t asked_us; /* by model_now_us, the first time */
+    struct model_timer lease, receipt;
+    uint64_t ttl_ms;
+    bool ends_when_empty;
+    char owner;              /* 0: none */
+    uint8_t receipt_request; /* the first byte of that hash */
+    struct kv_result result; /* in the receipt */
+};
+
+struct model {
+    struct model_request *requests; /* by number, from 1 */
+    uint64_t requests_count, requests_max;
+    struct model_version *versions; /* there is at least one */
+    size_t versions_count, versions_max;
+    uint64_t clock_ms, compacted, leases, receipts;
+    uint64_t ticked_us; /* the world's time of the last TICK */
+};
+
+/* model.c */
+void model_new(struct world *w);
+void model_free(struct world *w);
+uint64_t model_new_request(struct world *w);
+/* True time, as fast as the fastest clock that a node can have. */
+uint64_t model_now_us(const struct world *w);
+const struct model_version *model_version_at(const struct world *w, raft_index index);
+struct dkv_slice model_key_name(uint32_t key);
+bool model_judges(const struct kv_command *command);
+/* The next entry of the log; returns the result that it must have. */
+struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
+                             raft_index index);
+/* A client was told that the lease lives until then. */
+void model_promise(struct world *w, uint32_t node, uint64_t lease, uint64_t until_us);
+
+/* model_txn.c */
+/* A transaction that runs.  Nothing of it counts before it has ended without a refusal. */
+struct model_run {
+    const struct model *model;
+    const struct kv_txn *txn;
+    const struct model_version *before;
+    struct model_version after;
+    const struct kv_txn_op *grant; /* clients put at most one of each into a transaction */
+    uint64_t revoked;
+};
+struct kv_result model_run_txn(struct model_run *run);
+
+/* model_check.c */
+void model_check_key(struct node *n, const char *what, uint32_t key, raft_index index,
+                     const struct kv_record *record); /* NULL: absent */
+void model_check_node(struct node *n, const struct kv_state *state);
+void model_check_end(struct world *w); /* long after the last request */
+
+/* txn_clients.c */
+/* All attempts of a request send the same bytes, which follow from this. */
+struct txn_request {
+    uint64_t number; /* 0: the request is of another kind */
+    uint64_t seed;
+    uint64_t lease, revision; /* that the client knows */
+    bool is_renewal;
+};
+struct txn_request txn_choose(struct world *w);
+struct blob *txn_encode(const struct txn_request *request);
+/* since: ledger_applied when this attempt was made; asked_us: model_now_us then. */
+void txn_check_renewal(struct node *n, const struct request_renew *renewal, raft_index since,
+                       uint64_t asked_us);
+
+#endif
