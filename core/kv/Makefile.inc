@@ -1,4 +1,6 @@
 libdkvcore_a_SOURCES += \
+    core/kv/backup.h core/kv/backup_format.h core/kv/backup_read.c core/kv/backup_write.c \
+    core/kv/backup_io.h core/kv/backup_io.c core/kv/restore.h core/kv/restore.c \
     core/kv/arena.h core/kv/arena.c core/kv/table.h core/kv/table.c \
     core/kv/changes.h core/kv/changes.c \
     core/kv/lease.h core/kv/lease.c core/kv/lease_table.h core/kv/lease_table.c \
