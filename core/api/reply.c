@@ -61,6 +61,8 @@ static const struct problem problem_away = {503, "storage_away",
                                             "This node's storage does not answer", OUTCOME_NONE};
 static const struct problem problem_conflict = {503, "cluster_conflict",
                                                 "An older cluster has this name", OUTCOME_NONE};
+static const struct problem problem_restoring = {503, "restoring", "A backup is being restored",
+                                                 OUTCOME_NONE};
 const struct problem problem_stopping = {503, "stopping", "The node is stopping", OUTCOME_NONE};
 const struct problem problem_timeout = {504, "timeout", "No answer in time", OUTCOME_UNKNOWN};
 const struct problem problem_disk_full = {507, "disk_full", "No room for more", OUTCOME_NONE};
@@ -301,6 +303,8 @@ static const struct answer {
                "try again"},
     {DKV_EUNAVAIL, .reply = reply_no_leader},
     {REQUEST_EFENCED, .reply = reply_fenced},
+    {REQUEST_ERESTORING, &problem_restoring,
+     .detail = "a backup is being restored, and nothing was done; try again soon"},
     {SERVICE_EAWAY, .reply = reply_away},
     {SERVICE_ESTARTING, .reply = reply_starting},
     {SERVICE_EREBUILDING, .reply = reply_rebuilding},

@@ -60,6 +60,8 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},

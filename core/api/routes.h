@@ -34,7 +34,8 @@ void route_slowlog(struct call *call, struct dkv_slice rest); /* /slowlog */
 void route_members(struct call *call, struct dkv_slice rest); /* /cluster/members… */
 void route_replace(struct call *call, struct dkv_slice rest); /* /cluster/replace */
 void route_conflict(struct call *call, struct dkv_slice rest);
-void route_leader(struct call *call, struct dkv_slice rest);     /* /cluster/leader */
+void route_leader(struct call *call, struct dkv_slice rest); /* /cluster/leader */
+void route_snapshot(struct call *call, struct dkv_slice rest);
 void route_livez(struct call *call, struct dkv_slice rest);      /* /livez and /livez/NAME */
 void route_readyz(struct call *call, struct dkv_slice rest);     /* /readyz and /readyz/NAME */
 void route_health(struct call *call, struct dkv_slice rest);     /* /health */

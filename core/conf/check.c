@@ -306,6 +306,17 @@ static void check_path(struct conf *conf, const char *what, const struct conf_it
                    what, conf__shown(conf, item->text));
 }
 
+static void check_backup(struct conf *conf)
+{
+    const struct settings_backup *backup = &conf->settings.backup;
+
+    if (is_good(conf, "backup", "dir") && backup->dir[0] != '\0')
+        check_path(conf, "backup.dir", item_of(conf, "backup", "dir"));
+    if (is_good(conf, "backup", "interval") && backup->interval_us % 1000000 != 0)
+        conf_error(conf, &item_of(conf, "backup", "interval")->origin,
+                   "backup.interval must be a whole number of seconds, such as 6h");
+}
+
 static void check_data_dir(struct conf *conf)
 {
     if (!is_good(conf, "node", "data_dir"))
@@ -397,5 +408,6 @@ void conf__check(struct conf *conf)
     check_allowed_hosts(conf);
     check_allowed_origins(conf);
     check_data_dir(conf);
+    check_backup(conf);
     check_token_file(conf);
 }

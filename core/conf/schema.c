@@ -37,6 +37,7 @@ const struct conf_section_help conf_schema_sections[] = {
     {"transport", "TCP or TLS.  A plugin's own options stand in [transport \"NAME\"]."},
     {"raft", "Consensus.  The same on every node."},
     {"snapshot", "Snapshots and log compaction."},
+    {"backup", "Scheduled backups."},
     {"wal", "The log on disk."},
     {"threads", "Threads."},
     {"metrics", "Prometheus metrics, which http.listen serves too."},
@@ -187,6 +188,14 @@ const struct conf_key conf_schema[] = {
          "A full snapshot is written at least so often, such as 24h; 0 = when the log needs it."},
     {KEY("snapshot", "chunk_size", SIZE), .fallback = "256KiB", .min = KIB(4), .max = MIB(8),
      FIELD(snapshot.chunk_size), .help = "Size of the chunks in which a snapshot is sent."},
+
+    {KEY("backup", "dir", TEXT), .fallback = "", .sample = "/var/backups/dkv", FIELD(backup.dir),
+     .help = "Directory for backups, best on another disk. Default: backup in node.data_dir."},
+    {KEY("backup", "interval", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 365),
+     .flags = RELOADABLE, FIELD(backup.interval_us),
+     .help = "This node saves a backup so often, such as 6h; 0 = never."},
+    {KEY("backup", "keep", INT), .fallback = "7", .min = 1, .max = 10000, .flags = RELOADABLE,
+     FIELD(backup.keep), .help = "Scheduled backups of this node that are kept."},
 
     {KEY("wal", "segment_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),

@@ -120,6 +120,12 @@ struct settings_snapshot {
     uint64_t chunk_size;
 };
 
+struct settings_backup {
+    const char *dir;      /* "": the folder "backup" of node.data_dir */
+    uint64_t interval_us; /* 0: no schedule */
+    uint64_t keep;
+};
+
 struct settings_wal {
     uint64_t segment_size;
 };
@@ -162,6 +168,7 @@ struct settings {
     struct settings_transport transport;
     struct settings_raft raft;
     struct settings_snapshot snapshot;
+    struct settings_backup backup;
     struct settings_wal wal;
     struct settings_threads threads;
     struct settings_metrics metrics;

@@ -44,7 +44,12 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_VOUCH_WANTED = 25, /* is this node a member? */
                   FRAME_VOUCH = 26,
                   FRAME_PROBE = 30, /* does the sender answer at this address? */
-                  FRAME_PROBE_ANSWER = 31
+                  FRAME_PROBE_ANSWER = 31,
+                  FRAME_RESTORE_CHUNK = 45, /* of the backup file of a restore */
+                  FRAME_RESTORE_ACK = 46,
+                  FRAME_RESTORE_DROP = 47,
+                  FRAME_RESTORE_ORDER = 48, /* the leader is asked to propose it */
+                  FRAME_RESTORE_OUTCOME = 49
 };
 
 struct frame_header {

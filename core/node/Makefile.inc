@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/node/backup_dir.h core/node/backup_dir.c \
     core/node/storage/absent_store.h core/node/storage/absent_store.c \
     core/node/addresses.h core/node/addresses.c \
     core/node/storage/applier.h core/node/storage/applier.c \

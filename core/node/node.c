@@ -190,6 +190,8 @@ static int open_data(struct node *n)
         if (status != DKV_OK)
             (void)dkv_error_set(&err, status, "create the folder store: %s", status_text(status));
     }
+    if (status == DKV_OK)
+        status = backup_dir_open(n->settings, &n->backup_dir, &err);
     return status == DKV_OK ? DKV_OK : fail(n, status, &err);
 }
 
@@ -252,6 +254,11 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .log_keep_bytes = s->snapshot.keep_size,
                                  .log_catch_up_bytes = s->snapshot.catch_up_size,
                                  .snapshot_interval_us = s->snapshot.schedule_us,
+                                 .cluster_name = s->cluster.name,
+                                 .backup_fs = n->backup_dir.fs,
+                                 .backup_dir = n->backup_dir.path,
+                                 .backup_interval_us = s->backup.interval_us,
+                                 .backup_keep = (uint32_t)s->backup.keep,
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
                                  .key_max = (uint32_t)s->cluster.key_max,
                                  .value_max = (uint32_t)s->cluster.value_max,
@@ -451,6 +458,7 @@ static void close_all(struct node *n)
         event_base_free(n->storage_base);
     conf_free(&n->reload_conf);
     conf_free(&n->latest);
+    backup_dir_close(&n->backup_dir);
     datadir_close(&n->datadir);
     status_board_fini(&n->board);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->begins_again)

@@ -40,6 +40,8 @@ void node__adopt_limits(struct node *n)
                                            .log_keep_bytes = s->snapshot.keep_size,
                                            .log_catch_up_bytes = s->snapshot.catch_up_size,
                                            .snapshot_interval_us = s->snapshot.schedule_us,
+                                           .backup_interval_us = s->backup.interval_us,
+                                           .backup_keep = (uint32_t)s->backup.keep,
                                            .deadlines_max = s->cluster.max_deadlines,
                                            .key_max = n->key_max,
                                            .value_max = n->value_max};

@@ -9,6 +9,7 @@
 #include "conf/conf.h"
 #include "net/links.h"
 #include "node/storage/applier.h"
+#include "node/backup_dir.h"
 #include "node/daemon_env.h"
 #include "datadir/datadir.h"
 #include "node/identity.h"
@@ -61,6 +62,7 @@ struct node {
     char cluster_text[33]; /* its id, for plugins */
 
     struct datadir *datadir; /* NULL with --dev */
+    struct backup_dir backup_dir;
     struct plugins plugins;
     /* The storage, or what stands in for it until the opener has it. */
     struct opener *opener;

@@ -81,6 +81,15 @@ int raft__on_applied(struct raft *r, raft_index index)
     return DKV_OK;
 }
 
+int raft__on_applied_part(struct raft *r, raft_index index)
+{
+    int status = raft__on_applied(r, index);
+
+    if (status == DKV_OK)
+        r->apply_handed = r->applied;
+    return status;
+}
+
 int raft__on_state_lost(struct raft *r)
 {
     if (r->restoring || r->apply_handed > r->applied)

@@ -284,6 +284,7 @@ void raft__hand_apply(struct raft *r, struct raft_output *out);
 int raft__on_applied(struct raft *r, raft_index index);
 int raft__on_compacted(struct raft *r, raft_index index, raft_term term);
 int raft__on_restored(struct raft *r, raft_index index);
+int raft__on_applied_part(struct raft *r, raft_index index);
 int raft__on_state_lost(struct raft *r);
 void raft__evict(struct raft *r);
 

@@ -99,6 +99,7 @@ enum raft_event_type {
     RAFT_STATE_LOST, /* the state machine, which is idle, needs a snapshot: RAFT_RESTORED follows */
     RAFT_DAMAGED,    /* which entries of the own log cannot be read now */
     RAFT_ABANDON,    /* no voter has a copy of the damaged entry index: the log is cut there */
+    RAFT_APPLIED_PART, /* as RAFT_APPLIED, and what was handed out after index is handed out again */
 };
 
 /* Start from what recovery found.  The configuration is the one in force at snapshot_index; config

@@ -377,6 +377,8 @@ static int dispatch(struct raft *r, const struct raft_event *event)
         return DKV_OK;
     case RAFT_APPLIED:
         return raft__on_applied(r, event->index);
+    case RAFT_APPLIED_PART:
+        return raft__on_applied_part(r, event->index);
     case RAFT_COMPACTED:
         return raft__on_compacted(r, event->compacted.index, event->compacted.term);
     case RAFT_FETCHED:

@@ -10,10 +10,27 @@ libdkvcore_a_SOURCES += \
     core/replica/replica.c \
     core/replica/replica.h \
     core/replica/request.h \
+    core/replica/request_backup.h \
     core/replica/start.c \
     core/replica/wire.c \
     core/replica/wire.h \
     core/replica/client/admission.c \
+    core/replica/backup/api.h \
+    core/replica/backup/download.c \
+    core/replica/backup/folder.c \
+    core/replica/backup/folder.h \
+    core/replica/backup/frames.c \
+    core/replica/backup/install.c \
+    core/replica/backup/propose.c \
+    core/replica/backup/save.c \
+    core/replica/backup/schedule.c \
+    core/replica/backup/source.c \
+    core/replica/backup/spread.c \
+    core/replica/backup/stage.c \
+    core/replica/backup/staged.c \
+    core/replica/backup/state.c \
+    core/replica/backup/state.h \
+    core/replica/backup/upload.c \
     core/replica/client/api.h \
     core/replica/client/forward.c \
     core/replica/client/pending.c \

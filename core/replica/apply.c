@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
@@ -23,6 +24,7 @@ enum { LOOK_US = 1000 * 1000 };
 struct apply_state {
     struct apply_job entries_job;
     bool is_applying;
+    bool is_part; /* The run ends before a RESTORE, which Raft hands out again. */
     uint64_t applying_since_us;
     struct raft_entry *entries; /* of the job, with a reference each */
     struct kv_result *entry_results;
@@ -141,7 +143,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
 
 static void batch_applied(struct replica *r, struct apply_job *job)
 {
-    struct raft_event event = {.type = RAFT_APPLIED};
+    struct raft_event event = {.type = r->apply->is_part ? RAFT_APPLIED_PART : RAFT_APPLIED};
 
     r->storage_is_full = false;
     status__time_apply(r);
@@ -201,11 +203,18 @@ static void reserve_entries(struct replica *r, size_t count)
 
 void replica__apply(struct replica *r, raft_index first, raft_index last)
 {
-    size_t count = (size_t)(last - first + 1);
+    size_t count = 0;
 
     if (r->is_damaged)
         return; /* results could be wrong; the next start applies them */
     dkv_assert(!r->apply->is_applying);
+    while (first + count <= last && !backup__is_restore(raft_entry_at(r->raft, first + count)))
+        count++;
+    if (count == 0) {
+        backup__apply(r, raft_entry_at(r->raft, first));
+        return;
+    }
+    r->apply->is_part = first + count <= last;
     reserve_entries(r, count);
     for (size_t i = 0; i < count; i++) {
         const struct raft_entry *entry = raft_entry_at(r->raft, first + i);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
@@ -245,6 +246,7 @@ void replica_turn(struct replica *replica)
         raft_poll(r->raft, &out);
         carry_out(r, &out);
     }
+    backup__turn(r);
     replica__answer_queries(r);
     replica__answer_changes(r);
     replica__send_results(r);
@@ -324,6 +326,9 @@ void replica_ask(struct replica *replica, struct request *request)
         return;
     case REQUEST_CLUSTER:
         replica__ask_cluster(replica, container_of(request, struct request_cluster, head));
+        return;
+    case REQUEST_BACKUP:
+        backup__ask(replica, container_of(request, struct request_backup, head));
         return;
     case REQUEST_MEMBERS:
         replica__ask_members(replica, container_of(request, struct request_members, head));
@@ -416,6 +421,13 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
     case FRAME_PROBE_ANSWER:
         replica__on_probe(replica, from, type, payload);
         break;
+    case FRAME_RESTORE_CHUNK:
+    case FRAME_RESTORE_ACK:
+    case FRAME_RESTORE_DROP:
+    case FRAME_RESTORE_ORDER:
+    case FRAME_RESTORE_OUTCOME:
+        backup__on_frame(replica, from, type, payload);
+        break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);
         break;
@@ -456,6 +468,8 @@ void replica_set_limits(struct replica *replica, const struct replica_limits *li
     replica->config.log_keep_bytes = limits->log_keep_bytes;
     replica->config.log_catch_up_bytes = limits->log_catch_up_bytes;
     replica->config.snapshot_interval_us = limits->snapshot_interval_us;
+    replica->config.backup_interval_us = limits->backup_interval_us;
+    replica->config.backup_keep = limits->backup_keep;
     replica->config.deadlines_max = limits->deadlines_max;
     replica->config.key_max = limits->key_max;
     replica->config.value_max = limits->value_max;

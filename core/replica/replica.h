@@ -115,7 +115,12 @@ struct replica_config {
     uint32_t
         file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
     uint32_t key_max, value_max;
-    uint64_t deadlines_max;     /* of leases and receipts together */
+    uint64_t deadlines_max;      /* of leases and receipts together */
+    const char *cluster_name;    /* for backups; may be NULL */
+    struct fs *backup_fs;        /* of backup.dir; NULL: the folder "backup" of env->fs */
+    const char *backup_dir;      /* the path of either, for people */
+    uint64_t backup_interval_us; /* 0: no schedule */
+    uint32_t backup_keep;
     uint64_t check_interval_us; /* how often the storage is looked through for damage; 0: never */
     size_t check_bytes;         /* that are read for it at once, each tenth of a second */
 };
@@ -206,6 +211,8 @@ struct replica_limits {
     bool auto_join, asks_for_tokens;
     uint64_t request_timeout_us, slow_request_us;
     uint64_t log_bytes_max, log_keep_bytes, log_catch_up_bytes, snapshot_interval_us;
+    uint64_t backup_interval_us;
+    uint32_t backup_keep;
     uint32_t key_max, value_max;
     uint64_t deadlines_max;
 };

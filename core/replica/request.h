@@ -19,17 +19,22 @@ struct blob;
 #define MEMBER_ADDRESS_MAX 262 /* host name, colon, port, NUL */
 #define MEMBER_STORAGE_MAX 32
 #define MEMBER_VERSION_MAX 32
+#define BACKUP_PATH_MAX    512
 
 enum request_kind {
     REQUEST_WRITE,
     REQUEST_BARRIER,
     REQUEST_CLUSTER,
     REQUEST_MEMBERS,
-    REQUEST_RENEW
+    REQUEST_RENEW,
+    REQUEST_BACKUP
 };
 
 /* A status beside those of the ABI. */
 enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310, REQUEST_EDEADLINES = -2340 };
+
+/* The leader takes no write during a restore; certainly not done. */
+enum { REQUEST_ERESTORING = -2394 };
 
 /* The head of every request: what the threads on its way need of it.
  *
@@ -133,6 +138,16 @@ struct storage_check_view {
     uint64_t age_us; /* since it ended */
 };
 
+/* This node's scheduled backups. */
+enum view_backup { VIEW_BACKUP_NONE, VIEW_BACKUP_OK, VIEW_BACKUP_FAILED };
+struct backup_view {
+    enum view_backup result;   /* of the last attempt */
+    uint64_t interval_s;       /* 0: no schedule */
+    uint64_t success_s, age_s; /* of the newest good one; success_s is since 1970, and 0 if none */
+    char file[BACKUP_PATH_MAX];
+    char error[300];
+};
+
 /* Why a node that runs cannot serve.  Append-only: on the wire. */
 enum view_health {
     VIEW_HEALTH_OK = 0,
@@ -211,6 +226,7 @@ struct node_view {
     enum view_content content;
     enum view_health health;
     struct storage_check_view check;
+    struct backup_view backup;
     bool is_stopping, is_restoring, is_disk_full;
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */

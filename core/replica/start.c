@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
@@ -410,6 +411,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     r->env = config->env;
     lease__open(r);
     apply__open(r);
+    backup__open(r);
     client__open(r);
     members__open(r);
     status__open(r);
@@ -426,6 +428,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         }
         want_file_if_none(r);
         replica__recall_damage(r);
+        backup__recover(r);
         *replica_out = r;
     } else {
         replica_close(&r);
@@ -440,12 +443,14 @@ void replica_cancel(struct replica *replica)
     replica__cancel_reads(replica);
     replica__cancel_queries(replica);
     replica__cancel_changes(replica);
+    backup__cancel(replica);
 }
 
 void replica_leave_storage(struct replica *replica)
 {
     replica__check_leave(replica);
     snapshot__leave_storage(replica);
+    backup__leave_storage(replica);
 }
 
 void replica_close(struct replica **replica)
@@ -457,6 +462,7 @@ void replica_close(struct replica **replica)
     *replica = NULL;
     replica_cancel(r);
     replica_leave_storage(r);
+    backup__close(r);
     snapshots__close(r);
     /* The log cancels the reads that are under way, and their callbacks use Raft and the repair room. */
     replica__close_log(r);

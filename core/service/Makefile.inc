@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/service/backup.h core/service/backup.c \
     core/service/backend.h core/service/op.h core/service/private.h \
     core/service/barrier.h core/service/barrier.c \
     core/service/count.c \

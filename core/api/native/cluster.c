@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "api/conflict.h"
+#include "api/native/snapshot.h"
 #include "api/native/stats.h"
 #include "api/reply.h"
 #include "api/routes.h"
@@ -188,6 +189,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "only_learns", json_boolean(view.only_learns));
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
+    json_object_set_new(body, "backup", snapshot_describe_schedule(&view.backup));
     json_object_set_new(body, "storage_stats", storage_stats(call->op.service));
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));

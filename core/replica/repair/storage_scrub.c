@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kv/check.h"
+#include "replica/backup/api.h"
 #include "replica/repair/state.h"
 
 enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
@@ -126,9 +127,11 @@ static void pinned(struct apply_job *job)
     kv_check_begin(&c->check, job->view, &job->state);
 }
 
-static bool has_content(const struct replica *r)
+/* A storage may have only one view at a time, and a backup is more urgent. */
+static bool may_check(const struct replica *r)
 {
-    return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged;
+    return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged &&
+           !backup__waits_for_view(r);
 }
 
 void replica__check_storage(struct replica *r)
@@ -142,7 +145,7 @@ void replica__check_storage(struct replica *r)
         c->replica = r;
         c->haste = 1;
     }
-    if (c->is_busy || (c->pin.view == NULL && (r->now_us < c->next_us || !has_content(r))))
+    if (c->is_busy || (c->pin.view == NULL && (r->now_us < c->next_us || !may_check(r))))
         return;
     c->is_busy = true;
     if (c->pin.view == NULL) {
@@ -152,8 +155,8 @@ void replica__check_storage(struct replica *r)
         r->config.ops->apply(r->config.ctx, &c->pin);
     } else {
         /* Content that is being replaced is not worth it, and what the view keeps is room for the new one. */
-        c->job = has_content(r) ? (struct env_job){.work = read_slice, .done = slice_done}
-                                : (struct env_job){.work = let_go, .done = gone};
+        c->job = may_check(r) ? (struct env_job){.work = read_slice, .done = slice_done}
+                              : (struct env_job){.work = let_go, .done = gone};
         r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &c->job);
     }
 }

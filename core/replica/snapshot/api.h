@@ -36,6 +36,14 @@ void snapshot__note_startable(struct replica *r, raft_index index);
 /* It was found damaged or cannot be read: another is made. */
 void snapshot__distrust(struct replica *r, const struct snapshot_file *file);
 void snapshot__leave_storage(struct replica *r);
+/* The file that is being written is of no use any more: what waits for the queue need not wait for its
+ * end. */
+void snapshot__abandon_file(struct replica *r);
+/* Fills in all that the header of a snapshot takes from the log and the configuration. */
+void snapshot__describe(const struct replica *r, raft_index index,
+                        struct kv_snapshot_info *info_out);
+/* Another room has published a file of an entry that is durable in the log. */
+void snapshot__adopt(struct replica *r, const struct snapshot_file *file);
 
 /* send.c */
 void snapshot__tick(struct replica *r);

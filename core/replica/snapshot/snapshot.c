@@ -305,9 +305,7 @@ static void pin_done(struct apply_job *job)
 {
     struct replica *r = job->owner;
     struct snapshots *s = r->snapshots;
-    const struct raft_members *members;
     struct raft_status status;
-    uint8_t *encoded = NULL;
 
     if (job->status != DKV_OK) {
         s->is_impossible = job->status == DKV_ENOTSUP;
@@ -331,16 +329,9 @@ static void pin_done(struct apply_job *job)
     }
     if (s->info == NULL)
         s->info = xmalloc(sizeof(*s->info));
-    members = raft_members_at(r->raft, job->state.index);
-    memcpy(s->info->cluster_id, r->config.cluster_id, sizeof(s->info->cluster_id));
-    s->info->index = job->state.index;
-    s->info->term = raft_term_at(r->raft, job->state.index);
+    snapshot__describe(r, job->state.index, s->info);
     s->info->digest = job->state.digest;
-    s->info->chunk_bytes = r->config.file_chunk_bytes;
     s->info->keys = job->state.keys;
-    s->info->members_len = encode_members(members, &encoded);
-    memcpy(s->info->members, encoded, s->info->members_len);
-    free(encoded);
     s->making = MAKING_FILE;
     s->fs = r->env->fs;
     s->save_keep_from = s->startable;

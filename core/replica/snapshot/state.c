@@ -2,6 +2,7 @@
 #include "replica/snapshot/state.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -43,6 +44,25 @@ const struct snapshot_file *snapshot__newest(const struct replica *r)
 void snapshot__start_with(struct replica *r, const struct snapshot_file *newest)
 {
     r->snapshots->newest = *newest;
+}
+
+void snapshot__adopt(struct replica *r, const struct snapshot_file *file)
+{
+    snapshot__note_newest(r, file);
+    snapshot__note_startable(r, file->index);
+}
+
+void snapshot__describe(const struct replica *r, raft_index index,
+                        struct kv_snapshot_info *info_out)
+{
+    const struct raft_members *members = raft_members_at(r->raft, index);
+
+    dkv_assert(raft_members_size(members) <= sizeof(info_out->members));
+    memcpy(info_out->cluster_id, r->config.cluster_id, sizeof(info_out->cluster_id));
+    info_out->index = index;
+    info_out->term = raft_term_at(r->raft, index);
+    info_out->chunk_bytes = r->config.file_chunk_bytes;
+    info_out->members_len = (uint32_t)raft_members_encode(members, info_out->members);
 }
 
 raft_index snapshot__startable(const struct replica *r)

@@ -114,9 +114,6 @@ struct snapshots {
 
 /* snapshot.c */
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
-/* The file that is being written is of no use any more: what waits for the queue need not wait for its
- * end. */
-void snapshot__abandon_file(struct replica *r);
 
 /* send.c */
 void snapshot__abandon_patches(struct replica *r);

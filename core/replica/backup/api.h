@@ -1,0 +1,34 @@
+/* The backup room streams backups to clients, saves them on a schedule, and restores them into the
+ * running cluster (docs/decisions/0043-live-restore.md). */
+#ifndef REPLICA_BACKUP_API_H
+#define REPLICA_BACKUP_API_H
+
+#include "replica/internal.h"
+#include "replica/request_backup.h"
+
+/* state.c */
+void backup__open(struct replica *r);
+/* Finds what an earlier run has left. It blocks. */
+void backup__recover(struct replica *r);
+void backup__cancel(struct replica *r);
+void backup__leave_storage(struct replica *r);
+void backup__close(struct replica *r);
+void backup__check(const struct replica *r);
+void backup__ask(struct replica *r, struct request_backup *request);
+void backup__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+/* At the end of each turn, when r->role and r->term are up to date. */
+void backup__turn(struct replica *r);
+/* A restore is under way, and a leader must propose no command. */
+bool backup__blocks_writes(const struct replica *r);
+/* A storage that has only one view at a time has just refused one. */
+bool backup__waits_for_view(const struct replica *r);
+
+/* schedule.c */
+void backup__view(const struct replica *r, struct backup_view *view_out);
+
+/* install.c */
+bool backup__is_restore(const struct raft_entry *entry);
+/* Takes over the next entry to apply, which is a RESTORE, and reports it to Raft later. */
+void backup__apply(struct replica *r, const struct raft_entry *entry);
+
+#endif

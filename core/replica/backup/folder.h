@@ -1,0 +1,40 @@
+/* The names of the files of this room.
+ *
+ *   backup.dir/CLUSTER-NODE-TIME-rREVISION.backup           from the schedule
+ *   backup.dir/CLUSTER-NODE-TIME-rREVISION.replaced.backup  from before a restore; never removed
+ *   restore/ID.staged                                       waits for its RESTORE entry
+ *   restore/INDEX.applied                                   is needed while the log has that entry
+ *
+ * Calls that take a file system may block. */
+#ifndef REPLICA_BACKUP_FOLDER_H
+#define REPLICA_BACKUP_FOLDER_H
+
+#include "base/fs.h"
+#include "kv/backup.h"
+
+#define BACKUP_DEFAULT_DIR "backup"
+#define STAGE_DIR          "restore"
+#define STAGE_TMP          "restore/incoming.tmp"
+
+enum { BACKUP_PREFIX_MAX = 160, BACKUP_NAME_MAX = 240, STAGE_PATH_MAX = 48 };
+
+/* This node's part of a backup directory, which other nodes and clusters may share. */
+struct backup_folder {
+    struct fs *fs;
+    const char *dir;
+    char prefix[BACKUP_PREFIX_MAX];
+};
+
+void folder__set_prefix(struct backup_folder *folder, const char *cluster, const char *node);
+void folder__name(const struct backup_folder *folder, const struct kv_backup_info *info,
+                  bool is_replaced_content, char name_out[BACKUP_NAME_MAX]);
+/* Of the scheduled backups; false if there is none. */
+bool folder__find_newest(const struct backup_folder *folder, char name_out[BACKUP_NAME_MAX],
+                         uint64_t *time_s_out);
+/* Removes the oldest scheduled backups until `keep` are left, and never `newest`. */
+int folder__prune(const struct backup_folder *folder, const char *newest, uint32_t keep);
+
+void folder__staged_path(uint64_t id, char path_out[STAGE_PATH_MAX]);
+void folder__applied_path(uint64_t index, char path_out[STAGE_PATH_MAX]);
+
+#endif

@@ -1,0 +1,94 @@
+/* The frames between the coordinator of a restore and the leader.
+ *
+ *   FRAME_RESTORE_ORDER    u64 id | u64 checksum | u64 revision | u64 term | u64 tokens_revision
+ *                          | u8 tokens | u8 has_tokens | u8 count | u64 holder*
+ *   FRAME_RESTORE_OUTCOME  u64 id | i32 status | u16 len | why
+ *
+ * The status is DKV_PENDING while the leader works on the order. */
+#include "replica/backup/state.h"
+
+#define REVISION_MAX (UINT64_C(1) << 62)
+
+void frames__add_outcome(struct buf *to, const struct backup_outcome *outcome)
+{
+    buf_add_u64(to, outcome->id);
+    buf_add_u32(to, (uint32_t)outcome->status);
+    buf_add_string(to, outcome->why);
+}
+
+bool frames__take_outcome(struct decoder *d, struct backup_outcome *outcome_out)
+{
+    outcome_out->id = decoder_u64(d);
+    outcome_out->status = (int32_t)decoder_u32(d);
+    return decoder_string(d, outcome_out->why, sizeof(outcome_out->why)) &&
+           (outcome_out->status <= 0 || outcome_out->status == DKV_PENDING);
+}
+
+void frames__send_outcome(struct replica *r, raft_id to, const struct backup_outcome *outcome)
+{
+    if (to == r->config.self) {
+        upload__on_outcome(r, to, outcome);
+        return;
+    }
+    buf_reset(&r->frame);
+    frames__add_outcome(&r->frame, outcome);
+    (void)replica__send(r, to, FRAME_RESTORE_OUTCOME, &r->frame);
+}
+
+void frames__on_outcome(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct backup_outcome outcome;
+    struct decoder d;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    if (frames__take_outcome(&d, &outcome))
+        upload__on_outcome(r, from, &outcome);
+    else
+        r->frames_refused++;
+}
+
+void frames__send_order(struct replica *r, raft_id to, const struct backup_order *order)
+{
+    if (to == r->config.self) {
+        propose__on_order(r, to, order);
+        return;
+    }
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame, order->id);
+    buf_add_u64(&r->frame, order->checksum);
+    buf_add_u64(&r->frame, order->revision);
+    buf_add_u64(&r->frame, order->term);
+    buf_add_u64(&r->frame, order->tokens_revision);
+    buf_add_u8(&r->frame, (uint8_t)order->tokens);
+    buf_add_u8(&r->frame, order->has_tokens);
+    buf_add_u8(&r->frame, (uint8_t)order->holders_count);
+    for (uint32_t i = 0; i < order->holders_count; i++)
+        buf_add_u64(&r->frame, order->holders[i]);
+    (void)replica__send(r, to, FRAME_RESTORE_ORDER, &r->frame);
+}
+
+void frames__on_order(struct replica *r, raft_id from, const struct blob *payload)
+{
+    struct backup_order order = {0};
+    struct decoder d;
+    uint8_t tokens;
+
+    decoder_init(&d, payload->bytes, payload->len);
+    order.id = decoder_u64(&d);
+    order.checksum = decoder_u64(&d);
+    order.revision = decoder_u64(&d);
+    order.term = decoder_u64(&d);
+    order.tokens_revision = decoder_u64(&d);
+    tokens = decoder_u8(&d);
+    order.has_tokens = decoder_u8(&d) != 0;
+    order.holders_count = decoder_u8(&d);
+    for (uint32_t i = 0; i < order.holders_count && i < MEMBERS_MAX; i++)
+        order.holders[i] = decoder_u64(&d);
+    if (d.failed || order.id == 0 || order.revision > REVISION_MAX || tokens > BACKUP_TOKENS_TAKE ||
+        order.holders_count > MEMBERS_MAX) {
+        r->frames_refused++;
+        return;
+    }
+    order.tokens = (enum backup_tokens)tokens;
+    propose__on_order(r, from, &order);
+}

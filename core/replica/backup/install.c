@@ -1,0 +1,298 @@
+/* Applies a RESTORE entry. The backup becomes an ordinary snapshot of that entry, which is then
+ * loaded as the leader's would be. A start after a crash finds the snapshot, or applies the entry
+ * again. A node without the file gives up its content, and gets that snapshot from the leader. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/blob.h"
+#include "base/error.h"
+#include "base/exit_codes.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "replica/client/api.h"
+#include "replica/repair/api.h"
+#include "replica/snapshot/api.h"
+
+bool backup__is_restore(const struct raft_entry *entry)
+{
+    dkv_assert(entry != NULL);
+    return entry->type == RAFT_ENTRY_DATA &&
+           kv_command_peek_op(entry->data, entry->len) == KV_OP_RESTORE;
+}
+
+static void release(struct raft_entry *entry)
+{
+    blob_unref(entry->owner);
+    *entry = (struct raft_entry){0};
+}
+
+/* A job may still work on an earlier entry, which the leader's snapshot has overtaken. */
+void backup__apply(struct replica *r, const struct raft_entry *entry)
+{
+    struct backup_install *in = &r->backup->install;
+
+    dkv_assert(entry->index == r->state.index + 1 && entry->owner != NULL);
+    release(&in->next);
+    in->next = *entry;
+    (void)blob_ref(entry->owner);
+}
+
+bool install__is_active(const struct replica *r)
+{
+    return r->backup->install.entry.index != 0 || r->backup->install.next.index != 0;
+}
+
+void install__close(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+
+    release(&in->next);
+    release(&in->entry);
+    free(in->info);
+}
+
+static bool is_overtaken(const struct replica *r)
+{
+    return r->is_restoring || r->state.index >= r->backup->install.entry.index;
+}
+
+/* Raft hands out the entries after `index` again. */
+static void report_applied(struct replica *r, raft_index index)
+{
+    (void)replica__step(r, &(struct raft_event){.type = RAFT_APPLIED_PART, .index = index});
+}
+
+/* The entry is committed, so all that this node can do is to try again. */
+static void retry(struct replica *r, int status, const char *why)
+{
+    struct backup_install *in = &r->backup->install;
+    const struct backup_coordinator *c = &r->backup->coordinator;
+    char text[BACKUP_WHY_MAX];
+
+    in->retry_us = r->now_us + SECONDS(1);
+    r->storage_is_full = status == DKV_ENOSPC;
+    if (in->has_complained)
+        return;
+    in->has_complained = true;
+    log_error("snapshot", "restore.stalled",
+              "a restore is committed, and this node cannot apply it yet; it keeps trying",
+              LOG_STR("err", why), LOG_END);
+    (void)snprintf(text, sizeof(text), "it is committed, but this node cannot apply it yet: %.240s",
+                   why);
+    if (c->phase == RESTORE_ORDERED && c->id == in->restore.id)
+        upload__end(r, DKV_EUNCERTAIN, text);
+}
+
+static void do_without_file(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+    raft_index index = in->entry.index;
+
+    if (r->peers_count < 2) {
+        replica__fail(r, EXIT_CODE_DAMAGE,
+                      "entry %llu restores a backup that this node no longer has (%s).  Copy that "
+                      "backup to " STAGE_DIR "/%016llx.staged in the data directory",
+                      (unsigned long long)index, in->err.text, (unsigned long long)in->restore.id);
+        return;
+    }
+    log_warn("snapshot", "restore.lacks_file",
+             "this node lacks the file of a restore, and fetches the new content from the leader",
+             LOG_STR("err", in->err.text), LOG_U64("index", index), LOG_END);
+    release(&in->entry);
+    report_applied(r, index - 1);
+    (void)replica__step(r, &(struct raft_event){.type = RAFT_STATE_LOST});
+    if (!MUTANT(849))
+        repair__require_content_at(r, index);
+    replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
+    replica__refuse_reads(r);
+    apply__content_replaced(r, NULL);
+}
+
+/* --- from the backup to a snapshot --- */
+
+static void keep_as_applied(struct backup_install *in, struct fs *fs, const char *staged,
+                            const char *applied)
+{
+    char earlier[STAGE_PATH_MAX];
+
+    if (fs->ops->rename(fs, staged, applied) != DKV_OK)
+        return;
+    /* A start now begins with the snapshot of that earlier restore at the latest. */
+    folder__applied_path(in->earlier, earlier);
+    if (in->earlier != 0 && in->earlier < in->entry.index)
+        (void)fs->ops->remove(fs, earlier);
+    (void)fs->ops->sync_dir(fs, STAGE_DIR);
+}
+
+static void convert(struct env_job *job)
+{
+    struct backup_install *in = container_of(job, struct backup_install, job);
+    struct snapshot_file file = {in->entry.index, in->entry.term};
+    const atomic_bool *is_cancelled = snapshot__stop_flag(in->replica);
+    struct fs *fs = in->replica->env->fs;
+    char staged[STAGE_PATH_MAX], applied[STAGE_PATH_MAX];
+
+    folder__staged_path(in->restore.id, staged);
+    folder__applied_path(in->entry.index, applied);
+    keep_as_applied(in, fs, staged, applied);
+    (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+    in->status = kv_restore_make_snapshot(fs, applied, SNAPSHOT_SAVE_TMP, &in->restore, in->info,
+                                          is_cancelled, &in->err);
+    if (in->status == KV_RESTORE_ESOURCE) { /* The rename may have failed. */
+        struct dkv_error err = {0};
+
+        in->status = kv_restore_make_snapshot(fs, staged, SNAPSHOT_SAVE_TMP, &in->restore, in->info,
+                                              is_cancelled, &err);
+        if (in->status != KV_RESTORE_ESOURCE)
+            in->err = err;
+    }
+    if (in->status == DKV_OK) {
+        in->status = snapshot__publish(fs, SNAPSHOT_SAVE_TMP, &file, in->keep_from);
+        (void)dkv_error_set(&in->err, in->status, "put the snapshot in place: %s",
+                            status_text(in->status));
+    }
+    if (in->status != DKV_OK)
+        (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
+}
+
+static void on_converted(struct env_job *job)
+{
+    struct backup_install *in = container_of(job, struct backup_install, job);
+    struct replica *r = in->replica;
+
+    (void)replica__now(r);
+    r->needs_turn = true;
+    in->is_busy = false;
+    if (in->status != KV_RESTORE_ESOURCE && in->entry.index > r->backup->applied)
+        r->backup->applied = in->entry.index;
+    if (in->status == DKV_ECANCELED) {
+        in->retry_us = UINT64_MAX; /* The node stops, and its next start does it. */
+    } else if (is_overtaken(r) || r->is_damaged) {
+        return;
+    } else if (in->status == KV_RESTORE_ESOURCE) {
+        do_without_file(r);
+    } else if (in->status != DKV_OK) {
+        retry(r, in->status, in->err.text);
+    } else {
+        in->has_snapshot = true;
+        snapshot__adopt(r, &(struct snapshot_file){in->entry.index, in->entry.term});
+    }
+}
+
+static void start_conversion(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+
+    if (in->info == NULL)
+        in->info = xmalloc(sizeof(*in->info));
+    snapshot__describe(r, in->entry.index, in->info);
+    snapshot__abandon_file(r);
+    in->keep_from = snapshot__startable(r);
+    in->earlier = r->backup->applied;
+    in->is_busy = true;
+    in->job = (struct env_job){.work = convert, .done = on_converted};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &in->job);
+}
+
+/* --- from the snapshot into the storage --- */
+
+static void finish(struct replica *r, const struct kv_state *state)
+{
+    struct backup_install *in = &r->backup->install;
+
+    dkv_assert(state->index == in->entry.index);
+    apply__content_replaced(r, state);
+    log_info("snapshot", "restore.done", "the content is now that of a backup",
+             LOG_U64("revision", in->restore.revision), LOG_U64("keys", state->keys),
+             LOG_STR("replaced_on", in->restore.node), LOG_STR("replaced", in->restore.path),
+             LOG_END);
+    report_applied(r, state->index);
+    staged__end(r, in->restore.id, DKV_OK, "");
+    upload__on_restored(r, &in->restore);
+    release(&in->entry);
+    replica__answer_overtaken(r);
+    replica__release_barriers(r);
+}
+
+static void on_loaded(struct apply_job *job)
+{
+    struct replica *r = job->owner;
+    struct backup_install *in = &r->backup->install;
+
+    (void)replica__now(r);
+    r->needs_turn = true;
+    in->is_busy = false;
+    if (job->status == DKV_OK) {
+        finish(r, &job->state);
+    } else if (job->status == DKV_ECANCELED) {
+        in->retry_us = UINT64_MAX;
+    } else if (is_overtaken(r)) {
+        return;
+    } else if (job->status == KV_EDAMAGED) {
+        replica_storage_damaged(r, "the restore of a backup found a damaged page");
+    } else if (replica__may_pass(job->status) || job->status == DKV_ECORRUPT) {
+        in->has_snapshot = job->status != DKV_ECORRUPT;
+        retry(r, job->status, job->err.text);
+    } else {
+        replica__fail(r, EXIT_CODE_IO, "%s", job->err.text);
+    }
+}
+
+static void start_loading(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+
+    in->is_busy = true;
+    in->load = (struct apply_job){.kind = APPLY_RESTORE,
+                                  .done = on_loaded,
+                                  .owner = r,
+                                  .is_cancelled = snapshot__stop_flag(r)};
+    snapshot__path(in->load.path, &(struct snapshot_file){in->entry.index, in->entry.term});
+    r->config.ops->apply(r->config.ctx, &in->load);
+}
+
+/* --- the next step --- */
+
+static bool take_next(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+
+    release(&in->entry);
+    in->entry = in->next;
+    in->next = (struct raft_entry){0};
+    in->has_snapshot = in->has_complained = false;
+    in->retry_us = 0;
+    if (kv_restore_decode(in->entry.data, in->entry.len, &in->restore) == DKV_OK &&
+        in->restore.id != 0 && in->restore.revision >= in->entry.index && !r->config.is_volatile)
+        return true;
+    replica__fail(r, EXIT_CODE_DAMAGE,
+                  "entry %llu cannot be applied: it is damaged or of a newer version",
+                  (unsigned long long)in->entry.index);
+    return false;
+}
+
+void install__turn(struct replica *r)
+{
+    struct backup_install *in = &r->backup->install;
+    SCRATCH struct raft_status status;
+
+    if (!install__is_active(r) || in->is_busy || (in->next.index != 0 && !take_next(r)))
+        return;
+    if (is_overtaken(r)) {
+        release(&in->entry);
+        return;
+    }
+    /* A start uses no snapshot of an entry that its log lacks. */
+    raft_status(r->raft, &status);
+    if (r->is_damaged || r->now_us < in->retry_us || status.durable < in->entry.index)
+        return;
+    if (in->has_snapshot)
+        start_loading(r);
+    else
+        start_conversion(r);
+}

@@ -1,0 +1,209 @@
+/* The leader's part of a restore. It stops writes, applies its whole log, saves that content, and
+ * proposes RESTORE as the next command. So every acknowledged write is in the saved file. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/blob.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "replica/client/api.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/members/api.h"
+#include "replica/status/api.h"
+
+bool propose__has_majority(struct replica *r, const struct backup_order *order)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        bool holds = false;
+
+        for (uint32_t k = 0; k < order->holders_count; k++)
+            holds = holds || order->holders[k] == r->peers[i].member.id;
+        count += holds && !r->peers[i].member.is_learner;
+    }
+    return 2 * count > r->voters_count || MUTANT(845);
+}
+
+int propose__check_cluster(const struct replica *r)
+{
+    if (replica_is_fenced(r))
+        return REQUEST_EFENCED;
+    return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN ? DKV_OK : DKV_ENOTSUP;
+}
+
+/* The file is dropped, so that a repeated order cannot succeed after the client has heard this. */
+static void refuse(struct replica *r, raft_id to, uint64_t id, int status, const char *why)
+{
+    staged__end(r, id, status, why);
+    frames__send_outcome(r, to, staged__outcome(r, id));
+}
+
+static void give_up(struct replica *r, int status, const char *why)
+{
+    struct backup_proposal *p = &r->backup->proposal;
+
+    dkv_assert(p->phase != PROPOSAL_NONE && p->phase != PROPOSAL_MADE);
+    p->phase = PROPOSAL_NONE;
+    atomic_store(&p->saver.is_cancelled, true);
+    refuse(r, p->from, p->order.id, status, why);
+}
+
+void propose__on_order(struct replica *r, raft_id from, const struct backup_order *order)
+{
+    struct backup_proposal *p = &r->backup->proposal;
+    const struct backup_outcome *ended = staged__outcome(r, order->id);
+
+    if (ended != NULL) {
+        frames__send_outcome(r, from, ended);
+        return;
+    }
+    /* In an earlier term this node may have proposed it, and only the log can tell. */
+    if (r->role != RAFT_LEADER || r->term != order->term)
+        return;
+    if (p->phase == PROPOSAL_NONE || p->order.id != order->id) {
+        if (staged__find(r, order->id) == NULL)
+            return;
+        if (backup__blocks_writes(r) || p->saver.is_active) {
+            refuse(r, from, order->id, BACKUP_EREFUSED, "another restore is under way");
+            return;
+        }
+        p->phase = PROPOSAL_DRAINING;
+        p->from = from;
+        p->deadline_us = r->now_us + r->config.request_timeout_us;
+    }
+    p->order = *order;
+    p->heard_us = r->now_us;
+    frames__send_outcome(r, from, &(struct backup_outcome){.id = order->id, .status = DKV_PENDING});
+}
+
+/* Gives up, and returns true, if the entry must not be proposed. */
+static bool objects(struct replica *r)
+{
+    const struct backup_proposal *p = &r->backup->proposal;
+    struct request tokens = {.tokens_revision = p->order.tokens_revision};
+    int status = propose__check_cluster(r);
+
+    if (status != DKV_OK)
+        give_up(r, status, "");
+    else if (r->is_stopping || replica__cannot_judge(r))
+        give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
+    else if (replica__is_outdated(r, &tokens))
+        give_up(r, REQUEST_EOUTDATED, "");
+    else if (replica__lacks_space(r))
+        give_up(r, DKV_ENOSPC, "");
+    else if (r->now_us > p->heard_us + SILENCE_US || !propose__has_majority(r, &p->order))
+        give_up(r, BACKUP_EREFUSED, "a majority of the voters no longer confirms the file");
+    else if (p->phase != PROPOSAL_SAVING && r->now_us > p->deadline_us)
+        give_up(r, BACKUP_EREFUSED,
+                "the leader has not finished earlier writes or a change of members in time");
+    return p->phase == PROPOSAL_NONE;
+}
+
+static bool is_drained(const struct replica *r)
+{
+    SCRATCH struct raft_status status;
+
+    raft_status(r->raft, &status);
+    return (r->state.index == status.last || MUTANT(846)) && r->state.term == r->term &&
+           !r->members_are_joint && !identity__is_founding(r) && !identity__must_wait(r);
+}
+
+static struct blob *encode(struct replica *r)
+{
+    const struct backup_proposal *p = &r->backup->proposal;
+    const struct buf *tokens = &p->saver.source.export.tokens;
+    uint64_t own = kv_state_revision(&r->state) + 1;
+    uint64_t highest = own > p->order.revision || MUTANT(847) ? own : p->order.revision;
+    struct kv_restore restore = {.id = p->order.id,
+                                 .checksum = p->order.checksum,
+                                 .revision = highest + KV_RESTORE_REVISION_GAP};
+
+    restore.takes_tokens =
+        p->order.has_tokens && (p->order.tokens == BACKUP_TOKENS_TAKE ||
+                                (p->order.tokens == BACKUP_TOKENS_DEFAULT && tokens->len == 0));
+    if (!restore.takes_tokens && !MUTANT(848))
+        restore.tokens = (struct dkv_slice){tokens->data, tokens->len};
+    (void)snprintf(restore.node, sizeof(restore.node), "%s", backup__name_of(r, r->config.self));
+    saver__path(r, p->saver.name, restore.path);
+    return kv_restore_encode(&restore);
+}
+
+static void propose(struct replica *r)
+{
+    struct backup_proposal *p = &r->backup->proposal;
+    struct raft_event event = {.type = RAFT_PROPOSE};
+    struct raft_payload payload;
+    struct blob *command;
+    raft_term term = 0;
+
+    if (kv_state_mark(&r->state) != kv_state_mark(&p->saver.source.export.state)) {
+        give_up(r, BACKUP_EREFUSED, "the content has changed since it was saved; try again");
+        return;
+    }
+    command = encode(r);
+    if (command == NULL)
+        return;
+    payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
+    event.propose.payloads = &payload;
+    event.propose.count = 1;
+    event.propose.first_out = &p->index;
+    event.propose.term_out = &term;
+    if (replica__step(r, &event) == DKV_OK) {
+        dkv_assert(term == p->order.term);
+        p->phase = PROPOSAL_MADE;
+    }
+    blob_unref(command);
+}
+
+static void await_saver(struct replica *r)
+{
+    struct backup_proposal *p = &r->backup->proposal;
+    int status = saver__poll(r, &p->saver);
+    char why[BACKUP_WHY_MAX];
+
+    if (status == DKV_PENDING || p->phase != PROPOSAL_SAVING)
+        return;
+    if (status == DKV_OK) {
+        char path[BACKUP_PATH_MAX];
+
+        saver__path(r, p->saver.name, path);
+        log_info("snapshot", "restore.saved", "the content that a restore will replace is saved",
+                 LOG_STR("file", path), LOG_END);
+        p->phase = PROPOSAL_SAVED;
+        p->deadline_us = r->now_us + r->config.request_timeout_us;
+        return;
+    }
+    (void)snprintf(why, sizeof(why), "the leader cannot save the present content: %.240s",
+                   p->saver.err.text);
+    give_up(r, backup__client_status(status), why);
+}
+
+void propose__turn(struct replica *r)
+{
+    struct backup_proposal *p = &r->backup->proposal;
+    bool leads = r->role == RAFT_LEADER && r->term == p->order.term;
+
+    if (p->saver.is_active)
+        await_saver(r);
+    if (p->phase == PROPOSAL_MADE && (!leads || r->state.index >= p->index || r->lacks_content))
+        p->phase = PROPOSAL_NONE;
+    if (p->phase == PROPOSAL_NONE || p->phase == PROPOSAL_MADE)
+        return;
+    if (!leads) {
+        give_up(r, BACKUP_EREFUSED, "the leader has changed; try again");
+        return;
+    }
+    if (objects(r) || p->phase == PROPOSAL_SAVING || !is_drained(r))
+        return;
+    if (p->phase == PROPOSAL_SAVED) {
+        propose(r);
+        return;
+    }
+    p->phase = PROPOSAL_SAVING;
+    saver__begin(r, &p->saver, true);
+    await_saver(r);
+}

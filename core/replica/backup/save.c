@@ -1,0 +1,161 @@
+/* Saves a backup in the backup directory. It gets its name only after it was synced and read back,
+ * and older ones are removed only after that. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/mutant.h"
+
+/* One sync of a large file would hold up those of the log, so each piece is synced. */
+enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
+
+struct backup_folder saver__folder(struct replica *r)
+{
+    const struct replica_config *c = &r->config;
+    struct backup_folder folder = {.fs = r->env->fs, .dir = BACKUP_DEFAULT_DIR};
+
+    if (c->backup_fs != NULL)
+        folder = (struct backup_folder){.fs = c->backup_fs, .dir = "."};
+    folder__set_prefix(&folder, c->cluster_name == NULL ? "dkv" : c->cluster_name,
+                       backup__name_of(r, c->self));
+    return folder;
+}
+
+void saver__path(const struct replica *r, const char *name, char path_out[BACKUP_PATH_MAX])
+{
+    (void)snprintf(path_out, BACKUP_PATH_MAX, "%.270s/%.239s",
+                   r->config.backup_dir == NULL ? BACKUP_DEFAULT_DIR : r->config.backup_dir, name);
+}
+
+/* --- the job --- */
+
+static int failed(struct backup_saver *s, const char *what, int status)
+{
+    return status == DKV_OK ? DKV_OK
+                            : dkv_error_set(&s->err, status, "%s: %s", what, status_text(status));
+}
+
+static int write_pieces(struct backup_saver *s, struct fs_file *file)
+{
+    struct buf piece = {0};
+    int status = DKV_OK, step = DKV_PENDING;
+
+    for (uint64_t offset = 0; status == DKV_OK && step == DKV_PENDING; offset += piece.len) {
+        buf_reset(&piece);
+        step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
+        if (step != DKV_OK && step != DKV_PENDING)
+            break;
+        status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, offset);
+        if (status == DKV_OK && !MUTANT(837))
+            status = file->fs->ops->sync(file);
+        if (status == DKV_OK && atomic_load(&s->is_cancelled))
+            status = DKV_ECANCELED;
+    }
+    buf_fini(&piece);
+    return status != DKV_OK ? failed(s, "write", status) : step;
+}
+
+static int write_file(struct backup_saver *s, const char *path)
+{
+    struct fs *fs = s->folder.fs;
+    struct fs_file *file;
+    int status = fs->ops->mkdir(fs, s->folder.dir), closed;
+
+    if (status == DKV_OK)
+        status = fs->ops->sync_dir(fs, ".");
+    if (status != DKV_OK)
+        return failed(s, "create the directory", status);
+    (void)fs->ops->remove(fs, path);
+    status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | FS_BULK, &file);
+    if (status != DKV_OK)
+        return failed(s, "create", status);
+    status = write_pieces(s, file);
+    closed = fs->ops->close(file);
+    return status != DKV_OK ? status : failed(s, "close", closed);
+}
+
+static int publish(struct backup_saver *s, const char *temporary)
+{
+    struct fs *fs = s->folder.fs;
+    struct kv_backup_info info;
+    char path[FOLDER_PATH_MAX];
+    int status = kv_backup_read_file(fs, temporary, NULL, NULL, &s->is_cancelled, &info, &s->err);
+
+    if (status != DKV_OK)
+        return DKV_EIO;
+    (void)snprintf(path, sizeof(path), "%s/%s", s->folder.dir, s->name);
+    status = fs->ops->rename(fs, temporary, path);
+    if (status == DKV_OK)
+        status = fs->ops->sync_dir(fs, s->folder.dir);
+    if (status != DKV_OK || s->is_replaced_content)
+        return failed(s, "rename", status);
+    return failed(s, "it is complete, but an old one cannot be removed",
+                  folder__prune(&s->folder, s->name, s->keep));
+}
+
+static void work(struct env_job *job)
+{
+    struct backup_saver *s = container_of(job, struct backup_saver, job);
+    char temporary[FOLDER_PATH_MAX];
+
+    (void)snprintf(temporary, sizeof(temporary), "%s/%s%s.tmp", s->folder.dir, s->folder.prefix,
+                   s->is_replaced_content ? "replaced" : "scheduled");
+    s->status = write_file(s, temporary);
+    source__close_view(&s->source);
+    if (s->status == DKV_OK)
+        s->status = publish(s, temporary);
+    if (s->status != DKV_OK)
+        (void)s->folder.fs->ops->remove(s->folder.fs, temporary);
+}
+
+/* --- the raft thread --- */
+
+static void on_worked(struct env_job *job)
+{
+    struct backup_saver *s = container_of(job, struct backup_saver, job);
+    char path[BACKUP_PATH_MAX];
+
+    s->is_busy = false;
+    s->has_run = true;
+    s->replica->needs_turn = true;
+    if (s->status == DKV_ECORRUPT)
+        replica_storage_damaged(s->replica, s->err.text);
+    saver__path(s->replica, s->name, path);
+    if (s->status != DKV_OK)
+        (void)dkv_error_wrap(&s->err, "save %s", path);
+}
+
+void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replaced_content)
+{
+    dkv_assert(!saver->is_active && !saver->is_busy);
+    source__begin(r, &saver->source);
+    saver->replica = r;
+    saver->is_active = true;
+    saver->has_run = false;
+    saver->is_replaced_content = is_replaced_content;
+    saver->keep = r->config.backup_keep;
+    atomic_store(&saver->is_cancelled, false);
+}
+
+int saver__poll(struct replica *r, struct backup_saver *saver)
+{
+    struct backup_saver *s = saver;
+    int status;
+
+    dkv_assert(s->is_active);
+    if (s->is_busy)
+        return DKV_PENDING;
+    status = s->has_run ? s->status : source__pin(r, &s->source, &s->err);
+    if (s->has_run || status != DKV_OK) {
+        s->is_active = status == DKV_PENDING;
+        return status;
+    }
+    s->folder = saver__folder(r);
+    folder__name(&s->folder, &s->source.export.info, s->is_replaced_content, s->name);
+    s->is_busy = true;
+    s->job = (struct env_job){.work = work, .done = on_worked};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+    return DKV_PENDING;
+}

@@ -1,0 +1,80 @@
+/* Pins the view of the storage that a backup is made of. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "replica/status/api.h"
+
+enum { RETRY_US = 100 * 1000 };
+
+void source__begin(struct replica *r, struct backup_source *source)
+{
+    dkv_assert(!source->is_pinning && source->pin.view == NULL);
+    kv_export_fini(&source->export);
+    *source = (struct backup_source){.deadline_us = r->now_us + r->config.request_timeout_us};
+}
+
+static void describe(struct replica *r, struct kv_export *export, const struct kv_state *state)
+{
+    struct kv_backup_info *info = &export->info;
+
+    export->state = *state;
+    memcpy(info->cluster_id, r->config.cluster_id, sizeof(info->cluster_id));
+    (void)snprintf(info->cluster, sizeof(info->cluster), "%s",
+                   r->config.cluster_name == NULL ? "" : r->config.cluster_name);
+    (void)snprintf(info->node, sizeof(info->node), "%s", backup__name_of(r, r->config.self));
+    info->time_s = backup__time_s(r);
+    info->revision = kv_state_revision(state);
+    info->clock_ms = state->clock_ms;
+    info->keys = state->keys;
+}
+
+static void on_pinned(struct apply_job *job)
+{
+    struct backup_source *source = container_of(job, struct backup_source, pin);
+    struct replica *r = job->owner;
+
+    source->is_pinning = false;
+    source->retry_us = replica__now(r) + RETRY_US;
+    r->needs_turn = true;
+    if (job->status == DKV_OK)
+        describe(r, &source->export, &job->state);
+    else if (job->status == DKV_EUNAVAIL)
+        r->backup->view_wanted_until_us = r->now_us + SECONDS(1);
+}
+
+int source__pin(struct replica *r, struct backup_source *source, struct dkv_error *err)
+{
+    int status;
+
+    if (source->is_pinning)
+        return DKV_PENDING;
+    if (source->pin.view != NULL)
+        return DKV_OK;
+    status = source->pin.status;
+    if (status == DKV_EUNAVAIL && r->now_us >= source->deadline_us)
+        return dkv_error_set(err, status,
+                             "the storage is away, or busy with another snapshot or backup");
+    if (status != DKV_OK && status != DKV_EUNAVAIL)
+        return dkv_error_set(err, status, "%s", source->pin.err.text);
+    if (replica__cannot_judge(r))
+        return dkv_error_set(err, DKV_EUNAVAIL, "this node's storage is damaged or being rebuilt");
+    if (r->now_us < source->retry_us)
+        return DKV_PENDING;
+    source->is_pinning = true;
+    source->pin = (struct apply_job){.kind = APPLY_PIN, .done = on_pinned, .owner = r};
+    r->config.ops->apply(r->config.ctx, &source->pin);
+    return DKV_PENDING;
+}
+
+void source__close_view(struct backup_source *source)
+{
+    struct dkv_snapshot *view = source->pin.view;
+
+    source->pin.view = NULL;
+    if (view != NULL)
+        view->store->ops->snapshot_close(view);
+}

@@ -1,0 +1,208 @@
+/* Receives the file of a restore. It is verified while it is written, and gets its name only when
+ * it is complete and synced. Every node does that by itself, with its own limits. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/mutant.h"
+#include "kv/lease.h"
+
+enum { KEY_SHOWN = 40 };
+
+/* --- the job --- */
+
+static int exceeds(struct dkv_slice key, const char *what, size_t len, uint32_t limit,
+                   struct dkv_error *err)
+{
+    const uint8_t *bytes = key.data;
+    char shown[KEY_SHOWN + 1] = "";
+
+    for (size_t i = 0; i < key.len && i < KEY_SHOWN; i++)
+        shown[i] = (char)(bytes[i] >= ' ' && bytes[i] <= '~' ? bytes[i] : '?');
+    return dkv_error_set(err, BACKUP_ELIMITS,
+                         "the backup has a %s of %zu bytes (key \"%s%s\"), and cluster.%s_max is "
+                         "%u; raise that on all nodes",
+                         what, len, shown, key.len > KEY_SHOWN ? "..." : "", what, limit);
+}
+
+static int check_limits(void *ctx, struct dkv_slice stored_key, struct dkv_slice stored,
+                        struct dkv_error *err)
+{
+    const struct backup_stage *s = ctx;
+    struct dkv_slice key = {(const uint8_t *)stored_key.data + 1, stored_key.len - 1};
+    struct kv_attachment attachment;
+    struct kv_record record;
+    int status = kv_record_decode(stored, &record);
+
+    dkv_assert(status == DKV_OK);
+    if (kv_attachment_decode(key, record.value, &attachment) == DKV_OK)
+        key = attachment.key;
+    else if (kv_key_is_own(key) && !kv_backup_is_tokens_key(stored_key))
+        return DKV_OK; /* Every storage holds a lease and a receipt. */
+    if (key.len > s->key_max && !kv_key_is_own(key))
+        return exceeds(key, "key", key.len, s->key_max, err);
+    if (record.value.len > s->value_max && !MUTANT(839))
+        return exceeds(key, "value", record.value.len, s->value_max, err);
+    return DKV_OK;
+}
+
+static int create(struct backup_stage *s, struct fs *fs)
+{
+    int status = fs->ops->mkdir(fs, STAGE_DIR);
+
+    if (status == DKV_OK)
+        status = fs->ops->sync_dir(fs, ".");
+    (void)fs->ops->remove(fs, STAGE_TMP);
+    if (status == DKV_OK)
+        status = fs->ops->open(fs, STAGE_TMP, FS_WRITE | FS_CREATE, &s->file);
+    return status;
+}
+
+/* Each piece is synced, because one sync of a large file would hold up those of the log. */
+static int write_piece(struct backup_stage *s, struct fs *fs)
+{
+    char path[STAGE_PATH_MAX];
+    int status = s->file == NULL ? create(s, fs) : DKV_OK;
+
+    if (status == DKV_OK && s->piece.len > 0)
+        status =
+            fs->ops->write(s->file, &(struct iovec){s->piece.data, s->piece.len}, 1, s->written);
+    if (status == DKV_OK && !MUTANT(840))
+        status = fs->ops->sync(s->file);
+    if (status != DKV_OK || !s->is_last)
+        return status;
+    status = fs->ops->close(s->file);
+    s->file = NULL;
+    folder__staged_path(s->id, path);
+    if (status == DKV_OK)
+        status = fs->ops->rename(fs, STAGE_TMP, path);
+    return status == DKV_OK && !MUTANT(841) ? fs->ops->sync_dir(fs, STAGE_DIR) : status;
+}
+
+static int store(struct backup_stage *s, struct fs *fs)
+{
+    int status = kv_backup_read(s->reader, s->piece.data, s->piece.len, &s->err);
+
+    if (status == DKV_OK && s->is_last)
+        status = kv_backup_finish(s->reader, &s->info, &s->err);
+    if (status != DKV_OK)
+        return status;
+    status = write_piece(s, fs);
+    if (status != DKV_OK)
+        return dkv_error_set(&s->err, status, "store the backup in node.data_dir: %s",
+                             status_text(status));
+    s->written += s->piece.len;
+    return DKV_OK;
+}
+
+static void discard(struct env_job *job)
+{
+    struct backup_stage *s = container_of(job, struct backup_stage, job);
+    struct fs *fs = s->replica->env->fs;
+
+    if (s->file != NULL)
+        (void)fs->ops->close(s->file);
+    s->file = NULL;
+    (void)fs->ops->remove(fs, STAGE_TMP);
+}
+
+static void work(struct env_job *job)
+{
+    struct backup_stage *s = container_of(job, struct backup_stage, job);
+
+    s->status = backup__client_status(store(s, s->replica->env->fs));
+    if (s->status != DKV_OK)
+        discard(job);
+}
+
+/* --- the raft thread --- */
+
+void stage__close(struct replica *r)
+{
+    struct backup_stage *s = &r->backup->stage;
+
+    if (s->file != NULL)
+        (void)s->file->fs->ops->close(s->file);
+    kv_backup_reader_free(&s->reader);
+    buf_fini(&s->piece);
+    *s = (struct backup_stage){.replica = r};
+}
+
+static void on_discarded(struct env_job *job)
+{
+    stage__close(container_of(job, struct backup_stage, job)->replica);
+}
+
+static void on_worked(struct env_job *job)
+{
+    struct backup_stage *s = container_of(job, struct backup_stage, job);
+    struct replica *r = s->replica;
+
+    s->is_busy = false;
+    s->active_us = replica__now(r);
+    r->needs_turn = true;
+    if (s->status == DKV_OK && s->is_last) {
+        struct backup_staged *slot = staged__find(r, 0);
+
+        dkv_assert(slot != NULL);
+        *slot =
+            (struct backup_staged){.id = s->id, .used_us = r->now_us, .is_dropped = s->is_unwanted};
+    }
+    if (!s->is_unwanted && s->from == 0)
+        upload__on_stored(r);
+    else if (!s->is_unwanted)
+        spread__on_stored(r);
+    if (s->status != DKV_OK || s->is_last)
+        stage__close(r);
+}
+
+int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_out)
+{
+    struct backup_stage *s = &r->backup->stage;
+
+    dkv_assert(id != 0);
+    if (r->config.is_volatile) {
+        *why_out = "a restore needs a data directory, which a node with --dev does not have";
+        return BACKUP_EIMPOSSIBLE;
+    }
+    if (s->id != 0 || staged__find(r, 0) == NULL) {
+        *why_out = s->id != 0 ? "another restore is under way"
+                              : "the files of too many interrupted restores are still kept; try "
+                                "again in two minutes";
+        return BACKUP_EREFUSED;
+    }
+    s->id = id;
+    s->from = from;
+    s->active_us = r->now_us;
+    s->key_max = r->config.key_max;
+    s->value_max = r->config.value_max;
+    s->reader = kv_backup_reader_new(check_limits, s);
+    return DKV_OK;
+}
+
+void stage__store(struct replica *r, bool is_last)
+{
+    struct backup_stage *s = &r->backup->stage;
+
+    dkv_assert(s->id != 0 && !s->is_busy && !s->is_unwanted);
+    s->is_busy = true;
+    s->is_last = is_last;
+    s->job = (struct env_job){.work = work, .done = on_worked};
+    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &s->job);
+}
+
+void stage__turn(struct replica *r)
+{
+    struct backup_stage *s = &r->backup->stage;
+
+    if (s->id == 0 || s->is_busy)
+        return;
+    if (!s->is_unwanted && r->now_us < s->active_us + (s->from == 0 ? CLIENT_US : SILENCE_US))
+        return;
+    upload__abort(r, s->id);
+    s->is_unwanted = s->is_busy = true;
+    s->job = (struct env_job){.work = discard, .done = on_discarded};
+    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &s->job);
+}

@@ -1,0 +1,200 @@
+/* The life cycle of the backup room, and the way of requests and frames into it. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+
+void backup__open(struct replica *r)
+{
+    struct backup_state *b = xcalloc(1, sizeof(*b));
+
+    r->backup = b;
+    list_init(&b->requests);
+    b->opened_us = r->env->ops->now_us(r->env);
+    b->stage.replica = b->sweeper.replica = b->chunks.replica = r;
+    b->schedule.replica = b->install.replica = r;
+}
+
+void backup__recover(struct replica *r)
+{
+    if (r->config.is_volatile)
+        return;
+    (void)replica__now(r);
+    staged__recover(r);
+    schedule__recover(r);
+}
+
+void backup__cancel(struct replica *r)
+{
+    struct backup_state *b = r->backup;
+    struct list *node;
+
+    b->is_cancelled = true;
+    atomic_store(&b->schedule.saver.is_cancelled, true);
+    atomic_store(&b->proposal.saver.is_cancelled, true);
+    download__cancel(r);
+    if (b->coordinator.phase == RESTORE_ORDERED)
+        upload__end(r, DKV_EUNCERTAIN, "this node is stopping");
+    else if (b->coordinator.phase != RESTORE_NONE)
+        upload__end(r, DKV_ECANCELED, "");
+    while ((node = list_pop(&b->requests)) != NULL)
+        backup__answer(container_of(node, struct request_backup, head.link), DKV_ECANCELED, "");
+}
+
+void backup__leave_storage(struct replica *r)
+{
+    struct backup_state *b = r->backup;
+
+    for (size_t i = 0; i < DOWNLOADS_MAX; i++)
+        source__close_view(&b->downloads[i].source);
+    source__close_view(&b->schedule.saver.source);
+    source__close_view(&b->proposal.saver.source);
+}
+
+void backup__close(struct replica *r)
+{
+    struct backup_state *b = r->backup;
+
+    for (size_t i = 0; i < DOWNLOADS_MAX; i++) {
+        kv_export_fini(&b->downloads[i].source.export);
+        buf_fini(&b->downloads[i].piece);
+    }
+    kv_export_fini(&b->schedule.saver.source.export);
+    kv_export_fini(&b->proposal.saver.source.export);
+    buf_fini(&b->chunks.chunk);
+    stage__close(r);
+    install__close(r);
+    free(b);
+    r->backup = NULL;
+}
+
+void backup__check(const struct replica *r)
+{
+    const struct backup_state *b = r->backup;
+
+    dkv_assert(b->coordinator.phase < RESTORE_SPREAD || b->coordinator.request != NULL);
+    dkv_assert(b->proposal.phase == PROPOSAL_NONE || r->role == RAFT_LEADER || b->is_cancelled);
+    dkv_assert(!b->stage.is_busy || b->stage.id != 0);
+}
+
+/* --- requests, frames and turns --- */
+
+void backup__ask(struct replica *r, struct request_backup *request)
+{
+    list_push(&r->backup->requests, &request->head.link);
+    r->needs_turn = true;
+}
+
+static void take_request(struct replica *r, struct request_backup *request)
+{
+    if (r->backup->is_cancelled) {
+        backup__answer(request, DKV_ECANCELED, "");
+    } else if (request->step == BACKUP_READ) {
+        download__ask(r, request);
+    } else if (request->step != BACKUP_ABORT) {
+        upload__ask(r, request);
+    } else {
+        download__abort(r, request->session);
+        upload__abort(r, request->session);
+        backup__answer(request, DKV_OK, "");
+    }
+}
+
+void backup__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+{
+    if (replica__peer(r, from) == NULL) {
+        r->frames_refused++;
+        return;
+    }
+    if (r->backup->is_cancelled)
+        return;
+    r->needs_turn = true;
+    if (type == FRAME_RESTORE_CHUNK)
+        spread__on_chunk(r, from, payload);
+    else if (type == FRAME_RESTORE_ACK)
+        spread__on_ack(r, from, payload);
+    else if (type == FRAME_RESTORE_DROP)
+        spread__on_drop(r, payload);
+    else if (type == FRAME_RESTORE_ORDER)
+        frames__on_order(r, from, payload);
+    else
+        frames__on_outcome(r, from, payload);
+}
+
+void backup__turn(struct replica *r)
+{
+    struct list requests, *node;
+
+    /* An answer may bring the next request at once, which waits for the next turn. */
+    list_init(&requests);
+    list_splice(&requests, &r->backup->requests);
+    while ((node = list_pop(&requests)) != NULL)
+        take_request(r, container_of(node, struct request_backup, head.link));
+    if (r->backup->is_cancelled || r->is_failed)
+        return;
+    download__turn(r);
+    schedule__turn(r);
+    stage__turn(r);
+    upload__turn(r);
+    propose__turn(r);
+    install__turn(r);
+    staged__turn(r);
+}
+
+bool backup__blocks_writes(const struct replica *r)
+{
+    return (r->backup->proposal.phase != PROPOSAL_NONE && !MUTANT(835)) || install__is_active(r);
+}
+
+bool backup__waits_for_view(const struct replica *r)
+{
+    return r->now_us < r->backup->view_wanted_until_us;
+}
+
+/* --- for the other files of this room --- */
+
+void backup__answer(struct request_backup *request, int status, const char *why)
+{
+    (void)snprintf(request->why, sizeof(request->why), "%.399s", why);
+    request_answer(&request->head, status);
+}
+
+uint64_t backup__time_s(const struct replica *r)
+{
+    return (r->config.wall_clock_us + r->now_us - r->backup->opened_us) / SECONDS(1);
+}
+
+const char *backup__name_of(struct replica *r, raft_id id)
+{
+    const struct replica_peer *peer = replica__peer(r, id);
+
+    return peer == NULL ? "" : peer->member.name;
+}
+
+uint64_t backup__new_id(struct replica *r)
+{
+    return r->env->ops->random(r->env) | 1;
+}
+
+int backup__client_status(int status)
+{
+    switch (status) {
+    case DKV_OK:
+    case DKV_ENOSPC:
+    case BACKUP_ELIMITS:
+    case BACKUP_EREFUSED:
+    case KV_BACKUP_EFOREIGN:
+    case KV_BACKUP_ETRUNCATED:
+    case KV_BACKUP_EDAMAGED:
+    case KV_BACKUP_ENEWER:
+        return status;
+    case DKV_ENOTSUP:
+        return BACKUP_EIMPOSSIBLE;
+    default:
+        return BACKUP_EFAILED;
+    }
+}

@@ -1,0 +1,288 @@
+/* Private to this folder. A restore passes through these files in order:
+ *
+ *   upload.c   The node that has the client, the coordinator, receives the file.
+ *   spread.c   It sends the file to all members, and each stores it through stage.c.
+ *   propose.c  The leader stops writes, saves the content, and proposes RESTORE.
+ *   install.c  Each node makes a snapshot of that entry from its file, and loads it.
+ *
+ * While `is_busy` is set, a job on another thread uses the struct, and only the fields that say so
+ * may be touched. */
+#ifndef REPLICA_BACKUP_STATE_H
+#define REPLICA_BACKUP_STATE_H
+
+#include "base/codec.h"
+#include "kv/backup_io.h"
+#include "kv/restore.h"
+#include "replica/backup/api.h"
+#include "replica/backup/folder.h"
+
+#define SECONDS(n) ((uint64_t)(n)*1000 * 1000)
+/* The coordinator repeats its frames so often, and the others forget it after a longer silence. */
+#define REPEAT_US  SECONDS(1)
+#define SILENCE_US SECONDS(10)
+#define CLIENT_US  SECONDS(60) /* A client that asks for no piece for so long has vanished. */
+
+enum { DOWNLOADS_MAX = 4, STAGED_MAX = 8, ENDED_MAX = 4, BACKUP_WHY_MAX = 300 };
+
+/* A view of the storage, and the backup that is made of it. */
+struct backup_source {
+    struct apply_job pin;
+    bool is_pinning;
+    uint64_t retry_us, deadline_us;
+    struct kv_export export;
+};
+
+struct backup_download {
+    struct replica *replica;
+    uint64_t session;               /* 0: the slot is free */
+    struct request_backup *request; /* that waits for a piece; not the job's */
+    bool is_over;                   /* not the job's */
+    bool is_busy, is_closing;
+    uint64_t began_us, asked_us, bytes;
+    struct backup_source source;
+    struct env_job job;
+    struct buf piece;
+    int status;
+    struct dkv_error err;
+};
+
+/* Writes a backup into the backup directory. */
+struct backup_saver {
+    struct replica *replica;
+    bool is_active, is_busy, has_run;
+    atomic_bool is_cancelled;
+    struct backup_source source;
+    struct backup_folder folder;
+    bool is_replaced_content;
+    uint32_t keep;
+    struct env_job job;
+    char name[BACKUP_NAME_MAX];
+    int status;
+    struct dkv_error err;
+};
+
+struct backup_schedule {
+    enum { SCHEDULE_IDLE, SCHEDULE_BARRIER, SCHEDULE_SAVING } phase;
+    struct replica *replica;
+    struct request_barrier barrier;
+    struct backup_saver saver;
+    uint64_t retry_us;
+    struct backup_view view;
+};
+
+/* The one file that is being received, from a client or from a coordinator. */
+struct backup_stage {
+    struct replica *replica;
+    uint64_t id;        /* 0: none */
+    raft_id from;       /* 0: a client */
+    uint64_t active_us; /* not the job's */
+    bool is_unwanted;   /* not the job's */
+    bool is_busy, is_last;
+    uint64_t written;
+    uint32_t key_max, value_max;
+    struct buf piece;
+    struct fs_file *file;
+    struct kv_backup_reader *reader;
+    struct kv_backup_info info;
+    struct env_job job;
+    int status;
+    struct dkv_error err;
+};
+
+/* A complete and synced file that waits for its entry. */
+struct backup_staged {
+    uint64_t id; /* 0: the slot is free */
+    uint64_t used_us;
+    raft_index expires_at; /* when this is applied; 0: not decided */
+    bool is_dropped;
+};
+
+struct backup_sweeper {
+    struct replica *replica;
+    bool is_busy;
+    char path[STAGE_PATH_MAX];
+    struct env_job job;
+};
+
+/* How a restore has ended, for frames that are repeated. */
+struct backup_outcome {
+    uint64_t id;
+    int status;
+    char why[BACKUP_WHY_MAX];
+};
+
+/* What a coordinator asks of the leader of one term. */
+struct backup_order {
+    uint64_t id, checksum, revision;
+    raft_term term;
+    uint64_t tokens_revision; /* as in struct request */
+    enum backup_tokens tokens;
+    bool has_tokens;
+    uint32_t holders_count;
+    raft_id holders[MEMBERS_MAX]; /* They have said just now that they have the file. */
+};
+
+struct backup_target {
+    raft_id id;
+    uint64_t acked, sent_us, progress_us;
+    bool is_due;
+    struct backup_outcome refusal; /* Its status is DKV_OK unless the member has refused. */
+};
+
+struct backup_coordinator {
+    enum { RESTORE_NONE, RESTORE_UPLOAD, RESTORE_SPREAD, RESTORE_ORDERED } phase;
+    struct request_backup *request;
+    uint64_t id;
+    struct kv_backup_info info;
+    struct backup_target targets[MEMBERS_MAX];
+    size_t targets_count, next_target;
+    raft_id leader;
+    raft_term term;
+    uint64_t ordered_us, heard_us;
+};
+
+/* Reads the coordinator's file for one target at a time. */
+struct backup_chunk_reader {
+    struct replica *replica;
+    bool is_busy;
+    uint64_t id, offset;
+    raft_id to;
+    struct buf chunk;
+    struct env_job job;
+    int status;
+};
+
+struct backup_proposal {
+    enum { PROPOSAL_NONE, PROPOSAL_DRAINING, PROPOSAL_SAVING, PROPOSAL_SAVED, PROPOSAL_MADE } phase;
+    struct backup_order order;
+    raft_id from;
+    uint64_t heard_us, deadline_us;
+    raft_index index;
+    struct backup_saver saver;
+};
+
+struct backup_install {
+    struct replica *replica;
+    struct raft_entry next;  /* with a reference; index 0: none; not the job's */
+    struct raft_entry entry; /* likewise, but the job's */
+    struct kv_restore restore;
+    bool is_busy, has_snapshot, has_complained;
+    uint64_t retry_us;
+    raft_index keep_from, earlier;
+    struct kv_snapshot_info *info;
+    struct env_job job;
+    struct apply_job load;
+    int status;
+    struct dkv_error err;
+};
+
+struct backup_state {
+    struct list requests; /* that the next turn takes */
+    uint64_t opened_us, view_wanted_until_us;
+    bool is_cancelled;
+    struct backup_download downloads[DOWNLOADS_MAX];
+    struct backup_schedule schedule;
+
+    struct backup_stage stage;
+    struct backup_staged staged[STAGED_MAX];
+    raft_index applied; /* The file of the RESTORE at this index is kept; 0: none is. */
+    struct backup_sweeper sweeper;
+    struct backup_outcome ended[ENDED_MAX];
+    size_t ended_count;
+    struct backup_coordinator coordinator;
+    struct backup_chunk_reader chunks;
+    struct backup_proposal proposal;
+    struct backup_install install;
+};
+
+/* state.c */
+void backup__answer(struct request_backup *request, int status, const char *why);
+uint64_t backup__time_s(const struct replica *r);
+const char *backup__name_of(struct replica *r, raft_id id);
+uint64_t backup__new_id(struct replica *r);
+/* The status that a client gets for one of a disk or a storage. */
+int backup__client_status(int status);
+
+/* source.c */
+void source__begin(struct replica *r, struct backup_source *source);
+/* Call it in each turn while it says DKV_PENDING. With DKV_OK, source->pin.view is open. */
+int source__pin(struct replica *r, struct backup_source *source, struct dkv_error *err);
+void source__close_view(struct backup_source *source);
+
+/* download.c */
+void download__ask(struct replica *r, struct request_backup *request);
+void download__abort(struct replica *r, uint64_t session);
+void download__turn(struct replica *r);
+void download__cancel(struct replica *r);
+
+/* save.c */
+struct backup_folder saver__folder(struct replica *r);
+void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replaced_content);
+/* Call it in each turn until it no longer says DKV_PENDING; saver->err explains an error. */
+int saver__poll(struct replica *r, struct backup_saver *saver);
+void saver__path(const struct replica *r, const char *name, char path_out[BACKUP_PATH_MAX]);
+
+/* schedule.c */
+void schedule__recover(struct replica *r);
+void schedule__turn(struct replica *r);
+
+/* stage.c */
+/* DKV_OK, or why no file can be received now. */
+int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_out);
+/* Stores stage.piece. upload__on_stored or spread__on_stored follows. */
+void stage__store(struct replica *r, bool is_last);
+void stage__turn(struct replica *r);
+void stage__close(struct replica *r);
+
+/* staged.c */
+void staged__recover(struct replica *r);
+struct backup_staged *staged__find(struct replica *r, uint64_t id); /* id 0 finds a free slot */
+/* No entry will need the file any more. Repeated frames about it get this outcome. */
+void staged__end(struct replica *r, uint64_t id, int status, const char *why);
+const struct backup_outcome *staged__outcome(const struct replica *r, uint64_t id);
+void staged__turn(struct replica *r);
+
+/* upload.c */
+void upload__ask(struct replica *r, struct request_backup *request);
+void upload__abort(struct replica *r, uint64_t session);
+void upload__on_stored(struct replica *r);
+void upload__on_outcome(struct replica *r, raft_id from, const struct backup_outcome *outcome);
+void upload__on_restored(struct replica *r, const struct kv_restore *restore);
+/* Answers the client. Unless the restore may have happened, all members drop the file. */
+void upload__end(struct replica *r, int status, const char *why);
+void upload__turn(struct replica *r);
+
+/* spread.c */
+void spread__begin(struct replica *r);
+void spread__turn(struct replica *r);
+/* No member is still receiving the file. */
+bool spread__is_over(struct replica *r);
+void spread__list_holders(struct replica *r, struct backup_order *order);
+void spread__drop(struct replica *r);
+void spread__on_stored(struct replica *r);
+void spread__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
+void spread__on_ack(struct replica *r, raft_id from, const struct blob *payload);
+void spread__on_drop(struct replica *r, const struct blob *payload);
+
+/* propose.c */
+bool propose__has_majority(struct replica *r, const struct backup_order *order);
+/* DKV_OK if all members can read a RESTORE, and this cluster takes writes. */
+int propose__check_cluster(const struct replica *r);
+void propose__on_order(struct replica *r, raft_id from, const struct backup_order *order);
+void propose__turn(struct replica *r);
+
+/* frames.c */
+void frames__add_outcome(struct buf *to, const struct backup_outcome *outcome);
+bool frames__take_outcome(struct decoder *d, struct backup_outcome *outcome_out);
+/* Both also deliver to this node itself. */
+void frames__send_order(struct replica *r, raft_id to, const struct backup_order *order);
+void frames__send_outcome(struct replica *r, raft_id to, const struct backup_outcome *outcome);
+void frames__on_order(struct replica *r, raft_id from, const struct blob *payload);
+void frames__on_outcome(struct replica *r, raft_id from, const struct blob *payload);
+
+/* install.c */
+bool install__is_active(const struct replica *r);
+void install__turn(struct replica *r);
+void install__close(struct replica *r);
+
+#endif

@@ -1,0 +1,259 @@
+/* The coordinator of a restore: the node that has the client.
+ *
+ * It orders the restore from the leader of one term only, so the entry is proposed at most once. It
+ * learns of success by applying that entry itself. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "replica/status/api.h"
+
+_Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the path");
+
+void upload__end(struct replica *r, int status, const char *why)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    struct request_backup *request = c->request;
+
+    dkv_assert(c->phase != RESTORE_NONE);
+    if (status != DKV_OK)
+        log_warn("snapshot", "restore.failed",
+                 status == DKV_EUNCERTAIN ? "the outcome of a restore is not known on this node"
+                                          : "a restore was not done",
+                 LOG_STR("err", why), LOG_I64("status", status), LOG_END);
+    if (status != DKV_OK && (status != DKV_EUNCERTAIN || MUTANT(843))) {
+        /* A node that is being closed has no connections any more. */
+        if (!r->backup->is_cancelled)
+            spread__drop(r);
+        staged__end(r, c->id, status, why);
+    }
+    c->phase = RESTORE_NONE;
+    c->request = NULL;
+    if (request != NULL)
+        backup__answer(request, status, why);
+}
+
+/* --- the file comes from the client --- */
+
+static int begin(struct replica *r, struct request_backup *request, const char **why_out)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    uint64_t id = backup__new_id(r);
+    int status = propose__check_cluster(r);
+
+    if (status != DKV_OK)
+        return status;
+    if (c->phase != RESTORE_NONE || backup__blocks_writes(r)) {
+        *why_out = "another restore is under way";
+        return BACKUP_EREFUSED;
+    }
+    status = stage__begin(r, id, 0, why_out);
+    if (status != DKV_OK)
+        return status;
+    c->phase = RESTORE_UPLOAD;
+    c->id = request->session = id;
+    c->targets_count = 0;
+    return DKV_OK;
+}
+
+void upload__ask(struct replica *r, struct request_backup *request)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    struct backup_stage *stage = &r->backup->stage;
+    const char *why = "";
+    int status = request->session == 0 ? begin(r, request, &why) : DKV_OK;
+    struct buf spare;
+
+    if (status == DKV_OK &&
+        (c->phase != RESTORE_UPLOAD || c->id != request->session || stage->is_unwanted)) {
+        status = BACKUP_EFAILED;
+        why = "the client has sent nothing for too long";
+    }
+    if (status != DKV_OK) {
+        backup__answer(request, status, why);
+        return;
+    }
+    dkv_assert(c->request == NULL && stage->id == c->id);
+    c->request = request;
+    spare = stage->piece;
+    stage->piece = request->data;
+    request->data = spare;
+    buf_reset(&request->data);
+    stage__store(r, request->step == BACKUP_RESTORE);
+}
+
+void upload__abort(struct replica *r, uint64_t session)
+{
+    const struct backup_coordinator *c = &r->backup->coordinator;
+
+    if (c->phase == RESTORE_UPLOAD && c->id == session)
+        upload__end(r, BACKUP_EFAILED, "the client has not sent the whole file");
+}
+
+void upload__on_stored(struct replica *r)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    const struct backup_stage *stage = &r->backup->stage;
+    struct request_backup *request = c->request;
+
+    dkv_assert(c->phase == RESTORE_UPLOAD && request != NULL);
+    if (stage->status != DKV_OK) {
+        upload__end(r, stage->status, stage->err.text);
+    } else if (!stage->is_last) {
+        c->request = NULL;
+        backup__answer(request, DKV_OK, "");
+    } else if (request->tokens == BACKUP_TOKENS_TAKE && !stage->info.has_tokens) {
+        upload__end(r, BACKUP_EREFUSED, "the backup has no tokens; restore it with tokens=keep");
+    } else {
+        c->info = request->info = stage->info;
+        c->phase = RESTORE_SPREAD;
+        c->heard_us = r->now_us;
+        spread__begin(r);
+    }
+}
+
+/* --- the order to the leader --- */
+
+static struct backup_order make_order(struct replica *r)
+{
+    const struct backup_coordinator *c = &r->backup->coordinator;
+    struct backup_order order = {.id = c->id,
+                                 .checksum = c->info.checksum,
+                                 .revision = c->info.revision,
+                                 .term = c->term,
+                                 .tokens_revision = c->request->head.tokens_revision,
+                                 .tokens = c->request->tokens,
+                                 .has_tokens = c->info.has_tokens};
+
+    spread__list_holders(r, &order);
+    return order;
+}
+
+static bool is_holder(const struct backup_order *order, raft_id id)
+{
+    for (uint32_t i = 0; i < order->holders_count; i++) {
+        if (order->holders[i] == id)
+            return true;
+    }
+    return false;
+}
+
+/* A member whose limits are too small could not load a snapshot of the new content either. */
+static const struct backup_target *find_objection(const struct backup_coordinator *c,
+                                                  bool is_any_enough)
+{
+    for (size_t i = 0; i < c->targets_count; i++) {
+        int status = c->targets[i].refusal.status;
+
+        if (status == BACKUP_ELIMITS || (status != DKV_OK && is_any_enough))
+            return &c->targets[i];
+    }
+    return NULL;
+}
+
+static void refuse_for(struct replica *r, const struct backup_target *target)
+{
+    int status = target->refusal.status;
+    char why[BACKUP_WHY_MAX + MEMBER_NAME_MAX + 16];
+
+    (void)snprintf(why, sizeof(why), "node %s: %s", backup__name_of(r, target->id),
+                   target->refusal.why);
+    upload__end(r, status == BACKUP_ELIMITS || status == DKV_ENOSPC ? status : BACKUP_EREFUSED,
+                why);
+}
+
+static void order_when_spread(struct replica *r)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    const struct backup_target *objection;
+    struct backup_order order;
+    bool is_enough;
+
+    if (!spread__is_over(r)) {
+        c->heard_us = r->now_us;
+        return;
+    }
+    order = make_order(r);
+    is_enough = propose__has_majority(r, &order) && is_holder(&order, r->leader);
+    objection = find_objection(c, !is_enough && r->leader != 0);
+    if (objection != NULL) {
+        refuse_for(r, objection);
+    } else if (is_enough && !replica__cannot_judge(r) && !r->is_restoring) {
+        c->phase = RESTORE_ORDERED;
+        c->leader = r->leader;
+        c->term = r->term;
+        c->heard_us = r->now_us;
+        c->ordered_us = 0;
+    } else if (r->now_us < c->heard_us + r->config.request_timeout_us) {
+        return;
+    } else if (r->leader == 0) {
+        upload__end(r, DKV_EUNAVAIL, "");
+    } else {
+        upload__end(r, BACKUP_EREFUSED,
+                    is_enough ? "this node's storage is being rebuilt; ask another node"
+                              : "the file has not reached the leader and a majority of the voters");
+    }
+}
+
+static void await_entry(struct replica *r)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    struct backup_order order;
+
+    if (install__is_active(r))
+        c->heard_us = r->now_us;
+    /* A snapshot does not show which entries it stands for. */
+    if ((replica__cannot_judge(r) || r->is_restoring) && !MUTANT(844)) {
+        upload__end(r, DKV_EUNCERTAIN, "this node gets its content from the leader");
+    } else if (r->state.term > c->term) {
+        upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");
+    } else if (r->now_us > c->heard_us + SILENCE_US) {
+        upload__end(r, DKV_EUNCERTAIN, "the leader does not answer, or this node is behind");
+    } else if (c->ordered_us == 0 || r->now_us >= c->ordered_us + REPEAT_US) {
+        c->ordered_us = r->now_us;
+        order = make_order(r);
+        frames__send_order(r, c->leader, &order);
+    }
+}
+
+void upload__on_outcome(struct replica *r, raft_id from, const struct backup_outcome *outcome)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+
+    if (c->phase != RESTORE_ORDERED || c->id != outcome->id || c->leader != from)
+        return;
+    if (outcome->status == DKV_PENDING)
+        c->heard_us = r->now_us;
+    else if (outcome->status != DKV_OK)
+        upload__end(r, outcome->status, outcome->why);
+}
+
+void upload__on_restored(struct replica *r, const struct kv_restore *restore)
+{
+    struct backup_coordinator *c = &r->backup->coordinator;
+    struct request_backup *request = c->request;
+
+    if (c->phase != RESTORE_ORDERED || c->id != restore->id)
+        return;
+    request->revision = restore->revision;
+    request->took_tokens = restore->takes_tokens;
+    memcpy(request->replaced_node, restore->node, sizeof(request->replaced_node));
+    memcpy(request->replaced_path, restore->path, sizeof(request->replaced_path));
+    upload__end(r, DKV_OK, "");
+}
+
+void upload__turn(struct replica *r)
+{
+    const struct backup_coordinator *c = &r->backup->coordinator;
+
+    if (c->phase >= RESTORE_SPREAD)
+        spread__turn(r);
+    if (c->phase == RESTORE_SPREAD)
+        order_when_spread(r);
+    if (c->phase == RESTORE_ORDERED)
+        await_entry(r);
+}

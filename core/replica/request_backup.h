@@ -1,0 +1,51 @@
+/* Backup and restore, as requests to a replica (request.h).
+ *
+ * A file passes in pieces, with one request for each. The first has session 0 and gets the number
+ * that the others name. An error ends the session, and so does a client that is too slow. */
+#ifndef REPLICA_REQUEST_BACKUP_H
+#define REPLICA_REQUEST_BACKUP_H
+
+#include "kv/backup.h"
+#include "replica/request.h"
+
+/* Besides these, a request may end with a status of request.h or of kv/backup.h. After all but
+ * DKV_EUNCERTAIN the content is as it was. */
+enum {
+    BACKUP_ELIMITS = -2395,    /* A key or value exceeds the limits of the cluster. */
+    BACKUP_EREFUSED = -2396,   /* The restore is not possible as things are. */
+    BACKUP_EFAILED = -2397,    /* A disk or the storage has failed, or the session has expired. */
+    BACKUP_EIMPOSSIBLE = -2398 /* This node's storage plugin or its mode does not allow it. */
+};
+
+enum backup_step {
+    BACKUP_READ,    /* gives the next piece of a backup of what this node has applied */
+    BACKUP_WRITE,   /* takes the next piece of a file to restore */
+    BACKUP_RESTORE, /* takes the last piece, and ends when this node has the new content */
+    BACKUP_ABORT
+};
+
+enum backup_tokens {                            /* append-only: on the wire */
+                     BACKUP_TOKENS_DEFAULT = 0, /* the cluster's, unless it never had any */
+                     BACKUP_TOKENS_KEEP = 1,
+                     BACKUP_TOKENS_TAKE = 2
+};
+
+struct request_backup {
+    struct request head;
+    enum backup_step step;
+    uint64_t session;
+    /* The piece. The replica exchanges the buffer for another, and the caller frees what it has at
+     * the end. After BACKUP_WRITE it is empty. */
+    struct buf data;
+    enum backup_tokens tokens; /* in, for BACKUP_RESTORE */
+
+    /* Out. */
+    bool is_last;               /* BACKUP_READ: the session is over */
+    struct kv_backup_info info; /* BACKUP_READ: all but size and checksum; BACKUP_RESTORE: all */
+    uint64_t revision;          /* BACKUP_RESTORE: that of the restore */
+    bool took_tokens;
+    char replaced_node[KV_BACKUP_NAME_MAX], replaced_path[BACKUP_PATH_MAX];
+    char why[400]; /* with an error: a sentence for people, or "" */
+};
+
+#endif

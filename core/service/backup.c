@@ -1,0 +1,85 @@
+#include "service/backup.h"
+
+#include "service/private.h"
+#include "service/rights.h"
+
+static void on_answered(struct request *head)
+{
+    struct service_backup *backup = container_of(head, struct service_backup, request.head);
+    const struct request_backup *request = &backup->request;
+
+    backup->is_open =
+        head->status == DKV_OK &&
+        (request->step == BACKUP_WRITE || (request->step == BACKUP_READ && !request->is_last));
+    service__finish(backup->op, head->status);
+}
+
+static bool is_stopping(const struct service *service)
+{
+    struct node_view view;
+
+    service_node_view(service, &view);
+    return view.is_stopping;
+}
+
+static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
+{
+    struct service_backend *backend = op->service->backend;
+    int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, NEEDS_ADMIN_OF_ALL);
+
+    backup->request.why[0] = '\0';
+    /* A replica that stops may not answer any more, and ends its sessions by itself. */
+    if (is_stopping(op->service)) {
+        backup->is_open = false;
+        status = DKV_ECANCELED;
+    }
+    if (status != DKV_OK) {
+        service__finish(op, status);
+        return;
+    }
+    if (step == BACKUP_RESTORE || (step == BACKUP_READ && !backup->is_open))
+        service_audit(op, step == BACKUP_READ ? "snapshot.save" : "snapshot.restore", "");
+    backup->op = op;
+    backup->request.step = step;
+    backup->request.head = (struct request){
+        .kind = REQUEST_BACKUP, .tokens_revision = op->tokens_revision, .done = on_answered};
+    backend->ops->ask(backend, &backup->request.head);
+}
+
+static void read_first(struct service_op *op)
+{
+    ask(op, op->query, BACKUP_READ);
+}
+
+void service_backup_begin(struct service_op *op, struct service_backup *backup,
+                          enum service_consistency consistency, service_done_fn *done)
+{
+    dkv_assert(backup->request.session == 0);
+    service__begin(op, done);
+    op->query = backup;
+    service__when_readable(op, consistency, read_first);
+}
+
+void service_backup_next(struct service_op *op, struct service_backup *backup,
+                         service_done_fn *done)
+{
+    dkv_assert(backup->is_open);
+    service__begin(op, done);
+    ask(op, backup, BACKUP_READ);
+}
+
+void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,
+                           service_done_fn *done)
+{
+    dkv_assert(op->is_write && (backup->is_open || backup->request.session == 0));
+    service__begin(op, done);
+    ask(op, backup, is_last ? BACKUP_RESTORE : BACKUP_WRITE);
+}
+
+void service_backup_abort(struct service_op *op, struct service_backup *backup,
+                          service_done_fn *done)
+{
+    dkv_assert(backup->is_open);
+    service__begin(op, done);
+    ask(op, backup, BACKUP_ABORT);
+}

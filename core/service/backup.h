@@ -1,0 +1,35 @@
+/* Backup and restore of the whole content, piece by piece (replica/request_backup.h).
+ *
+ * The operations follow the contract of op.h, on the thread of the service. The op was admitted with
+ * NEEDS_ADMIN_OF_ALL, and is admitted again for each piece, so a revoked token ends a transfer. */
+#ifndef SERVICE_BACKUP_H
+#define SERVICE_BACKUP_H
+
+#include "replica/request_backup.h"
+#include "service/barrier.h"
+
+/* The front end owns it, zeroed at first, and uses request.data, request.tokens and the results. */
+struct service_backup {
+    struct request_backup request;
+    struct service_op *op;
+    bool
+        is_open; /* The replica has a session, which ends by an error, the last piece or an abort. */
+};
+
+/* Puts the first piece into request.data, and service_backup_next each further one, until
+ * request.is_last. */
+void service_backup_begin(struct service_op *op, struct service_backup *backup,
+                          enum service_consistency consistency, service_done_fn *done);
+void service_backup_next(struct service_op *op, struct service_backup *backup,
+                         service_done_fn *done);
+
+/* Takes the next piece of a file from request.data. The last one, which may be empty, ends when the
+ * restore is done. */
+void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,
+                           service_done_fn *done);
+
+/* Ends an open session. It is needed after an error too, if the session is still open. */
+void service_backup_abort(struct service_op *op, struct service_backup *backup,
+                          service_done_fn *done);
+
+#endif
