@@ -246,6 +246,10 @@ void ledger_state(struct world *w, struct node *n, const struct kv_state *state)
     struct record *r;
     uint64_t digest = state->digest.low ^ state->digest.high ^ state->keys << 32;
 
+    /* No batch has a RESTORE: the entry is applied by loading a snapshot of it. */
+    if (w->hand != NULL && state->index == w->ledger->applied + 1 &&
+        state->index <= w->ledger->committed)
+        w->ledger->applied = state->index;
     if (state->index == 0 || state->index > w->ledger->applied)
         return;
     if (w->plan->settings.txn_percent != 0)

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "kv/command.h"
+#include "replica/backup/api.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
@@ -59,7 +60,8 @@ static bool waits_for_identity(const struct replica *r)
 
 bool client__holds_all_writes(const struct replica *r)
 {
-    return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r);
+    return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r) ||
+           backup__blocks_writes(r);
 }
 
 /* The state says whether all members read version 3.  A new leader may not have applied the entry
@@ -145,6 +147,8 @@ bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
 {
     dkv_assert(r->role == RAFT_LEADER);
     *sets_deadlines_out = false;
+    while (backup__blocks_writes(r) && !list_is_empty(&r->client->writes_new))
+        replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
     replica__refuse_outdated(r);
     if (replica__lacks_space(r))
         refuse_for_space(r, has_reserve(r));

@@ -13,6 +13,7 @@
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
+#include "replica/status/api.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
@@ -28,6 +29,8 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
     r->client->new_deadlines -= write->new_deadlines;
     if (write->head.kind == REQUEST_RENEW)
         container_of(write, struct request_renew, write)->ttl_ms = result.revision;
+    else if (status != DKV_OK)
+        status__count_failed_write(r, status);
     request_answer(&write->head, status);
 }
 

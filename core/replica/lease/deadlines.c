@@ -23,6 +23,8 @@ uint64_t lease__expired(const struct replica *r)
 void lease__content_replaced(struct replica *r)
 {
     r->lease->awaits_report = true;
+    /* The leases of a restored backup must not pay for the time before the restore. */
+    r->lease->clock.counted_us = 0;
 }
 
 /* Clients may choose the ids of leases, so the hash has a secret key. */
