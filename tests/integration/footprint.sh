@@ -1,5 +1,6 @@
 #!/bin/bash
 # An empty node with default settings takes at most 40 MB of disk, and its files grow with use.
+# shellcheck disable=SC2317 # check and wait_for call the functions
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -17,7 +18,12 @@ has_spare_above() {
 
 start() {
     node_start 1
-    wait_for 60 is_ready 1 && wait_for 60 has_three_spares || give_up "the node does not start"
+    wait_for 60 is_ready 1 || give_up "the node starts"
+    wait_for 60 has_three_spares || give_up "it makes its spares"
+}
+
+stores_100_kb() {
+    look 1 /node && find_in_look storage_bytes && [ "${found:-0}" -ge 100000 ]
 }
 
 is_small() {
@@ -38,6 +44,8 @@ for storage in memory lmdb; do
     node_kill 1
     start
     check "$storage: also after a restart and a crash" is_small
+    put_settled 1 key "$(printf '%100000s' x)" || give_up "a write succeeds"
+    check "$storage: /node says how much is stored" wait_for 60 stores_100_kb
 done
 
 head -c 1048576 /dev/urandom >"$work/value"

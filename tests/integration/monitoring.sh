@@ -30,7 +30,8 @@ for i in 1 2 3; do
         "$work/certs/n$i.pem" "$work/certs/n$i.key" "$work/certs/ca.pem" >>"$work/n$i.conf"
 done
 cluster_start
-wait_for 60 all_ready && put_settled 1 key value || give_up "the cluster starts"
+wait_for 60 all_ready || give_up "the cluster starts"
+put_settled 1 key value || give_up "a write succeeds"
 for i in 1 2 3; do
     get "${http[i]}" /metrics >"$work/metrics"
     check "n$i is clean under promtool check metrics" quietly promtool check metrics <"$work/metrics"

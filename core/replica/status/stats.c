@@ -69,6 +69,8 @@ void status__count_role_change(struct replica *r, const struct raft_output *out)
 static void add_peer(const struct replica *r, const struct replica_peer *peer,
                      const struct raft_status *raft, struct peer_stats *to)
 {
+    uint64_t started_us;
+
     to->id = peer->member.id;
     (void)snprintf(to->name, sizeof(to->name), "%s", peer->member.name);
     to->is_connected = r->config.ops->is_reachable(r->config.ctx, to->id);
@@ -78,6 +80,8 @@ static void add_peer(const struct replica *r, const struct replica_peer *peer,
         to->has_lag = true;
         to->lag = raft->commit > raft->peers[i].match ? raft->commit - raft->peers[i].match : 0;
     }
+    if (snapshot__progress(peer, &to->snapshot_sent_bytes, &to->snapshot_bytes, &started_us))
+        to->snapshot_us = r->now_us - started_us;
 }
 
 void replica_stats(const struct replica *replica, struct replica_stats *stats_out)

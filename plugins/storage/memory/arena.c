@@ -236,6 +236,7 @@ static void *large_alloc(struct arena *arena, size_t size)
     if (large->next != NULL)
         large->next->before = &large->next;
     arena->large = large;
+    arena->object_bytes += size;
     return large->bytes;
 }
 
@@ -277,6 +278,7 @@ void *arena_alloc(struct arena *arena, size_t size)
         slab->fresh += (uint32_t)class_size(class);
     }
     slab->used++;
+    arena->object_bytes += size;
     if (is_full(slab))
         partial_remove(slab);
     return object;
@@ -287,6 +289,7 @@ void arena_free(struct arena *arena, void *object, size_t size)
     struct region *region;
     struct slab *slab;
 
+    arena->object_bytes -= size;
     if (size > ARENA_SMALL_MAX) {
         large_free(object);
         return;

@@ -27,6 +27,7 @@ struct arena {
     struct region *regions;
     struct slab *partial[ARENA_CLASSES]; /* slabs with room, by size of their objects */
     struct large *large;
+    size_t object_bytes; /* as they were asked for */
     size_t free_slabs;   /* empty ones */
     size_t used_blocks;  /* of 2 MiB, with memory of the system */
     size_t empty_blocks; /* those of them without an object */

@@ -82,8 +82,22 @@ void memory_slice_begin(struct memory_store *store)
     rwlock_write(&store->lock);
 }
 
+/* The caller holds `change`. */
+static void publish_size(struct memory_store *store)
+{
+    atomic_store_explicit(&store->size_bytes, store->table->arena.object_bytes,
+                          memory_order_relaxed);
+}
+
+void memory_stats(struct dkv_store *base, void (*each)(void *ctx, const char *name, uint64_t value),
+                  void *ctx)
+{
+    each(ctx, "size_bytes", atomic_load(&((struct memory_store *)base)->size_bytes));
+}
+
 void memory_slice_end(struct memory_store *store)
 {
+    publish_size(store);
     rwlock_unlock(&store->lock);
     (void)pthread_mutex_unlock(&store->change);
 }
@@ -104,6 +118,7 @@ int memory_apply(struct dkv_store *base, struct dkv_apply *apply)
         table_change(s->table, apply->count, apply->index);
         rwlock_unlock(&s->lock);
         table_clean(s->table);
+        publish_size(s);
     }
     (void)pthread_mutex_unlock(&s->change);
     return status;

@@ -32,6 +32,7 @@ struct memory_store {
     struct rwlock lock;
     struct table *table; /* lock */
     pthread_mutex_t views;
+    _Atomic uint64_t size_bytes; /* of the table's arena, so that stats() takes no lock */
 
     /* The thread that makes the order; see ordering.c. */
     pthread_mutex_t ordering;
@@ -60,6 +61,8 @@ int memory_get(struct dkv_reader *reader, struct dkv_get *get);
 int memory_apply(struct dkv_store *base, struct dkv_apply *apply);
 int memory_applied(struct dkv_store *base, struct dkv_index *index);
 int memory_sync(struct dkv_store *base, struct dkv_index *index);
+void memory_stats(struct dkv_store *base, void (*each)(void *ctx, const char *name, uint64_t value),
+                  void *ctx);
 /* DKV_EINVAL or DKV_ETOOBIG for what cannot be stored. */
 int memory_check(const struct dkv_store *base, const struct dkv_mutation *mutations, size_t count);
 
@@ -109,7 +112,7 @@ void memory_restore_abort(struct dkv_restore *base);
         .snapshot_read = memory_snapshot_read, .snapshot_close = memory_snapshot_close,            \
         .restore_open = memory_restore_open, .restore_write = memory_restore_write,                \
         .restore_commit = memory_restore_commit, .restore_abort = memory_restore_abort,            \
-        .summary = memory_summary,                                                                 \
+        .summary = memory_summary, .stats = memory_stats,                                          \
     }
 
 #endif
