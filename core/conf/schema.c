@@ -105,6 +105,8 @@ const struct conf_key conf_schema[] = {
     {KEY("http", "max_connections_per_ip", INT), .fallback = "1024", .max = 1000000,
      FIELD(http.max_connections_per_ip),
      .help = "Client connections from one address; 0 = no limit, for a proxy in front."},
+    {KEY("http", "max_waiting", INT), .fallback = "0", .max = 1000000, FIELD(http.max_waiting),
+     .help = "Watches, long polls and requests that wait for a lock; 0 = 3/4 of max_connections."},
     {KEY("http", "header_timeout", DURATION), .fallback = "5s", .min = MS(10), .max = MIN(10),
      .flags = RELOADABLE, FIELD(http.header_timeout_us),
      .help = "From the first byte of a request to the end of its headers."},

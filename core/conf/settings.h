@@ -68,6 +68,7 @@ struct settings_http {
     const char *transport;
     uint64_t max_connections;
     uint64_t max_connections_per_ip; /* 0: no limit */
+    uint64_t max_waiting;            /* 0: 3/4 of the connections */
     uint64_t header_timeout_us, body_timeout_us, idle_timeout_us, write_timeout_us;
     uint64_t request_timeout_us;
     uint64_t max_requests_in_flight, max_bytes_in_flight, max_pipelined;

@@ -13,4 +13,5 @@ libdkvcore_a_SOURCES += \
     core/http/sweep.c \
     core/http/target.c \
     core/http/transport.c \
+    core/http/upload.c \
     core/http/writing.c

@@ -34,7 +34,7 @@ bool http__conn_may_take(const struct http_conn *conn)
         pipeline_max = 1;
         output_max = 0;
     }
-    if (conn->is_dead || conn->state == CONN_NOTHING)
+    if (conn->is_dead || conn->state == CONN_NOTHING || conn->state == CONN_UPLOAD)
         return false;
     if (conn->state == CONN_HEAD && conn->outstanding >= pipeline_max)
         return false;
@@ -146,6 +146,8 @@ static void dispatch(struct http_conn *conn, struct exchange *ex)
     conn->state = ex->is_last || server->is_draining ? CONN_NOTHING : CONN_HEAD;
     ex->state = EXCHANGE_WAITING;
     ex->request.body.data = ex->body_bytes;
+    if (ex->is_streamed)
+        http__upload_begin(conn, ex);
     if (!may_hand_over(server, ex)) {
         server->stats.shed++;
         http_reply_error(&ex->request, 429, "overloaded", "too many requests are in flight");
@@ -171,6 +173,11 @@ static void begin_body(struct http_conn *conn, struct exchange *ex, bool more_is
 
         if (conn->is_dead || conn->reading != ex)
             return;
+        if (ex->is_streamed) {
+            /* It is handed over once its head has left the input, from which the handler reads. */
+            conn->state = CONN_WHOLE;
+            return;
+        }
         limit = asked < limit ? asked : limit;
     }
     conn->body_limit = limit;
@@ -199,6 +206,7 @@ static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, b
     enqueue(conn, ex);
     conn->head_since_us = 0;
     conn->requests++;
+    conn->has_parked = false;
     conn->is_old = ex->head.minor == 0;
     ex->is_last = ex->head.close || (max > 0 && conn->requests >= max);
     if (ex->head.chunked || ex->head.content_length > 0)
@@ -256,7 +264,7 @@ static size_t take(struct http_conn *conn, const uint8_t *data, size_t len)
     size_t at = 0, used;
     struct http_head *head;
 
-    while (at < len && http__conn_may_take(conn)) {
+    while (at < len && conn->state != CONN_WHOLE && http__conn_may_take(conn)) {
         switch (conn->state) {
         case CONN_BODY:
             used = take_body(conn, data + at, len - at);
@@ -301,12 +309,14 @@ static void discard(struct http_conn *conn, struct evbuffer *in)
 
 /* Not by a high watermark: libevent calls on_read again and again, within one turn of the loop, as
  * long as the input stays above it. */
-static void pace_reading(struct http_conn *conn, const struct evbuffer *in)
+void http__conn_pace_reading(struct http_conn *conn)
 {
-    size_t len = evbuffer_get_length(in);
-    bool is_enough = len > 0 && !http__conn_may_take(conn) &&
-                     (len >= HTTP_INPUT_MAX || is_crowded(conn->server));
+    size_t len = evbuffer_get_length(bufferevent_get_input(conn->bev));
+    bool is_enough;
 
+    http__conn_count_buffered(conn);
+    is_enough = len > 0 && !http__conn_may_take(conn) &&
+                (len >= HTTP_INPUT_MAX || is_crowded(conn->server));
     if (conn->is_dead || is_enough == conn->is_paused)
         return;
     conn->is_paused = is_enough;
@@ -344,7 +354,7 @@ void http__conn_input(struct http_conn *conn)
             break;
         used = take(conn, first.iov_base, first.iov_len);
         evbuffer_drain(in, used);
-        if (used < first.iov_len && http__conn_may_take(conn)) {
+        if (used < first.iov_len && conn->state != CONN_WHOLE && http__conn_may_take(conn)) {
             size_t all = evbuffer_get_length(in);
 
             if (all == first.iov_len - used)
@@ -360,8 +370,7 @@ void http__conn_input(struct http_conn *conn)
     else if (conn->head_since_us == 0)
         conn->head_since_us = conn->server->now_us;
     conn->is_looking = false;
-    http__conn_count_buffered(conn);
-    pace_reading(conn, in);
+    http__conn_pace_reading(conn);
 }
 
 /* ---- Callbacks of the bufferevent ---- */
@@ -374,6 +383,7 @@ static void on_read(struct bufferevent *bev, void *arg)
     http__conn_wakes(conn);
     conn->idle_since_us = conn->body_last_us = http__now(conn->server);
     http__server_end_turn(conn->server);
+    http__upload_wake(conn);
     http__conn_input(conn);
 }
 
@@ -423,6 +433,7 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
     }
     conn->is_eof = true;
     tell_half_closed(conn);
+    http__upload_wake(conn);
     if (!conn->is_dead)
         http__server_mark(conn->server, conn);
 }
@@ -460,6 +471,7 @@ void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why)
     conn->outstanding = 0;
     if (conn->reading != NULL)
         http__exchange_free(conn->reading); /* in the pipeline or not: nobody else knows it */
+    conn->upload.exchange = NULL;
     conn->reading = NULL;
     while ((node = list_pop(&conn->pipeline)) != NULL) {
         struct exchange *ex = container_of(node, struct exchange, link);

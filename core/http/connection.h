@@ -40,7 +40,9 @@ struct exchange {
     struct http_conn *conn; /* NULL: orphan */
     struct list link;
     uint8_t state;
-    bool in_handler;   /* handed over: counts as in flight */
+    bool in_handler; /* handed over: counts as in flight, or as waiting if it is parked */
+    bool is_parked, is_lengthy;
+    bool is_streamed;  /* the handler reads the body, and has not reached its end */
     bool knows_end;    /* the handler knows that its client sends no more */
     bool is_last;      /* the connection closes after it */
     bool out_chunked;  /* the answer goes out in chunks */
@@ -61,7 +63,17 @@ enum conn_reading {
     CONN_BODY,
     CONN_CHUNKS,
     CONN_WHOLE,   /* `reading` is all here and waits for the answers before it */
+    CONN_UPLOAD,  /* the handler reads the body of `upload` */
     CONN_NOTHING, /* no more requests from here */
+};
+
+/* A streamed body.  Its exchange is the handler's already, and so is not `reading`. */
+struct http_upload {
+    struct exchange *exchange;      /* NULL: there is none */
+    uint64_t left;                  /* of a body with Content-Length */
+    const struct http_fault *fault; /* why the body cannot be completed */
+    bool is_awaited;                /* on_body is due when bytes arrive */
+    bool owes_continue;
 };
 
 struct http_conn {
@@ -79,6 +91,7 @@ struct http_conn {
     uint8_t state; /* enum conn_reading */
     bool is_dead, is_eof, is_lingering, is_writing, is_looking;
     bool is_greeting;   /* the handshake of the transport is under way */
+    bool has_parked;    /* its newest request is or was parked */
     bool is_old;        /* speaks HTTP/1.0 */
     bool is_paused;     /* nothing is read until what is here has been looked at */
     uint64_t since_us;  /* when it was accepted */
@@ -88,6 +101,7 @@ struct http_conn {
     size_t buffered;               /* counted in the server's buffered_bytes */
     uint64_t body_limit, body_got; /* body_got: since body_since_us */
     struct http_chunks chunks;
+    struct http_upload upload;
     struct http_source *source; /* NULL: not counted per address */
     char peer[ADDRESS_TEXT_SIZE];
     char *identity; /* whom the client's certificate names; NULL: nobody */
@@ -106,6 +120,14 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
 bool http__conn_may_take(const struct http_conn *conn);
 /* After a change of its buffers, for the server's sum. */
 void http__conn_count_buffered(struct http_conn *conn);
+/* After bytes were taken from its input: pauses or resumes reading. */
+void http__conn_pace_reading(struct http_conn *conn);
+
+/* upload.c */
+void http__upload_begin(struct http_conn *conn, struct exchange *ex);
+/* Calls on_body if the handler waits for it. */
+void http__upload_wake(struct http_conn *conn);
+void http__upload_time_out(struct http_conn *conn);
 
 /* admit.c: nothing is under way from now on, or no longer so.  An idle one may be closed for another. */
 void http__conn_idles(struct http_conn *conn);
@@ -133,6 +155,8 @@ void http__exchange_free(struct exchange *ex);
 int http__exchange_keep_head(struct exchange *ex, const uint8_t *data, size_t len);
 int http__exchange_body_add(struct exchange *ex, const void *data, size_t len);
 void http__exchange_publish(struct exchange *ex);
+/* Its answer is complete, or given up. */
+void http__exchange_leave_handler(struct exchange *ex);
 
 /* reply.c */
 void http__exchange_finish(struct exchange *ex);

@@ -149,6 +149,54 @@ void http__exchange_publish(struct exchange *ex)
     req->id = ++ex->server->next_id;
 }
 
+void http__exchange_leave_handler(struct exchange *ex)
+{
+    struct http_server *server = ex->server;
+    const struct http_handler *handler = &server->handler;
+    bool wants_slow = server->config.slow_us != 0 && handler->slow != NULL;
+    uint64_t elapsed_us = HTTP_NOT_TIMED;
+
+    if (ex->is_parked) {
+        server->stats.waiting--;
+        server->parked_bytes -= ex->held;
+    } else if (ex->in_handler) {
+        server->stats.in_flight--;
+        if (!ex->is_lengthy && (wants_slow || handler->answered != NULL))
+            elapsed_us = http__now(server) - ex->handed_us;
+    }
+    ex->in_handler = ex->is_parked = false;
+    if (wants_slow && elapsed_us != HTTP_NOT_TIMED && elapsed_us >= server->config.slow_us)
+        handler->slow(handler->ctx, &ex->request, ex->out_status, elapsed_us);
+    if (handler->answered != NULL)
+        handler->answered(handler->ctx, &ex->request, ex->out_status, elapsed_us);
+}
+
+bool http_request_park(struct http_request *req)
+{
+    struct exchange *ex = container_of(req, struct exchange, request);
+    struct http_server *server = ex->server;
+
+    dkv_assert(ex->in_handler && !ex->is_streamed);
+    if (ex->is_parked)
+        return true;
+    /* Bodies that wait for minutes must leave memory for the writes that they wait for. */
+    if (server->stats.waiting >= server->config.waiting_max ||
+        (ex->held > 0 && server->parked_bytes + ex->held > server->config.in_flight_bytes_max / 2))
+        return false;
+    ex->is_parked = true;
+    server->stats.in_flight--;
+    server->stats.waiting++;
+    server->parked_bytes += ex->held;
+    if (ex->conn != NULL && ex->conn->pipeline.prev == &ex->link)
+        ex->conn->has_parked = true;
+    return true;
+}
+
+void http_request_set_lengthy(struct http_request *req)
+{
+    container_of(req, struct exchange, request)->is_lengthy = true;
+}
+
 static const struct exchange *exchange_of(const struct http_request *req)
 {
     return (const struct exchange *)(const void *)req;

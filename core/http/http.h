@@ -3,8 +3,8 @@
  * Thread: a server, its connections and its requests belong to the thread of the event base they
  * were made with (a base without locks).  Several servers may listen on one address (reuse_port).
  *
- * A request is handed over when its head and whole body are there, and is then the handler's until
- * it is answered: exactly once, now or later, also after on_abort.  Everything reachable from the
+ * A request is handed over when its head and its body, unless that is streamed, are there.  It is then
+ * the handler's until it is answered: exactly once, now or later, also after on_abort.  Everything reachable from the
  * request is borrowed until the answer is complete.  Answers leave in the order of the requests,
  * whatever the order in which they are given.  Of one connection only GET and HEAD are the handler's
  * side by side; anything else waits for the answers before it, and what follows waits for its own.
@@ -71,11 +71,24 @@ struct http_request {
 
     /* The handler's own, zero at first. */
     void *user;
+    uint8_t label; /* under which the handler counts the request */
     /* The client left while the answer is outstanding: a long poll stops waiting.  The request
      * must still be answered, from here or later. */
     void (*on_abort)(struct http_request *req, enum http_abort why);
     /* After http_reply_chunk said DKV_PENDING: there is room again. */
     void (*on_drain)(struct http_request *req);
+    /* After http_request_read_body said HTTP_BODY_WAIT: call it again.  If the connection is lost
+     * meanwhile, on_abort comes instead. */
+    void (*on_body)(struct http_request *req);
+};
+
+/* An error that the server has found, to be put in words by error_body. */
+struct http_error {
+    int status;
+    const char *code;   /* a stable word, like "value_too_long" */
+    const char *detail; /* what and why, for people */
+    uint64_t request_id;
+    struct dkv_slice path; /* empty if the head could not be read */
 };
 
 /* ---- Reading a request ---- */
@@ -110,6 +123,32 @@ bool http_query_next(struct dkv_slice *rest, struct dkv_slice *name_out,
 bool http_query_is(struct dkv_slice part, const char *text);
 /* The raw value of the first parameter whose decoded name is this one; false when absent. */
 bool http_query_find(struct dkv_slice query, const char *name, struct dkv_slice *value_out);
+
+/* ---- Requests that last ---- */
+
+/* The request waits for an event, as a watch does.  Until it is answered it counts against
+ * waiting_max and not in_flight_max, and it is never slow.  The handler ends it when the server
+ * drains; its connection is then closed after half a second, whether the client has read or not.
+ * False: too many requests or bytes are parked already, and nothing has changed. */
+bool http_request_park(struct http_request *req);
+/* The request is expected to take long, as a backup does.  It stays in flight, but is never slow. */
+void http_request_set_lengthy(struct http_request *req);
+
+/* Only from body_limit, whose result is then ignored.  The request is handed over without its body,
+ * which may have any length.  An answer before the end of the body closes the connection. */
+void http_request_stream_body(struct http_request *req);
+
+enum http_body {
+    HTTP_BODY_FULL,  /* The buffer is filled.  The client waits until the next call. */
+    HTTP_BODY_WAIT,  /* All that has arrived is appended, and on_body follows. */
+    HTTP_BODY_END,   /* The body is complete; so is that of a request without one. */
+    HTTP_BODY_FAILED /* It is malformed, cut short or too slow: answer with *error_out. */
+};
+
+/* Appends to `to` until that has fill_to bytes.  on_body must be set.  The first call sends
+ * 100 Continue, if the client waits for it.  Time-outs run only after HTTP_BODY_WAIT. */
+enum http_body http_request_read_body(struct http_request *req, struct buf *to, size_t fill_to,
+                                      struct http_error *error_out);
 
 /* ---- Answering it ---- */
 
@@ -177,13 +216,7 @@ struct http_transport {
 
 extern const struct http_transport http_transport_plain;
 
-/* An error answered by the server itself, to be put in words by error_body. */
-struct http_error {
-    int status;
-    const char *code;   /* a stable word, like "value_too_long" */
-    const char *detail; /* what and why, for people */
-    uint64_t request_id;
-};
+#define HTTP_NOT_TIMED UINT64_MAX
 
 struct http_handler {
     void *ctx;
@@ -201,6 +234,9 @@ struct http_handler {
     /* The answer to a request was complete config->slow_us or more after it was handed over.
      * status 0: it was not given, for the client had left.  NULL: nobody wants to know. */
     void (*slow)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
+    /* Once for every answer, also for the server's own; status as for slow.  elapsed_us is
+     * HTTP_NOT_TIMED if the request was parked, lengthy or never handed over.  May be NULL. */
+    void (*answered)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
 };
 
 /* Defaults are those of http_config_init; a size, count or time of 0 means "no limit" only where
@@ -212,6 +248,7 @@ struct http_config {
     uint32_t pipeline_max;                /* 16 requests outstanding on a connection */
     uint32_t requests_per_connection_max; /* 0: no limit */
     uint32_t in_flight_max;               /* 1024 requests in the handler's hands */
+    uint32_t waiting_max;                 /* 3072 parked requests */
     uint64_t in_flight_bytes_max;         /* 64 MiB of bodies and large heads, as much of answers */
     uint64_t output_max;                  /* 1 MiB unread by a client: take nothing more from it */
     uint32_t header_timeout_ms;           /* 5 s from the first byte to the end of the head */
@@ -240,7 +277,7 @@ struct http_stats {
     uint64_t shed;              /* answered with 429 or 503 by the server */
     uint64_t timeouts;
     uint64_t aborted; /* clients that left before their answer */
-    uint32_t connections, in_flight;
+    uint32_t connections, in_flight, waiting;
 };
 
 void http_config_init(struct http_config *config);

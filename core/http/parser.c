@@ -248,8 +248,8 @@ static int parse_content_length(struct http_head *head, const uint8_t *p, size_t
 {
     uint64_t value = 0;
 
-    if (len == 0 || len > 10)
-        return malformed(head, "Content-Length is not a number of at most ten digits");
+    if (len == 0 || len > 16)
+        return malformed(head, "Content-Length is not a number of at most 16 digits");
     for (size_t i = 0; i < len; i++) {
         if (p[i] < '0' || p[i] > '9')
             return malformed(head, "Content-Length is not a number");

@@ -21,7 +21,7 @@
 #define HTTP_FIELDS_MAX  16384u /* all header lines together, with their CRLF */
 #define HTTP_COUNT_MAX   64u    /* header lines */
 #define HTTP_HEAD_MAX    (2u + HTTP_LINE_MAX + 2u + HTTP_FIELDS_MAX + 2u)
-#define HTTP_CONTENT_MAX (UINT64_C(1) << 31)
+#define HTTP_CONTENT_MAX (UINT64_C(1) << 50)
 
 struct http_span {
     uint16_t at, len;

@@ -127,7 +127,7 @@ static bool closes_after(struct exchange *ex, const struct http_reply_fields *fi
     struct http_conn *conn = ex->conn;
 
     /* Answered before its body was read: what follows in the stream is that body. */
-    if (ex->is_last || fields->close || conn->reading == ex)
+    if (ex->is_last || fields->close || conn->reading == ex || ex->is_streamed)
         return true;
     return conn->server->is_draining && conn->reading == NULL && conn->pipeline.prev == &ex->link;
 }
@@ -188,27 +188,13 @@ static size_t begin(struct exchange *ex, char *room, int status,
     ex->state = EXCHANGE_ANSWERING;
     if (ex->is_last)
         ex->conn->state = CONN_NOTHING;
+    if (ex->is_streamed)
+        ex->conn->upload.exchange = NULL;
     http__server_mark(ex->server, ex->conn);
     return write_head(ex, room, status, fields, length);
 }
 
 static const struct http_reply_fields no_fields;
-
-static void leave_handler(struct exchange *ex)
-{
-    struct http_server *server = ex->server;
-    uint64_t elapsed_us;
-
-    if (!ex->in_handler)
-        return;
-    ex->in_handler = false;
-    server->stats.in_flight--;
-    if (server->config.slow_us == 0 || server->handler.slow == NULL)
-        return;
-    elapsed_us = http__now(server) - ex->handed_us;
-    if (elapsed_us >= server->config.slow_us)
-        server->handler.slow(server->handler.ctx, &ex->request, ex->out_status, elapsed_us);
-}
 
 /* ---- Whole answers ---- */
 
@@ -326,7 +312,7 @@ void http_reply_error(struct http_request *req, int status, const char *code, co
     struct exchange *ex = exchange_of(req);
     const struct http_handler *handler = &ex->server->handler;
     struct http_error error = {
-        .status = status, .code = code, .detail = detail, .request_id = req->id};
+        .status = status, .code = code, .detail = detail, .request_id = req->id, .path = req->path};
     struct http_reply_fields fields = {.retry_after_s = status == 429 || status == 503 ? 1 : 0,
                                        .close = ex->is_last};
     struct buf body = {0};
@@ -440,7 +426,7 @@ void http_reply_abort(struct http_request *req)
     if (conn != NULL) {
         /* An answer in chunks without its last one, or one that is too short, is recognised. */
         ex->request.on_abort = NULL;
-        leave_handler(ex);
+        http__exchange_leave_handler(ex);
         http__conn_kill(conn);
         return;
     }
@@ -475,7 +461,7 @@ void http__exchange_finish(struct exchange *ex)
     struct http_conn *conn = ex->conn;
 
     ex->state = EXCHANGE_DONE;
-    leave_handler(ex);
+    http__exchange_leave_handler(ex);
     if (conn == NULL) {
         struct http_server *server = ex->server;
 

@@ -26,6 +26,7 @@ void http_config_init(struct http_config *config)
         .pipeline_max = 16,
         .requests_per_connection_max = 0,
         .in_flight_max = 1024,
+        .waiting_max = 3072,
         .in_flight_bytes_max = 64u << 20,
         .output_max = 1u << 20,
         .header_timeout_ms = 5000,
@@ -243,6 +244,7 @@ void http_server_drain(struct http_server *server, void (*done)(void *ctx), void
     http__listeners_free(server);
     http__arrivals_free(server);
     server->is_draining = true;
+    server->draining_since_us = server->now_us;
     server->drained = done;
     server->drained_ctx = ctx;
     list_init(&all);

@@ -35,6 +35,7 @@ struct http_server {
     struct list orphans, spares;
     uint32_t spares_count;
     uint64_t held_bytes;     /* of requests */
+    uint64_t parked_bytes;   /* the part of held_bytes that parked requests have */
     uint64_t unsent_bytes;   /* of long answers that the clients have not taken yet */
     uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
     uint64_t next_id;
@@ -53,6 +54,7 @@ struct http_server {
     uint32_t accepted_now;    /* in this turn */
     uint64_t turn_since_us;   /* when this turn first read; 0: it has not */
     bool is_draining;
+    uint64_t draining_since_us;
     void (*drained)(void *ctx);
     void *drained_ctx;
     uint64_t warned_us;

@@ -53,6 +53,8 @@ static bool waits_for_us(const struct http_conn *conn)
 
     if (conn->state == CONN_NOTHING)
         return false;
+    if (conn->state == CONN_UPLOAD)
+        return !conn->upload.is_awaited;
     return !http__conn_may_take(conn) ||
            (reading != NULL && reading->out != NULL && evbuffer_get_length(reading->out) > 0);
 }
@@ -69,24 +71,10 @@ static uint32_t idle_timeout_ms(const struct http_conn *conn)
     return conn->is_old && most > HTTP_OLD_IDLE_MS ? HTTP_OLD_IDLE_MS : most;
 }
 
-static void sweep_one(struct http_conn *conn, uint64_t now_us)
+static void check_time_outs(struct http_conn *conn, uint64_t now_us)
 {
     const struct http_config *config = &conn->server->config;
 
-    if (conn->is_greeting) {
-        if (is_over(conn->since_us, config->header_timeout_ms, now_us)) {
-            refusals_tell(REFUSED_CLIENT, conn->peer,
-                          "its handshake did not end in time (http.header_timeout)");
-            conn->server->stats.timeouts++;
-            http__conn_kill(conn);
-        }
-        return;
-    }
-    if (conn->transport->identify != NULL && is_over(conn->proved_us, IDENTIFY_AGAIN_MS, now_us)) {
-        http__conn_identify(conn);
-        if (conn->is_dead)
-            return;
-    }
     if (waits_for_us(conn)) { /* the client is not to blame */
         conn->body_since_us = conn->body_last_us = now_us;
         conn->body_got = 0;
@@ -105,15 +93,49 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
     } else if (conn->state == CONN_BODY || conn->state == CONN_CHUNKS) {
         if (is_body_too_slow(conn, now_us))
             http__conn_refuse(conn, 408, "request_timeout", "the body took too long to arrive");
+    } else if (conn->state == CONN_UPLOAD) {
+        if (conn->upload.is_awaited && is_body_too_slow(conn, now_us))
+            http__upload_time_out(conn);
     } else if (list_is_empty(&conn->pipeline) && !conn->is_writing && conn->reading == NULL) {
         if (is_over(conn->idle_since_us, idle_timeout_ms(conn), now_us))
             http__conn_part(conn);
     }
 }
 
+static void sweep_one(struct http_conn *conn, uint64_t now_us)
+{
+    const struct http_server *server = conn->server;
+    const struct http_config *config = &server->config;
+
+    if (conn->is_greeting) {
+        if (is_over(conn->since_us, config->header_timeout_ms, now_us)) {
+            refusals_tell(REFUSED_CLIENT, conn->peer,
+                          "its handshake did not end in time (http.header_timeout)");
+            conn->server->stats.timeouts++;
+            http__conn_kill(conn);
+        }
+        return;
+    }
+    if (conn->transport->identify != NULL && is_over(conn->proved_us, IDENTIFY_AGAIN_MS, now_us)) {
+        http__conn_identify(conn);
+        if (conn->is_dead)
+            return;
+    }
+    if (conn->has_parked && conn->reading == NULL) {
+        if (server->is_draining && is_over(server->draining_since_us, HTTP_QUIET_MS, now_us)) {
+            http__conn_kill(conn);
+            return;
+        }
+        /* No time-out runs for an idle watch, and there may be very many. */
+        if (!conn->is_writing && !list_is_empty(&conn->pipeline))
+            return;
+    }
+    check_time_outs(conn, now_us);
+}
+
 void http__conn_drain(struct http_conn *conn)
 {
-    if (conn->reading == NULL && !list_is_empty(&conn->pipeline))
+    if (conn->reading == NULL && conn->state != CONN_UPLOAD && !list_is_empty(&conn->pipeline))
         conn->state = CONN_NOTHING;
     sweep_one(conn, conn->server->now_us);
 }

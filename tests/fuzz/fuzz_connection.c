@@ -1,5 +1,5 @@
 /* A script of some clients, a handler and a clock against a whole server: any order of sending, half
- * closing, leaving, answering late, in parts, out of order or not to the end, and time passing.
+ * closing, leaving, parking, reading a streamed body, answering late, in parts, out of order or not to the end, and time passing.
  * Nothing may be touched after its end, and in the end nothing may be left. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +24,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { CLIENTS = 4, CONNECTIONS_MAX = 3, TURNS = 3 };
+enum { CLIENTS = 4, CONNECTIONS_MAX = 3, WAITING_MAX = 2, TURNS = 3 };
 
 struct world {
     struct event_base *base;
@@ -68,6 +68,30 @@ static void on_drain(struct http_request *req)
     http_reply_chunk(req, "more", 4);
 }
 
+static void read_body(struct http_request *req)
+{
+    struct world *w = req->user;
+    struct http_error error;
+    struct buf piece = {0};
+    size_t fill_to = w->mode & 8 ? 100000 : 7;
+    enum http_body result = http_request_read_body(req, &piece, fill_to, &error);
+
+    dkv_assert(piece.len <= fill_to && (result != HTTP_BODY_FULL || piece.len == fill_to));
+    buf_fini(&piece);
+    for (unsigned i = 0; result == HTTP_BODY_FAILED && i < w->count; i++) {
+        if (w->kept[i] != req)
+            continue;
+        forget(w, i);
+        http_reply_error(req, error.status, error.code, error.detail);
+        return;
+    }
+}
+
+static bool is_streamed(const struct http_request *req)
+{
+    return container_of(req, const struct exchange, request)->is_streamed;
+}
+
 static void on_request(void *ctx, struct http_request *req)
 {
     struct world *w = ctx;
@@ -81,6 +105,9 @@ static void on_request(void *ctx, struct http_request *req)
     req->on_drain = on_drain;
     w->started[w->count] = false;
     w->kept[w->count++] = req;
+    req->on_body = read_body;
+    if (is_streamed(req) && (w->mode & 4) != 0)
+        read_body(req);
 }
 
 static uint64_t on_body_limit(void *ctx, struct http_request *req)
@@ -89,6 +116,8 @@ static uint64_t on_body_limit(void *ctx, struct http_request *req)
 
     if (w->mode & 2)
         http_reply(req, 403, NULL, "no", 2);
+    else if (w->mode & 128)
+        http_request_stream_body(req);
     return w->mode & 4 ? 3 : w->mode & 8 ? 1 << 20 : 4096;
 }
 
@@ -101,7 +130,11 @@ static void answer(struct world *w, uint8_t how, uint8_t which)
 
     if (w->count == 0)
         return;
-    if (!w->started[i] && (how & 3) == 0) {
+    if ((how & 48) == 16 && !w->started[i] && is_streamed(req)) {
+        read_body(req);
+    } else if ((how & 48) == 16 && !is_streamed(req)) {
+        (void)http_request_park(req);
+    } else if (!w->started[i] && (how & 3) == 0) {
         forget(w, i);
         http_reply(req, 200, &fields, block, (how & 4) != 0 ? sizeof(block) : 3);
     } else if (!w->started[i]) {
@@ -261,6 +294,8 @@ static void play(struct world *w, const uint8_t *data, size_t size)
         }
         turn(w);
         dkv_assert(http_server_stats(w->server)->connections <= CONNECTIONS_MAX);
+        dkv_assert(http_server_stats(w->server)->waiting <= WAITING_MAX);
+        dkv_assert(w->server->stats.waiting + w->server->stats.in_flight == w->count);
     }
 }
 
@@ -289,6 +324,7 @@ static void end(struct world *w)
     dkv_assert(http_server_stats(server)->connections == 0 && server->arrivals_count == 0);
     dkv_assert(http_server_stats(server)->in_flight == 0 && server->per_ip == NULL);
     dkv_assert(server->held_bytes == 0 && server->unsent_bytes == 0 && server->buffered_bytes == 0);
+    dkv_assert(server->stats.waiting == 0 && server->parked_bytes == 0);
     http_server_free(&w->server);
     event_base_free(w->base);
 }
@@ -306,6 +342,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     config.in_flight_bytes_max = 100000; /* reached, by some scripts */
     config.connections_max = CONNECTIONS_MAX;
     config.connections_per_ip_max = 2;
+    config.waiting_max = WAITING_MAX;
     config.now_us = world_now;
     config.clock_ctx = &w;
     if (size > 0 && data[0] >= 0x80)

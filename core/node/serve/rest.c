@@ -200,6 +200,8 @@ static void configure(const struct rest_config *config, struct http_config *http
     limit(http, &config->limits);
     http->connections_max = config->connections_max;
     http->connections_per_ip_max = (uint32_t)s->max_connections_per_ip;
+    http->waiting_max = s->max_waiting != 0 ? (uint32_t)s->max_waiting
+                                            : config->connections_max - config->connections_max / 4;
     http->reuse_port = config->reuse_port;
     http->turn_max_us = config->has_company ? READ_TURN_US : 0;
     http->warn = warn;

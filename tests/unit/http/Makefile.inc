@@ -25,3 +25,7 @@ check_PROGRAMS += tests/unit/http/test_encrypted
 tests_unit_http_test_encrypted_SOURCES = tests/unit/http/test_encrypted.c \
     tests/unit/http/fixture.h tests/unit/http/fixture.c
 tests_unit_http_test_encrypted_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/http/test_parked
+tests_unit_http_test_parked_SOURCES = tests/unit/http/test_parked.c \
+    tests/unit/http/fixture.h tests/unit/http/fixture.c
+tests_unit_http_test_parked_LDADD = $(UNIT_LIBS)

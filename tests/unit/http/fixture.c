@@ -31,7 +31,7 @@ static bool path_is(const struct http_request *req, const char *path)
     return req->path.len == strlen(path) && memcmp(req->path.data, path, req->path.len) == 0;
 }
 
-/* /later is kept for the test to answer, /echo sends the body back, /kilobyte has one of 'k', the rest is
+/* /later and /upload are kept for the test to answer, /echo sends the body back, /kilobyte has one of 'k', the rest is
  * answered "ok". */
 static void on_request(void *ctx, struct http_request *req)
 {
@@ -41,7 +41,7 @@ static void on_request(void *ctx, struct http_request *req)
     f->last_body_len = req->body.len < sizeof(f->last_body) ? req->body.len : sizeof(f->last_body);
     if (f->last_body_len > 0)
         memcpy(f->last_body, req->body.data, f->last_body_len);
-    if (path_is(req, "/later")) {
+    if (path_is(req, "/later") || path_is(req, "/upload")) {
         assert_true(f->kept_count < KEPT_MAX);
         req->on_abort = on_abort;
         req->on_drain = on_drain;
@@ -64,6 +64,8 @@ static uint64_t on_body_limit(void *ctx, struct http_request *req)
 
     if (path_is(req, "/forbidden"))
         http_reply(req, 403, NULL, "no", 2);
+    else if (path_is(req, "/upload"))
+        http_request_stream_body(req);
     return f->body_limit;
 }
 

@@ -220,7 +220,7 @@ static void test_ambiguous_framing_is_refused(void **state)
         "POST / HTTP/1.1\r\n" HOST "Content-Length: 0x5\r\n\r\n",
         "POST / HTTP/1.1\r\n" HOST "Content-Length: 5 5\r\n\r\n",
         "POST / HTTP/1.1\r\n" HOST "Content-Length:\r\n\r\n",
-        "POST / HTTP/1.1\r\n" HOST "Content-Length: 2147483649\r\n\r\n",
+        "POST / HTTP/1.1\r\n" HOST "Content-Length: 1125899906842625\r\n\r\n",
         "POST / HTTP/1.1\r\n" HOST "Content-Length: 18446744073709551621\r\n\r\n",
         "POST / HTTP/1.1\r\n" HOST "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
         "POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\nContent-Length: 0\r\n\r\n",
@@ -242,7 +242,7 @@ static void test_ambiguous_framing_is_refused(void **state)
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
         assert_refused(refused[i], 400);
     assert_accepted("GET / HTTP/1.1\r\n" HOST "Content-Length: 0\r\n\r\n");
-    assert_accepted("POST / HTTP/1.1\r\n" HOST "Content-Length: 2147483648\r\n\r\n");
+    assert_accepted("POST / HTTP/1.1\r\n" HOST "Content-Length: 1125899906842624\r\n\r\n");
     assert_accepted("POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: ChunkeD\r\n\r\n");
     assert_true(head.chunked);
 }
