@@ -76,11 +76,24 @@ static void refuse_too_old(const struct node *n, const char *name, struct net_he
                    name, n->identity.dir.node_name, name);
 }
 
-/* The machine scans for commands of version 3.  A storage that is away has not told its capabilities,
- * and its node must keep taking the log. */
+static bool holds(uint64_t limit, uint64_t wanted, uint64_t least)
+{
+    return limit == 0 || (limit >= wanted && limit >= least);
+}
+
+/* Commands of version 3 scan, and store longer keys and values.  A storage that was large enough for
+ * 0.2 still starts, because no rolling restart can lower the limits of a cluster. */
+static bool stores_leases(const struct dkv_store *store, const struct settings_cluster *cluster)
+{
+    return (store->caps & DKV_CAP_SCAN) != 0 &&
+           holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN) &&
+           holds(store->value_max, cluster->value_max + KV_STORED_VALUE_EXTRA, KV_STORED_VALUE_MIN);
+}
+
+/* A storage that is away has not told its capabilities, and its node must keep taking the log. */
 unsigned node__entry_version(const struct node *n)
 {
-    if (n->is_storage_away || (n->store->caps & DKV_CAP_SCAN) != 0)
+    if (n->is_storage_away || stores_leases(n->store, &n->settings->cluster))
         return KV_COMMAND_VERSION;
     return KV_COMMAND_VERSION_TXN - 1;
 }
