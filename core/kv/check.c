@@ -12,6 +12,9 @@ static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     if (key.len == 0 || !kv_space_is_replicated(name[0]))
         return 0;
     check->status = kv_record_decode(value, &record);
+    if (check->status == DKV_OK && name[0] == KV_SPACE_OWN)
+        check->status =
+            kv_state_count(&check->counts, (struct dkv_slice){name + 1, key.len - 1}, value);
     check->keys += name[0] == KV_SPACE_USER;
     kv_digest_add(&check->digest, kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
     return check->status != DKV_OK;
@@ -37,6 +40,10 @@ static int compare(const struct kv_check *check, struct dkv_error *err)
         return dkv_error_set(err, DKV_ECORRUPT,
                              "a key or a value is not what was written: the digest of index %llu "
                              "does not fit",
+                             (unsigned long long)expected->index);
+    if (!kv_state_has_counts(expected, &check->counts))
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "the storage does not have the leases and receipts of index %llu",
                              (unsigned long long)expected->index);
     return DKV_OK;
 }

@@ -13,6 +13,7 @@ struct kv_check {
     struct kv_state expected;  /* of the view */
     struct kv_digest digest;
     uint64_t keys;
+    struct kv_state counts; /* of own records */
     struct dkv_snapshot_read read;
     int status;
 };

@@ -3,7 +3,7 @@
 fuzz_programs = tests/fuzz/fuzz_body tests/fuzz/fuzz_conf tests/fuzz/fuzz_connection \
     tests/fuzz/fuzz_greeting tests/fuzz/fuzz_hello tests/fuzz/fuzz_http tests/fuzz/fuzz_peer tests/fuzz/fuzz_query \
     tests/fuzz/fuzz_raft tests/fuzz/fuzz_target tests/fuzz/fuzz_token tests/fuzz/fuzz_vote \
-    tests/fuzz/fuzz_wal
+    tests/fuzz/fuzz_txn tests/fuzz/fuzz_wal
 if HAVE_CMOCKA
 fuzz_programs += tests/fuzz/fuzz_replica tests/fuzz/fuzz_snapshot
 endif
@@ -62,6 +62,9 @@ tests_fuzz_fuzz_target_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_token_SOURCES = tests/fuzz/fuzz_token.c $(fuzz_api)
 tests_fuzz_fuzz_token_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_token_LDADD = $(FUZZ_LIBS)
+tests_fuzz_fuzz_txn_SOURCES = tests/fuzz/fuzz_txn.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_txn_CPPFLAGS = $(fuzz_cppflags)
+tests_fuzz_fuzz_txn_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_vote_SOURCES = tests/fuzz/fuzz_vote.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_vote_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_vote_LDADD = $(FUZZ_LIBS)

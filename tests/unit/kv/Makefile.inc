@@ -21,3 +21,16 @@ check_PROGRAMS += tests/unit/kv/test_snapshot_patch
 tests_unit_kv_test_snapshot_patch_SOURCES = tests/unit/kv/test_snapshot_patch.c
 tests_unit_kv_test_snapshot_patch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_snapshot_patch_LDADD = $(UNIT_LIBS)
+
+kv_rig = tests/unit/kv/rig.c tests/unit/kv/rig.h
+
+check_PROGRAMS += tests/unit/kv/test_model
+tests_unit_kv_test_model_SOURCES = tests/unit/kv/test_model.c tests/unit/kv/model.c \
+    tests/unit/kv/model.h $(kv_rig)
+tests_unit_kv_test_model_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_model_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/kv/test_txn
+tests_unit_kv_test_txn_SOURCES = tests/unit/kv/test_txn.c $(kv_rig)
+tests_unit_kv_test_txn_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_txn_LDADD = $(UNIT_LIBS)

@@ -26,6 +26,7 @@ struct fixture {
     uint8_t value[VALUE_BYTES];
     struct kv_snapshot_info info;
     raft_index own_index;
+    uint64_t base;
     struct buf summary;
     struct dkv_error err;
 };
@@ -36,17 +37,17 @@ static void put(struct fixture *f, unsigned key)
 
     f->info.index++;
     if (record->revision == 0)
-        record->create_revision = f->info.index;
-    record->revision = f->info.index;
+        record->create_revision = f->base + f->info.index;
+    record->revision = f->base + f->info.index;
 }
 
 /* Without a writer it only finds the digest. */
 static int add_records(void *ctx, struct snapshot__writer *writer)
 {
     struct fixture *f = ctx;
-    struct kv_state state = {.term = 1};
-    uint8_t stored[KV_RECORD_HEADER_BYTES + VALUE_BYTES];
-    struct dkv_slice value = {stored, sizeof(stored)};
+    struct kv_state state = {.term = 1, .is_v2 = f->base != 0, .base = f->base};
+    uint8_t stored[KV_STATE_BYTES_MAX];
+    struct dkv_slice value = {stored, KV_RECORD_HEADER_BYTES + VALUE_BYTES};
 
     memcpy(stored + KV_RECORD_HEADER_BYTES, f->value, VALUE_BYTES);
     for (unsigned i = 0, k = 0; i < f->keys; i++, k = (k + f->step) % f->keys) {
@@ -65,7 +66,7 @@ static int add_records(void *ctx, struct snapshot__writer *writer)
     f->info.digest = state.digest;
     f->info.keys = state.keys;
     kv_state_encode(stored, &state, &(struct kv_home){.directory = f->step});
-    value.len = KV_STATE_BYTES;
+    value.len = kv_state_size(&state);
     return writer == NULL ? DKV_OK : snapshot__add(writer, kv_state_key(), value);
 }
 
@@ -199,6 +200,21 @@ static void test_the_other_file_may_be_newer(void **state)
     }
 }
 
+static void test_revisions_may_have_a_base(void **state)
+{
+    struct fixture *f = *state;
+
+    f->base = 1000000000;
+    memset(f->records, 0, sizeof(f->records));
+    for (unsigned k = 0; k < KEYS; k++)
+        put(f, k);
+    save_both(f);
+    fs_mem_rot(f->fs, "own", 5000, 1);
+    put(f, 3);
+    save(f, "other", 7);
+    assert_repaired(f, 8);
+}
+
 static void test_a_result_with_another_digest_is_refused(void **state)
 {
     struct fixture *f = *state;
@@ -272,6 +288,7 @@ int main(void)
         TEST(test_a_wrong_bit_in_any_byte_costs_one_chunk),
         TEST(test_chunks_behind_zeros_and_bad_sectors_are_kept),
         TEST(test_the_other_file_may_be_newer),
+        TEST(test_revisions_may_have_a_base),
         TEST(test_a_result_with_another_digest_is_refused),
         TEST(test_a_patch_is_no_snapshot_and_a_snapshot_no_patch),
         TEST(test_no_patch_is_made_where_it_does_not_help),
