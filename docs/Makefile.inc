@@ -36,4 +36,5 @@ EXTRA_DIST += \
     docs/decisions/0041-replicated-clock.md \
     docs/decisions/0044-libcurl.md \
     docs/decisions/0035-strangers.md \
-    docs/decisions/0036-snapshot-patches.md docs/decisions/0039-cluster-identity.md docs/decisions/0037-handshakes.md
+    docs/decisions/0036-snapshot-patches.md docs/decisions/0039-cluster-identity.md \
+    docs/decisions/0040-machine-reads-first.md docs/decisions/0037-handshakes.md
