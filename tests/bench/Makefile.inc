@@ -65,6 +65,14 @@ tests_bench_slow_clients_SOURCES = tests/bench/slow_clients.c
 tests_bench_slow_clients_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_slow_clients_LDADD = $(LOAD_LIBS)
 
+noinst_PROGRAMS += tests/bench/features/features
+tests_bench_features_features_SOURCES = tests/bench/features/features.h tests/bench/features/leases.c \
+    tests/bench/features/main.c tests/bench/features/retries.c tests/bench/features/stream.c \
+    tests/bench/features/watches.c
+tests_bench_features_features_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
+tests_bench_features_features_LDADD = $(LOAD_LIBS)
+EXTRA_DIST += tests/bench/features.sh
+
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
