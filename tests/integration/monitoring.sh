@@ -29,6 +29,7 @@ for i in 1 2 3; do
     printf '[peer]\ntransport = tls\n[transport "tls"]\ncert = %s\nkey = %s\nca = %s\n' \
         "$work/certs/n$i.pem" "$work/certs/n$i.key" "$work/certs/ca.pem" >>"$work/n$i.conf"
 done
+printf '[backup]\ninterval = 5s\n' >>"$work/n1.conf"
 cluster_start
 wait_for 60 all_ready || give_up "the cluster starts"
 put_settled 1 key value || give_up "a write succeeds"

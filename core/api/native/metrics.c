@@ -171,6 +171,25 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
     exposition_count(to, LABEL("reason", "frames"), stats->frames_refused);
 }
 
+static void add_state(struct exposition *to, const struct node_view *view)
+{
+    exposition_gauge(to, "dkv_leases", "Leases that exist.", view->leases);
+    exposition_counter(to, "dkv_leases_expired_total", "Leases that have expired.",
+                       view->leases_expired);
+}
+
+static void add_backup(struct exposition *to, const struct backup_view *backup)
+{
+    add_if_known(to, "dkv_backup_last_success_timestamp_seconds",
+                 "When the newest scheduled backup was made.", backup->success_s);
+    if (backup->interval_s == 0)
+        return;
+    exposition_gauge(to, "dkv_backup_interval_seconds", "Time between scheduled backups.",
+                     backup->interval_s);
+    exposition_gauge(to, "dkv_backup_failing", "Whether the last scheduled backup failed.",
+                     backup->result == VIEW_BACKUP_FAILED);
+}
+
 static void add_check(void *ctx, const char *name, bool is_ok)
 {
     exposition_count(ctx, LABEL("name", name), is_ok);
@@ -221,6 +240,8 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_disk(&out, &stats);
     add_storage(&out, service, &view, &stats.replica);
     add_clients(&out, &stats.replica);
+    add_state(&out, &view);
+    add_backup(&out, &view.backup);
     add_health(&out, call, &stats);
     add_process(&out, &stats);
     reply_text(call, 200, "text/plain; version=0.0.4; charset=utf-8", out.text.data, out.text.len);
