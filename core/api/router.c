@@ -92,6 +92,7 @@ static bool admit(struct call *call, const struct route *route)
     struct service_op *op = &call->op;
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
+    call->request->label = (uint8_t)(route - routes + 1);
     return call_succeeded(call, service_admit(op, op->is_write ? route->writing : route->reading));
 }
 
@@ -236,10 +237,10 @@ static bool is_about_keys(enum needs needs)
 
 void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us)
 {
-    const struct route *route = NULL;
+    const struct route *route = request->label == 0 ? NULL : &routes[request->label - 1];
     struct api *api = ctx;
 
-    meter_count(api->meter, 0, request->method, status, elapsed_us);
+    meter_count(api->meter, request->label, request->method, status, elapsed_us);
     if (route != NULL && (is_about_keys(route->reading) || is_about_keys(route->writing)))
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
 }

@@ -260,6 +260,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                    .body_limit = api_body_limit,
                                    .is_urgent = api_is_probe,
                                    .error_body = api_error_body,
+                                   .answered = api_count,
                                    .slow = slow};
     int status;
 
