@@ -59,6 +59,9 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->api = api;
     call->request = request;
     call->key_len = 0;
+    call->lease = 0;
+    call->is_replayed = false;
+    call->place = NULL;
     call->state = NULL;
     call->cleanup = NULL;
     service_op_init(&call->op, api->service, &front_end);

@@ -26,6 +26,9 @@ struct call {
     uint8_t key[KV_KEY_BYTES_MAX];
     size_t key_len;
     char stale_lines[96]; /* header lines about a stale read */
+    uint64_t lease;       /* for Dkv-Lease; 0: none */
+    bool is_replayed;     /* for Dkv-Replayed */
+    const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
     void *state;          /* of a route that needs more; freed by cleanup */
     void (*cleanup)(struct call *call);
 };

@@ -8,8 +8,11 @@
 #include "access/secret.h"
 #include "api/auth.h"
 #include "api/conflict.h"
+#include "api/params.h"
 #include "api/text.h"
 #include "base/assert.h"
+#include "service/revisions.h"
+#include "service/txn.h"
 
 const struct problem problem_bad_key = {400, "bad_key", "The key is not acceptable", OUTCOME_NONE};
 const struct problem problem_bad_query = {400, "bad_query", "A query parameter is not acceptable",
@@ -19,7 +22,7 @@ const struct problem problem_bad_header = {400, "bad_header", "A header is not a
 const struct problem problem_bad_body = {400, "bad_body", "The body is not acceptable",
                                          OUTCOME_NONE};
 const struct problem problem_idempotency = {400, "idempotency_not_supported",
-                                            "Idempotency-Key is not supported yet", OUTCOME_NONE};
+                                            "Idempotency-Key is not supported here", OUTCOME_NONE};
 static const struct problem problem_unauthorized = {401, "token_needed", "A token is needed",
                                                     OUTCOME_NONE};
 const struct problem problem_right = {403, "right_missing", "The token does not allow this",
@@ -67,6 +70,39 @@ const struct problem problem_stopping = {503, "stopping", "The node is stopping"
 const struct problem problem_timeout = {504, "timeout", "No answer in time", OUTCOME_UNKNOWN};
 const struct problem problem_disk_full = {507, "disk_full", "No room for more", OUTCOME_NONE};
 
+/* Transactions, leases and revisions. */
+const struct problem problem_unknown_field = {400, "unknown_field", "The body has an unknown field",
+                                              OUTCOME_NONE};
+const struct problem problem_wrong_type = {400, "wrong_type", "A field has the wrong type",
+                                           OUTCOME_NONE};
+const struct problem problem_bad_ttl = {400, "bad_ttl", "The TTL is not acceptable", OUTCOME_NONE};
+const struct problem problem_bad_lease = {400, "bad_lease", "The lease id is not acceptable",
+                                          OUTCOME_NONE};
+const struct problem problem_too_many_ops = {400, "too_many_operations",
+                                             "A list of the transaction is too long", OUTCOME_NONE};
+const struct problem problem_too_deep = {400, "too_deep", "The body is nested too deeply",
+                                         OUTCOME_NONE};
+const struct problem problem_future_revision = {400, "future_revision",
+                                                "The revision does not exist yet", OUTCOME_NONE};
+static const struct problem problem_not_owner = {
+    403, "lease_not_owned", "The lease belongs to another token", OUTCOME_NONE};
+const struct problem problem_no_lease = {404, "lease_not_found", "No such lease", OUTCOME_NONE};
+const struct problem problem_locked = {409, "locked", "Another lease has the lock", OUTCOME_NONE};
+static const struct problem problem_compacted = {410, "compacted", "The revision is too old",
+                                                 OUTCOME_NONE};
+const struct problem problem_too_large = {413, "body_too_large", "The body is too large",
+                                          OUTCOME_NONE};
+static const struct problem problem_too_many_changes = {
+    413, "too_many_changes", "Too much would change at once", OUTCOME_NONE};
+static const struct problem problem_answer_too_large = {
+    413, "answer_too_large", "The answer would be too large", OUTCOME_NONE};
+static const struct problem problem_key_reused = {
+    422, "idempotency_key_reused", "The Idempotency-Key belongs to another request", OUTCOME_NONE};
+static const struct problem problem_deadlines = {
+    429, "too_many_deadlines", "There are too many leases and receipts", OUTCOME_NONE};
+const struct problem problem_partly_deleted = {503, "partly_deleted", "Not all keys were deleted",
+                                               OUTCOME_UNKNOWN};
+
 enum { RETRY_AFTER_S = 1 };
 
 static const char problem_type[] = "application/problem+json";
@@ -75,6 +111,28 @@ static void finish(struct call *call)
 {
     call->request = NULL;
     call_free(call);
+}
+
+void reply_with(struct call *call, unsigned status, struct http_reply_fields *fields,
+                const void *body, size_t len)
+{
+    char lines[sizeof(call->stale_lines) + 64], id[PARAMS_LEASE_TEXT_SIZE];
+
+    if (fields->extra == NULL)
+        fields->extra = call_stale_lines(call);
+    if (call->lease != 0 || call->is_replayed) {
+        char lease[32] = "";
+
+        if (call->lease != 0)
+            snprintf(lease, sizeof(lease), "Dkv-Lease: %s\r\n",
+                     params_format_lease(call->lease, id));
+        snprintf(lines, sizeof(lines), "%.95s%s%s", fields->extra != NULL ? fields->extra : "",
+                 lease, call->is_replayed ? "Dkv-Replayed: true\r\n" : "");
+        fields->extra = lines;
+    }
+    http_reply(call->request, (int)status, fields, body, len);
+    fields->extra = NULL;
+    finish(call);
 }
 
 static json_t *problem_json(unsigned status, const char *code, const char *title,
@@ -110,13 +168,19 @@ static void dump(struct buf *to, json_t *json)
     json_decref(json);
 }
 
-static void send_problem(struct call *call, const struct problem *problem,
-                         struct http_reply_fields *fields, const char *detail)
+static json_t *document_of(const struct call *call, const struct problem *problem,
+                           const char *detail)
+{
+    return problem_json(problem->status, problem->code, problem->title, detail, problem->outcome,
+                        call->request->id);
+}
+
+/* Takes the body. */
+static void send_document(struct call *call, const struct problem *problem,
+                          struct http_reply_fields *fields, json_t *body)
 {
     struct node_view view;
     struct buf text = {0};
-    json_t *body = problem_json(problem->status, problem->code, problem->title, detail,
-                                problem->outcome, call->request->id);
 
     if (problem->status >= 500) {
         service_node_view(call->op.service, &view);
@@ -129,19 +193,25 @@ static void send_problem(struct call *call, const struct problem *problem,
         fields->retry_after_s = RETRY_AFTER_S;
     fields->content_type = problem_type;
     dump(&text, body);
-    http_reply(call->request, (int)problem->status, fields, text.data, text.len);
+    reply_with(call, problem->status, fields, text.data, text.len);
     buf_fini(&text);
-    finish(call);
+}
+
+static void send_problem(struct call *call, const struct problem *problem,
+                         struct http_reply_fields *fields, const char *detail)
+{
+    send_document(call, problem, fields, document_of(call, problem, detail));
 }
 
 void reply_problem(struct call *call, const struct problem *problem, const char *fmt, ...)
 {
-    struct http_reply_fields fields = {.extra = call_stale_lines(call)};
+    struct http_reply_fields fields = {0};
     char detail[900]; /* the reason that the replica gives, and the next step */
+    int used = call->place == NULL ? 0 : snprintf(detail, sizeof(detail), "%.200s: ", call->place);
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(detail, sizeof(detail), fmt, ap);
+    vsnprintf(detail + used, sizeof(detail) - (size_t)used, fmt, ap);
     va_end(ap);
     access_secret_hide(detail);
     text_make_utf8(detail); /* it may quote the client, and may have been cut */
@@ -159,6 +229,18 @@ void reply_condition_failed(struct call *call, uint64_t revision)
         snprintf(detail, sizeof(detail), "the key's ETag is \"%llu\"",
                  (unsigned long long)revision);
     send_problem(call, &problem_condition, &fields, detail);
+}
+
+void reply_compacted(struct call *call, uint64_t oldest_revision)
+{
+    struct http_reply_fields fields = {0};
+    json_t *body =
+        document_of(call, &problem_compacted,
+                    "this node no longer has the changes after that revision; list again, "
+                    "and go on from the revision of the list, or raise history.max_size");
+
+    json_object_set_new(body, "oldest_revision", json_integer((json_int_t)oldest_revision));
+    send_document(call, &problem_compacted, &fields, body);
 }
 
 void reply_unauthorized(struct call *call, const char *detail)
@@ -285,6 +367,18 @@ static void reply_gone(struct call *call)
     reply_empty(call, 503, 0);
 }
 
+static void reply_key_too_long(struct call *call)
+{
+    reply_problem(call, &problem_bad_key, "it is longer than cluster.key_max, %u bytes",
+                  service_key_max(call->op.service));
+}
+
+static void reply_value_too_long(struct call *call)
+{
+    reply_problem(call, &problem_too_long, "it is longer than cluster.value_max, %u bytes",
+                  service_value_max(call->op.service));
+}
+
 /* The first row that fits counts.  It has either a problem with a fixed text, or a function. */
 static const struct answer {
     int status;
@@ -327,6 +421,39 @@ static const struct answer {
      .detail = "too many health checks wait already; try again"},
     {DKV_ECANCELED, &problem_stopping, .detail = "ask another node"},
     {SERVICE_EGONE, .reply = reply_gone},
+    {SERVICE_EFUTURE, &problem_future_revision,
+     .detail = "the cluster has not reached that revision; use one that a node has given"},
+    {SERVICE_EREPLACED, &problem_no_content,
+     .detail = "a snapshot is replacing this node's content; try again, or ask another node"},
+    {SERVICE_EKEY_EMPTY, &problem_bad_key, .detail = "the key is empty"},
+    {SERVICE_EKEY_RESERVED, &problem_bad_key, .detail = "the key begins with a zero byte"},
+    {SERVICE_EKEY_TOO_LONG, .reply = reply_key_too_long},
+    {SERVICE_EVALUE_TOO_LONG, .reply = reply_value_too_long},
+    {SERVICE_ETXN_TOO_LARGE, &problem_too_large,
+     .detail = "keys and values of one transaction may have 8 MiB together; split it"},
+    {SERVICE_ENO_LEASE, &problem_no_lease,
+     .detail =
+         "the lease has ended or never existed; its keys and locks are gone, so take a new one"},
+    {SERVICE_ENOT_OWNER, &problem_not_owner,
+     .detail = "only the token that made the lease may use it, or one with \"allow admin *\""},
+    {SERVICE_ETOO_MANY_CHANGES, &problem_too_many_changes,
+     .detail =
+         "one revision changes at most 10000 keys and 32 MiB of old records; split the request, "
+         "or use DELETE /kv/?prefix= without Idempotency-Key, which goes in steps"},
+    {SERVICE_ELEASE_FULL, &problem_too_many_changes,
+     .detail = "a lease takes at most 10000 keys and 32 MiB; take another lease"},
+    {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,
+     .detail = "one transaction reads at most 16 MiB; split it, and pass its revision to GET /kv/"},
+    {SERVICE_EKEY_REUSED, &problem_key_reused,
+     .detail = "this Idempotency-Key was sent with another request; take a new one for each write"},
+    /* Here only an idempotency key leads to a lease id twice. */
+    {SERVICE_ELEASE_EXISTS, &problem_key_reused,
+     .detail =
+         "an earlier request with this Idempotency-Key made a lease that still exists; take a "
+         "new key for each write"},
+    {REQUEST_EDEADLINES, &problem_deadlines,
+     .detail =
+         "the cluster has cluster.max_deadlines leases and receipts; wait until some have ended"},
 };
 
 void reply_status(struct call *call, int status)
@@ -350,32 +477,25 @@ void reply_status(struct call *call, int status)
 
 void reply_empty(struct call *call, unsigned status, uint64_t revision)
 {
-    struct http_reply_fields fields = {
-        .etag = revision, .has_etag = revision != 0, .extra = call_stale_lines(call)};
+    struct http_reply_fields fields = {.etag = revision, .has_etag = revision != 0};
 
-    http_reply(call->request, (int)status, &fields, NULL, 0);
-    finish(call);
+    reply_with(call, status, &fields, NULL, 0);
 }
 
 void reply_value(struct call *call, uint64_t revision, struct dkv_slice value)
 {
-    struct http_reply_fields fields = {.content_type = "application/octet-stream",
-                                       .etag = revision,
-                                       .has_etag = true,
-                                       .extra = call_stale_lines(call)};
+    struct http_reply_fields fields = {
+        .content_type = "application/octet-stream", .etag = revision, .has_etag = true};
 
-    http_reply(call->request, 200, &fields, value.data, value.len);
-    finish(call);
+    reply_with(call, 200, &fields, value.data, value.len);
 }
 
 void reply_text(struct call *call, unsigned status, const char *content_type, const void *text,
                 size_t len)
 {
-    struct http_reply_fields fields = {.content_type = content_type,
-                                       .extra = call_stale_lines(call)};
+    struct http_reply_fields fields = {.content_type = content_type};
 
-    http_reply(call->request, (int)status, &fields, text, len);
-    finish(call);
+    reply_with(call, status, &fields, text, len);
 }
 
 static void reply_json_with(struct call *call, unsigned status, json_t *json)

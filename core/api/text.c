@@ -61,13 +61,15 @@ void text_add_base64(struct buf *to, const void *data, size_t len)
 
 static int base64_value(char c)
 {
-    const char *at = c == '\0' ? NULL : strchr(base64_digits, c);
-
-    if (c == '-') /* the URL alphabet too, for cursors in query strings */
+    if (c >= 'A' && c <= 'Z')
+        return c - 'A';
+    if (c >= 'a' && c <= 'z')
+        return c - 'a' + 26;
+    if (c >= '0' && c <= '9')
+        return c - '0' + 52;
+    if (c == '+' || c == '-') /* the URL alphabet too, for cursors in query strings */
         return 62;
-    if (c == '_')
-        return 63;
-    return at == NULL ? -1 : (int)(at - base64_digits);
+    return c == '/' || c == '_' ? 63 : -1;
 }
 
 bool text_decode_base64(struct buf *to, const char *text, size_t len)

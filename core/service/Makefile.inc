@@ -4,6 +4,7 @@ libdkvcore_a_SOURCES += \
     core/service/barrier.h core/service/barrier.c \
     core/service/count.c \
     core/service/keys.h core/service/keys.c \
+    core/service/txn.h \
     core/service/list.c \
     core/service/members.h core/service/members.c \
     core/service/reads.h core/service/reads.c \

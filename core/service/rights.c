@@ -210,6 +210,95 @@ bool service_may_write_now(struct service_op *op, struct dkv_slice key)
            access_rules_allow(op->caller->rules, op->caller->rules_count, ACCESS_WRITE, key);
 }
 
+/* --- transactions and leases --- */
+
+int service_refresh_caller(struct service_op *op)
+{
+    if (op->is_free)
+        return DKV_OK;
+    if (!MUTANT(823))
+        (void)access_guard_refresh(guard_of(op));
+    return has_caller(op) ? DKV_OK : refuse_caller(op);
+}
+
+static const struct access_token *current_caller(const struct service_op *op)
+{
+    dkv_assert(op->caller != NULL && op->caller_version == access_guard_version(guard_of(op)));
+    return op->caller;
+}
+
+/* One rule allows what all keys of the range begin with, and no rule denies any of them.  A rule
+ * that denies the first key is either about that beginning or a longer part of the key. */
+static bool allows_between(const struct access_token *token, enum access_right right,
+                           const struct kv_range *range)
+{
+    for (size_t i = 0; i < token->rules_count; i++) {
+        const struct access_rule *rule = &token->rules[i];
+
+        if (rule->right == right && !rule->allows && kv_range_contains(range, rule->prefix) &&
+            !MUTANT(824))
+            return false;
+    }
+    return access_rules_allow(token->rules, token->rules_count, right, range->key) &&
+           access_rules_allow(token->rules, token->rules_count, right, kv_range_prefix(range));
+}
+
+bool service_allows_range(const struct service_op *op, enum access_right right,
+                          const struct kv_range *range)
+{
+    const struct access_token *caller;
+
+    if (op->is_free)
+        return true;
+    caller = current_caller(op);
+    if (range->kind == KV_RANGE_KEY)
+        return access_rules_allow(caller->rules, caller->rules_count, right, range->key);
+    if (range->kind == KV_RANGE_PREFIX)
+        return access_rules_allow_all(caller->rules, caller->rules_count, right, range->key);
+    return allows_between(caller, right, range);
+}
+
+int service_check_range(struct service_op *op, unsigned rights, const struct kv_range *range)
+{
+    static const enum access_right each[] = {ACCESS_WRITE, ACCESS_READ, ACCESS_LIST};
+
+    dkv_assert((rights & ACCESS_ADMIN) == 0);
+    for (size_t i = 0; i < sizeof(each) / sizeof(each[0]); i++) {
+        if ((rights & each[i]) != 0 && !service_allows_range(op, each[i], range))
+            return refuse_right(op, range->kind == KV_RANGE_KEY ? DENIED_KEY : DENIED_PREFIX,
+                                each[i], kv_range_prefix(range));
+    }
+    return DKV_OK;
+}
+
+int service_check_writer(struct service_op *op)
+{
+    if (op->is_free || suffices(current_caller(op), NEEDS_WRITE))
+        return DKV_OK;
+    return refuse_right(op, DENIED_ANY_KEY, ACCESS_WRITE, (struct dkv_slice){"", 0});
+}
+
+int service_check_lease_user(struct service_op *op)
+{
+    return service_is_admin_of_all(op) ? DKV_OK : service_check_writer(op);
+}
+
+bool service_is_admin_of_all(const struct service_op *op)
+{
+    const struct kv_range all_keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}};
+
+    return service_allows_range(op, ACCESS_ADMIN, &all_keys);
+}
+
+struct dkv_slice service_caller_name(struct service_op *op)
+{
+    if (op->is_free || !has_caller(op))
+        return (struct dkv_slice){"", 0};
+    return (struct dkv_slice){op->caller->name, strlen(op->caller->name)};
+}
+
+/* --- managing tokens --- */
+
 bool service_may_manage(const struct service_op *op, const struct access_token *token)
 {
     const struct access_token *caller = op->caller;

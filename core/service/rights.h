@@ -10,6 +10,7 @@
 #define SERVICE_RIGHTS_H
 
 #include "access/table.h"
+#include "kv/txn.h"
 #include "service/op.h"
 
 enum needs {
@@ -35,6 +36,25 @@ int service_authorize_prefix(struct service_op *op, enum access_right right,
 /* For each write of a request that has several: by the newest tokens, which the write then names to the leader.
  * It gives no status, because a refusal would say that nothing was done. */
 bool service_may_write_now(struct service_op *op, struct dkv_slice key);
+
+/* Finds the caller again in the newest tokens, which a later proposal then names to the leader.
+ * The functions of this group judge by its result, so no wait may come between.  Unlike the checks
+ * above they leave no trace in the op but the denial: whoever waits repeats them. */
+int service_refresh_caller(struct service_op *op);
+/* Whether the caller has the right on every key that the range could hold. */
+bool service_allows_range(const struct service_op *op, enum access_right right,
+                          const struct kv_range *range);
+/* The same for each of a set of rights, with a refusal. */
+int service_check_range(struct service_op *op, unsigned rights, const struct kv_range *range);
+/* The right write on some key. */
+int service_check_writer(struct service_op *op);
+/* That, or admin on all keys: what it takes to use a lease, besides owning it. */
+int service_check_lease_user(struct service_op *op);
+/* True with access.mode = off too. */
+bool service_is_admin_of_all(const struct service_op *op);
+
+/* Valid until the next refresh.  Empty with access.mode = off, or if the token has gone. */
+struct dkv_slice service_caller_name(struct service_op *op);
 
 /* Whether a token is about nothing but keys on which the caller has the right admin.  To tokens without rules every
  * admin may attend. */

@@ -1,0 +1,108 @@
+/* Transactions, and the other writes that need a command of version 3.
+ *
+ * They follow the contract of op.h, on the thread of the service.  The op was admitted with any
+ * needs but NEEDS_NOTHING.  The service validates the request, and checks its rights by the newest
+ * tokens.  The front end owns the structs, which start zeroed.  They and all that they point to are
+ * borrowed until release(). */
+#ifndef SERVICE_TXN_H
+#define SERVICE_TXN_H
+
+#include "kv/txn_run.h"
+#include "service/barrier.h"
+
+/* Nothing was changed after any of these. */
+enum {
+    /* The request is not valid. */
+    SERVICE_EKEY_EMPTY = -2370,
+    SERVICE_EKEY_RESERVED = -2371,   /* The key begins with a zero byte. */
+    SERVICE_EKEY_TOO_LONG = -2372,   /* beyond service_key_max */
+    SERVICE_EVALUE_TOO_LONG = -2373, /* beyond service_value_max */
+    SERVICE_ETTL = -2374,            /* 0, or beyond KV_TTL_MS_MAX */
+    SERVICE_ETOO_MANY_OPS = -2375,   /* beyond KV_TXN_LIST_MAX or KV_TXN_MEMBERS_MAX */
+    SERVICE_ETOO_DEEP = -2376,       /* beyond KV_TXN_DEPTH_MAX */
+    SERVICE_ETXN_TOO_LARGE = -2377,  /* beyond KV_TXN_BYTES_MAX */
+    SERVICE_EVALUE_GIVEN = -2378,    /* with KV_PUT_IGNORE_VALUE */
+    SERVICE_ELEASE_GIVEN = -2379,    /* with KV_PUT_IGNORE_LEASE */
+
+    /* The state does not allow it: the refusals of enum kv_txn_outcome. */
+    SERVICE_ENO_LEASE = -2380,
+    SERVICE_ELEASE_EXISTS = -2381,
+    SERVICE_ENOT_OWNER = -2382,
+    SERVICE_ENO_KEY = -2383,
+    SERVICE_ETOO_MANY_CHANGES = -2384,
+    SERVICE_ELEASE_FULL = -2385,
+    SERVICE_EKEY_REUSED = -2386,
+
+    SERVICE_EANSWER_TOO_LARGE = -2387 /* beyond service_txn.read_bytes_max */
+};
+
+struct txn_cache;
+
+struct service_txn {
+    /* The front end sets `block`, and KV_TXN_PLAIN.  The service adds the rest. */
+    struct kv_txn txn;
+    /* Unless it is empty, a repetition of a write gets the first result and changes nothing. */
+    struct dkv_slice idempotency_key;
+    enum service_consistency consistency; /* of a transaction without writes */
+    bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
+    /* Hears of one whole run just before done(), when `result` is set; NULL if `result` is enough.  The count of a put is
+     * valid only with KV_OP_PREVIOUS. */
+    const struct kv_txn_visitor *visitor;
+    size_t page_bytes;     /* A get ends once it has given so many bytes; 0: no limit. */
+    size_t read_bytes_max; /* that the service may keep in memory for the visitor; 0: 16 MiB */
+
+    /* Results with DKV_OK.  The outcome is at most KV_OUTCOME_REQUIRE.  Without writes, the
+     * revision is the one that was read. */
+    struct kv_result result;
+    /* The visitor was called.  If not, the write is done, but its records cannot be shown. */
+    bool has_results;
+
+    /* Results of a request that is invalid or forbidden: its member at fault, if there is one. */
+    const struct kv_condition *bad_condition;
+    const struct kv_txn_op *bad_op;
+
+    /* The service's own. */
+    struct service_op *op;
+    service_done_fn *done;
+    struct txn_cache *cache;
+    uint32_t new_leases;
+    bool has_receipt_name;
+};
+
+/* An id for a grant in this transaction: random, or derived from its idempotency key, so that a
+ * repetition names the same leases. */
+uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn);
+
+/* Sets op->is_write.  A transaction without writes is a read, and makes no entry.  After done() the
+ * struct may be used again. */
+void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn *done);
+/* In release(), also for the one in a struct service_delete. */
+void service_txn_fini(struct service_txn *txn);
+
+/* Deletes a range in as many entries as its size needs.  With an idempotency key it is one entry,
+ * or fails with SERVICE_ETOO_MANY_CHANGES. */
+struct service_delete {
+    /* The front end may set the idempotency key, awaits_apply, and a visitor for each step. */
+    struct service_txn step;
+    struct kv_range range;
+    bool wants_previous; /* KV_OP_PREVIOUS */
+
+    /* Results, also after an error: earlier steps stay done. */
+    uint64_t deleted;
+    uint64_t revision;  /* of the last step; 0: there was none */
+    bool lacks_results; /* The visitor has missed a step. */
+
+    /* The service's own. */
+    struct kv_txn_op delete_op;
+    service_done_fn *done;
+};
+
+/* It also ends between two steps with SERVICE_EGONE or DKV_ECANCELED. */
+void service_delete_range(struct service_op *op, struct service_delete *request,
+                          service_done_fn *done);
+
+/* Stores etcd's compacted revision, and needs `write` on all keys.  With DKV_OK, op->write.result
+ * has KV_OUTCOME_SUCCEEDED, KV_OUTCOME_COMPACTED or KV_OUTCOME_FUTURE. */
+void service_compact(struct service_op *op, uint64_t revision, service_done_fn *done);
+
+#endif
