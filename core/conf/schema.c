@@ -191,7 +191,7 @@ const struct conf_key conf_schema[] = {
     {KEY("snapshot", "chunk_size", SIZE), .fallback = "256KiB", .min = KIB(4), .max = MIB(8),
      FIELD(snapshot.chunk_size), .help = "Size of the chunks in which a snapshot is sent."},
 
-    {KEY("backup", "dir", TEXT), .fallback = "", .sample = "/var/backups/dkv", FIELD(backup.dir),
+    {KEY("backup", "dir", TEXT), .fallback = "\"\"", FIELD(backup.dir),
      .help = "Directory for backups, best on another disk. Default: backup in node.data_dir."},
     {KEY("backup", "interval", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 365),
      .flags = RELOADABLE, FIELD(backup.interval_us),
