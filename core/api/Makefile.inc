@@ -1,5 +1,5 @@
 libdkvcore_a_SOURCES += \
-    core/api/native/snapshot.h core/api/native/snapshot.c \
+    core/api/native/snapshot.h core/api/native/restore.c core/api/native/snapshot.c \
     core/api/origins.h core/api/origins.c \
     core/api/api.h \
     core/api/body.h core/api/body.c \

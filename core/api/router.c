@@ -61,7 +61,7 @@ static const struct route routes[] = {
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
-     .writes = UNSAFE_METHODS},
+     .writes = UNSAFE_METHODS, .streams_put = true},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
@@ -268,6 +268,10 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
     uint64_t room = route == NULL ? 0 : room_for_body(api, route);
     struct call *call;
 
+    if (route != NULL && route->streams_put && request->method == HTTP_PUT) {
+        http_request_stream_body(request);
+        return 0;
+    }
     if (room == 0) {
         /* Nothing here takes a body, and what is wrong is not its length. */
         api_handle(ctx, request);

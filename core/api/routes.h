@@ -20,6 +20,7 @@ struct route {
     unsigned writes;      /* a bit for each enum http_method whose request is a write here */
     uint32_t body_max;    /* A body may have so many bytes, */
     uint32_t body_values; /* and so many times cluster.value_max more. */
+    bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
 };
 
 const struct route *route_at(size_t i); /* NULL behind the last */

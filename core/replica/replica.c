@@ -357,6 +357,45 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
         r->frames_refused++;
 }
 
+/* Changes of members, repairs of the log, and restores. */
+static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
+{
+    switch (type) {
+    case FRAME_MEMBERS:
+        replica__on_change(replica, from, payload);
+        break;
+    case FRAME_MEMBERS_ANSWER:
+        replica__on_change_answer(replica, from, payload);
+        break;
+    case FRAME_ENTRY_WANTED:
+        replica__on_entry_wanted(replica, from, payload);
+        break;
+    case FRAME_ENTRY:
+        replica__on_entry(replica, from, payload);
+        break;
+    case FRAME_VOUCH_WANTED:
+    case FRAME_VOUCH:
+        replica__on_vouch(replica, from, type, payload);
+        break;
+    case FRAME_PROBE:
+    case FRAME_PROBE_ANSWER:
+        replica__on_probe(replica, from, type, payload);
+        break;
+    case FRAME_RESTORE_CHUNK:
+    case FRAME_RESTORE_ACK:
+    case FRAME_RESTORE_DROP:
+    case FRAME_RESTORE_ORDER:
+    case FRAME_RESTORE_OUTCOME:
+        backup__on_frame(replica, from, type, payload);
+        break;
+    case FRAME_JOINER:
+        replica__on_joiner(replica, payload);
+        break;
+    default:
+        replica->frames_refused++;
+    }
+}
+
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
 {
     (void)replica__now(replica);
@@ -401,38 +440,8 @@ void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct b
     case FRAME_DIGEST_ANSWER:
         replica__on_digest(replica, from, type, payload);
         break;
-    case FRAME_MEMBERS:
-        replica__on_change(replica, from, payload);
-        break;
-    case FRAME_MEMBERS_ANSWER:
-        replica__on_change_answer(replica, from, payload);
-        break;
-    case FRAME_ENTRY_WANTED:
-        replica__on_entry_wanted(replica, from, payload);
-        break;
-    case FRAME_ENTRY:
-        replica__on_entry(replica, from, payload);
-        break;
-    case FRAME_VOUCH_WANTED:
-    case FRAME_VOUCH:
-        replica__on_vouch(replica, from, type, payload);
-        break;
-    case FRAME_PROBE:
-    case FRAME_PROBE_ANSWER:
-        replica__on_probe(replica, from, type, payload);
-        break;
-    case FRAME_RESTORE_CHUNK:
-    case FRAME_RESTORE_ACK:
-    case FRAME_RESTORE_DROP:
-    case FRAME_RESTORE_ORDER:
-    case FRAME_RESTORE_OUTCOME:
-        backup__on_frame(replica, from, type, payload);
-        break;
-    case FRAME_JOINER:
-        replica__on_joiner(replica, payload);
-        break;
     default:
-        replica->frames_refused++;
+        on_rare_frame(replica, from, type, payload);
     }
 }
 

@@ -209,6 +209,7 @@ static void download(struct call *call)
     call->state = d;
     call->cleanup = free_download;
     d->is_asking = true;
+    http_request_set_lengthy(call->request);
     service_backup_begin(&call->op, &d->backup, consistency, on_piece);
 }
 
@@ -219,6 +220,8 @@ void route_snapshot(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_header, "/snapshot has no ETag, and takes no condition");
     else if (call->request->method == HTTP_GET)
         download(call);
+    else if (call->request->method == HTTP_PUT)
+        snapshot_restore(call);
     else
         reply_method_not_allowed(call, "GET, PUT");
 }

@@ -153,8 +153,9 @@ static void convert(struct env_job *job)
     }
     if (in->status == DKV_OK) {
         in->status = snapshot__publish(fs, SNAPSHOT_SAVE_TMP, &file, in->keep_from);
-        (void)dkv_error_set(&in->err, in->status, "put the snapshot in place: %s",
-                            status_text(in->status));
+        if (in->status != DKV_OK)
+            (void)dkv_error_set(&in->err, in->status, "put the snapshot in place: %s",
+                                status_text(in->status));
     }
     if (in->status != DKV_OK)
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);

@@ -116,7 +116,7 @@ static struct blob *encode(struct replica *r)
 {
     const struct backup_proposal *p = &r->backup->proposal;
     const struct buf *tokens = &p->saver.source.export.tokens;
-    uint64_t own = kv_state_revision(&r->state) + 1;
+    uint64_t own = r->state.base + r->state.index + 1;
     uint64_t highest = own > p->order.revision || MUTANT(847) ? own : p->order.revision;
     struct kv_restore restore = {.id = p->order.id,
                                  .checksum = p->order.checksum,

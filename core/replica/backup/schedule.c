@@ -83,7 +83,7 @@ static bool is_due(const struct replica *r)
         r->now_us < s->retry_us)
         return false;
     /* The election after a start is no failure. */
-    if (r->leader == 0 && r->now_us < r->backup->opened_us + RETRY_US)
+    if (r->leader_since_us == 0 && r->now_us < r->backup->opened_us + RETRY_US)
         return false;
     now_s = backup__time_s(r);
     return s->view.result != VIEW_BACKUP_OK || now_s < s->view.success_s ||

@@ -1,0 +1,173 @@
+/* PUT /snapshot. The body passes to the replica in pieces, and the client waits while one is
+ * written. */
+#include "api/native/snapshot.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+
+enum { PIECE_BYTES = 1 << 20, PIECE_US = 10 * 1000 * 1000 };
+
+struct upload {
+    struct service_backup backup;
+    bool is_asking;      /* An operation is under way. */
+    int failure;         /* that is answered when the session is closed */
+    uint64_t written_us; /* the age of the request when the last piece was written */
+};
+
+static void free_upload(struct call *call)
+{
+    struct upload *u = call->state;
+
+    buf_fini(&u->backup.request.data);
+    free(u);
+}
+
+static void on_aborted(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct upload *u = call->state;
+
+    (void)status;
+    if (call->request == NULL)
+        call_free(call);
+    else
+        reply_status(call, u->failure);
+}
+
+static void abort_session(struct call *call)
+{
+    struct upload *u = call->state;
+
+    u->is_asking = true;
+    service_backup_abort(&call->op, &u->backup, on_aborted);
+}
+
+/* The body will not be complete. */
+static void give_up(struct call *call, const struct http_error *error)
+{
+    struct http_request *request = call->request;
+
+    call->request = NULL;
+    request->on_abort = NULL;
+    http_reply_error(request, error->status, error->code, error->detail);
+    abort_session(call);
+}
+
+static void reply_restored(struct call *call, const struct request_backup *result)
+{
+    const struct kv_backup_info *info = &result->info;
+    json_t *backup =
+        json_pack("{sI so so}", "revision", (json_int_t)info->revision, "time",
+                  snapshot_time(info->time_s), "cluster", snapshot_text(info->cluster));
+    json_t *replaced = json_pack("{so so}", "node", snapshot_text(result->replaced_node), "file",
+                                 snapshot_text(result->replaced_path));
+
+    reply_json(call, json_pack("{sI sI so ss so}", "revision", (json_int_t)result->revision, "keys",
+                               (json_int_t)info->keys, "backup", backup, "tokens",
+                               result->took_tokens ? "restored" : "kept", "replaced", replaced));
+}
+
+static void read_body(struct http_request *request);
+
+static void on_written(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    struct upload *u = call->state;
+
+    u->is_asking = false;
+    u->failure = status;
+    u->written_us = http_request_age_us(call->request);
+    if (status != DKV_OK && u->backup.is_open)
+        abort_session(call);
+    else if (status != DKV_OK)
+        snapshot_reply_status(call, status, u->backup.request.why);
+    else if (!u->backup.is_open)
+        reply_restored(call, &u->backup.request);
+    else
+        read_body(call->request);
+}
+
+static void write_piece(struct call *call, bool is_last)
+{
+    struct upload *u = call->state;
+
+    u->is_asking = true;
+    service_restore_write(&call->op, &u->backup, is_last, on_written);
+}
+
+static const struct http_error client_has_left = {
+    .status = 400, .code = "malformed_request", .detail = "the client has left"};
+
+static void read_body(struct http_request *request)
+{
+    struct call *call = request->user;
+    struct upload *u = call->state;
+    struct http_error error = client_has_left;
+    struct buf *piece = &u->backup.request.data;
+    enum http_body got = HTTP_BODY_FAILED;
+
+    if (u->is_asking)
+        return;
+    if (http_request_has_client(request))
+        got = http_request_read_body(request, piece, PIECE_BYTES, &error);
+    if (got == HTTP_BODY_FAILED)
+        give_up(call, &error);
+    /* A slow client's bytes are passed on too, or the replica would take it for vanished. */
+    else if (got != HTTP_BODY_WAIT || http_request_age_us(request) > u->written_us + PIECE_US)
+        write_piece(call, got == HTTP_BODY_END);
+}
+
+/* Once the last piece is passed on, the restore goes on without the client. */
+static void on_abort(struct http_request *request, enum http_abort why)
+{
+    struct call *call = request->user;
+    const struct upload *u = call->state;
+
+    if (why == HTTP_ABORT_GONE && !u->is_asking)
+        give_up(call, &client_has_left);
+}
+
+static bool take_tokens(struct call *call, enum backup_tokens *tokens_out)
+{
+    static const char *const parameters[] = {"tokens", NULL};
+    struct dkv_slice value = call_query(call, "tokens");
+
+    if (!call_check_query(call, parameters))
+        return false;
+    if (value.data == NULL) {
+        *tokens_out = BACKUP_TOKENS_DEFAULT;
+    } else if (http_query_is(value, "keep")) {
+        *tokens_out = BACKUP_TOKENS_KEEP;
+    } else if (http_query_is(value, "backup")) {
+        *tokens_out = BACKUP_TOKENS_TAKE;
+    } else {
+        reply_problem(call, &problem_bad_query, "tokens is keep or backup");
+        return false;
+    }
+    return true;
+}
+
+void snapshot_restore(struct call *call)
+{
+    struct http_request *request = call->request;
+    enum backup_tokens tokens;
+    struct upload *u;
+
+    if (!take_tokens(call, &tokens))
+        return;
+    if (http_request_field(request, HTTP_CONTENT_ENCODING).data != NULL) {
+        reply_problem(call, &problem_encoding, "send the backup as it is");
+        return;
+    }
+    u = xcalloc(1, sizeof(*u));
+    u->backup.request.tokens = tokens;
+    call->state = u;
+    call->cleanup = free_upload;
+    request->user = call;
+    request->on_body = read_body;
+    request->on_abort = on_abort;
+    http_request_set_lengthy(request);
+    /* An empty first piece brings most refusals before the client sends the body. */
+    write_piece(call, false);
+}
