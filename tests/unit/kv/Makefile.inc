@@ -17,6 +17,10 @@ tests_unit_kv_test_own_key_SOURCES = tests/unit/kv/test_own_key.c
 tests_unit_kv_test_own_key_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_own_key_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/kv/test_backup_file
+tests_unit_kv_test_backup_file_SOURCES = tests/unit/kv/test_backup_file.c
+tests_unit_kv_test_backup_file_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/kv/test_snapshot_patch
 tests_unit_kv_test_snapshot_patch_SOURCES = tests/unit/kv/test_snapshot_patch.c
 tests_unit_kv_test_snapshot_patch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib

@@ -6,6 +6,23 @@ tests_unit_replica_test_replica_SOURCES = tests/unit/replica/test_replica.c $(re
 tests_unit_replica_test_replica_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_replica_LDADD = $(UNIT_LIBS)
 
+replica_restores = tests/sim/restores.h tests/sim/restores.c $(replica_world)
+
+check_PROGRAMS += tests/unit/replica/test_backup
+tests_unit_replica_test_backup_SOURCES = tests/unit/replica/test_backup.c $(replica_restores)
+tests_unit_replica_test_backup_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_backup_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_restore
+tests_unit_replica_test_restore_SOURCES = tests/unit/replica/test_restore.c $(replica_restores)
+tests_unit_replica_test_restore_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_restore_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_restore_crashes
+tests_unit_replica_test_restore_crashes_SOURCES = tests/unit/replica/test_restore_crashes.c $(replica_restores)
+tests_unit_replica_test_restore_crashes_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_restore_crashes_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_change
 tests_unit_replica_test_change_SOURCES = tests/unit/replica/test_change.c tests/unit/replica/asking.h $(replica_world)
 tests_unit_replica_test_change_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
