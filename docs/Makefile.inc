@@ -1,6 +1,7 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-plugin-check.1
 # Messages and the manual pages send users to these pages.
 dist_doc_DATA = \
+    docs/backup.md \
     docs/containers.md docs/glossary.md docs/guarantees.md docs/http.md docs/log-events.md \
     docs/monitoring.md docs/operations.md docs/recovery.md docs/rest.md docs/security.md docs/storage.md
 EXTRA_DIST += \
@@ -28,6 +29,7 @@ EXTRA_DIST += \
     docs/decisions/0025-plugin-abi.md \
     docs/decisions/0026-ordered-memory.md \
     docs/decisions/0027-cache.md \
+    docs/decisions/0043-live-restore.md \
     docs/decisions/0028-tls-transport.md \
     docs/decisions/0029-tokens.md \
     docs/decisions/0030-alone.md docs/decisions/0031-own-checker.md \
