@@ -25,9 +25,11 @@ struct route {
 
 const struct route *route_at(size_t i); /* NULL behind the last */
 
-void route_key(struct call *call, struct dkv_slice rest);     /* /kv/{key} */
-void route_list(struct call *call, struct dkv_slice rest);    /* /kv/ */
-void route_count(struct call *call);                          /* /kv/?count=1 */
+void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
+void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */
+void route_count(struct call *call);                       /* /kv/?count=1 */
+/* From ?revision, and 0 without it.  For a bad one it answers 400 and returns false. */
+bool route_take_revision(struct call *call, uint64_t *revision_out);
 void route_node(struct call *call, struct dkv_slice rest);    /* /node */
 void route_cluster(struct call *call, struct dkv_slice rest); /* /cluster */
 void route_metrics(struct call *call, struct dkv_slice rest); /* /metrics */

@@ -36,6 +36,7 @@ const struct conf_section_help conf_schema_sections[] = {
                 "plugin = cache here, and wraps = lmdb and size = 256M in [storage \"cache\"]."},
     {"transport", "TCP or TLS.  A plugin's own options stand in [transport \"NAME\"]."},
     {"raft", "Consensus.  The same on every node."},
+    {"history", "Recent changes in memory, for watches and reads at a revision."},
     {"snapshot", "Snapshots and log compaction."},
     {"backup", "Scheduled backups."},
     {"wal", "The log on disk."},
@@ -174,6 +175,10 @@ const struct conf_key conf_schema[] = {
      .help = "A leader whose disk has not answered, or was full, for so long gives leadership up."},
     {KEY("raft", "lease_reads", BOOL), .fallback = "no", FIELD(raft.lease_reads),
      .help = "Faster linearizable reads that rely on clocks; a dead leader is replaced later."},
+
+    {KEY("history", "max_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(16),
+     .flags = RELOADABLE, FIELD(history.max_size),
+     .help = "Memory for them; up to twice as much while a read needs the oldest."},
 
     {KEY("snapshot", "log_size", SIZE), .fallback = "64MiB", .min = KIB(4), .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.log_size),

@@ -112,6 +112,10 @@ struct settings_raft {
     bool lease_reads;
 };
 
+struct settings_history {
+    uint64_t max_size;
+};
+
 struct settings_snapshot {
     uint64_t log_size;  /* bytes of log after the last snapshot that make a new one */
     uint64_t keep_size; /* bytes of log kept for slow followers behind a snapshot */
@@ -168,6 +172,7 @@ struct settings {
     struct settings_storage storage;
     struct settings_transport transport;
     struct settings_raft raft;
+    struct settings_history history;
     struct settings_snapshot snapshot;
     struct settings_backup backup;
     struct settings_wal wal;

@@ -35,10 +35,10 @@ void kv_reader_close(struct kv_reader **reader)
     *reader = NULL;
 }
 
-static struct dkv_slice stored_key(uint8_t *to, struct dkv_slice key)
+static struct dkv_slice stored_key(uint8_t *to, uint8_t space, struct dkv_slice key)
 {
-    dkv_assert(key.len <= KV_KEY_BYTES_MAX);
-    to[0] = KV_SPACE_USER;
+    dkv_assert(key.len <= KV_READER_KEY_MAX);
+    to[0] = space;
     if (key.len > 0)
         memcpy(to + 1, key.data, key.len);
     return (struct dkv_slice){to, 1 + key.len};
@@ -80,7 +80,7 @@ static void get_done(struct dkv_op *op, int status)
     get->done(get, status == DKV_OK ? get->status : judge(get->reader, status));
 }
 
-int kv_reader_get(struct kv_reader *reader, struct kv_get *get, struct dkv_slice key)
+static int get_in(struct kv_reader *reader, struct kv_get *get, uint8_t space, struct dkv_slice key)
 {
     int status;
 
@@ -89,7 +89,7 @@ int kv_reader_get(struct kv_reader *reader, struct kv_get *get, struct dkv_slice
     get->op.read.emit = get_emit;
     get->op.read.op.done = get_done;
     get->op.read.op.deadline_ms = get->deadline_ms;
-    get->op.key = stored_key(get->key, key);
+    get->op.key = stored_key(get->key, space, key);
     get->is_found = false;
     get->is_pending = true;
     status = reader->store->ops->get(reader->reader, &get->op);
@@ -97,6 +97,16 @@ int kv_reader_get(struct kv_reader *reader, struct kv_get *get, struct dkv_slice
         return status;
     get->is_pending = false;
     return status == DKV_OK ? get->status : judge(reader, status);
+}
+
+int kv_reader_get(struct kv_reader *reader, struct kv_get *get, struct dkv_slice key)
+{
+    return get_in(reader, get, KV_SPACE_USER, key);
+}
+
+int kv_reader_get_own(struct kv_reader *reader, struct kv_get *get, struct dkv_slice key)
+{
+    return get_in(reader, get, KV_SPACE_OWN, key);
 }
 
 static int list_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
@@ -126,8 +136,8 @@ bool kv_reader_is_async(const struct kv_reader *reader)
     return (reader->store->caps & DKV_CAP_ASYNC) != 0;
 }
 
-int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
-                   struct dkv_slice after, uint64_t limit)
+static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space,
+                   struct dkv_slice prefix, struct dkv_slice after, uint64_t limit)
 {
     const uint32_t needed = DKV_CAP_SCAN | DKV_CAP_ORDERED;
     int status;
@@ -139,8 +149,9 @@ int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_sl
     list->op.read.emit = list_emit;
     list->op.read.op.done = list_done;
     list->op.read.op.deadline_ms = list->deadline_ms;
-    list->op.prefix = stored_key(list->prefix, prefix);
-    list->op.after = after.len == 0 ? (struct dkv_slice){NULL, 0} : stored_key(list->after, after);
+    list->op.prefix = stored_key(list->prefix, space, prefix);
+    list->op.after =
+        after.len == 0 ? (struct dkv_slice){NULL, 0} : stored_key(list->after, space, after);
     list->op.limit = limit;
     list->is_pending = true;
     status = reader->store->ops->scan(reader->reader, &list->op);
@@ -148,6 +159,18 @@ int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_sl
         return status;
     list->is_pending = false;
     return judge(reader, status == DKV_OK ? list->status : status);
+}
+
+int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
+                   struct dkv_slice after, uint64_t limit)
+{
+    return list_in(reader, list, KV_SPACE_USER, prefix, after, limit);
+}
+
+int kv_reader_list_own(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
+                       struct dkv_slice after, uint64_t limit)
+{
+    return list_in(reader, list, KV_SPACE_OWN, prefix, after, limit);
 }
 
 static void summary_done(struct dkv_op *op, int status)
@@ -169,7 +192,7 @@ int kv_reader_summary(struct kv_reader *reader, struct kv_summary *summary, stru
     summary->reader = reader;
     summary->op =
         (struct dkv_summary){.op = {.done = summary_done, .deadline_ms = summary->deadline_ms},
-                             .prefix = stored_key(summary->prefix, prefix)};
+                             .prefix = stored_key(summary->prefix, KV_SPACE_USER, prefix)};
     summary->is_pending = true;
     status = reader->store->ops->summary(reader->reader, &summary->op);
     if (status == DKV_PENDING)

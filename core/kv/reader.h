@@ -13,6 +13,9 @@
 
 struct kv_reader;
 
+/* An own key may be a user's key with something before it. */
+#define KV_READER_KEY_MAX (KV_KEY_BYTES_MAX + KV_STORED_KEY_EXTRA - 1)
+
 /* Borrows the store and the verdict, which all readers of the store share, and which must outlive them.  It
  * is DKV_OK until somebody finds that content is damaged or gone.  Then it is DKV_ECORRUPT or DKV_ELOST, and
  * every read is answered with that, because a key that seems to be missing may exist. */
@@ -31,11 +34,13 @@ struct kv_get {
     const struct kv_reader *reader;
     int status;
     bool is_found, is_pending;
-    uint8_t key[1 + KV_KEY_BYTES_MAX];
+    uint8_t key[1 + KV_READER_KEY_MAX];
 };
 
 /* DKV_OK, DKV_ENOENT, DKV_PENDING (done() follows), or an error of the storage. */
 int kv_reader_get(struct kv_reader *reader, struct kv_get *get, struct dkv_slice key);
+/* The same among the daemon's own keys, which no other function here shows. */
+int kv_reader_get_own(struct kv_reader *reader, struct kv_get *get, struct dkv_slice key);
 
 /* Keys with a prefix, in byte order, after a key, at most `limit` (0 = all).  item() gets borrowed
  * slices and returns non-zero to stop early. */
@@ -47,8 +52,8 @@ struct kv_list {
     const struct kv_reader *reader;
     int status;
     bool is_pending;
-    uint8_t prefix[1 + KV_KEY_BYTES_MAX];
-    uint8_t after[1 + KV_KEY_BYTES_MAX];
+    uint8_t prefix[1 + KV_READER_KEY_MAX];
+    uint8_t after[1 + KV_READER_KEY_MAX];
 };
 
 bool kv_reader_is_async(const struct kv_reader *reader); /* DKV_CAP_ASYNC */
@@ -60,7 +65,7 @@ struct kv_summary {
     struct dkv_summary op; /* out: count and revision */
     const struct kv_reader *reader;
     bool is_pending;
-    uint8_t prefix[1 + KV_KEY_BYTES_MAX];
+    uint8_t prefix[1 + KV_READER_KEY_MAX];
 };
 
 /* DKV_ENOTSUP if the storage would have to look at all of them: kv_reader_list does. */
@@ -74,5 +79,7 @@ void kv_reader_stats(const struct kv_reader *reader,
 /* DKV_ENOTSUP if the storage cannot list in byte order. */
 int kv_reader_list(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
                    struct dkv_slice after, uint64_t limit);
+int kv_reader_list_own(struct kv_reader *reader, struct kv_list *list, struct dkv_slice prefix,
+                       struct dkv_slice after, uint64_t limit);
 
 #endif

@@ -300,6 +300,7 @@ static int open_workers(struct node *n, struct dkv_error *err)
                                    .limits = node__rest_limits(n),
                                    .store = n->store,
                                    .storage_verdict = &n->verdict,
+                                   .history = n->history,
                                    .transport = n->plugins.http_transport,
                                    .peer_transport = n->plugins.peer_transport,
                                    .to_raft = &n->from_workers,
@@ -331,6 +332,7 @@ static int open_rest(struct node *n, struct dkv_error *err)
                                  .base = n->base,
                                  .store = n->store,
                                  .storage_verdict = &n->verdict,
+                                 .history = n->history,
                                  .transport = n->plugins.http_transport,
                                  .peer_transport = n->plugins.peer_transport,
                                  .ops = &node__local_ops,
@@ -449,6 +451,7 @@ static void close_all(struct node *n)
     daemon_env_close(&n->env);
     node__close_monitor(n);
     node__close_storage(n);
+    node__close_history(n);
     outlast_promise(n);
     replica_close(&n->replica);
     if (n->has_from_workers)

@@ -227,6 +227,7 @@ static void turn(struct node *n)
         turn_replica(n);
     node__follow_members(n);
     node__publish(n);
+    node__wake_followers(n);
     node__tell_role(n);
     node__monitor(n);
     known_peers_tick(&n->known);

@@ -72,6 +72,9 @@ struct node {
     struct daemon_env *env;
     struct event_base *base; /* storage_base, if the storage lives on this thread */
     struct event *timer, *mail_events[3], *opener_event, *signals[NODE_SIGNALS];
+    struct history *history;
+    pthread_mutex_t history_lock;
+    uint64_t history_version; /* that the workers were told of */
     struct applier *applier;
     struct kv_state state; /* of the storage, at start */
     struct replica *replica;
@@ -179,6 +182,11 @@ void node__watch_storage(struct node *n); /* each turn of the loop */
 raft_index node__sync_storage(void *ctx);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
+
+/* node_history.c */
+void node__open_history(struct node *n, struct kv_history_hooks *hooks_out);
+void node__close_history(struct node *n);
+void node__wake_followers(struct node *n); /* each turn of the loop */
 
 /* node_access.c */
 int node__open_access(struct node *n, struct dkv_error *err);

@@ -100,6 +100,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     config.machine.reports_deadlines = true;
     config.machine.tokens = node__take_tokens;
     config.machine.tokens_ctx = n->access;
+    node__open_history(n, &config.machine.history);
     status = applier_open(&config, &n->applier, &n->state, err);
     if (status == DKV_ECORRUPT && !n->is_anew)
         return begin_without(n, err);

@@ -43,6 +43,12 @@ libdkvcore_a_SOURCES += \
     core/replica/client/state.c \
     core/replica/client/state.h \
     core/replica/client/writes.c \
+    core/replica/history/history.c \
+    core/replica/history/history.h \
+    core/replica/history/past.c \
+    core/replica/history/past.h \
+    core/replica/history/segment.c \
+    core/replica/history/segment.h \
     core/replica/identity/api.h \
     core/replica/identity/conflict.c \
     core/replica/identity/contacts.c \

@@ -7,6 +7,8 @@ libdkvcore_a_SOURCES += \
     core/service/txn.h \
     core/service/list.c \
     core/service/members.h core/service/members.c \
+    core/service/read_key.c core/service/read_range.c \
+    core/service/revisions.h core/service/revisions.c \
     core/service/reads.h core/service/reads.c \
     core/service/rights.h core/service/rights.c \
     core/service/service.h core/service/service.c

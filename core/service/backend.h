@@ -11,6 +11,7 @@
 #include "replica/request.h"
 
 struct node_stats;
+struct history;
 struct service_backend;
 
 struct service_backend_ops {
@@ -26,6 +27,10 @@ struct service_backend_ops {
 struct service_backend {
     const struct service_backend_ops *ops;
     struct kv_reader *reader; /* of this thread */
+    struct history *history;
+    /* Set by the service, and read by any thread: when the history window moves, this thread's loop
+     * must run and call service_follow_history. */
+    atomic_bool follows_history;
     /* Asks the thread's loop to call service_turn soon, after what else is ready had its turn. */
     void (*turn_wanted)(struct service_backend *backend);
     /* Asks for calls of service_sweep, some times a second, until it says that nothing waits. */

@@ -38,7 +38,7 @@ static void on_read_barrier(struct request *request)
         service__finish(op, status);
         return;
     }
-    op->revision = op->barrier.index;
+    op->revision = op->barrier.revision;
     op->proceed(op);
 }
 
@@ -51,9 +51,9 @@ static int begin_stale_read(struct service_op *op)
         return REQUEST_EFENCED;
     if (view.content != VIEW_CONTENT_THERE)
         return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : SERVICE_ESTARTING;
-    op->revision = view.applied_index;
+    op->revision = view.revision;
     op->is_stale = true;
-    op->stale_index = view.applied_index;
+    op->stale_index = view.revision;
     op->stale_age_us = view.contact_age_us;
     return DKV_OK;
 }

@@ -1,68 +1,45 @@
 /* The number of keys with a prefix, and the revision of the newest.
  *
- * Some storages know both.  The others are scanned, one page in each turn.  A page also ends after
- * about 1 MiB of values that the storage had to fetch, because a longer scan fails beside writes. */
+ * Some storages know both for the present.  Otherwise the keys are read as a range. */
 #include "service/keys.h"
 
 #include "service/reads.h"
 
-enum { PAGE_KEYS = 1000, PAGE_BYTES = 1 << 20 };
-
-static void finish(struct service_count *count, int status)
+static struct service_count *count_of(const struct service_op *op)
 {
-    if (status == DKV_OK)
-        service__note_shown(count->op, count->newest);
-    reads_finish_list(count->op, status);
+    return container_of(op->query, struct service_count, range);
 }
 
-/* --- by scans --- */
-
-static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_record *record)
+static void on_done(struct service_op *op, int status)
 {
-    struct service_count *count = container_of(scan, struct service_count, scan);
+    struct service_count *count = count_of(op);
 
-    count->page++;
+    service_unpin(op);
+    if (status == DKV_OK) {
+        service__note_shown(op, count->newest);
+        if (count->revision == 0)
+            count->revision = op->revision;
+    }
+    count->done(op, status);
+}
+
+/* --- by a range --- */
+
+static bool on_item(struct service_range *range, struct dkv_slice key,
+                    const struct kv_record *record)
+{
+    struct service_count *count = container_of(range, struct service_count, range);
+
+    (void)key;
+    count->count++;
     if (record->revision > count->newest)
         count->newest = record->revision;
-    count->fetched += count->op->is_held ? record->value.len : 0;
-    count->is_page_full = count->page == PAGE_KEYS || count->fetched >= PAGE_BYTES;
-    if (!count->is_page_full)
-        return 0;
-    buf_reset(&count->last);
-    buf_add(&count->last, key.data, key.len);
-    return 1;
+    return true;
 }
 
-static void scan_page(struct service_op *op);
-
-static void end_page(struct service_count *count, int status)
+static void count_range(struct service_op *op)
 {
-    count->count += count->page;
-    if (status == DKV_OK && count->is_page_full)
-        service__defer(count->op, scan_page);
-    else
-        finish(count, status);
-}
-
-static void on_page_done(struct kv_list *scan, int status)
-{
-    struct service_count *count = container_of(scan, struct service_count, scan);
-
-    if (reads_end(count->op))
-        end_page(count, status);
-}
-
-static void scan_page(struct service_op *op)
-{
-    struct service_count *count = op->query;
-    int status;
-
-    count->page = count->fetched = 0;
-    count->is_page_full = false;
-    count->scan.item = on_item;
-    count->scan.done = on_page_done;
-    if (reads_list(op, &count->scan, &count->prefix, &count->last, PAGE_KEYS, &status))
-        end_page(count, status);
+    reads_range(op, &count_of(op)->range);
 }
 
 /* --- by the storage's summary --- */
@@ -71,7 +48,7 @@ static void end_summary(struct service_count *count, int status)
 {
     count->count = count->summary.op.count;
     count->newest = count->summary.op.revision;
-    finish(count, status);
+    reads_finish_list(count->op, status);
 }
 
 static void on_summary_done(struct kv_summary *summary, int status)
@@ -84,7 +61,7 @@ static void on_summary_done(struct kv_summary *summary, int status)
 
 static void count_now(struct service_op *op)
 {
-    struct service_count *count = op->query;
+    struct service_count *count = count_of(op);
     int status;
 
     if (!reads_may_begin(op))
@@ -92,9 +69,9 @@ static void count_now(struct service_op *op)
     count->summary.done = on_summary_done;
     count->summary.deadline_ms = reads_deadline_ms(op);
     status = kv_reader_summary(op->service->backend->reader, &count->summary,
-                               (struct dkv_slice){count->prefix.data, count->prefix.len});
+                               reads_slice(&count->prefix));
     if (status == DKV_ENOTSUP)
-        scan_page(op);
+        count_range(op);
     else if (status == DKV_PENDING)
         reads_wait(op);
     else
@@ -111,16 +88,24 @@ void service_count(struct service_op *op, struct service_count *count,
 {
     dkv_assert((op->rights & ACCESS_LIST) != 0);
     dkv_assert(count->prefix.len <= KV_KEY_BYTES_MAX && count->op == NULL);
-    service__begin(op, done);
-    op->query = count;
-    op->seen_keys = (struct dkv_slice){count->prefix.data, count->prefix.len};
+    service__begin(op, on_done);
+    op->query = &count->range;
+    op->seen_keys = reads_slice(&count->prefix);
     op->is_list = true;
     count->op = op;
-    service__when_readable(op, consistency, count_later);
+    count->done = done;
+    count->range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = op->seen_keys},
+                                          .revision = count->revision,
+                                          .keys_only = true,
+                                          .item = on_item};
+    if (count->revision == 0)
+        service__when_readable(op, consistency, count_later);
+    else
+        service__when_at(op, count->revision, consistency, count_range);
 }
 
 void service_count_fini(struct service_count *count)
 {
     buf_fini(&count->prefix);
-    buf_fini(&count->last);
+    service_range_fini(&count->range);
 }

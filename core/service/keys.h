@@ -7,13 +7,17 @@
 #define SERVICE_KEYS_H
 
 #include "base/buf.h"
-#include "service/barrier.h"
+#include "service/revisions.h"
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
  * which saves a copy of the value, so it cannot start another operation on this op.
  * DKV_ENOENT: there is no such key. */
 void service_get(struct service_op *op, struct dkv_slice key, enum service_consistency consistency,
                  service_done_fn *done);
+
+/* The same at a revision above 0, with the errors of service_await_revision. */
+void service_get_at(struct service_op *op, struct dkv_slice key, uint64_t revision,
+                    enum service_consistency consistency, service_done_fn *done);
 
 /* Proposes a copy of the command.  With DKV_OK, service_write_result says what it did.
  * The front end has refused a client's key that is empty, longer than service_key_max or begins
@@ -29,7 +33,8 @@ static inline const struct kv_result *service_write_result(const struct service_
  * the struct, which starts zeroed, and calls service_list_fini in release(). */
 struct service_list {
     struct buf prefix;
-    struct buf after; /* exclusive; the service changes it */
+    struct buf after;  /* exclusive */
+    uint64_t revision; /* in: 0 for the newest; out: that of the page */
     uint64_t limit;
     bool keys_only; /* Values need no right, and must not be shown. */
     /* Key and record are borrowed until it returns.  Items count only if the status is DKV_OK. */
@@ -37,17 +42,20 @@ struct service_list {
 
     /* Results. */
     bool has_more;
-    struct buf last; /* the last key of the page */
+    struct dkv_slice last; /* the last key of the page */
+    /* False if the newest revision was asked for and left the history window meanwhile.  The page
+     * then shows at least all changes up to `revision`. */
+    bool is_exact;
 
     /* The service's own. */
     struct service_op *op;
-    struct kv_list scan;
+    service_done_fn *done;
+    struct service_range range;
     uint64_t count, bytes;
-    uint64_t fetched; /* bytes of values that this scan has fetched but not shown */
-    bool is_cut;      /* Another scan must read the rest of the page. */
+    unsigned restarts;
 };
 
-/* May fail with SERVICE_EUNORDERED. */
+/* May fail with SERVICE_EUNORDERED, and for a given revision as service_await_revision does. */
 void service_list(struct service_op *op, struct service_list *list,
                   enum service_consistency consistency, service_done_fn *done);
 void service_list_fini(struct service_list *list);
@@ -55,6 +63,8 @@ void service_list_fini(struct service_list *list);
 /* The number of keys with a prefix.  It is owned like a struct service_list. */
 struct service_count {
     struct buf prefix;
+    /* In: 0 counts the present, which may move meanwhile.  Out: all changes up to it are counted. */
+    uint64_t revision;
 
     /* Results. */
     uint64_t count;
@@ -62,14 +72,12 @@ struct service_count {
 
     /* The service's own. */
     struct service_op *op;
+    service_done_fn *done;
     struct kv_summary summary;
-    struct kv_list scan;
-    struct buf last;        /* The next scan begins after this key. */
-    uint64_t page, fetched; /* keys and bytes of this scan */
-    bool is_page_full;
+    struct service_range range;
 };
 
-/* May fail with SERVICE_EUNORDERED. */
+/* May fail as service_list does. */
 void service_count(struct service_op *op, struct service_count *count,
                    enum service_consistency consistency, service_done_fn *done);
 void service_count_fini(struct service_count *count);

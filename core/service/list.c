@@ -1,77 +1,79 @@
-/* One page of keys.
- *
- * A storage on a server fetches values even if only keys are shown, and a long scan there fails
- * beside writes.  So such a page is read in several scans, one in each turn. */
+/* One page of keys, as a range at a revision. */
 #include "service/keys.h"
 
+#include "base/mutant.h"
 #include "service/reads.h"
 
-enum { PAGE_BYTES = 1 << 20 };
+enum { PAGE_BYTES = 1 << 20, RESTARTS_MAX = 2 };
 
-static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_record *record)
+static bool on_item(struct service_range *range, struct dkv_slice key,
+                    const struct kv_record *record)
 {
-    struct service_list *list = container_of(scan, struct service_list, scan);
+    struct service_list *list = container_of(range, struct service_list, range);
+
+    if (list->count == list->limit || list->bytes >= PAGE_BYTES)
+        return false;
+    list->item(list, key, record);
+    service__note_shown(list->op, record->revision);
+    list->count++;
+    list->bytes += key.len + record->value.len;
+    return true;
+}
+
+static void on_range_done(struct service_op *op, int status);
+
+static void read_rest(struct service_list *list, uint64_t revision)
+{
+    dkv_assert(list->count <= list->limit);
+    list->range.revision = revision;
+    /* One key more than the page holds tells whether there is a next page. */
+    list->range.expected = list->limit - list->count + 1;
+    service_read_range(list->op, &list->range, on_range_done);
+}
+
+/* A client that named no revision gets its page even if writes or a snapshot take away the one
+ * that was chosen: from a newer revision if possible, and otherwise as the storage has it. */
+static void read_despite_loss(struct service_list *list)
+{
     struct service_op *op = list->op;
 
-    /* The sweep has failed the read already. */
-    if (op->done == NULL)
-        return 1;
-    if (list->count == list->limit || list->bytes >= PAGE_BYTES) {
-        list->has_more = true;
-        return 1;
-    }
-    if (list->fetched >= PAGE_BYTES) {
-        list->is_cut = true;
-        return 1;
-    }
-    list->item(list, key, record);
-    service__note_shown(op, record->revision);
-    list->count++;
-    list->bytes += key.len + (list->keys_only ? 0 : record->value.len);
-    list->fetched += list->keys_only && op->is_held ? record->value.len : 0;
-    buf_reset(&list->last);
-    buf_add(&list->last, key.data, key.len);
-    return 0;
-}
-
-static void scan_now(struct service_op *op);
-
-static void end_scan(struct service_list *list, int status)
-{
-    if (status != DKV_OK || !list->is_cut) {
-        reads_finish_list(list->op, status);
+    if (list->count > 0 || list->restarts++ == RESTARTS_MAX) {
+        service_unpin(op);
+        read_rest(list, 0);
         return;
     }
-    list->is_cut = false;
-    list->fetched = 0;
-    buf_reset(&list->after);
-    buf_add(&list->after, list->last.data, list->last.len);
-    service__defer(list->op, scan_now);
+    service_pin(op);
+    op->revision = op->past.pin.revision;
+    service__note_shown(op, op->revision);
+    read_rest(list, op->revision);
 }
 
-static void on_scan_done(struct kv_list *scan, int status)
+static void on_range_done(struct service_op *op, int status)
 {
-    struct service_list *list = container_of(scan, struct service_list, scan);
+    struct service_list *list = container_of(op->query, struct service_list, range);
+    bool is_lost = status == SERVICE_ECOMPACTED || status == SERVICE_EREPLACED;
 
-    if (reads_end(list->op))
-        end_scan(list, status);
+    if (is_lost && list->revision == 0 && !MUTANT(787)) {
+        read_despite_loss(list);
+        return;
+    }
+    service_unpin(op);
+    list->has_more = list->range.has_more;
+    list->last = reads_slice(&list->range.after);
+    list->is_exact = list->range.revision != 0;
+    if (list->revision == 0)
+        list->revision = op->revision;
+    list->done(op, status);
 }
 
-static void scan_now(struct service_op *op)
+static void on_revision(struct service_op *op, int status)
 {
-    struct service_list *list = op->query;
-    int status;
+    struct service_list *list = container_of(op->query, struct service_list, range);
 
-    dkv_assert(list->count <= list->limit);
-    /* One key more than the page holds tells whether there is a next page. */
-    if (reads_list(op, &list->scan, &list->prefix, &list->after, list->limit - list->count + 1,
-                   &status))
-        end_scan(list, status);
-}
-
-static void scan_later(struct service_op *op)
-{
-    service__defer(op, scan_now);
+    if (status == DKV_OK)
+        read_rest(list, list->revision != 0 ? list->revision : op->revision);
+    else
+        list->done(op, status);
 }
 
 void service_list(struct service_op *op, struct service_list *list,
@@ -81,19 +83,20 @@ void service_list(struct service_op *op, struct service_list *list,
     dkv_assert(list->keys_only || (op->rights & ACCESS_READ) != 0);
     dkv_assert(list->prefix.len <= KV_KEY_BYTES_MAX && list->after.len <= KV_KEY_BYTES_MAX);
     dkv_assert(list->limit > 0 && list->item != NULL && list->op == NULL);
-    service__begin(op, done);
-    op->query = list;
-    op->seen_keys = (struct dkv_slice){list->prefix.data, list->prefix.len};
-    op->is_list = true;
+    op->query = &list->range;
+    op->seen_keys = reads_slice(&list->prefix);
     list->op = op;
-    list->scan.item = on_item;
-    list->scan.done = on_scan_done;
-    service__when_readable(op, consistency, scan_later);
+    list->done = done;
+    list->range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = op->seen_keys},
+                                         .keys_only = list->keys_only,
+                                         .item = on_item};
+    buf_add(&list->range.after, list->after.data, list->after.len);
+    service_await_revision(op, list->revision, consistency, on_revision);
 }
 
 void service_list_fini(struct service_list *list)
 {
     buf_fini(&list->prefix);
     buf_fini(&list->after);
-    buf_fini(&list->last);
+    service_range_fini(&list->range);
 }

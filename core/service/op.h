@@ -13,6 +13,8 @@
 #define SERVICE_OP_H
 
 #include "access/rule.h"
+#include "base/buf.h"
+#include "replica/history/history.h"
 #include "service/service.h"
 
 /* An operation ends with one of these, with a status of struct request, or with an error of the
@@ -75,6 +77,18 @@ struct service_denial {
     struct dkv_slice subject; /* borrowed from the arguments of the check */
 };
 
+/* The service's own, for the operations of revisions.h. */
+struct service_past {
+    uint64_t revision;    /* that is read or awaited */
+    uint64_t epoch;       /* of the history window, when the storage was asked */
+    uint64_t index_until; /* the newest revision when the read began */
+    void (*proceed)(struct service_op *op);
+    struct history_pin pin;
+    bool is_pinned, is_own;
+    struct kv_record record;
+    struct buf value; /* of the record */
+};
+
 struct service_op {
     struct service *service;
     /* The front end sets this before the first operation if the request may change something. */
@@ -93,7 +107,7 @@ struct service_op {
     struct list link;      /* in the queue of deferred operations, or of pending reads */
     service_done_fn *done; /* NULL while no operation runs */
     void (*proceed)(struct service_op *op); /* after the barrier, or in a later turn */
-    void *query;                            /* the struct service_list or service_count */
+    void *query;                            /* the struct service_range that is read */
     struct dkv_slice key;
     bool is_list;
     bool is_held; /* by the storage */
@@ -111,6 +125,7 @@ struct service_op {
     struct request_write write;
     struct request_barrier barrier;
     struct kv_get get;
+    struct service_past past;
 };
 
 /* Sets only the few fields that every request needs, because the struct is large. */

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "service/backend.h"
-#include "service/barrier.h"
+#include "service/revisions.h"
 
 /* Reading, checking and sending a megabyte takes about half a millisecond.  Raft may run on this
  * thread, and has to send its heartbeats in between. */
@@ -21,6 +21,11 @@ struct service {
     struct list deferred; /* operations whose proceed() is due in a later turn */
     size_t turn_bytes;    /* of values read since the last service_turn */
     struct service_reads gets, lists;
+    struct list listeners;
+    size_t listener_count;
+    uint64_t history_version; /* that the listeners have heard of */
+    struct list awaiting;     /* operations that wait until a revision is applied */
+    struct service_listener awaiting_listener;
     size_t probes_waiting;
     int probe_status; /* of the newest probe, which ended at probe_us */
     uint64_t probe_us;
@@ -56,6 +61,12 @@ void service__defer(struct service_op *op, void (*proceed)(struct service_op *op
 /* Runs proceed() when the local state is new enough, or fails the operation. */
 void service__when_readable(struct service_op *op, enum service_consistency consistency,
                             void (*proceed)(struct service_op *op));
+/* The same for a read at a revision, as service_await_revision says. */
+void service__when_at(struct service_op *op, uint64_t revision,
+                      enum service_consistency consistency, void (*proceed)(struct service_op *op));
+/* For service_await_applied: fails the waits that are overdue, and says whether any is left. */
+bool service__sweep_waits(struct service *service);
+void service__cancel_waits(struct service *service);
 /* Repeats the checks after a wait, if the tokens have changed.  That refuses a revoked token even
  * if this node had not heard of the revocation when the request came. */
 int service__reauthorize(struct service_op *op);

@@ -1,6 +1,7 @@
 #include "service/reads.h"
 
 #include "base/clock.h"
+#include "replica/history/past.h"
 
 enum {
     GRACE_US = 1000 * 1000, /* a storage ends what is over within a second */
@@ -96,22 +97,35 @@ bool service_sweep(struct service *service)
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);
     }
-    return service->gets.count + service->lists.count > 0;
+    return service__sweep_waits(service) || service->gets.count + service->lists.count > 0;
 }
 
-bool reads_list(struct service_op *op, struct kv_list *list, const struct buf *prefix,
-                const struct buf *after, uint64_t limit, int *status_out)
+void reads_begin_past(struct service_op *op, uint64_t revision)
 {
-    if (!reads_have_client(op) || !reads_may_begin(op))
-        return false;
-    service_fill_turn(op->service);
-    list->deadline_ms = reads_deadline_ms(op);
-    *status_out = kv_reader_list(op->service->backend->reader, list,
-                                 (struct dkv_slice){prefix->data, prefix->len},
-                                 (struct dkv_slice){after->data, after->len}, limit);
-    if (*status_out != DKV_PENDING)
+    op->past.revision = revision;
+    op->past.index_until = revision == 0 ? 0 : service_newest_revision(op->service);
+}
+
+/* Indexes of changes that came after the read began are left to history_past_open, or heavy writes
+ * could put the read off for ever. */
+bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op))
+{
+    struct history *history = service_history(op->service);
+    struct service_past *past = &op->past;
+    int status;
+
+    if (past->revision == 0)
         return true;
-    reads_wait(op);
+    status = history_prepare(history, past->revision, &past->epoch);
+    if (status != DKV_OK) {
+        service__finish(op, status);
+        return false;
+    }
+    if (past->index_until <= past->revision ||
+        !history_build_indexes(history, past->revision, past->index_until))
+        return true;
+    service_fill_turn(op->service);
+    service__defer(op, retry);
     return false;
 }
 

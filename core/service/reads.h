@@ -11,6 +11,11 @@
 #include "base/buf.h"
 #include "service/private.h"
 
+static inline struct dkv_slice reads_slice(const struct buf *bytes)
+{
+    return (struct dkv_slice){bytes->data, bytes->len};
+}
+
 /* False: the client has left, and the operation has failed. */
 bool reads_have_client(struct service_op *op);
 /* False: the storage hangs, and the operation has failed. */
@@ -24,10 +29,13 @@ bool reads_end(struct service_op *op);
 /* The same for a held op that the storage has answered at once. */
 bool reads_unhold(struct service_op *op);
 
-/* Begins a list of keys, whose item() and done() are set.  True: it is over, with *status_out.  False: done()
- * follows, or the operation has failed. */
-bool reads_list(struct service_op *op, struct kv_list *list, const struct buf *prefix,
-                const struct buf *after, uint64_t limit, int *status_out);
+/* Sets the revision of a read; 0 reads the storage as it is. */
+void reads_begin_past(struct service_op *op, uint64_t revision);
+/* Before each call of the storage by such a read.  False: the operation has failed, or retry() runs
+ * in a later turn. */
+bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op));
+/* service_read_range within an operation that has begun. */
+void reads_range(struct service_op *op, struct service_range *range);
 
 /* Ends a list or a count with the storage's status. */
 void reads_finish_list(struct service_op *op, int status);

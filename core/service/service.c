@@ -15,6 +15,8 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->deferred);
     list_init(&service->gets.ops);
     list_init(&service->lists.ops);
+    list_init(&service->listeners);
+    list_init(&service->awaiting);
     return service;
 }
 
@@ -41,12 +43,16 @@ void service_op_init(struct service_op *op, struct service *service,
     op->is_free = false;
     op->tokens_changed = false;
     op->rights = 0;
+    op->past.is_pinned = false;
+    op->past.value = (struct buf){0};
 }
 
 void service_op_close(struct service_op *op)
 {
     dkv_assert(op->done == NULL && !op->is_closed);
     op->is_closed = true;
+    service_unpin(op);
+    buf_fini(&op->past.value);
     if (!op->is_held)
         op->front_end->release(op);
 }
@@ -106,6 +112,7 @@ void service_cancel(struct service *service)
 {
     struct list *node;
 
+    service__cancel_waits(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);
 }

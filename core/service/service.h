@@ -25,6 +25,8 @@ void service_turn(struct service *service);
 /* Fails the reads that the storage has not answered in time.  Returns true while the storage still
  * has reads; the owner then calls it again soon. */
 bool service_sweep(struct service *service);
+/* Tells the listeners if the history window has moved.  Call it in each pass of the loop. */
+void service_follow_history(struct service *service);
 /* Fails all deferred operations with DKV_ECANCELED, because the node is stopping. */
 void service_cancel(struct service *service);
 

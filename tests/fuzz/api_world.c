@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "http/http.h"
 #include "kv/machine.h"
+#include "replica/history/history.h"
 #include "watch_log.h"
 
 enum { ROUNDS_MAX = 100000 };
@@ -62,7 +63,7 @@ static void answer_requests(struct api_world *w)
         if (request->kind == REQUEST_WRITE) {
             carry_out(w, container_of(request, struct request_write, head));
         } else if (request->kind == REQUEST_BARRIER) {
-            container_of(request, struct request_barrier, head)->index = w->ask.store->index;
+            container_of(request, struct request_barrier, head)->revision = w->ask.store->index;
             w->barriers++;
         } else if (request->kind == REQUEST_MEMBERS) {
             w->change = *container_of(request, struct request_members, head);
@@ -87,6 +88,7 @@ struct api_world *api_world_new(bool only_tokens)
     access_hash_of(slice_of(API_WORLD_TOKEN), &first);
     access_board_set_mode(w->ask.board, only_tokens, &first);
     access_board_set_whole(w->ask.board, true);
+    history_hooks(w->ask.backend.history, &config.history);
     dkv_assert(kv_machine_open(&w->ask.store->base, NULL, &config, &w->machine, &err) == DKV_OK);
     return w;
 }

@@ -1,4 +1,4 @@
-/* GET /kv/?count=1&prefix=: how many keys there are, and the revision of the newest. */
+/* GET /kv/?count=1&prefix=&revision=: how many keys there are, and the revision of the newest. */
 #include "api/routes.h"
 
 #include <stdlib.h>
@@ -22,7 +22,7 @@ static void count_done(struct service_op *op, int status)
     if (!call_succeeded(call, status))
         return;
     body = json_object();
-    json_object_set_new(body, "revision", json_integer((json_int_t)op->revision));
+    json_object_set_new(body, "revision", json_integer((json_int_t)s->revision));
     json_object_set_new(body, "count", json_integer((json_int_t)s->count));
     json_object_set_new(body, "newest", json_integer((json_int_t)s->newest));
     reply_json(call, body);
@@ -30,7 +30,7 @@ static void count_done(struct service_op *op, int status)
 
 void route_count(struct call *call)
 {
-    static const char *const parameters[] = {"count", "prefix", "consistency", NULL};
+    static const char *const parameters[] = {"count", "prefix", "consistency", "revision", NULL};
     struct dkv_slice count = call_query(call, "count");
     struct service_count *s;
     struct dkv_slice prefix;
@@ -52,7 +52,8 @@ void route_count(struct call *call)
         return;
     }
     prefix = (struct dkv_slice){s->prefix.data, s->prefix.len};
-    if (call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
+    if (route_take_revision(call, &s->revision) &&
+        call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
         call_take_consistency(call, &consistency))
         service_count(&call->op, s, consistency, count_done);
 }

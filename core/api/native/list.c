@@ -1,4 +1,4 @@
-/* GET /kv/?prefix=&limit=&after=&keys=1: a page of keys in byte order.
+/* GET /kv/?prefix=&limit=&after=&keys=1&revision=: a page of keys in byte order.
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/params.h"
 #include "api/reply.h"
 #include "api/text.h"
 #include "base/mem.h"
@@ -84,10 +85,12 @@ static void list_done(struct service_op *op, int status)
     if (!call_succeeded(call, status))
         return;
     body = json_object();
-    json_object_set_new(body, "revision", json_integer((json_int_t)op->revision));
+    json_object_set_new(body, "revision", json_integer((json_int_t)s->page.revision));
+    if (!s->page.is_exact)
+        json_object_set_new(body, "exact", json_false());
     json_object_set(body, s->page.keys_only ? "keys" : "items", s->items);
     if (s->page.has_more)
-        set_bytes(body, "next", (struct dkv_slice){s->page.last.data, s->page.last.len});
+        set_bytes(body, "next", s->page.last);
     reply_json(call, body);
 }
 
@@ -104,6 +107,19 @@ static bool take_limit(struct call *call, struct list_state *s)
     buf_fini(&text);
     s->page.limit = is_there ? n : PAGE_ITEMS;
     return !is_bad && s->page.limit >= 1 && s->page.limit <= PAGE_ITEMS;
+}
+
+bool route_take_revision(struct call *call, uint64_t *revision_out)
+{
+    bool is_there;
+
+    if (!params_take_number(call, "revision", revision_out, &is_there))
+        return false;
+    if (!is_there || *revision_out != 0)
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "revision takes a number from 1 on; leave it out to read the present");
+    return false;
 }
 
 /* Base64 has no blanks: where one was read, the client had left the '+' as it was. */
@@ -159,7 +175,7 @@ static bool may_show(struct call *call, const struct list_state *s)
 void route_list(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
-                                             "keys",   "consistency", NULL};
+                                             "keys",   "consistency", "revision",  NULL};
     struct list_state *s;
     struct dkv_slice keys;
     enum service_consistency consistency;
@@ -196,6 +212,7 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;
     }
-    if (may_show(call, s) && call_take_consistency(call, &consistency))
+    if (route_take_revision(call, &s->page.revision) && may_show(call, s) &&
+        call_take_consistency(call, &consistency))
         service_list(&call->op, &s->page, consistency, list_done);
 }

@@ -75,7 +75,8 @@ static void arm_sweep(struct rest *rest)
 {
     const struct timeval pause = {.tv_usec = SWEEP_US};
 
-    (void)event_add(rest->sweep, &pause);
+    if (!evtimer_pending(rest->sweep, NULL))
+        (void)event_add(rest->sweep, &pause);
 }
 
 static void sweep_wanted(struct service_backend *backend)
@@ -266,6 +267,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
 
     r->config = *config;
     r->backend = (struct service_backend){.ops = config->ops,
+                                          .history = config->history,
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
                                           .certificate_expires = certificate_expires,
@@ -341,8 +343,14 @@ int rest_listen(struct rest *rest, struct dkv_error *err)
     return listen_for_metrics(rest, err);
 }
 
+bool rest_follows_history(const struct rest *rest)
+{
+    return atomic_load(&rest->backend.follows_history);
+}
+
 void rest_flush(struct rest *rest)
 {
+    service_follow_history(rest->service);
     http_server_flush(rest->server);
     if (rest->metrics_server != NULL)
         http_server_flush(rest->metrics_server);

@@ -24,6 +24,7 @@ struct rest_config {
     struct event_base *base;
     struct dkv_store *store;
     atomic_int *storage_verdict; /* then nothing of the store is shown any more */
+    struct history *history;
     struct dkv_transport *transport, *peer_transport; /* peer_transport: NULL without peers */
     const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
@@ -40,6 +41,8 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
 int rest_listen(struct rest *rest, struct dkv_error *err);
 void rest_set_limits(struct rest *rest, const struct rest_limits *limits);
 void rest_flush(struct rest *rest); /* at the end of the loop's turn */
+/* Any thread: whether the loop must run when the history window moves. */
+bool rest_follows_history(const struct rest *rest);
 /* Stops accepting; done is called when everything under way is answered. */
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx);
 void rest_close(struct rest **rest); /* nothing may be pending in the backend */

@@ -16,6 +16,8 @@ struct worker {
     struct thread thread;
     struct mailbox mail; /* requests that the raft thread gives back, and its orders */
     atomic_bool is_drained;
+    struct request history_mail; /* only wakes the loop */
+    atomic_bool has_history_mail;
     sem_t halted, may_end;
 
     /* The worker's thread. */
@@ -115,6 +117,7 @@ static int begin(void *ctx, struct dkv_error *err)
                                .limits = w->config.limits,
                                .store = w->config.store,
                                .storage_verdict = w->config.storage_verdict,
+                               .history = w->config.history,
                                .transport = w->config.transport,
                                .peer_transport = w->config.peer_transport,
                                .ops = &worker_ops,
@@ -229,6 +232,19 @@ static void take_limits(struct request *request)
 void worker_set_limits(struct worker *worker, const struct rest_limits *limits)
 {
     give_order(worker, take_limits, limits);
+}
+
+static void take_history_mail(struct request *request)
+{
+    atomic_store(&container_of(request, struct worker, history_mail)->has_history_mail, false);
+}
+
+void worker_history_moved(struct worker *worker)
+{
+    if (!rest_follows_history(worker->rest) || atomic_exchange(&worker->has_history_mail, true))
+        return;
+    worker->history_mail.done = take_history_mail;
+    mailbox_post(&worker->mail, &worker->history_mail.link);
 }
 
 static void on_drained(void *ctx)

@@ -12,6 +12,7 @@ struct worker_config {
     struct rest_limits limits;
     struct dkv_store *store;
     atomic_int *storage_verdict;
+    struct history *history;
     struct dkv_transport *transport, *peer_transport;
     struct mailbox *to_raft; /* of struct request */
     struct access_board *access;
@@ -28,6 +29,7 @@ int worker_open(const struct worker_config *config, struct worker **worker_out,
                 struct dkv_error *err);
 /* Raft thread, until worker_halt. */
 void worker_set_limits(struct worker *worker, const struct rest_limits *limits);
+void worker_history_moved(struct worker *worker); /* wakes it only if it follows the window */
 void worker_drain(struct worker *worker); /* stops accepting, finishes what is there; once */
 bool worker_is_drained(const struct worker *worker);
 /* Raft thread: when it returns the worker asks for nothing more. */

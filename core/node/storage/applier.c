@@ -169,6 +169,7 @@ static int run_restore(struct applier *a, struct apply_job *job)
 {
     int status;
 
+    kv_machine_close_history(a->machine);
     if (a->is_folded && !a->is_starting) {
         a->restore_job = (struct env_job){.work = restore_work, .done = restore_done};
         a->env->ops->submit(a->env, ENV_QUEUE_SNAPSHOTS, &a->restore_job);

@@ -12,9 +12,13 @@
 struct history_past;
 
 /* DKV_OK with the epoch for history_past_open, HISTORY_ECOMPACTED or HISTORY_EREPLACED.  The
- * revision is at most `visible`.  DKV_PENDING: it has spent about a millisecond on indexes, and
- * wants to be called again. */
+ * revision is at most `visible`. */
 int history_prepare(struct history *history, uint64_t revision, uint64_t *epoch_out);
+
+/* Builds some of the indexes over the changes in (revision, until], which takes a few milliseconds
+ * at most; false when none is missing.  history_past_open builds all that are left, so a thread that
+ * must not stall calls this first, once in each turn. */
+bool history_build_indexes(struct history *history, uint64_t revision, uint64_t until);
 
 /* The keys from `first` to `last`, both included.  The slices are borrowed until the past is closed. */
 struct history_keys {

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "http/http.h"
 #include "kv/machine.h"
+#include "replica/history/history.h"
 
 static struct ask *ask_of(struct service_backend *backend)
 {
@@ -37,16 +38,16 @@ static void on_turn_wanted(struct service_backend *backend)
 }
 
 /* Keys a and b, by entries 1 and 2. */
-static void fill(struct fake_store *store, struct dkv_slice value)
+static void fill(struct fake_store *store, struct history *history, struct dkv_slice value)
 {
-    static const struct kv_machine_config config = {.hash_key = {1, 2},
-                                                    .home = {.cluster_id = {3}}};
+    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
     struct kv_machine *machine;
     struct raft_entry entries[2];
     struct kv_result results[2];
     struct kv_batch batch = {.entries = entries, .count = 2, .results = results};
     struct dkv_error err = {0};
 
+    history_hooks(history, &config.history);
     dkv_assert(kv_machine_open(&store->base, NULL, &config, &machine, &err) == DKV_OK);
     for (unsigned i = 0; i < 2; i++) {
         struct kv_command command = {
@@ -88,7 +89,7 @@ static void serve(struct ask *ask)
 void ask_init_with(struct ask *ask, struct dkv_slice value)
 {
     *ask = (struct ask){.ops = {.node_view = on_view, .ask = on_ask},
-                        .view = {.applied_index = 1, .contact_age_us = UINT64_MAX},
+                        .view = {.applied_index = 1, .revision = 1, .contact_age_us = UINT64_MAX},
                         .store = fake_store_new(),
                         .backend = {.turn_wanted = on_turn_wanted,
                                     .key_max = 500,
@@ -96,7 +97,8 @@ void ask_init_with(struct ask *ask, struct dkv_slice value)
                                     .request_timeout_us = 60000000}};
     list_init(&ask->asked);
     ask->backend.ops = &ask->ops;
-    fill(ask->store, value);
+    ask->backend.history = history_new(&(struct history_config){.max_bytes = 1 << 20});
+    fill(ask->store, ask->backend.history, value);
     serve(ask);
 }
 
@@ -115,6 +117,7 @@ void ask_fini(struct ask *ask)
     access_guard_free(&ask->backend.guard);
     access_board_free(&ask->board);
     event_base_free(ask->base);
+    history_free(&ask->backend.history);
     fake_store_free(ask->store);
 }
 

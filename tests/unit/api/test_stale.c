@@ -38,7 +38,7 @@ static void test_the_state_is_never_behind_what_is_shown(void **state)
         {"GET /key/b?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/?consistency=stale&keys=1", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/?consistency=stale&limit=1", "Dkv-Applied-Index: 1\r\n"},
+        {"GET /kv/?consistency=stale&limit=1", "Dkv-Applied-Index: 2\r\n"},
     };
 
     (void)state;

@@ -55,7 +55,7 @@ void between(struct ask *ask)
         if (request->kind == REQUEST_WRITE)
             carry_out(world_of(ask), container_of(request, struct request_write, head));
         if (request->kind == REQUEST_BARRIER)
-            container_of(request, struct request_barrier, head)->index = world_of(ask)->revision;
+            container_of(request, struct request_barrier, head)->revision = world_of(ask)->revision;
         request->status = DKV_OK;
         if (request->kind == REQUEST_MEMBERS && request->tokens_revision != 0 &&
             request->tokens_revision < world_of(ask)->revision)

@@ -62,7 +62,7 @@ static void ignore(struct service_backend *backend)
 
 static void apply(struct request_write *write)
 {
-    struct raft_entry entry = {.index = ++world.view.applied_index,
+    struct raft_entry entry = {.index = ++world.view.revision,
                                .term = 1,
                                .type = RAFT_ENTRY_DATA,
                                .data = write->command->bytes,
@@ -87,7 +87,7 @@ static void run(void)
         if (request->kind == REQUEST_WRITE)
             apply(container_of(request, struct request_write, head));
         if (request->kind == REQUEST_BARRIER)
-            container_of(request, struct request_barrier, head)->index = world.view.applied_index;
+            container_of(request, struct request_barrier, head)->revision = world.view.revision;
         request_answer(request, is_outdated ? REQUEST_EOUTDATED : DKV_OK);
     }
     service_turn(world.service);
@@ -122,8 +122,7 @@ static void publish_tokens(const char *rules)
 static int setup(void **state)
 {
     static const struct service_backend_ops ops = {.ask = on_ask, .node_view = on_view};
-    static const struct kv_machine_config config = {.hash_key = {1, 2},
-                                                    .home = {.cluster_id = {3}}};
+    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
     struct dkv_error err = {0};
 
     (void)state;
@@ -136,6 +135,8 @@ static int setup(void **state)
                            .board = access_board_new(),
                            .store = fake_store_new()};
     list_init(&world.asked);
+    world.backend.history = history_new(&(struct history_config){.max_bytes = 1 << 20});
+    history_hooks(world.backend.history, &config.history);
     assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
                      DKV_OK);
     assert_int_equal(
@@ -157,6 +158,7 @@ static int teardown(void **state)
     access_guard_free(&world.backend.guard);
     access_board_free(&world.board);
     kv_machine_close(&world.machine);
+    history_free(&world.backend.history);
     fake_store_free(world.store);
     return 0;
 }

@@ -1,0 +1,296 @@
+/* A range of keys at a revision, in pieces.
+ *
+ * Each piece is one short scan, because a long one holds up the thread, and fails beside writes on
+ * a storage that is a server.  The piece is copied, and then merged with the history window's changes
+ * of the same keys.  So it does not matter that each piece shows another moment. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "replica/history/past.h"
+#include "service/reads.h"
+
+enum {
+    PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
+    PIECE_BYTES = 1 << 20,
+    PIECE_CHANGES = 2000
+};
+
+/* In range_state.piece, followed by the bytes of key and value. */
+struct piece_item {
+    struct dkv_slice key;
+    struct kv_record record;
+};
+
+struct range_state {
+    struct service_op *op;
+    struct service_range *range;
+    struct kv_list scan;
+    struct buf position; /* The next piece begins after this key; empty: with the prefix. */
+    struct buf last;     /* the greatest key that the range can have */
+
+    struct buf piece;
+    size_t piece_count, piece_limit;
+    size_t piece_bytes; /* that the storage had to fetch */
+    size_t last_item;   /* its offset */
+    bool is_cut;        /* The storage may have more keys of the range. */
+};
+
+/* --- bounds --- */
+
+static void set_key(struct buf *to, struct dkv_slice key)
+{
+    buf_reset(to);
+    buf_add(to, key.data, key.len);
+}
+
+/* Makes it the greatest key that begins with it. */
+static void pad_key(struct buf *key, const struct service_range *range)
+{
+    size_t len = range->is_own ? KV_READER_KEY_MAX : KV_KEY_BYTES_MAX;
+
+    dkv_assert(key->len <= len);
+    memset(buf_reserve(key, len - key->len), 0xff, len - key->len);
+    key->len = len;
+}
+
+/* The greatest key below a key.  A scan knows only an exclusive lower bound. */
+static void set_predecessor(struct buf *to, struct dkv_slice key, const struct service_range *range)
+{
+    dkv_assert(key.len > 0);
+    set_key(to, key);
+    if (to->data[to->len - 1] == 0) {
+        to->len--;
+        return;
+    }
+    to->data[to->len - 1]--;
+    if (!MUTANT(784))
+        pad_key(to, range);
+}
+
+static void set_bounds(struct range_state *s)
+{
+    const struct service_range *range = s->range;
+    const struct kv_range *keys = &range->keys;
+
+    buf_reset(&s->position);
+    if (kv_key_compare(reads_slice(&range->after), keys->key) >= 0)
+        set_key(&s->position, reads_slice(&range->after));
+    else if (keys->key.len > kv_range_prefix(keys).len)
+        set_predecessor(&s->position, keys->key, range);
+
+    if (keys->kind == KV_RANGE_BETWEEN && keys->end.len > 0) {
+        set_predecessor(&s->last, keys->end, range);
+        return;
+    }
+    set_key(&s->last, kv_range_prefix(keys));
+    if (keys->kind != KV_RANGE_KEY)
+        pad_key(&s->last, range);
+}
+
+/* --- merging a piece with the window --- */
+
+/* False at the end of the piece. */
+static bool read_item(const struct range_state *s, size_t *offset, struct piece_item *item_out)
+{
+    if (*offset == s->piece.len)
+        return false;
+    memcpy(item_out, s->piece.data + *offset, sizeof(*item_out));
+    *offset += sizeof(*item_out);
+    item_out->key.data = s->piece.data + *offset;
+    *offset += item_out->key.len;
+    item_out->record.value.data = s->piece.data + *offset;
+    *offset += item_out->record.value.len;
+    dkv_assert(*offset <= s->piece.len);
+    return true;
+}
+
+static struct dkv_slice last_key_of_piece(const struct range_state *s)
+{
+    size_t offset = s->last_item;
+    struct piece_item item;
+    bool is_there = read_item(s, &offset, &item);
+
+    dkv_assert(is_there);
+    return item.key;
+}
+
+/* The keys that the piece covers, with those between its items. */
+static struct history_keys keys_of_piece(const struct range_state *s)
+{
+    struct history_keys keys = {.first = s->range->keys.key, .last = reads_slice(&s->last)};
+
+    if (s->position.len > 0) {
+        keys.first = reads_slice(&s->position);
+        keys.skips_first = true;
+    }
+    if (s->is_cut && !MUTANT(785))
+        keys.last = last_key_of_piece(s);
+    return keys;
+}
+
+/* False: the caller wants no more. */
+static bool offer(struct service_range *range, struct dkv_slice key, struct kv_record record)
+{
+    if (range->keys_only)
+        record.value.len = 0;
+    range->has_more = !range->item(range, key, &record);
+    if (!range->has_more)
+        set_key(&range->after, key);
+    return !range->has_more;
+}
+
+/* The window has users' keys and own keys in one order. */
+static bool offer_old(struct service_range *range, const struct kv_change *change)
+{
+    if (!change->has_old || (kv_key_is_own(change->key) != range->is_own && !MUTANT(786)))
+        return true;
+    return offer(range, change->key, change->old_record);
+}
+
+/* `past` is NULL for a read of the present.  True: the range goes on after s->position. */
+static bool merge(struct range_state *s, struct history_past *past)
+{
+    struct piece_item item;
+    struct kv_change change;
+    size_t offset = 0, changes = 0;
+    bool has_item = read_item(s, &offset, &item);
+    bool has_change = past != NULL && history_past_next(past, &change);
+
+    while (has_item || has_change) {
+        int order =
+            has_item && has_change ? kv_key_compare(item.key, change.key) : has_change - has_item;
+
+        if (!(order < 0 ? offer(s->range, item.key, item.record) : offer_old(s->range, &change)))
+            return false;
+        if (order >= 0 && ++changes == PIECE_CHANGES) {
+            set_key(&s->position, change.key);
+            return true;
+        }
+        if (order <= 0)
+            has_item = read_item(s, &offset, &item);
+        if (order >= 0)
+            has_change = history_past_next(past, &change);
+    }
+    if (s->is_cut)
+        set_key(&s->position, last_key_of_piece(s));
+    return s->is_cut;
+}
+
+static void scan_piece(struct service_op *op);
+
+static void end_piece(struct range_state *s, int status)
+{
+    struct service_op *op = s->op;
+    struct history_past *past = NULL;
+    bool goes_on;
+
+    if (status == DKV_OK && op->past.revision != 0) {
+        struct history_keys keys = keys_of_piece(s);
+
+        status = history_past_open(service_history(op->service), op->past.revision, op->past.epoch,
+                                   &keys, &past);
+    }
+    goes_on = status == DKV_OK && merge(s, past);
+    history_past_close(&past);
+    if (!goes_on) {
+        reads_finish_list(op, status);
+        return;
+    }
+    /* Many of the storage's keys may be newer than the revision. */
+    s->piece_limit = s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
+    service__defer(op, scan_piece);
+}
+
+/* --- scanning a piece --- */
+
+static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_record *record)
+{
+    struct range_state *s = container_of(scan, struct range_state, scan);
+    struct piece_item item = {key, *record};
+
+    /* The sweep may have failed the read already. */
+    if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
+        return 1;
+    if (s->range->keys_only)
+        item.record.value.len = 0;
+    s->last_item = s->piece.len;
+    buf_add(&s->piece, &item, sizeof(item));
+    buf_add(&s->piece, key.data, key.len);
+    buf_add(&s->piece, record->value.data, item.record.value.len);
+    /* One key beyond the bytes of a page shows that there is another page. */
+    s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES;
+    /* A storage that answers later fetches the values even if they are not wanted. */
+    s->piece_bytes += key.len + (s->op->is_held ? record->value.len : item.record.value.len);
+    return s->is_cut;
+}
+
+static void on_scan_done(struct kv_list *scan, int status)
+{
+    struct range_state *s = container_of(scan, struct range_state, scan);
+
+    if (reads_end(s->op))
+        end_piece(s, status);
+}
+
+static void scan_piece(struct service_op *op)
+{
+    struct service_range *range = op->query;
+    struct range_state *s = range->state;
+    int status;
+
+    if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
+        return;
+    service_fill_turn(op->service);
+    buf_reset(&s->piece);
+    s->piece_count = s->piece_bytes = 0;
+    s->is_cut = false;
+    s->scan.item = on_item;
+    s->scan.done = on_scan_done;
+    s->scan.deadline_ms = reads_deadline_ms(op);
+    status = (range->is_own ? kv_reader_list_own : kv_reader_list)(
+        op->service->backend->reader, &s->scan, kv_range_prefix(&range->keys),
+        reads_slice(&s->position), s->piece_limit);
+    if (status == DKV_PENDING)
+        reads_wait(op);
+    else
+        end_piece(s, status);
+}
+
+void reads_range(struct service_op *op, struct service_range *range)
+{
+    struct range_state *s = range->state != NULL ? range->state : xcalloc(1, sizeof(*s));
+
+    dkv_assert(range->item != NULL && range->after.len <= KV_READER_KEY_MAX);
+    dkv_assert(range->keys.key.len <= KV_KEY_BYTES_MAX && range->keys.end.len <= KV_KEY_BYTES_MAX);
+    op->query = range;
+    op->is_list = true;
+    range->state = s;
+    range->has_more = false;
+    s->op = op;
+    s->range = range;
+    s->piece_limit =
+        range->expected > 0 && range->expected < PIECE_KEYS ? range->expected : PIECE_KEYS;
+    set_bounds(s);
+    reads_begin_past(op, range->revision);
+    service__defer(op, scan_piece);
+}
+
+void service_read_range(struct service_op *op, struct service_range *range, service_done_fn *done)
+{
+    service__begin(op, done);
+    reads_range(op, range);
+}
+
+void service_range_fini(struct service_range *range)
+{
+    buf_fini(&range->after);
+    if (range->state == NULL)
+        return;
+    buf_fini(&range->state->position);
+    buf_fini(&range->state->last);
+    buf_fini(&range->state->piece);
+    free(range->state);
+    range->state = NULL;
+}

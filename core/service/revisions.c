@@ -1,0 +1,204 @@
+/* Following the history window, and choosing the revision of a read. */
+#include "service/revisions.h"
+
+#include "base/mutant.h"
+#include "service/private.h"
+
+struct history *service_history(const struct service *service)
+{
+    return service->backend->history;
+}
+
+uint64_t service_newest_revision(const struct service *service)
+{
+    return history_visible(service_history(service));
+}
+
+uint64_t service_oldest_revision(const struct service *service)
+{
+    struct history_status status;
+
+    history_get_status(service_history(service), &status);
+    return status.floor;
+}
+
+/* --- listeners --- */
+
+void service_listen(struct service *service, struct service_listener *listener)
+{
+    dkv_assert(listener->moved != NULL);
+    if (service->listener_count++ == 0) {
+        /* In this order, a move is either seen here or wakes the thread. */
+        atomic_store(&service->backend->follows_history, true);
+        service->history_version = history_version(service_history(service));
+    }
+    list_init(&listener->link);
+    list_push(&service->listeners, &listener->link);
+}
+
+void service_unlisten(struct service *service, struct service_listener *listener)
+{
+    dkv_assert(service->listener_count > 0);
+    list_remove(&listener->link);
+    if (--service->listener_count == 0)
+        atomic_store(&service->backend->follows_history, false);
+}
+
+void service_follow_history(struct service *service)
+{
+    struct list due, *node;
+    uint64_t version;
+
+    if (service->listener_count == 0)
+        return;
+    version = history_version(service_history(service));
+    if (version == service->history_version)
+        return;
+    service->history_version = version;
+    list_init(&due);
+    list_splice(&due, &service->listeners);
+    while ((node = list_pop(&due)) != NULL) {
+        struct service_listener *listener = container_of(node, struct service_listener, link);
+
+        list_push(&service->listeners, node);
+        listener->moved(listener);
+    }
+}
+
+/* --- waiting for a revision to be applied --- */
+
+static bool is_applied(const struct service_op *op)
+{
+    return op->past.revision <= service_newest_revision(op->service) + MUTANT(781);
+}
+
+static bool is_any(const struct service_op *op)
+{
+    (void)op;
+    return true;
+}
+
+/* A done() may begin another wait, so the operations leave the queue first. */
+static void end_waits(struct service *service, bool (*is_over)(const struct service_op *op),
+                      int status)
+{
+    struct list over, *node;
+
+    if (list_is_empty(&service->awaiting))
+        return;
+    list_init(&over);
+    for (struct list *at = service->awaiting.next; at != &service->awaiting; at = node) {
+        node = at->next;
+        if (is_over(container_of(at, struct service_op, link))) {
+            list_remove(at);
+            list_push(&over, at);
+        }
+    }
+    if (list_is_empty(&service->awaiting))
+        service_unlisten(service, &service->awaiting_listener);
+    while ((node = list_pop(&over)) != NULL)
+        service__finish(container_of(node, struct service_op, link), status);
+}
+
+static void on_moved(struct service_listener *listener)
+{
+    end_waits(container_of(listener, struct service, awaiting_listener), is_applied, DKV_OK);
+}
+
+void service_await_applied(struct service_op *op, uint64_t revision, service_done_fn *done)
+{
+    struct service *service = op->service;
+    bool is_first = list_is_empty(&service->awaiting);
+
+    service__begin(op, done);
+    op->past.revision = revision;
+    if (is_applied(op)) {
+        service__succeed(op);
+        return;
+    }
+    list_push(&service->awaiting, &op->link);
+    if (!is_first)
+        return;
+    service->awaiting_listener.moved = on_moved;
+    service_listen(service, &service->awaiting_listener);
+    service->backend->sweep_wanted(service->backend);
+    /* The window may have moved before anybody listened. */
+    on_moved(&service->awaiting_listener);
+}
+
+bool service__sweep_waits(struct service *service)
+{
+    end_waits(service, service_op_is_overdue, DKV_EUNCERTAIN);
+    return !list_is_empty(&service->awaiting);
+}
+
+void service__cancel_waits(struct service *service)
+{
+    end_waits(service, is_any, DKV_EUNCERTAIN);
+}
+
+/* --- choosing a revision --- */
+
+void service_unpin(struct service_op *op)
+{
+    if (op->past.is_pinned)
+        history_unpin(service_history(op->service), &op->past.pin);
+    op->past.is_pinned = false;
+}
+
+static void pin_at(struct service_op *op, uint64_t revision)
+{
+    service_unpin(op);
+    history_pin(service_history(op->service), &op->past.pin, revision);
+    op->past.is_pinned = true;
+}
+
+void service_pin(struct service_op *op)
+{
+    pin_at(op, UINT64_MAX);
+}
+
+static int choose(struct service_op *op)
+{
+    uint64_t wanted = op->past.revision, newest;
+
+    pin_at(op, wanted == 0 ? UINT64_MAX : wanted);
+    newest = wanted == 0 ? op->past.pin.revision : service_newest_revision(op->service);
+    if (wanted > newest)
+        return SERVICE_EFUTURE;
+    if (wanted != 0 && wanted < service_oldest_revision(op->service))
+        return SERVICE_ECOMPACTED;
+    op->revision = newest;
+    service__note_shown(op, newest);
+    return DKV_OK;
+}
+
+static void on_readable(struct service_op *op)
+{
+    int status = choose(op);
+
+    if (status == DKV_OK) {
+        op->past.proceed(op);
+        return;
+    }
+    service_unpin(op);
+    service__finish(op, status);
+}
+
+void service__when_at(struct service_op *op, uint64_t revision,
+                      enum service_consistency consistency, void (*proceed)(struct service_op *op))
+{
+    op->past.revision = revision;
+    op->past.proceed = proceed;
+    /* Another node may have given the revision, and only a barrier can rule that out. */
+    if (revision > service_newest_revision(op->service) && !MUTANT(782))
+        consistency = SERVICE_LINEARIZABLE;
+    service__when_readable(op, consistency, on_readable);
+}
+
+void service_await_revision(struct service_op *op, uint64_t revision,
+                            enum service_consistency consistency, service_done_fn *done)
+{
+    service__begin(op, done);
+    service__when_at(op, revision, consistency, service__succeed);
+}
