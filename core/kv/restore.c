@@ -104,11 +104,13 @@ static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                      struct dkv_error *err)
 {
     struct conversion *c = ctx;
+    int status = DKV_OK;
 
-    (void)err;
     if (!kv_backup_is_tokens_key(key))
-        return put(c, key, stored);
-    return c->restore->takes_tokens ? put_tokens_of_backup(c, key, stored) : DKV_OK;
+        status = put(c, key, stored);
+    else if (c->restore->takes_tokens)
+        status = put_tokens_of_backup(c, key, stored);
+    return status == DKV_OK ? DKV_OK : dkv_error_set(err, status, "%s", status_text(status));
 }
 
 static int put_all(struct conversion *c, struct dkv_error *err)

@@ -13,7 +13,6 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -106,8 +105,7 @@ static void do_without_file(struct replica *r)
     release(&in->entry);
     report_applied(r, index - 1);
     (void)replica__step(r, &(struct raft_event){.type = RAFT_STATE_LOST});
-    if (!MUTANT(849))
-        repair__require_content_at(r, index);
+    repair__require_content_at(r, index);
     replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
     replica__refuse_reads(r);
     apply__content_replaced(r, NULL);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "replica/status/api.h"
@@ -24,7 +25,7 @@ void upload__end(struct replica *r, int status, const char *why)
         log_warn("snapshot", "restore.failed",
                  status == DKV_EUNCERTAIN ? "the outcome of a restore is not known on this node"
                                           : "a restore was not done",
-                 LOG_STR("err", why), LOG_I64("status", status), LOG_END);
+                 LOG_STR("err", why[0] != '\0' ? why : status_text(status)), LOG_END);
     if (status != DKV_OK && (status != DKV_EUNCERTAIN || MUTANT(843))) {
         /* A node that is being closed has no connections any more. */
         if (!r->backup->is_cancelled)
