@@ -9,6 +9,7 @@
 #include "base/notify.h"
 #include "node/node_private.h"
 #include "node/system_stats.h"
+#include "replica/history/history.h"
 
 enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };
 
@@ -53,10 +54,14 @@ static void add_rates(const struct node_monitor *m, struct node_stats *stats)
 void node__measure(const struct node *n, struct node_stats *stats_out)
 {
     struct replica_stats *replica = &stats_out->replica;
+    struct history_status history;
 
+    history_get_status(n->history, &history);
     *stats_out = (struct node_stats){.system = n->monitor->system,
                                      .start_time_s = start_time_s,
                                      .uptime_s = (clock_now_us() - started_us) / 1000000,
+                                     .history_bytes = history.bytes,
+                                     .history_floor = history.floor,
                                      .storage_repairs = storage_repairs,
                                      .slow_request_us = node__rest_limits(n).slow_request_us};
     (void)snprintf(stats_out->cluster_name, sizeof(stats_out->cluster_name), "%s",

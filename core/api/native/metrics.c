@@ -171,8 +171,13 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
     exposition_count(to, LABEL("reason", "frames"), stats->frames_refused);
 }
 
-static void add_state(struct exposition *to, const struct node_view *view)
+static void add_state(struct exposition *to, const struct node_view *view,
+                      const struct node_stats *stats)
 {
+    exposition_gauge(to, "dkv_history_size_bytes", "Memory of the change history.",
+                     stats->history_bytes);
+    exposition_gauge(to, "dkv_history_oldest_revision", "Oldest revision that can be read.",
+                     stats->history_floor);
     exposition_gauge(to, "dkv_leases", "Leases that exist.", view->leases);
     exposition_counter(to, "dkv_leases_expired_total", "Leases that have expired.",
                        view->leases_expired);
@@ -240,7 +245,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_disk(&out, &stats);
     add_storage(&out, service, &view, &stats.replica);
     add_clients(&out, &stats.replica);
-    add_state(&out, &view);
+    add_state(&out, &view, &stats);
     add_backup(&out, &view.backup);
     add_health(&out, call, &stats);
     add_process(&out, &stats);
