@@ -85,9 +85,10 @@ void lease__end_entry_rounds(struct replica *r)
 {
     struct list *rounds = &r->lease->entry_rounds;
 
-    while (!list_is_empty(rounds) && round_at(rounds->next)->index <= r->state.index) {
-        struct renewal_round *round = round_at(list_pop(rounds));
+    for (struct list *at = rounds->next; at != rounds && round_at(at)->index <= r->state.index;) {
+        struct renewal_round *round = round_at(at);
 
+        at = at->next;
         while (lease__is_current(r) && !list_is_empty(&round->renewals)) {
             struct request_renew *renewal = renewal_at(round->renewals.next);
 
@@ -197,10 +198,13 @@ void lease__begin_rounds(struct replica *r)
 void lease__hand_back_renewals(struct replica *r)
 {
     struct lease_state *s = r->lease;
-    struct list *link;
 
-    while ((link = list_pop(&s->entry_rounds)) != NULL)
-        end_round(r, round_at(link));
+    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds;) {
+        struct renewal_round *round = round_at(at);
+
+        at = at->next;
+        end_round(r, round);
+    }
     for (struct list *at = s->barrier_rounds.next; at != &s->barrier_rounds; at = at->next)
         list_splice(&s->renewals, &round_at(at)->renewals);
     if (!list_is_empty(&s->renewals))

@@ -22,11 +22,14 @@ void lease__open(struct replica *r)
 void lease__close(struct replica *r)
 {
     struct lease_state *s = r->lease;
-    struct list *link;
 
     dkv_assert(list_is_empty(&s->renewals) && list_is_empty(&s->barrier_rounds));
-    while ((link = list_pop(&s->entry_rounds)) != NULL)
-        free(container_of(link, struct renewal_round, link));
+    for (struct list *at = s->entry_rounds.next; at != &s->entry_rounds;) {
+        struct renewal_round *round = container_of(at, struct renewal_round, link);
+
+        at = at->next;
+        free(round);
+    }
     timers_clear(&s->timers);
     kv_deadlines_fini(&s->backlog);
     free(s);
