@@ -7,6 +7,7 @@
 #include "kv/command.h"
 #include "kv/machine_private.h"
 #include "kv/snapshot.h"
+#include "replica/history/history.h"
 
 static void store_becomes(struct host *h, struct fake_store *store)
 {
@@ -116,8 +117,10 @@ static int restore(void *ctx, const char *path, struct kv_state *state_out, stru
 {
     struct host *h = ctx;
     struct kv_load load = {.err = {0}};
-    int status = kv_snapshot_restore(h->fs, path, &h->store->base, 0, NULL, err);
+    int status;
 
+    kv_machine_close_history(h->machine);
+    status = kv_snapshot_restore(h->fs, path, &h->store->base, 0, NULL, err);
     if (h->sabotage == SABOTAGE_RESTORE)
         fake_store_forget_one(h->store);
     host_sync_storage(h);
@@ -279,6 +282,13 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes)
                                    .check_bytes = 4 << 10};
 }
 
+static void close_machine(struct host *h)
+{
+    kv_machine_close(&h->machine);
+    if (h->history != NULL)
+        history_free(&h->history);
+}
+
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,
                struct dkv_error *err)
 {
@@ -292,6 +302,10 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
     list_init(&h->applies);
     for (size_t i = 0; i < sizeof(c.cluster_id); i++)
         machine.home.cluster_id[i] = c.cluster_id[i];
+    if (h->window_bytes != 0) {
+        h->history = history_new(&(struct history_config){.max_bytes = h->window_bytes});
+        history_hooks(h->history, &machine.history);
+    }
     status = kv_machine_open(&h->store->base, NULL, &machine, &h->machine, err);
     dkv_assert(status == DKV_OK);
     c.env = &h->e.env;
@@ -304,7 +318,7 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
     if (status != DKV_OK) {
         for (int i = 0; i < ENV_QUEUE_COUNT; i++)
             dkv_assert(list_is_empty(&h->e.waiting[i])); /* nobody is left to wait for them */
-        kv_machine_close(&h->machine);
+        close_machine(h);
         h->replica = NULL;
         return status;
     }
@@ -327,7 +341,7 @@ static void end(struct host *h, host_work_fn *work)
     }
     env_test_run(&h->e);
     replica_close(&h->replica);
-    kv_machine_close(&h->machine);
+    close_machine(h);
 }
 
 void host_stop(struct host *h, host_work_fn *work)

@@ -39,6 +39,8 @@ struct host {
     struct fake_store *store;
     struct fake_store *synced; /* what a power cut leaves of storage that is not in memory */
     struct kv_machine *machine;
+    struct history *history; /* of the machine; NULL if window_bytes is 0 */
+    size_t window_bytes;     /* from the next start on */
     struct replica *replica; /* NULL: not running */
     struct list applies;     /* jobs for the storage, in order */
     bool is_in_memory;       /* its storage forgets everything when the process ends */

@@ -172,7 +172,7 @@ static void grant(struct step *s, const struct kv_txn *txn, const struct kv_txn_
     begin_timer(s, &of->lease, op->lease, op->ttl_ms);
     of->ttl_ms = op->ttl_ms;
     of->ends_when_empty = (op->flags & KV_GRANT_UNTIL_EMPTY) != 0;
-    of->owner = txn->caller.len == 0 ? 0 : *(const char *)txn->caller.data;
+    of->owner = txn->caller.len == 0 ? 0 : *(const uint8_t *)txn->caller.data;
     s->world->model->leases++;
 }
 

@@ -38,7 +38,7 @@ struct model_request {
     struct model_timer lease, receipt;
     uint64_t ttl_ms;
     bool ends_when_empty;
-    char owner;              /* 0: none */
+    uint8_t owner;           /* 0: none */
     uint8_t receipt_request; /* the first byte of that hash */
     struct kv_result result; /* in the receipt */
 };
@@ -82,8 +82,13 @@ struct kv_result model_run_txn(struct model_run *run);
 /* model_check.c */
 void model_check_key(struct node *n, const char *what, uint32_t key, raft_index index,
                      const struct kv_record *record); /* NULL: absent */
+/* False if the node's storage lacks the key.  The record is borrowed until the storage changes. */
+bool model_read_stored(struct node *n, uint32_t key, struct kv_record *record_out);
 void model_check_node(struct node *n, const struct kv_state *state);
 void model_check_end(struct world *w); /* long after the last request */
+
+/* window.c */
+void window_check(struct node *n, const struct kv_state *state); /* after a job of the storage */
 
 /* txn_clients.c */
 /* All attempts of a request send the same bytes, which follow from this. */

@@ -21,27 +21,29 @@ void model_check_key(struct node *n, const char *what, uint32_t key, raft_index 
                U(record == NULL ? 0 : record->lease), U(want->revision), U(want->lease));
 }
 
-static void check_stored_key(struct node *n, uint32_t key, raft_index index)
+bool model_read_stored(struct node *n, uint32_t key, struct kv_record *record_out)
 {
     const char name[] = {KV_SPACE_USER, 't', (char)('0' + key)};
     const struct fake_pair *pair = fake_store_find(n->host->store, name, sizeof(name));
-    struct kv_record record;
 
     if (pair != NULL &&
-        kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, &record) != DKV_OK)
+        kv_record_decode((struct dkv_slice){pair->value, pair->value_len}, record_out) != DKV_OK)
         world_fail(n->world, n->number, "I-21: a record is damaged");
-    model_check_key(n, "L-3: the storage differs", key, index, pair == NULL ? NULL : &record);
+    return pair != NULL;
 }
 
 /* The marks of the other nodes are compared with those of the first that applies an entry. */
 void model_check_node(struct node *n, const struct kv_state *state)
 {
     const struct model *m = n->world->model;
+    struct kv_record record;
 
+    window_check(n, state);
     if (state->index != ledger_applied(n->world))
         return;
     for (uint32_t key = 0; key < MODEL_KEYS; key++)
-        check_stored_key(n, key, state->index);
+        model_check_key(n, "L-3: the storage differs", key, state->index,
+                        model_read_stored(n, key, &record) ? &record : NULL);
     if (state->clock_ms != m->clock_ms || state->compacted != m->compacted ||
         state->leases != m->leases || state->receipts != m->receipts)
         world_fail(n->world, n->number,

@@ -378,6 +378,8 @@ struct node *node_new(struct world *w, uint32_t number)
     n->host = &w->hosts[number];
     host_create(n->host, w->plan->settings.in_memory != 0);
     n->host->owner = n;
+    if (w->plan->settings.txn_percent != 0)
+        n->host->window_bytes = (size_t)4096 << 2 * (number % 3);
     host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;
 }
@@ -388,5 +390,6 @@ void node_free(struct node *n)
         node_halt(n, END_STOP, FS_MEM_KEEP_ALL, 0);
     losses_free(n);
     host_fini(n->host);
+    free(n->window);
     free(n);
 }

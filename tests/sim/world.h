@@ -113,6 +113,7 @@ struct node {
     bool has_lost; /* something that it had promised, and was not seen to be whole since */
     bool has_rot;  /* its disk was damaged at some time */
     struct seen seen;
+    struct window_clients *window; /* NULL until they first look */
 };
 
 enum event_kind {
@@ -184,7 +185,7 @@ struct world {
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
-        uint64_t renewals, expired, replays;
+        uint64_t renewals, expired, replays, watched, past_reads;
     } totals;
 };
 
