@@ -26,6 +26,12 @@ static void on_view(struct service_backend *backend, struct node_view *view_out)
     *view_out = ask_of(backend)->view;
 }
 
+static void on_members(struct service_backend *backend, struct cluster_view *view_out)
+{
+    (void)backend;
+    view_out->members_count = 0;
+}
+
 static void on_ask(struct service_backend *backend, struct request *request)
 {
     list_init(&request->link);
@@ -88,7 +94,7 @@ static void serve(struct ask *ask)
 
 void ask_init_with(struct ask *ask, struct dkv_slice value)
 {
-    *ask = (struct ask){.ops = {.node_view = on_view, .ask = on_ask},
+    *ask = (struct ask){.ops = {.node_view = on_view, .members = on_members, .ask = on_ask},
                         .view = {.applied_index = 1, .revision = 1, .contact_age_us = UINT64_MAX},
                         .store = fake_store_new(),
                         .backend = {.turn_wanted = on_turn_wanted,
