@@ -7,7 +7,7 @@ libdkvcore_a_SOURCES += \
     core/api/auth.h core/api/auth.c \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/conflict.h core/api/conflict.c \
-    core/api/native/count.c \
+    core/api/native/config.c core/api/native/count.c \
     core/api/native/health.c \
     core/api/hraftd.c \
     core/api/native/keys.c \

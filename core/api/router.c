@@ -60,6 +60,7 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS, .streams_put = true},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},

@@ -581,6 +581,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     if (conf_has_file(conf))
         (void)signal(SIGHUP, SIG_IGN);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
+    node__show_conf(conf);
     thread_raise_default_stack();
     notify_extend_begin();
     while (life.begins_again)

@@ -196,7 +196,8 @@ void node__watch_access(struct node *n);      /* each turn of the loop */
 void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value);
 
 /* node_reload.c */
-void node__reload(struct node *n); /* answers in the log, later */
+void node__reload(struct node *n);       /* answers in the log, later */
+void node__show_conf(struct conf *conf); /* at GET /config */
 void node__keep(struct node *n,
                 struct conf *latest); /* what an earlier life has adopted; takes it */
 void node__set_log_levels(const struct conf_log_levels *levels);

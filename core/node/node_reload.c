@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/notify.h"
+#include "base/shown_conf.h"
 #include "base/refusals.h"
 #include "node/core_dumps.h"
 #include "node/first_token.h"
@@ -108,6 +109,20 @@ void node__set_log_levels(const struct conf_log_levels *levels)
     }
 }
 
+/* Only a plugin can say which of its options are secret, so none of them leaves the node. */
+void node__show_conf(struct conf *conf)
+{
+    char *text = NULL;
+    size_t len;
+    FILE *to = open_memstream(&text, &len);
+
+    if (to == NULL)
+        return;
+    conf_dump(conf, CONF_INI, NULL, NULL, to);
+    (void)fclose(to);
+    shown_conf_set(text);
+}
+
 /* What needs a restart is logged at each reload until the node restarts. */
 static void adopt(struct node *n, struct conf *conf)
 {
@@ -117,6 +132,7 @@ static void adopt(struct node *n, struct conf *conf)
     conf_diff(before, conf, add_name, &applied);
     conf_diff(n->conf, conf, add_name, &waiting);
     n->latest = conf;
+    node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
     (void)log_set_level("conf", LOG_INFO); /* who asked gets an answer */
