@@ -1,1 +1,41 @@
-# dkvctl, the command-line client.
+# dkvctl, the command-line client.  All but main.c is one library, which the tests link too.
+cli_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir) $(JANSSON_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS)
+CLI_LIBS = libdkvctl.a libdkvcore.a $(CURL_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS)
+
+noinst_LIBRARIES += libdkvctl.a
+libdkvctl_a_CPPFLAGS = $(cli_cppflags)
+libdkvctl_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
+libdkvctl_a_SOURCES = \
+    cli/args/complete.c cli/args/complete.h cli/args/help.c cli/args/help.h cli/args/manual.c \
+    cli/args/parse.c cli/args/parse.h cli/args/table.c cli/args/table.h cli/client/call.c \
+    cli/client/client.c cli/client/client.h cli/client/debug.c cli/client/endpoint.c \
+    cli/client/endpoint.h cli/client/open.c cli/client/private.h cli/client/transfer.c \
+    cli/client/verdict.c cli/client/verdict.h cli/commands/about.c cli/commands/bench.c \
+    cli/commands/commands.h cli/commands/common.c cli/commands/guard.c cli/commands/guard.h \
+    cli/commands/health.c cli/commands/import.c cli/commands/inspect.c cli/commands/keys.c \
+    cli/commands/lease.c cli/commands/list.c cli/commands/lock.c cli/commands/members.c \
+    cli/commands/new_file.c cli/commands/new_file.h cli/commands/snapshot.c cli/commands/status.c \
+    cli/commands/tar.c cli/commands/tar.h cli/commands/token.c cli/commands/txn.c cli/commands/watch.c \
+    cli/exit.h cli/fields.c cli/fields.h cli/import/batch.c cli/import/batch.h cli/import/csv.c \
+    cli/import/json.c cli/import/json_record.c cli/import/json_record.h cli/import/reader.c \
+    cli/import/reader.h cli/import/source.c cli/import/source.h cli/import/spool.c cli/import/spool.h \
+    cli/import/upload.c cli/import/upload.h cli/status/advice.c cli/status/print.c cli/status/report.c \
+    cli/status/report.h cli/status/survey.c cli/status/survey.h cli/term/escape.c cli/term/escape.h \
+    cli/term/grid.c cli/term/grid.h cli/term/human.c cli/term/human.h cli/term/progress.c \
+    cli/term/progress.h cli/term/term.c cli/term/term.h
+
+bin_PROGRAMS += dkvctl
+dkvctl_SOURCES = cli/main.c
+dkvctl_CPPFLAGS = $(cli_cppflags)
+dkvctl_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
+dkvctl_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS)
+dkvctl_LDADD = $(CLI_LIBS)
+
+dist_man_MANS += docs/dkvctl.1
+
+bashcompletiondir = $(datadir)/bash-completion/completions
+dist_bashcompletion_DATA = cli/shell/dkvctl
+zshcompletiondir = $(datadir)/zsh/site-functions
+dist_zshcompletion_DATA = cli/shell/_dkvctl
+fishcompletiondir = $(datadir)/fish/vendor_completions.d
+dist_fishcompletion_DATA = cli/shell/dkvctl.fish

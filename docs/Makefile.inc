@@ -2,6 +2,7 @@ dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-plugin-check.1
 # Messages and the manual pages send users to these pages.
 dist_doc_DATA = \
     docs/backup.md \
+    docs/dkvctl.md \
     docs/containers.md docs/glossary.md docs/guarantees.md docs/http.md docs/log-events.md \
     docs/monitoring.md docs/operations.md docs/recovery.md docs/rest.md docs/security.md docs/storage.md
 EXTRA_DIST += \

@@ -25,7 +25,7 @@ done
 } | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
     xargs musl-gcc -std=c11 -fsyntax-only -Werror=implicit-function-declaration -Werror=int-conversion \
         -Werror=incompatible-pointer-types -include "$builddir/config.h" -DLMDB_FAULTS \
-        -DDKV_PLUGINS_DIR='"."' -DDKV_SYSCONF_DIR='"."' -Iinclude -Icore -Iplugins -Itests -Itests/lib \
+        -DDKV_PLUGINS_DIR='"."' -DDKV_SYSCONF_DIR='"."' -I. -Iinclude -Icore -Iplugins -Itests -Itests/lib \
         -Itests/conformance/suite -Itests/conformance/storage -Iplugins/storage/cache \
         -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
 lint_result "the daemon, the plugins and the tools compile with musl"

@@ -1,0 +1,104 @@
+/* The commands and flags of dkvctl.  The parser, --help, the manual page and the completion all
+ * come from these tables. */
+#ifndef CLI_ARGS_TABLE_H
+#define CLI_ARGS_TABLE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "cli/exit.h"
+
+enum flag_id {
+    FLAG_ENDPOINTS,
+    FLAG_CACERT,
+    FLAG_CERT,
+    FLAG_KEY,
+    FLAG_TOKEN_FILE,
+    FLAG_TIMEOUT,
+    FLAG_OUTPUT,
+    FLAG_YES,
+    FLAG_DEBUG,
+    FLAG_HELP,
+    FLAG_VERSION,
+    FLAG_FIRST_LOCAL,
+    FLAG_STALE = FLAG_FIRST_LOCAL,
+    FLAG_REVISION,
+    FLAG_IF_REVISION,
+    FLAG_IF_ABSENT,
+    FLAG_PUT_TTL,
+    FLAG_LEASE,
+    FLAG_PREFIX,
+    FLAG_VALUES,
+    FLAG_LIMIT,
+    FLAG_SINCE,
+    FLAG_EVENTS,
+    FLAG_LOCK_TTL,
+    FLAG_WAIT,
+    FLAG_FORMAT,
+    FLAG_ENCODING,
+    FLAG_DRY_RUN,
+    FLAG_WATCH,
+    FLAG_PEER,
+    FLAG_LEARNER,
+    FLAG_FORCE,
+    FLAG_WITH_TOKENS,
+    FLAG_TOKEN_TTL,
+    FLAG_EXPIRES,
+    FLAG_CERTIFICATE,
+    FLAG_KEEP_SECRET,
+    FLAG_DURATION,
+    FLAG_CONNECTIONS,
+    FLAG_SIZE,
+    FLAG_COUNT
+};
+
+enum flag_type {
+    TYPE_SWITCH,
+    TYPE_TEXT,
+    TYPE_FILE,
+    TYPE_CHOICE, /* `value` lists the choices, with | between them */
+    TYPE_NUMBER,
+    TYPE_DURATION,
+    TYPE_SIZE
+};
+
+/* Flags of different commands may have one name, if all or none of them are switches. */
+struct flag {
+    const char *name;
+    enum flag_type type;
+    const char *value;
+    const char *help;
+    const char *fallback;
+    const char *variable;
+    uint64_t min, max; /* a `max` of 0 is INT64_MAX */
+    char letter;
+};
+
+struct ctl;
+
+struct command {
+    const char *name;  /* one word or two */
+    const char *alias; /* or NULL */
+    const char *group; /* set on the first command of each */
+    /* [A] is optional, A... repeats, and -- must be typed.  FILE and SHELL are completed. */
+    const char *operands;
+    uint64_t flags; /* bit i is flag i */
+    const char *summary, *details, *example;
+    bool is_offline;             /* it asks no node */
+    int (*run)(struct ctl *ctl); /* returns the exit code */
+};
+
+extern const struct flag flags[FLAG_COUNT];
+extern const struct command commands[]; /* the last has no name */
+extern const char *const exit_meanings[CTL_EXIT_COUNT];
+
+#define FLAG(name) (UINT64_C(1) << FLAG_##name)
+
+/* Without a command, only the global flags count. */
+static inline bool command_takes(const struct command *command, int flag)
+{
+    return flag < FLAG_FIRST_LOCAL || (command != NULL && (command->flags >> flag & 1) != 0);
+}
+
+#endif

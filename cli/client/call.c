@@ -1,0 +1,80 @@
+/* A call's target, and the report of its failure. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "cli/client/client.h"
+#include "cli/fields.h"
+#include "cli/term/term.h"
+
+static void add_encoded(struct buf *to, struct dkv_slice bytes)
+{
+    const uint8_t *data = bytes.data;
+
+    for (size_t i = 0; i < bytes.len; i++) {
+        bool is_letter = (data[i] | 0x20) >= 'a' && (data[i] | 0x20) <= 'z';
+
+        if (is_letter || (data[i] != 0 && strchr("0123456789-._~/", data[i]) != NULL))
+            buf_add_u8(to, data[i]);
+        else
+            buf_addf(to, "%%%02X", data[i]);
+    }
+}
+
+void call_path(struct call *call, const char *path, struct dkv_slice name)
+{
+    dkv_assert(path[0] == '/');
+    buf_reset(&call->target);
+    buf_add_text(&call->target, path);
+    add_encoded(&call->target, name);
+}
+
+void call_query(struct call *call, const char *name, struct dkv_slice value)
+{
+    bool is_first = strchr(text_of_buf(&call->target), '?') == NULL;
+
+    buf_addf(&call->target, "%c%s=", is_first ? '?' : '&', name);
+    add_encoded(&call->target, value);
+}
+
+void call_query_number(struct call *call, const char *name, uint64_t number, const char *unit)
+{
+    call_query(call, name, slice_of_text(""));
+    buf_addf(&call->target, "%" PRIu64 "%s", number, unit);
+}
+
+bool call_failed_with(const struct call *call, const char *code)
+{
+    return call->verdict.exit != CTL_UNKNOWN && strcmp(call->verdict.code, code) == 0;
+}
+
+int call_report(struct call *call)
+{
+    int exit = call->verdict.exit;
+    const char *lines = text_of_buf(&call->failures);
+    const char *hint = exit == CTL_UNHEALTHY ? "\n\"dkvctl status\" shows what is wrong." : "";
+
+    if (exit == CTL_OK)
+        return exit;
+    if (exit == CTL_UNKNOWN)
+        return say_error(exit,
+                         "the write may or may not have taken effect; check before you "
+                         "repeat it%s",
+                         lines);
+    if (lines[0] == '\0')
+        return say_error(exit, "%s%s", call->verdict.text, hint);
+    if (strchr(lines + 1, '\n') == NULL)
+        return say_error(exit, "%s%s", lines + strspn(lines, "\n "), hint);
+    return say_error(exit, "every endpoint has failed%s%s", lines, hint);
+}
+
+void call_fini(struct call *call)
+{
+    dkv_assert(call->attempts == NULL);
+    curl_easy_cleanup(call->curl);
+    json_decref(call->json);
+    buf_fini(&call->target);
+    buf_fini(&call->answer);
+    buf_fini(&call->failures);
+    *call = (struct call){0};
+}

@@ -1,0 +1,111 @@
+/* Requests to the cluster, with failover between endpoints.  Many calls can be in flight; all of
+ * them run on the calling thread, within client_wait. */
+#ifndef CLI_CLIENT_CLIENT_H
+#define CLI_CLIENT_CLIENT_H
+
+#include <curl/curl.h>
+#include <jansson.h>
+#include <stdio.h>
+
+#include "cli/args/parse.h"
+#include "cli/client/endpoint.h"
+#include "cli/term/progress.h"
+
+#define CLIENT_FOREVER UINT64_MAX
+
+/* Whether a request is sent again when an attempt may have taken effect. */
+enum repeat {
+    REPEAT_ALWAYS,   /* it is a read, or idempotent */
+    REPEAT_WITH_KEY, /* only if the cluster takes an Idempotency-Key */
+    REPEAT_NEVER
+};
+
+enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17 };
+
+/* What an attempt has come to. */
+struct verdict {
+    int exit;
+    bool is_transient;   /* another node, or a later attempt, may succeed */
+    bool is_uncertain;   /* the request may have taken effect */
+    bool is_silent;      /* the node has taken the connection, and does not answer */
+    bool is_key_refused; /* it may succeed without its Idempotency-Key */
+    char code[40];       /* of the problem document */
+    char text[CALL_TEXT_SIZE];
+};
+
+/* Zero it, and fill the request.  It must not move while in flight, and may be started again. */
+struct call {
+    const char *method;    /* NULL for GET */
+    struct buf target;     /* see call_path */
+    struct dkv_slice body; /* borrowed */
+    FILE *upload;          /* instead of body.data; it has body.len bytes */
+    char header[64];       /* one more header line, or empty */
+    enum repeat repeat;
+    const struct endpoint *only; /* one attempt, and at this node */
+    bool is_patient;             /* go on even if no endpoint can be reached */
+    bool is_text;                /* a 2xx need not be JSON */
+    uint64_t timeout_us;         /* 0 for --timeout */
+    uint64_t wait_us;            /* how long the node may rightly stay silent */
+    struct progress *progress;   /* of the upload */
+    /* Gets the body of a 2xx in pieces; false ends the call with CTL_FAILED.  Once it has been
+     * called, the request is not repeated. */
+    bool (*on_data)(struct call *call, struct dkv_slice piece);
+    void *context;
+
+    struct verdict verdict;
+    long status; /* 0 without an answer */
+    struct buf answer;
+    json_t *json;
+    uint64_t revision; /* the ETag, or 0 */
+    uint64_t keys;     /* Dkv-Keys, or 0 */
+    char lease[LEASE_ID_SIZE];
+    const struct endpoint *endpoint; /* of the last attempt */
+    uint64_t started_us;
+
+    struct attempts *attempts; /* private; NULL unless in flight */
+    CURL *curl;
+    struct buf failures; /* a line for each endpoint that has failed */
+};
+
+struct client {
+    struct endpoint endpoints[ENDPOINTS_MAX];
+    size_t count, current;
+    const struct args *args;
+    char *authorization; /* the header line, or NULL */
+    CURLM *multi;
+    struct call *calls; /* in flight */
+};
+
+/* Borrows `args`.  Returns the exit code, and has said what is wrong.  Close it in any case. */
+int client_open(struct client *client, const struct args *args);
+void client_close(struct client *client);
+
+void client_start(struct client *client, struct call *call);
+/* Runs the calls until one has ended, and returns it.  NULL at `until_us` of clock_now_us(), or
+ * when `fd`, unless it is -1, is readable. */
+struct call *client_wait(struct client *client, uint64_t until_us, int fd);
+/* Does nothing unless the call is in flight. */
+void client_cancel(struct client *client, struct call *call);
+/* Lets all calls in flight time out at once. */
+void client_expire(struct client *client);
+/* Later calls begin at the next endpoint. */
+void client_rotate(struct client *client);
+
+/* Runs the only call to its end, and returns the exit code. */
+int client_try(struct client *client, struct call *call);
+/* The same, and says why it has failed. */
+int client_do(struct client *client, struct call *call);
+
+/* Says why the call has failed, if it has, and returns the exit code. */
+int call_report(struct call *call);
+bool call_failed_with(const struct call *call, const char *code);
+/* Replaces the target with `path` and the percent-encoded `name`. */
+void call_path(struct call *call, const char *path, struct dkv_slice name);
+void call_query(struct call *call, const char *name, struct dkv_slice value);
+void call_query_number(struct call *call, const char *name, uint64_t number, const char *unit);
+void call_fini(struct call *call);
+
+/* 32 random hexadecimal digits. */
+void client_random_id(char id_out[33]);
+
+#endif

@@ -1,0 +1,69 @@
+/* --debug: requests as curl commands.  The token is never printed. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "cli/client/private.h"
+#include "cli/fields.h"
+#include "cli/term/escape.h"
+#include "cli/term/human.h"
+#include "cli/term/term.h"
+
+enum { BODY_SHOWN_MAX = 1024 };
+
+static void add_option(struct buf *to, const char *option, const char *value)
+{
+    if (value == NULL)
+        return;
+    buf_addf(to, " %s ", option);
+    escape_shell(to, slice_of_text(value));
+}
+
+static void add_headers(struct buf *to, const struct client *client, const struct call *call)
+{
+    const char *file = client->args->text[FLAG_TOKEN_FILE];
+
+    for (const struct curl_slist *line = call->attempts->headers; line != NULL; line = line->next) {
+        if (strncmp(line->data, "Authorization:", 14) != 0) {
+            add_option(to, "-H", strcmp(line->data, "Expect:") == 0 ? NULL : line->data);
+        } else if (file == NULL) {
+            buf_add_text(to, " -H \"Authorization: Bearer $DKVCTL_TOKEN\"");
+        } else {
+            add_option(to, "-H \"Authorization: Bearer $(cat", file);
+            buf_add_text(to, ")\"");
+        }
+    }
+}
+
+void debug_request(const struct client *client, struct call *call)
+{
+    const char *const *text = client->args->text;
+    struct buf line = {0}, url = {0};
+
+    buf_addf(&url, "%s%s", call->endpoint->url, text_of_buf(&call->target));
+    buf_add_text(&line, strstr(text_of_buf(&url), "/.") != NULL ? "curl --path-as-is" : "curl");
+    add_option(&line, "-X", call->method);
+    add_option(&line, "--cacert", text[FLAG_CACERT]);
+    add_option(&line, "--cert", text[FLAG_CERT]);
+    add_option(&line, "--key", text[FLAG_KEY]);
+    add_headers(&line, client, call);
+    if (call->upload != NULL || call->body.len > BODY_SHOWN_MAX ||
+        (call->body.len > 0 && memchr(call->body.data, '\0', call->body.len) != NULL)) {
+        buf_add_text(&line, " --data-binary @FILE");
+    } else if (call->body.len > 0) {
+        buf_add_text(&line, " --data-raw ");
+        escape_shell(&line, call->body);
+    }
+    buf_add_text(&line, " ");
+    escape_shell(&line, slice_of_buf(&url));
+    say("%s", text_of_buf(&line));
+    buf_fini(&line);
+    buf_fini(&url);
+}
+
+void debug_result(const struct call *call)
+{
+    double seconds = (double)(clock_now_us() - call->attempts->began_us) / 1e6;
+
+    say("# %03ld after %s%s%s", call->status, human_duration(seconds).text,
+        call->verdict.exit == CTL_OK ? "" : ": ", call->verdict.text);
+}

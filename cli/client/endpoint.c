@@ -1,0 +1,103 @@
+#include "cli/client/endpoint.h"
+
+#include <curl/curl.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/typed.h"
+#include "cli/fields.h"
+
+static bool has_part(CURLU *url, CURLUPart which)
+{
+    char *part = NULL;
+    bool has = curl_url_get(url, which, &part, 0) == CURLUE_OK;
+
+    curl_free(part);
+    return has;
+}
+
+static const char *normalize(const char *text, bool is_bare, struct endpoint *endpoint_out)
+{
+    CURLU *url = curl_url();
+    const char *wrong = NULL;
+    char *normal = NULL;
+
+    if (curl_url_set(url, CURLUPART_URL, text, 0) != CURLUE_OK)
+        wrong = "is neither a URL nor HOST:PORT";
+    else if (has_part(url, CURLUPART_USER))
+        wrong = "has a user name; use --token-file";
+    else if (has_part(url, CURLUPART_QUERY) || has_part(url, CURLUPART_FRAGMENT))
+        wrong = "has a query or a fragment";
+    else if (is_bare && !has_part(url, CURLUPART_PORT))
+        curl_url_set(url, CURLUPART_PORT, "8500", 0);
+    if (wrong == NULL && curl_url_get(url, CURLUPART_URL, &normal, 0) == CURLUE_OK) {
+        int len = (int)strlen(normal);
+
+        while (normal[len - 1] == '/')
+            len--;
+        snprintf(endpoint_out->url, sizeof(endpoint_out->url), "%.*s", len, normal);
+    } else if (wrong == NULL) {
+        wrong = "is not a URL";
+    }
+    curl_free(normal);
+    curl_url_cleanup(url);
+    return wrong;
+}
+
+const char *endpoint_parse(struct dkv_slice text, bool is_secure, struct endpoint *endpoint_out)
+{
+    char url[ENDPOINT_SIZE];
+    const char *scheme = is_secure ? "https://" : "http://";
+    bool is_bare;
+
+    text = typed_trim(text);
+    if (text.len == 0)
+        return "is empty";
+    if (text.len > ENDPOINT_SIZE - 32)
+        return "is too long";
+    is_bare = memmem(text.data, text.len, "://", 3) == NULL;
+    snprintf(url, sizeof(url), "%s%s%.*s", is_bare ? scheme : "",
+             *(const char *)text.data == ':' ? "127.0.0.1" : "", (int)text.len,
+             (const char *)text.data);
+    if (strncasecmp(url, "http://", 7) != 0 && strncasecmp(url, "https://", 8) != 0)
+        return "begins with neither http:// nor https://";
+    return normalize(url, is_bare, endpoint_out);
+}
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
+                        struct endpoint *endpoint_out)
+{
+    const char *port = strrchr(http, ':'), *peer_port = strrchr(peer, ':');
+    char address[ENDPOINT_SIZE];
+
+    if (port == NULL)
+        return false;
+    if (peer_port != NULL && (port == http || begins_with(http, "0.0.0.0:") ||
+                              begins_with(http, "[::]:") || begins_with(http, "*:")))
+        snprintf(address, sizeof(address), "%.*s%s", (int)(peer_port - peer), peer, port);
+    else
+        snprintf(address, sizeof(address), "%s", http);
+    return strchr(address, '/') == NULL &&
+           endpoint_parse(slice_of_text(address), is_secure, endpoint_out) == NULL;
+}
+
+bool endpoint_is_secure(const struct endpoint *endpoint)
+{
+    return begins_with(endpoint->url, "https://");
+}
+
+bool endpoint_is_loopback(const struct endpoint *endpoint)
+{
+    const char *host =
+        endpoint->url + strlen(endpoint_is_secure(endpoint) ? "https://" : "http://");
+    size_t len = strcspn(host, ":/");
+
+    return begins_with(host, "[::1]") || (len == 9 && begins_with(host, "localhost")) ||
+           (begins_with(host, "127.") && strspn(host, "0123456789.") == len);
+}

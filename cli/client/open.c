@@ -1,0 +1,116 @@
+/* Checks the endpoints, the files for TLS and the token before the first request. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/typed.h"
+#include "cli/client/client.h"
+#include "cli/fields.h"
+#include "cli/term/term.h"
+
+enum { TOKEN_FILE_MAX = 4096 };
+
+static int add_endpoints(struct client *client)
+{
+    const struct args *args = client->args;
+    bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
+    const char *at = args->text[FLAG_ENDPOINTS];
+
+    for (at += strspn(at, ", \t\n"); *at != '\0'; at += strspn(at, ", \t\n")) {
+        struct dkv_slice text = {at, strcspn(at, ", \t\n")};
+        const char *wrong;
+
+        if (client->count == ENDPOINTS_MAX)
+            return say_error(CTL_USAGE, "there are more than %d endpoints", ENDPOINTS_MAX);
+        wrong = endpoint_parse(text, is_secure, &client->endpoints[client->count++]);
+        /* What precedes an @ may be a password. */
+        if (wrong != NULL && memchr(at, '@', text.len) != NULL)
+            return say_error(CTL_USAGE, "endpoint %zu %s", client->count, wrong);
+        if (wrong != NULL)
+            return say_error(CTL_USAGE, "the endpoint \"%.*s\" %s", (int)text.len, at, wrong);
+        at += text.len;
+    }
+    return client->count > 0 ? CTL_OK : say_error(CTL_USAGE, "--endpoints names no node");
+}
+
+static int check_files(const struct args *args)
+{
+    for (int id = 0; id < FLAG_FIRST_LOCAL; id++) {
+        if (flags[id].type == TYPE_FILE && args->has[id] && access(args->text[id], R_OK) != 0)
+            return say_error(CTL_USAGE, "--%s: cannot read %s: %s", flags[id].name, args->text[id],
+                             strerror(errno));
+    }
+    if (args->has[FLAG_KEY] && !args->has[FLAG_CERT])
+        return say_error(CTL_USAGE, "--key is the private key of --cert, which is missing");
+    return CTL_OK;
+}
+
+static int set_token(struct client *client, struct dkv_slice text, const char *origin)
+{
+    struct buf room = {0}, header = {0};
+    struct dkv_slice token = typed_trim(typed_decode(text, &room));
+    bool is_token = token.len > 0 && text.len < TOKEN_FILE_MAX;
+
+    for (size_t i = 0; i < token.len; i++) {
+        uint8_t c = ((const uint8_t *)token.data)[i];
+
+        is_token = is_token && c > ' ' && c < 0x7f;
+    }
+    if (is_token) {
+        buf_addf(&header, "Authorization: Bearer %.*s", (int)token.len, (const char *)token.data);
+        client->authorization = (char *)header.data;
+    }
+    mem_free_secret(room.data, room.cap);
+    return is_token ? CTL_OK
+                    : say_error(CTL_USAGE, "%s must hold a token and nothing else", origin);
+}
+
+static int read_token(struct client *client)
+{
+    const char *path = client->args->text[FLAG_TOKEN_FILE], *variable = getenv("DKVCTL_TOKEN");
+    char text[TOKEN_FILE_MAX];
+    FILE *file;
+    size_t len;
+
+    if (path == NULL && variable != NULL && variable[0] != '\0')
+        return set_token(client, slice_of_text(variable), "DKVCTL_TOKEN");
+    if (path == NULL)
+        return CTL_OK;
+    file = fopen(path, "re");
+    if (file == NULL)
+        return say_error(CTL_USAGE, "--token-file: cannot read %s: %s", path, strerror(errno));
+    len = fread(text, 1, sizeof(text), file);
+    (void)fclose(file);
+    return set_token(client, (struct dkv_slice){text, len}, path);
+}
+
+int client_open(struct client *client, const struct args *args)
+{
+    int exit;
+
+    client->args = args;
+    exit = add_endpoints(client);
+    if (exit == CTL_OK)
+        exit = check_files(args);
+    if (exit == CTL_OK)
+        exit = read_token(client);
+    if (exit == CTL_OK && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
+        client->multi = curl_multi_init();
+    if (exit == CTL_OK && client->multi == NULL)
+        exit = say_error(CTL_FAILED, "libcurl cannot be initialized");
+    return exit;
+}
+
+void client_close(struct client *client)
+{
+    dkv_assert(client->calls == NULL);
+    if (client->authorization != NULL)
+        mem_free_secret(client->authorization, strlen(client->authorization));
+    if (client->multi != NULL) {
+        curl_multi_cleanup(client->multi);
+        curl_global_cleanup();
+    }
+}

@@ -1,0 +1,171 @@
+#include "cli/client/verdict.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "cli/fields.h"
+#include "cli/term/human.h"
+
+static void DKV_PRINTF(2, 3) explain(struct verdict *verdict, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(verdict->text, sizeof(verdict->text), format, arguments);
+    va_end(arguments);
+}
+
+static bool mentions(const struct evidence *evidence, const char *words)
+{
+    return strcasestr(evidence->error, words) != NULL;
+}
+
+/* libcurl has one code for many TLS failures, so its text must tell them apart. */
+static bool judge_certificates(const struct evidence *evidence, struct verdict *verdict)
+{
+    const char *error = evidence->error, *alert = strstr(error, "alert ");
+
+    if (evidence->result == CURLE_SSL_CACERT_BADFILE)
+        explain(verdict, "the file of --cacert has no usable certificate in PEM format");
+    else if (evidence->result == CURLE_SSL_CERTPROBLEM || mentions(evidence, "private key"))
+        explain(verdict,
+                "the client certificate cannot be used; check that --cert and --key are "
+                "PEM files that belong together (%s)",
+                error);
+    else if (evidence->result == CURLE_PEER_FAILED_VERIFICATION &&
+             mentions(evidence, "subject name"))
+        explain(verdict, "the node's certificate is not for this host; use a name or address "
+                         "that it lists");
+    else if (evidence->result == CURLE_PEER_FAILED_VERIFICATION)
+        explain(verdict, "the node's certificate is not trusted (%s); %s", error,
+                mentions(evidence, "expired") || mentions(evidence, "not yet")
+                    ? "renew it, or check the clock"
+                : evidence->has_ca ? "check that --cacert is this cluster's CA"
+                                   : "name the cluster's CA with --cacert");
+    else if (alert != NULL &&
+             (mentions(evidence, "certificate") || mentions(evidence, "unknown ca")))
+        explain(verdict, "the node %s (TLS %.*s)",
+                evidence->has_certificate ? "refuses the client certificate of --cert"
+                                          : "needs a client certificate; add --cert and --key",
+                (int)strcspn(alert, ","), alert);
+    else
+        return false;
+    /* A node that refuses the handshake has read no request. */
+    verdict->is_uncertain = false;
+    return true;
+}
+
+static void judge_transport(const struct evidence *evidence, struct verdict *verdict)
+{
+    CURLcode result = evidence->result;
+
+    *verdict = (struct verdict){
+        .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = evidence->was_sent};
+    verdict->is_silent = result == CURLE_OPERATION_TIMEDOUT && evidence->was_sent;
+    if (evidence->is_secure && judge_certificates(evidence, verdict))
+        return;
+    if (result == CURLE_COULDNT_RESOLVE_HOST)
+        explain(verdict, "unknown host; check the endpoint");
+    else if (result == CURLE_COULDNT_CONNECT && evidence->os_error == ECONNREFUSED)
+        explain(verdict, "connection refused; check the endpoint, and that dkvd runs there");
+    else if (result == CURLE_COULDNT_CONNECT)
+        explain(verdict, "cannot connect: %s; check the endpoint", strerror(evidence->os_error));
+    else if (result == CURLE_OPERATION_TIMEDOUT)
+        explain(verdict, "no %s within %s", evidence->was_sent ? "answer" : "connection",
+                human_duration(evidence->seconds).text);
+    else if (result == CURLE_SSL_CONNECT_ERROR)
+        explain(verdict, "the TLS handshake failed; if the endpoint has no TLS, use http:// (%s)",
+                evidence->error);
+    else if (result == CURLE_UNSUPPORTED_PROTOCOL || result == CURLE_WEIRD_SERVER_REPLY)
+        explain(verdict, "the endpoint does not speak HTTP; use the port of http.listen");
+    else if (evidence->status != 0)
+        explain(verdict, "the connection broke during the answer");
+    else if (result == CURLE_GOT_NOTHING || result == CURLE_RECV_ERROR ||
+             result == CURLE_SEND_ERROR || result == CURLE_SEND_FAIL_REWIND)
+        explain(verdict, "the connection ended without an answer: the node has stopped, %s",
+                evidence->is_secure ? "or refuses the client certificate (--cert)"
+                                    : "or the endpoint is not the port of http.listen");
+    else
+        explain(verdict, "%s", evidence->error);
+}
+
+static int exit_of(long status, const char *code)
+{
+    static const struct {
+        const char *code;
+        int exit;
+    } by_code[] = {{"not_found", CTL_NOT_FOUND},      {"lease_not_found", CTL_NOT_FOUND},
+                   {"locked", CTL_CONDITION},         {"majority_at_risk", CTL_UNHEALTHY},
+                   {"https_needed", CTL_UNREACHABLE}, {"bad_key", CTL_USAGE},
+                   {"target_too_long", CTL_USAGE}};
+
+    for (size_t i = 0; i < sizeof(by_code) / sizeof(by_code[0]); i++) {
+        if (strcmp(code, by_code[i].code) == 0)
+            return by_code[i].exit;
+    }
+    if (status == 401 || status == 403)
+        return CTL_DENIED;
+    if (status == 413 || status == 429 || status == 507)
+        return CTL_LIMIT;
+    if (status == 503 || status == 504)
+        return CTL_UNHEALTHY;
+    return status == 412 ? CTL_CONDITION : CTL_FAILED;
+}
+
+static void judge_problem(const struct evidence *evidence, struct verdict *verdict)
+{
+    const char *code = field_text(evidence->json, "code");
+    const char *detail = field_text(evidence->json, "detail");
+    long status = evidence->status;
+
+    snprintf(verdict->code, sizeof(verdict->code), "%s", code);
+    verdict->exit = exit_of(status, code);
+    verdict->is_uncertain = !field_is(evidence->json, "outcome", "none");
+    verdict->is_transient = (status == 429 || status == 500 || status == 503 || status == 504) &&
+                            strcmp(code, "cluster_conflict") != 0;
+    /* A receipt needs a cluster of 0.3, and room that a delete would not need. */
+    verdict->is_key_refused = strcmp(code, "idempotency_not_supported") == 0 ||
+                              strcmp(code, "upgrade_first") == 0 || status == 507 || status == 429;
+    if (status == 401 && !evidence->has_token)
+        explain(verdict, "the node needs a token; name one with --token-file or DKVCTL_TOKEN");
+    else if (status == 401)
+        explain(verdict, "the token is refused: %s", detail);
+    else if (strcmp(code, "https_needed") == 0)
+        explain(verdict, "the endpoint speaks TLS; use https:// and --cacert");
+    else if (strcmp(code, "no_route") == 0)
+        explain(verdict,
+                "the node does not know this request: it is older than dkvctl %s, or the "
+                "endpoint has a wrong path",
+                PACKAGE_VERSION);
+    else
+        explain(verdict, "%s: %s", field_text(evidence->json, "title"), detail);
+    /* A title begins a sentence, unless its first word is a name such as Idempotency-Key. */
+    if (isupper((unsigned char)verdict->text[0]) &&
+        strspn(verdict->text + 1, "abcdefghijklmnopqrstuvwxyz") == strcspn(verdict->text + 1, " :"))
+        verdict->text[0] = (char)tolower((unsigned char)verdict->text[0]);
+}
+
+void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
+{
+    long status = evidence->status;
+
+    *verdict_out = (struct verdict){.exit = CTL_OK};
+    if (status >= 400 && field_exists(evidence->json, "code") &&
+        field_exists(evidence->json, "outcome")) {
+        judge_problem(evidence, verdict_out);
+    } else if (evidence->result != CURLE_OK) {
+        judge_transport(evidence, verdict_out);
+    } else if (status >= 500) {
+        /* A proxy may have passed the request on. */
+        *verdict_out =
+            (struct verdict){.exit = CTL_UNHEALTHY, .is_transient = true, .is_uncertain = true};
+        explain(verdict_out, "HTTP %ld from a proxy, or from a node with too many connections",
+                status);
+    } else if (status / 100 != 2 || (evidence->needs_json && !json_is_object(evidence->json))) {
+        *verdict_out = (struct verdict){
+            .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = status / 100 == 2};
+        explain(verdict_out, "the endpoint does not answer like dkv (HTTP %ld)", status);
+    }
+}

@@ -1,0 +1,22 @@
+/* Judges an attempt: its exit code, whether it may be repeated, and whether the endpoint, a
+ * certificate or the token is at fault.  Pure. */
+#ifndef CLI_CLIENT_VERDICT_H
+#define CLI_CLIENT_VERDICT_H
+
+#include "cli/client/client.h"
+
+struct evidence {
+    CURLcode result;
+    const char *error; /* libcurl's text */
+    int os_error;
+    bool was_sent; /* a byte of the request has left */
+    bool is_secure, has_ca, has_certificate, has_token;
+    bool needs_json;
+    double seconds;
+    long status;
+    const json_t *json; /* the body, if it is JSON */
+};
+
+void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out);
+
+#endif

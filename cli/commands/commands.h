@@ -1,0 +1,61 @@
+/* The commands of args/table.c.  Each returns its exit code, and has said why it failed. */
+#ifndef CLI_COMMANDS_COMMANDS_H
+#define CLI_COMMANDS_COMMANDS_H
+
+#include "cli/client/client.h"
+#include "cli/fields.h"
+#include "cli/term/grid.h"
+#include "cli/term/human.h"
+
+/* In the order of the choices of --output. */
+enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_RAW };
+
+struct ctl {
+    struct args args;
+    struct client client;
+    enum output output;
+};
+
+int run_get(struct ctl *ctl), run_put(struct ctl *ctl), run_del(struct ctl *ctl);
+int run_list(struct ctl *ctl), run_count(struct ctl *ctl), run_export(struct ctl *ctl);
+int run_watch(struct ctl *ctl), run_txn(struct ctl *ctl), run_lock(struct ctl *ctl);
+int run_lease_grant(struct ctl *ctl), run_lease_renew(struct ctl *ctl);
+int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
+int run_import(struct ctl *ctl);
+int run_status(struct ctl *ctl), run_health(struct ctl *ctl), run_slowlog(struct ctl *ctl);
+int run_members_list(struct ctl *ctl), run_members_add(struct ctl *ctl);
+int run_members_remove(struct ctl *ctl), run_members_replace(struct ctl *ctl);
+int run_members_promote(struct ctl *ctl), run_members_demote(struct ctl *ctl);
+int run_leader(struct ctl *ctl), run_leader_transfer(struct ctl *ctl);
+int run_snapshot_save(struct ctl *ctl), run_snapshot_verify(struct ctl *ctl);
+int run_snapshot_restore(struct ctl *ctl);
+int run_token_create(struct ctl *ctl), run_token_list(struct ctl *ctl);
+int run_token_revoke(struct ctl *ctl);
+int run_bench(struct ctl *ctl), run_debug_bundle(struct ctl *ctl);
+int run_completion(struct ctl *ctl), run_version(struct ctl *ctl);
+
+/* What the commands share. */
+
+/* Empty if it was not given. */
+struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index);
+/* Refuses an empty first operand, which would address the whole collection. */
+int ctl_check_name(const struct ctl *ctl, const char *what);
+/* Refuses two flags that exclude each other. */
+int ctl_check_exclusive(const struct ctl *ctl, int one, int other);
+/* Adds --stale and --revision to the query. */
+void ctl_add_consistency(const struct ctl *ctl, struct call *call);
+int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);
+/* As client_do, with a JSON body, which it takes.  NULL stands for text that was not UTF-8. */
+int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body);
+/* Prints the object and frees it. */
+void ctl_print_new(json_t *json);
+
+/* "-" is standard input.  NULL after it has said why. */
+FILE *input_open(const char *path);
+void input_close(FILE *file);
+const char *input_name(const char *path);
+int input_read_all(const char *path, size_t max, struct buf *to);
+
+int exit_of_errno(int error);
+
+#endif

@@ -1,0 +1,115 @@
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/commands/commands.h"
+
+struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index)
+{
+    return slice_of_text(index < ctl->args.count ? ctl->args.operands[index] : "");
+}
+
+int ctl_check_name(const struct ctl *ctl, const char *what)
+{
+    return ctl_operand(ctl, 0).len > 0 ? CTL_OK : say_error(CTL_USAGE, "the %s is empty", what);
+}
+
+int ctl_check_exclusive(const struct ctl *ctl, int one, int other)
+{
+    if (!ctl->args.has[one] || !ctl->args.has[other])
+        return CTL_OK;
+    return say_error(CTL_USAGE, "--%s and --%s exclude each other", flags[one].name,
+                     flags[other].name);
+}
+
+void ctl_add_consistency(const struct ctl *ctl, struct call *call)
+{
+    if (ctl->args.has[FLAG_STALE])
+        call_query(call, "consistency", slice_of_text("stale"));
+    if (ctl->args.has[FLAG_REVISION])
+        call_query_number(call, "revision", ctl->args.number[FLAG_REVISION], "");
+}
+
+int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out)
+{
+    struct call call = {0};
+    int exit;
+
+    call_path(&call, "/kv/?count=1", slice_of_text(""));
+    call_query(&call, "prefix", prefix);
+    ctl_add_consistency(ctl, &call);
+    exit = client_do(&ctl->client, &call);
+    *count_out = field_u64(call.json, "count");
+    call_fini(&call);
+    return exit;
+}
+
+int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body)
+{
+    char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
+    int exit;
+
+    json_decref(body);
+    if (text == NULL)
+        return say_error(CTL_USAGE, "an operand is not UTF-8");
+    call->body = slice_of_text(text);
+    exit = client_do(&ctl->client, call);
+    call->body = (struct dkv_slice){0};
+    free(text);
+    return exit;
+}
+
+void ctl_print_new(json_t *json)
+{
+    print_json(json);
+    json_decref(json);
+}
+
+const char *input_name(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+FILE *input_open(const char *path)
+{
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+
+    if (file == NULL)
+        say_error(CTL_FAILED, "cannot open %s: %s", path, strerror(errno));
+    else if (file == stdin && term_is_terminal(stdin))
+        say("Reading standard input; end it with Ctrl-D.");
+    return file;
+}
+
+void input_close(FILE *file)
+{
+    if (file != stdin)
+        (void)fclose(file);
+}
+
+int input_read_all(const char *path, size_t max, struct buf *to)
+{
+    enum { STEP = 64 * 1024 };
+    FILE *file = input_open(path);
+    int exit = CTL_OK;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    while (!feof(file) && !ferror(file) && to->len <= max) {
+        size_t len = fread(buf_reserve(to, STEP), 1, STEP, file);
+
+        to->len += len;
+    }
+    if (ferror(file))
+        exit = say_error(CTL_FAILED, "cannot read %s: %s", input_name(path), strerror(errno));
+    else if (to->len > max)
+        exit = say_error(CTL_LIMIT, "%s has more than %s, which no cluster takes", input_name(path),
+                         human_size((double)max).text);
+    input_close(file);
+    return exit;
+}
+
+int exit_of_errno(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EFBIG ? CTL_LIMIT : CTL_FAILED;
+}

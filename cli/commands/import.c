@@ -1,0 +1,174 @@
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "cli/commands/commands.h"
+#include "cli/import/reader.h"
+#include "cli/import/spool.h"
+#include "cli/import/upload.h"
+
+/* The record that tests one of the cluster's limits. */
+struct extreme {
+    struct buf key;
+    size_t value_len;
+    uint64_t line;
+};
+
+struct import {
+    struct ctl *ctl;
+    const char *name;
+    struct import_reader reader;
+    FILE *spool; /* NULL with --dry-run */
+    int spool_error;
+    struct extreme longest_key, longest_value;
+    struct progress progress;
+};
+
+static void set_extreme(struct extreme *extreme, struct dkv_slice key, size_t value_len,
+                        uint64_t line)
+{
+    buf_reset(&extreme->key);
+    buf_add(&extreme->key, key.data, key.len);
+    extreme->value_len = value_len;
+    extreme->line = line;
+}
+
+static bool fail_spool(struct import *import)
+{
+    import->spool_error = errno;
+    return source_fail(&import->reader.source, 0,
+                       "cannot keep its keys in %s: %s; set TMPDIR to another directory",
+                       spool_directory(), strerror(errno));
+}
+
+static bool on_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
+                      uint64_t line)
+{
+    struct import *import = reader->context;
+
+    if (key.len > import->longest_key.key.len)
+        set_extreme(&import->longest_key, key, 0, line);
+    if (value.len > import->longest_value.value_len)
+        set_extreme(&import->longest_value, key, value.len, line);
+    progress_update(&import->progress, reader->source.bytes_read);
+    return import->spool == NULL || spool_write(import->spool, key, value) || fail_spool(import);
+}
+
+static int check_file(struct import *import, FILE *file)
+{
+    struct import_reader *reader = &import->reader;
+    bool needs_spool = !import->ctl->args.has[FLAG_DRY_RUN], is_good;
+    struct stat facts;
+
+    progress_start(&import->progress, "Checking", NULL,
+                   fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0);
+    import->spool = needs_spool ? spool_open() : NULL;
+    is_good = (!needs_spool || import->spool != NULL || fail_spool(import)) &&
+              import_read(reader, file) &&
+              (!needs_spool || fflush(import->spool) == 0 || fail_spool(import));
+    progress_finish(&import->progress);
+    if (!is_good)
+        return say_error(exit_of_errno(import->spool_error), "%s: %s\nNothing was written.",
+                         import->name, reader->source.error);
+    if (reader->format == IMPORT_ETCD && import->longest_value.value_len == 0 &&
+        import->ctl->args.number[FLAG_FORMAT] == IMPORT_AUTO)
+        return say_error(CTL_FAILED,
+                         "%s has no values, as with --keys-only; add --format etcd to "
+                         "import empty values\nNothing was written.",
+                         import->name);
+    if (reader->count == 0)
+        say_warning("%s has no keys", import->name);
+    for (int i = 0; i < IMPORT_LOSS_COUNT; i++) {
+        if (reader->warnings[i][0] != '\0')
+            say_warning("%s: %s", import->name, reader->warnings[i]);
+    }
+    return CTL_OK;
+}
+
+/* A write whose condition cannot hold changes nothing, but meets the cluster's limits and rules. */
+static int check_limit(struct import *import, const struct extreme *extreme)
+{
+    struct call call = {.method = "PUT", .header = "If-Match: \"999999999999999999\""};
+    void *zeros = xcalloc(1, extreme->value_len);
+    int exit;
+
+    call.body = (struct dkv_slice){zeros, extreme->value_len};
+    call_path(&call, "/kv/", slice_of_buf(&extreme->key));
+    exit = client_try(&import->ctl->client, &call);
+    if (exit == CTL_CONDITION)
+        exit = CTL_OK;
+    else if (call_failed_with(&call, "bad_key") || call_failed_with(&call, "value_too_long") ||
+             call_failed_with(&call, "right_missing"))
+        exit = say_error(exit == CTL_USAGE ? CTL_LIMIT : exit,
+                         "%s: line %" PRIu64 ": %s\nNothing was written.", import->name,
+                         extreme->line, call.verdict.text);
+    else
+        call_report(&call);
+    call_fini(&call);
+    free(zeros);
+    return exit;
+}
+
+static int write_all(struct import *import)
+{
+    int exit = check_limit(import, &import->longest_key);
+
+    if (exit == CTL_OK && import->longest_value.value_len > 0)
+        exit = check_limit(import, &import->longest_value);
+    if (exit == CTL_OK)
+        exit = upload_records(&import->ctl->client, import->spool, import->reader.count);
+    return exit;
+}
+
+static void show(const struct import *import, double seconds)
+{
+    static const char *const names[] = {"empty", "dkv", "csv", "consul", "etcd"};
+    const char *format = names[import->reader.format];
+    uint64_t count = import->reader.count;
+
+    if (import->ctl->output == OUTPUT_JSON)
+        ctl_print_new(json_pack("{s:I,s:s,s:b}", "keys", (json_int_t)count, "format", format,
+                                "written", import->spool != NULL));
+    else if (import->ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", count);
+    else if (import->spool == NULL)
+        say("%s is valid: %" PRIu64 " key%s, format %s. Nothing was written.", import->name, count,
+            human_plural(count), format);
+    else
+        say("Imported %" PRIu64 " key%s in %s.", count, human_plural(count),
+            human_duration(seconds).text);
+}
+
+int run_import(struct ctl *ctl)
+{
+    uint64_t start_us = clock_now_us();
+    FILE *file = input_open(ctl->args.operands[0]);
+    struct import *import;
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    import = xcalloc(1, sizeof(*import));
+    import->ctl = ctl;
+    import->name = input_name(ctl->args.operands[0]);
+    import->reader.format = (enum import_format)ctl->args.number[FLAG_FORMAT];
+    import->reader.encoding = ctl->args.text[FLAG_ENCODING];
+    import->reader.on_record = on_record;
+    import->reader.context = import;
+    exit = check_file(import, file);
+    input_close(file);
+    if (exit == CTL_OK && import->spool != NULL && import->reader.count > 0)
+        exit = write_all(import);
+    if (exit == CTL_OK)
+        show(import, (double)(clock_now_us() - start_us) / 1e6);
+    if (import->spool != NULL)
+        (void)fclose(import->spool);
+    buf_fini(&import->longest_key.key);
+    buf_fini(&import->longest_value.key);
+    free(import);
+    return exit;
+}

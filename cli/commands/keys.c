@@ -1,0 +1,156 @@
+/* get, put and del. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/commands/commands.h"
+#include "cli/import/reader.h"
+
+static json_t *describe_key(const struct ctl *ctl, const struct call *call, bool has_value)
+{
+    json_t *json = json_object();
+
+    field_set_bytes(json, "key", ctl_operand(ctl, 0));
+    if (has_value)
+        field_set_bytes(json, "value", slice_of_buf(&call->answer));
+    json_object_set_new(json, "revision", json_integer((json_int_t)call->revision));
+    if (call->lease[0] != '\0')
+        json_object_set_new(json, "lease", json_string(call->lease));
+    return json;
+}
+
+/* The node's messages speak of ETags, and these of the command line. */
+static int run_on_key(struct ctl *ctl, struct call *call)
+{
+    const char *key = ctl->args.operands[0];
+    int exit = client_try(&ctl->client, call);
+
+    if (exit == CTL_OK && call->revision == 0)
+        return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
+                         call->endpoint->url);
+    if (call_failed_with(call, "not_found"))
+        return say_error(exit, "there is no key \"%s\"", key);
+    if (call_failed_with(call, "condition_failed") && call->revision == 0)
+        return say_error(exit, "the condition failed: there is no key \"%s\"", key);
+    if (call_failed_with(call, "condition_failed"))
+        return say_error(exit, "the condition failed: \"%s\" exists, at revision %" PRIu64, key,
+                         call->revision);
+    return call_report(call);
+}
+
+int run_get(struct ctl *ctl)
+{
+    struct call call = {.is_text = true};
+    int exit = ctl_check_name(ctl, "key");
+
+    call_path(&call, "/kv/", ctl_operand(ctl, 0));
+    ctl_add_consistency(ctl, &call);
+    if (exit == CTL_OK)
+        exit = run_on_key(ctl, &call);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
+        ctl_print_new(describe_key(ctl, &call, true));
+    } else if (exit == CTL_OK) {
+        print_bytes(slice_of_buf(&call.answer));
+        if (term_is_terminal(stdout) && call.answer.len > 0 &&
+            call.answer.data[call.answer.len - 1] != '\n')
+            putchar('\n');
+    }
+    call_fini(&call);
+    return exit;
+}
+
+static int write_key(struct ctl *ctl, const char *method, struct dkv_slice value, const char *done)
+{
+    struct call call = {
+        .method = method, .repeat = REPEAT_WITH_KEY, .body = value, .is_text = true};
+    const struct args *args = &ctl->args;
+    int exit;
+
+    call_path(&call, "/kv/", ctl_operand(ctl, 0));
+    if (args->has[FLAG_PUT_TTL])
+        call_query_number(&call, "ttl", args->number[FLAG_PUT_TTL] / 1000, "ms");
+    if (args->has[FLAG_LEASE])
+        call_query(&call, "lease", slice_of_text(args->text[FLAG_LEASE]));
+    if (args->has[FLAG_IF_ABSENT])
+        snprintf(call.header, sizeof(call.header), "If-None-Match: *");
+    if (args->has[FLAG_IF_REVISION])
+        snprintf(call.header, sizeof(call.header), "If-Match: \"%" PRIu64 "\"",
+                 args->number[FLAG_IF_REVISION]);
+    exit = run_on_key(ctl, &call);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        ctl_print_new(describe_key(ctl, &call, false));
+    else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", call.revision);
+    else if (exit == CTL_OK && term_is_terminal(stderr))
+        say("%s at revision %" PRIu64 ".", done, call.revision);
+    call_fini(&call);
+    return exit;
+}
+
+int run_put(struct ctl *ctl)
+{
+    struct buf input = {0};
+    bool has_value = ctl->args.count > 1;
+    int exit = ctl_check_name(ctl, "key");
+
+    if (exit == CTL_OK)
+        exit = ctl_check_exclusive(ctl, FLAG_IF_REVISION, FLAG_IF_ABSENT);
+    if (exit == CTL_OK)
+        exit = ctl_check_exclusive(ctl, FLAG_PUT_TTL, FLAG_LEASE);
+    if (exit == CTL_OK && !has_value)
+        exit = input_read_all("-", IMPORT_VALUE_MAX, &input);
+    if (exit == CTL_OK)
+        exit =
+            write_key(ctl, "PUT", has_value ? ctl_operand(ctl, 1) : slice_of_buf(&input), "Stored");
+    buf_fini(&input);
+    return exit;
+}
+
+static int confirm_prefix(struct ctl *ctl)
+{
+    const char *prefix = ctl->args.operands[0];
+    uint64_t count;
+    int exit;
+
+    if (ctl->args.has[FLAG_YES])
+        return CTL_OK;
+    exit = ctl_count_keys(ctl, slice_of_text(prefix), &count);
+    if (exit != CTL_OK)
+        return exit;
+    if (prefix[0] == '\0')
+        return confirm(false, "This deletes every key of the cluster: %" PRIu64 ".", count);
+    return confirm(false, "This deletes %" PRIu64 " key%s with the prefix \"%s\".", count,
+                   human_plural(count), prefix);
+}
+
+static int delete_prefix(struct ctl *ctl)
+{
+    struct call call = {.method = "DELETE", .repeat = REPEAT_WITH_KEY};
+    int exit = ctl_check_exclusive(ctl, FLAG_PREFIX, FLAG_IF_REVISION);
+    uint64_t deleted;
+
+    call_path(&call, "/kv/", slice_of_text(""));
+    call_query(&call, "prefix", ctl_operand(ctl, 0));
+    if (exit == CTL_OK)
+        exit = confirm_prefix(ctl);
+    if (exit == CTL_OK)
+        exit = client_do(&ctl->client, &call);
+    deleted = field_u64(call.json, "deleted");
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(call.json);
+    else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", deleted);
+    else if (exit == CTL_OK)
+        say("Deleted %" PRIu64 " key%s.", deleted, human_plural(deleted));
+    call_fini(&call);
+    return exit;
+}
+
+int run_del(struct ctl *ctl)
+{
+    int exit;
+
+    if (ctl->args.has[FLAG_PREFIX])
+        return delete_prefix(ctl);
+    exit = ctl_check_name(ctl, "key");
+    return exit == CTL_OK ? write_key(ctl, "DELETE", slice_of_text(""), "Deleted") : exit;
+}

@@ -1,0 +1,198 @@
+/* list, export and count. */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "cli/commands/commands.h"
+
+enum { PAGE_MAX = 1000, COUNT_AFTER_US = 500000, COUNT_TIMEOUT_US = 2000000 };
+
+/* Reads a list page by page, all at the revision of the first. */
+struct walk {
+    struct ctl *ctl;
+    bool has_values;
+    uint64_t limit;
+    void (*on_item)(struct walk *walk, const json_t *item);
+    struct progress *progress; /* or NULL */
+    struct grid *grid;         /* or NULL */
+
+    uint64_t count, revision;
+    bool is_loose; /* the node cannot read at a revision */
+    bool has_counted;
+    struct call call;
+    struct buf after, bytes;
+};
+
+static int fetch_page(struct walk *walk)
+{
+    struct call *call = &walk->call;
+    uint64_t left = walk->limit - walk->count;
+
+    call_path(call, "/kv/", slice_of_text(""));
+    call_query(call, "prefix", ctl_operand(walk->ctl, 0));
+    call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
+    if (!walk->has_values)
+        call_query_number(call, "keys", 1, "");
+    if (walk->after.len > 0)
+        call_query(call, "after", slice_of_buf(&walk->after));
+    ctl_add_consistency(walk->ctl, call);
+    if (walk->revision != 0 && !walk->is_loose && !walk->ctl->args.has[FLAG_REVISION])
+        call_query_number(call, "revision", walk->revision, "");
+    return client_try(&walk->ctl->client, call);
+}
+
+static int next_page(struct walk *walk)
+{
+    int exit = fetch_page(walk);
+
+    if (walk->revision != 0 && !walk->is_loose && call_failed_with(&walk->call, "bad_query") &&
+        !walk->ctl->args.has[FLAG_REVISION]) {
+        say_warning("the node is older than 0.3, so writes during this list may be in it");
+        walk->is_loose = true;
+        exit = fetch_page(walk);
+    }
+    if (walk->revision != 0 && call_failed_with(&walk->call, "compacted"))
+        return say_error(exit,
+                         "the node no longer has revision %" PRIu64 ", so the output is "
+                         "incomplete; try again, or raise history.max_size",
+                         walk->revision);
+    if (exit == CTL_OK && !field_exists(walk->call.json, walk->has_values ? "items" : "keys"))
+        return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
+                         walk->call.endpoint->url);
+    if (walk->revision == 0)
+        walk->revision = field_u64(walk->call.json, "revision");
+    return call_report(&walk->call);
+}
+
+static void show_page(struct walk *walk)
+{
+    const json_t *items = json_object_get(walk->call.json, walk->has_values ? "items" : "keys");
+
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+
+        item = json_is_string(item) ? json_pack("{s:O}", "key", item) : json_incref(item);
+        walk->on_item(walk, item);
+        walk->count++;
+        json_decref(item);
+    }
+    if (walk->grid != NULL)
+        grid_flush(walk->grid);
+}
+
+/* A count can be a scan, so only a long export asks for it, and does without if it fails. */
+static void show_progress(struct walk *walk)
+{
+    if (!walk->has_counted && clock_now_us() - walk->progress->start_us > COUNT_AFTER_US) {
+        struct call call = {.only = walk->call.endpoint, .timeout_us = COUNT_TIMEOUT_US};
+
+        call_path(&call, "/kv/?count=1&consistency=stale", slice_of_text(""));
+        call_query(&call, "prefix", ctl_operand(walk->ctl, 0));
+        client_try(&walk->ctl->client, &call);
+        walk->progress->total = field_u64(call.json, "count");
+        walk->has_counted = true;
+        call_fini(&call);
+    }
+    progress_update(walk->progress, walk->count);
+}
+
+static int walk_pages(struct walk *walk)
+{
+    int exit;
+
+    while ((exit = next_page(walk)) == CTL_OK) {
+        show_page(walk);
+        if (walk->progress != NULL)
+            show_progress(walk);
+        if (ferror(stdout))
+            exit = CTL_FAILED;
+        if (exit != CTL_OK || walk->count >= walk->limit ||
+            !field_bytes(walk->call.json, "next", &walk->after))
+            break;
+    }
+    call_fini(&walk->call);
+    buf_fini(&walk->after);
+    buf_fini(&walk->bytes);
+    return exit;
+}
+
+static void print_key(struct walk *walk, const json_t *item)
+{
+    field_bytes(item, "key", &walk->bytes);
+    print_line(slice_of_buf(&walk->bytes));
+}
+
+static void print_row(struct walk *walk, const json_t *item)
+{
+    field_bytes(item, "key", &walk->bytes);
+    grid_add_bytes(walk->grid, slice_of_buf(&walk->bytes));
+    grid_add(walk->grid, "%" PRIu64, field_u64(item, "revision"));
+    field_bytes(item, "value", &walk->bytes);
+    grid_add_bytes(walk->grid, slice_of_buf(&walk->bytes));
+}
+
+static void print_element(struct walk *walk, const json_t *item)
+{
+    fputs(walk->count == 0 ? "[\n" : ",\n", stdout);
+    print_json_compact(item);
+}
+
+static void print_record(struct walk *walk, const json_t *item)
+{
+    (void)walk;
+    print_json_line(item);
+}
+
+int run_list(struct ctl *ctl)
+{
+    static const char *const titles[] = {"KEY", ">REVISION", "VALUE", NULL};
+    struct walk walk = {.ctl = ctl,
+                        .has_values = ctl->args.has[FLAG_VALUES],
+                        .limit =
+                            ctl->args.has[FLAG_LIMIT] ? ctl->args.number[FLAG_LIMIT] : UINT64_MAX,
+                        .on_item = ctl->output == OUTPUT_JSON ? print_element : print_key};
+    struct grid grid;
+    int exit;
+
+    grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+    grid.cuts_last_column = true;
+    if (walk.has_values && ctl->output != OUTPUT_JSON) {
+        walk.grid = &grid;
+        walk.on_item = print_row;
+    }
+    exit = walk_pages(&walk);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        puts(walk.count == 0 ? "[]" : "\n]");
+    grid_discard(&grid);
+    return exit;
+}
+
+int run_export(struct ctl *ctl)
+{
+    struct progress progress;
+    struct walk walk = {.ctl = ctl,
+                        .has_values = true,
+                        .limit = UINT64_MAX,
+                        .on_item = print_record,
+                        .progress = term_is_terminal(stdout) ? NULL : &progress};
+    int exit;
+
+    progress_start(&progress, "Exporting", "keys", 0);
+    exit = walk_pages(&walk);
+    progress_finish(&progress);
+    if (exit == CTL_OK && fflush(stdout) == 0)
+        say("Exported %" PRIu64 " key%s at revision %" PRIu64 "%s.", walk.count,
+            human_plural(walk.count), walk.revision, walk.is_loose ? " or later" : "");
+    return exit;
+}
+
+int run_count(struct ctl *ctl)
+{
+    uint64_t count;
+    int exit = ctl_count_keys(ctl, ctl_operand(ctl, 0), &count);
+
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        ctl_print_new(json_pack("{s:I}", "count", (json_int_t)count));
+    else if (exit == CTL_OK)
+        printf("%" PRIu64 "\n", count);
+    return exit;
+}

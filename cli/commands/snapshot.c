@@ -1,0 +1,268 @@
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "access/timestamp.h"
+#include "base/clock.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/new_file.h"
+#include "kv/backup.h"
+
+enum { READ_BYTES = 256 * 1024 };
+
+/* The cluster copies the file to a majority, saves its content and loads the file before it
+ * answers.  It gets ten minutes, and a second for each megabyte. */
+#define RESTORE_WAIT_US(bytes) (UINT64_C(600000000) + (bytes))
+
+struct backup {
+    struct kv_backup_info info;
+    uint64_t size;
+};
+
+struct download {
+    struct new_file file;
+    struct kv_backup_reader *reader;
+    struct dkv_error error;
+    struct progress progress;
+    uint64_t keys;
+};
+
+static struct human time_of(const struct backup *backup)
+{
+    struct human time;
+
+    access_time_format(
+        backup->info.time_s > (uint64_t)ACCESS_TIME_MAX_S ? 0 : (int64_t)backup->info.time_s,
+        time.text);
+    return time;
+}
+
+static void print_backup(const struct ctl *ctl, const struct backup *backup)
+{
+    static const char *const titles[] = {">REVISION", ">KEYS", ">SIZE",  "TIME",
+                                         "CLUSTER",   "NODE",  "TOKENS", NULL};
+    const struct kv_backup_info *info = &backup->info;
+    struct grid grid;
+
+    if (ctl->output == OUTPUT_JSON) {
+        ctl_print_new(json_pack("{s:I,s:I,s:I,s:s,s:o?,s:o?,s:b}", "revision",
+                                (json_int_t)info->revision, "keys", (json_int_t)info->keys,
+                                "size_bytes", (json_int_t)backup->size, "time",
+                                time_of(backup).text, "cluster", json_string(info->cluster), "node",
+                                json_string(info->node), "has_tokens", info->has_tokens));
+        return;
+    }
+    grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+    grid_add(&grid, "%" PRIu64, info->revision);
+    grid_add(&grid, "%" PRIu64, info->keys);
+    grid_add_text(&grid, human_size((double)backup->size).text);
+    grid_add_text(&grid, time_of(backup).text);
+    grid_add_text(&grid, info->cluster);
+    grid_add_text(&grid, info->node);
+    grid_add_text(&grid, info->has_tokens ? "yes" : "no");
+    grid_finish(&grid);
+}
+
+/* --- save --- */
+
+static int count_key(void *context, struct dkv_slice key, struct dkv_slice stored,
+                     struct dkv_error *error)
+{
+    struct download *download = context;
+
+    (void)stored, (void)error;
+    download->keys += key.len > 0 && *(const char *)key.data == 'k';
+    return DKV_OK;
+}
+
+static bool on_data(struct call *call, struct dkv_slice piece)
+{
+    struct download *download = call->context;
+
+    download->progress.total = call->keys;
+    progress_update(&download->progress, download->keys);
+    return kv_backup_read(download->reader, piece.data, piece.len, &download->error) == DKV_OK &&
+           new_file_write(&download->file, piece);
+}
+
+static int fetch(struct ctl *ctl, struct download *download, struct backup *backup_out)
+{
+    struct call call = {.on_data = on_data, .context = download};
+    int exit;
+
+    call_path(&call, "/snapshot", slice_of_text(""));
+    ctl_add_consistency(ctl, &call);
+    download->reader = kv_backup_reader_new(count_key, download);
+    progress_start(&download->progress, "Saving", "keys", 0);
+    exit = client_try(&ctl->client, &call);
+    progress_finish(&download->progress);
+    if (exit == CTL_OK)
+        kv_backup_finish(download->reader, &backup_out->info, &download->error);
+    backup_out->size = download->file.size;
+    if (download->error.status != DKV_OK)
+        exit = say_error(CTL_FAILED, "%s has sent a bad backup: %s", call.endpoint->url,
+                         download->error.text);
+    else if (download->file.error == 0)
+        call_report(&call);
+    kv_backup_reader_free(&download->reader);
+    call_fini(&call);
+    return exit;
+}
+
+int run_snapshot_save(struct ctl *ctl)
+{
+    const char *path = ctl->args.operands[0];
+    uint64_t start_us = clock_now_us();
+    struct download download = {0};
+    struct backup backup = {0};
+    int exit = new_file_open(&download.file, path);
+
+    if (exit != CTL_OK)
+        return exit;
+    exit = new_file_close(&download.file, fetch(ctl, &download, &backup));
+    if (exit != CTL_OK)
+        return exit;
+    print_backup(ctl, &backup);
+    if (ctl->output == OUTPUT_TABLE)
+        say("Saved and verified %s in %s.", path,
+            human_duration((double)(clock_now_us() - start_us) / 1e6).text);
+    return CTL_OK;
+}
+
+/* --- verify --- */
+
+static int verify(FILE *file, const char *path, struct backup *backup_out)
+{
+    struct kv_backup_reader *reader = kv_backup_reader_new(NULL, NULL);
+    struct dkv_error error = {0};
+    struct progress progress;
+    struct buf piece = {0};
+    struct stat facts;
+    int status = DKV_OK, exit = CTL_OK;
+
+    progress_start(&progress, "Verifying", NULL,
+                   fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0);
+    while (status == DKV_OK && !feof(file) && !ferror(file)) {
+        size_t len = fread(buf_reserve(&piece, READ_BYTES), 1, READ_BYTES, file);
+
+        if (ferror(file))
+            exit = say_error(CTL_FAILED, "cannot read %s: %s", input_name(path), strerror(errno));
+        status = kv_backup_read(reader, piece.data, len, &error);
+        backup_out->size += len;
+        progress_update(&progress, backup_out->size);
+    }
+    progress_finish(&progress);
+    if (exit == CTL_OK &&
+        (status != DKV_OK || kv_backup_finish(reader, &backup_out->info, &error) != DKV_OK))
+        exit = say_error(CTL_FAILED, "%s: %s", input_name(path), error.text);
+    kv_backup_reader_free(&reader);
+    buf_fini(&piece);
+    return exit;
+}
+
+int run_snapshot_verify(struct ctl *ctl)
+{
+    const char *path = ctl->args.operands[0];
+    FILE *file = input_open(path);
+    struct backup backup = {0};
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    exit = verify(file, path, &backup);
+    input_close(file);
+    if (exit == CTL_OK)
+        print_backup(ctl, &backup);
+    if (exit == CTL_OK && ctl->output == OUTPUT_TABLE)
+        say("%s is intact.", input_name(path));
+    return exit;
+}
+
+/* --- restore --- */
+
+static int confirm_restore(struct ctl *ctl, const struct backup *backup)
+{
+    struct call call = {0};
+    int exit = CTL_OK;
+
+    call_path(&call, "/node", slice_of_text(""));
+    if (!ctl->args.has[FLAG_YES])
+        exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
+        exit = confirm(false,
+                       "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
+                       "with the %" PRIu64 " keys that the cluster %s had at %s.",
+                       field_u64(call.json, "keys"),
+                       ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
+                       field_text(call.json, "cluster_name"), call.endpoint->url, backup->info.keys,
+                       backup->info.cluster, time_of(backup).text);
+    call_fini(&call);
+    return exit;
+}
+
+static void show_restored(const struct ctl *ctl, const json_t *answer)
+{
+    const json_t *replaced = json_object_get(answer, "replaced");
+    uint64_t keys = field_u64(answer, "keys");
+
+    if (ctl->output == OUTPUT_JSON) {
+        print_json(answer);
+        return;
+    }
+    if (ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", field_u64(answer, "revision"));
+    say("Restored %" PRIu64 " key%s at revision %" PRIu64 "; the tokens were %s.", keys,
+        human_plural(keys), field_u64(answer, "revision"), field_text(answer, "tokens"));
+    if (field_exists(replaced, "file"))
+        say("What it has replaced is on %s in %s.", field_text(replaced, "node"),
+            field_text(replaced, "file"));
+}
+
+static int upload(struct ctl *ctl, FILE *file, uint64_t size)
+{
+    struct progress progress;
+    struct call call = {.method = "PUT",
+                        .repeat = REPEAT_NEVER,
+                        .upload = file,
+                        .body = {NULL, size},
+                        .wait_us = RESTORE_WAIT_US(size),
+                        .progress = &progress};
+    int exit;
+
+    call_path(&call, "/snapshot", slice_of_text(""));
+    if (ctl->args.has[FLAG_WITH_TOKENS])
+        call_query(&call, "tokens", slice_of_text("backup"));
+    progress_start(&progress, "Uploading", NULL, size);
+    progress.afterwards = "Waiting for the cluster to restore";
+    exit = client_do(&ctl->client, &call);
+    progress_finish(&progress);
+    if (exit == CTL_OK)
+        show_restored(ctl, call.json);
+    call_fini(&call);
+    return exit;
+}
+
+int run_snapshot_restore(struct ctl *ctl)
+{
+    const char *path = ctl->args.operands[0];
+    FILE *file = input_open(path);
+    struct backup backup = {0};
+    int exit;
+
+    if (file == NULL)
+        return CTL_FAILED;
+    if (fseek(file, 0, SEEK_SET) != 0)
+        exit = say_error(CTL_USAGE,
+                         "%s is a pipe, but a backup is verified before it is sent; "
+                         "save it as a file",
+                         input_name(path));
+    else
+        exit = verify(file, path, &backup);
+    if (exit == CTL_OK)
+        exit = confirm_restore(ctl, &backup);
+    if (exit == CTL_OK)
+        exit = upload(ctl, file, backup.size);
+    input_close(file);
+    return exit;
+}

@@ -1,0 +1,85 @@
+#include <inttypes.h>
+
+#include "base/typed.h"
+#include "cli/commands/commands.h"
+
+enum { TXN_MAX_BYTES = 64 << 20 };
+
+static void add_items(struct grid *grid, size_t number, const json_t *items)
+{
+    struct buf bytes = {0};
+
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+
+        grid_add(grid, "%zu", number);
+        grid_add(grid, "revision %" PRIu64, field_u64(item, "revision"));
+        field_bytes(item, "key", &bytes);
+        grid_add_bytes(grid, slice_of_buf(&bytes));
+        field_bytes(item, "value", &bytes);
+        grid_add_bytes(grid, slice_of_buf(&bytes));
+    }
+    buf_fini(&bytes);
+}
+
+static void print_results(const struct ctl *ctl, const json_t *results)
+{
+    static const char *const titles[] = {">STEP", "RESULT", "KEY", "VALUE", NULL};
+    struct grid grid;
+
+    grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        const json_t *result = json_array_get(results, i),
+                     *items = json_object_get(result, "items");
+        bool has_more = field_exists(result, "next") || field_exists(result, "next_b64");
+
+        add_items(&grid, i + 1, items);
+        if (json_array_size(items) > 0 && !has_more)
+            continue;
+        grid_add(&grid, "%zu", i + 1);
+        if (field_exists(result, "deleted"))
+            grid_add(&grid, "deleted %" PRIu64, field_u64(result, "deleted"));
+        else
+            grid_add_text(&grid, has_more ? "and more keys" : items != NULL ? "not found" : "done");
+        grid_add_bytes(&grid, slice_of_text(""));
+        grid_add_bytes(&grid, slice_of_text(""));
+    }
+    grid_finish(&grid);
+}
+
+static int show(const struct ctl *ctl, const json_t *answer)
+{
+    bool has_succeeded = field_is_true(answer, "succeeded");
+    const json_t *results = json_object_get(answer, "results");
+
+    if (ctl->output == OUTPUT_JSON) {
+        print_json(answer);
+    } else {
+        if (json_array_size(results) > 0)
+            print_results(ctl, results);
+        say("%s at revision %" PRIu64 ".", has_succeeded ? "Succeeded" : "The conditions failed",
+            field_u64(answer, "revision"));
+    }
+    if (json_is_null(results))
+        say_warning("the transaction is done, but its results cannot be read any more");
+    return has_succeeded ? CTL_OK : CTL_CONDITION;
+}
+
+int run_txn(struct ctl *ctl)
+{
+    struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY};
+    struct buf input = {0}, room = {0};
+    int exit =
+        input_read_all(ctl->args.count > 0 ? ctl->args.operands[0] : "-", TXN_MAX_BYTES, &input);
+
+    call_path(&call, "/txn", slice_of_text(""));
+    call.body = typed_decode(slice_of_buf(&input), &room);
+    if (exit == CTL_OK)
+        exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK)
+        exit = show(ctl, call.json);
+    call_fini(&call);
+    buf_fini(&input);
+    buf_fini(&room);
+    return exit;
+}

@@ -1,0 +1,174 @@
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cli/commands/commands.h"
+
+enum {
+    HEARTBEAT_US = 5000000,
+    PAUSE_US = 200000,
+    /* One revision has 32 MiB at most, and an escaped byte takes six. */
+    LINE_MAX_BYTES = 200 << 20
+};
+
+struct watch {
+    struct ctl *ctl;
+    struct call call;
+    struct buf line, bytes;
+    uint64_t position; /* all changes up to this revision are printed */
+    bool has_position, has_begun, is_interrupted, is_complete;
+    uint64_t events;
+    size_t refusals; /* nodes in a row that lack the position */
+    json_t *problem; /* with which the node has ended the stream */
+};
+
+static void print_event(struct watch *watch, uint64_t revision, json_t *event)
+{
+    static const char *const titles[] = {"REVISION", "TYPE", "KEY", "VALUE", NULL};
+    struct grid grid;
+
+    if (watch->ctl->output == OUTPUT_JSON) {
+        json_t *json = json_pack("{s:I}", "revision", (json_int_t)revision);
+
+        json_object_update(json, event);
+        print_json_line(json);
+        json_decref(json);
+        return;
+    }
+    if (watch->ctl->output == OUTPUT_RAW) {
+        field_bytes(event, "value", &watch->bytes);
+        print_line(slice_of_buf(&watch->bytes));
+        return;
+    }
+    grid_init(&grid, titles, true);
+    grid_add(&grid, "%" PRIu64, revision);
+    grid_add_text(&grid, field_text(event, "type"));
+    field_bytes(event, "key", &watch->bytes);
+    grid_add_bytes(&grid, slice_of_buf(&watch->bytes));
+    field_bytes(event, "value", &watch->bytes);
+    grid_add_bytes(&grid, slice_of_buf(&watch->bytes));
+    grid_finish(&grid);
+}
+
+static void take_revision(struct watch *watch, const json_t *line)
+{
+    const struct args *args = &watch->ctl->args;
+    const json_t *events = json_object_get(line, "events");
+    uint64_t revision = field_u64(line, "revision");
+
+    if (watch->is_interrupted)
+        say("Resumed on %s after revision %" PRIu64 ".", watch->call.endpoint->url,
+            watch->position);
+    else if (!watch->has_begun && term_is_terminal(stderr))
+        say("Watching after revision %" PRIu64 ".",
+            watch->has_position ? watch->position : revision);
+    watch->has_begun = true;
+    watch->is_interrupted = false;
+    watch->refusals = 0;
+    if (watch->has_position && revision <= watch->position)
+        return;
+    for (size_t i = 0; i < json_array_size(events); i++, watch->events++)
+        print_event(watch, revision, json_array_get(events, i));
+    watch->position = revision;
+    watch->has_position = true;
+    watch->is_complete = args->has[FLAG_EVENTS] && watch->events >= args->number[FLAG_EVENTS];
+}
+
+static bool take_line(struct watch *watch)
+{
+    json_t *line = json_loadb(text_of_buf(&watch->line), watch->line.len, JSON_ALLOW_NUL, NULL);
+    bool is_revision = json_is_array(json_object_get(line, "events"));
+
+    buf_reset(&watch->line);
+    if (is_revision)
+        take_revision(watch, line);
+    else if (field_exists(line, "code"))
+        watch->problem = json_incref(line);
+    json_decref(line);
+    return is_revision && !watch->is_complete;
+}
+
+/* A line is a whole revision, so a stream that breaks within one loses nothing. */
+static bool on_data(struct call *call, struct dkv_slice piece)
+{
+    struct watch *watch = call->context;
+    const char *at = piece.data, *end = at + piece.len, *feed;
+
+    for (; (feed = memchr(at, '\n', (size_t)(end - at))) != NULL; at = feed + 1) {
+        buf_add(&watch->line, at, (size_t)(feed - at));
+        if (!take_line(watch))
+            return false;
+    }
+    buf_add(&watch->line, at, (size_t)(end - at));
+    return fflush(stdout) == 0 && watch->line.len <= LINE_MAX_BYTES;
+}
+
+static void stream(struct watch *watch)
+{
+    struct call *call = &watch->call;
+
+    call_path(call, "/watch", slice_of_text(""));
+    call_query(call, watch->ctl->args.has[FLAG_PREFIX] ? "prefix" : "key",
+               ctl_operand(watch->ctl, 0));
+    if (watch->has_position)
+        call_query_number(call, "since", watch->position, "");
+    buf_reset(&watch->line);
+    json_decref(watch->problem);
+    watch->problem = NULL;
+    client_try(&watch->ctl->client, call);
+}
+
+/* Returns false if the watch cannot go on, with the exit code. */
+static bool prepare_resumption(struct watch *watch, int *exit_out)
+{
+    struct call *call = &watch->call;
+    struct client *client = &watch->ctl->client;
+    bool has_ended = watch->problem != NULL || call->verdict.exit == CTL_OK;
+
+    /* Each node has its own window of history, so another may have what this one lacks. */
+    if (call_failed_with(call, "compacted") || call_failed_with(call, "future_revision")) {
+        if (++watch->refusals >= client->count) {
+            *exit_out =
+                say_error(CTL_FAILED, "no endpoint has the changes after revision %" PRIu64 ": %s",
+                          watch->position, call->verdict.text);
+            return false;
+        }
+    } else if (!watch->has_begun || !(has_ended || call->verdict.is_transient)) {
+        *exit_out =
+            call->verdict.exit != CTL_OK
+                ? call_report(call)
+                : say_error(CTL_UNREACHABLE, "%s does not answer like dkv", call->endpoint->url);
+        return false;
+    } else if (!watch->is_interrupted) {
+        say_warning("%s: %s; reconnecting", call->endpoint->url,
+                    watch->problem != NULL ? field_text(watch->problem, "detail")
+                    : has_ended            ? "the node has ended the watch"
+                                           : call->verdict.text);
+        watch->is_interrupted = true;
+    }
+    if (call->endpoint == &client->endpoints[client->current])
+        client_rotate(client);
+    if (clock_now_us() - call->started_us < PAUSE_US)
+        clock_sleep_us(PAUSE_US);
+    return true;
+}
+
+int run_watch(struct ctl *ctl)
+{
+    struct watch watch = {.ctl = ctl,
+                          .position = ctl->args.number[FLAG_SINCE],
+                          .has_position = ctl->args.has[FLAG_SINCE]};
+    int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
+
+    watch.call = (struct call){.on_data = on_data, .context = &watch, .wait_us = HEARTBEAT_US};
+    while (exit == CTL_OK) {
+        stream(&watch);
+        if (watch.is_complete || ferror(stdout) || !prepare_resumption(&watch, &exit))
+            break;
+    }
+    call_fini(&watch.call);
+    buf_fini(&watch.line);
+    buf_fini(&watch.bytes);
+    json_decref(watch.problem);
+    return exit;
+}

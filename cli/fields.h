@@ -1,0 +1,31 @@
+/* Fields of JSON objects.  An absent field, or one of another type, reads as empty, because nodes
+ * of different versions answer with different fields.  Pure; results are borrowed. */
+#ifndef CLI_FIELDS_H
+#define CLI_FIELDS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+const char *field_text(const json_t *object, const char *name);
+uint64_t field_u64(const json_t *object, const char *name);
+double field_number(const json_t *object, const char *name);
+bool field_is_true(const json_t *object, const char *name);
+bool field_is(const json_t *object, const char *name, const char *text);
+bool field_exists(const json_t *object, const char *name); /* and is not null */
+
+/* Replaces the content of `to` with the string NAME or the decoded NAME_b64; false if the object
+ * has neither. */
+bool field_bytes(const json_t *object, const char *name, struct buf *to);
+/* Sets NAME, or NAME_b64 if the bytes are not UTF-8. */
+void field_set_bytes(json_t *object, const char *name, struct dkv_slice bytes);
+
+/* The element of the array whose field "name" is `name`, or NULL. */
+json_t *field_find_named(const json_t *array, const char *name);
+
+struct dkv_slice slice_of_text(const char *text);
+struct dkv_slice slice_of_buf(const struct buf *buf);
+const char *text_of_buf(struct buf *buf); /* terminates it */
+
+#endif

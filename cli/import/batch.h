@@ -1,0 +1,26 @@
+/* The records of one transaction.  Pure. */
+#ifndef CLI_IMPORT_BATCH_H
+#define CLI_IMPORT_BATCH_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+enum { BATCH_RECORDS_MAX = 128, BATCH_SLOTS = 2 * BATCH_RECORDS_MAX };
+
+struct batch {
+    struct buf body;
+    size_t count;
+    uint64_t hashes[BATCH_SLOTS]; /* of its keys, with open addressing; 0 is free */
+};
+
+void batch_reset(struct batch *batch);
+uint64_t batch_hash(struct dkv_slice key);
+/* It may rarely say yes for a key that the batch lacks. */
+bool batch_has(const struct batch *batch, uint64_t hash);
+/* Counts a key that is written without a transaction. */
+void batch_add_hash(struct batch *batch, uint64_t hash);
+/* Adds a put.  The body is complete after each. */
+void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value);
+
+#endif

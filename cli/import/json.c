@@ -1,0 +1,185 @@
+/* Cuts JSON into one object for each key, which jansson then parses.  The objects may follow each
+ * other, or stand in an array: at the top, or as "kvs" or "items" of an enclosing object. */
+#include <string.h>
+#include <strings.h>
+
+#include "base/assert.h"
+#include "cli/fields.h"
+#include "cli/import/json_record.h"
+
+enum {
+    /* An escaped byte takes six. */
+    OBJECT_MAX = 6 * IMPORT_VALUE_MAX + 64 * 1024,
+    /* This bounds the tree that jansson builds. */
+    TOKENS_MAX = 1000
+};
+
+struct object {
+    struct buf text;
+    uint64_t line;
+    unsigned depth, tokens;
+    size_t name_offset; /* of the last string */
+    bool has_records;
+};
+
+enum cut { CUT_FAILED, CUT_DONE, CUT_AT_RECORDS };
+
+static int skip_space(struct source *source)
+{
+    int c;
+
+    while ((c = source_peek(source)) == ' ' || c == '\n' || c == '\r' || c == '\t')
+        source_take(source);
+    return c;
+}
+
+static bool copy_string(struct source *source, struct object *object)
+{
+    uint64_t line = source->line;
+
+    object->name_offset = object->text.len;
+    for (bool is_escaped = false; object->text.len < OBJECT_MAX;) {
+        int c = source_take(source);
+
+        if (c == EOF || c == '\n' || c == '\r')
+            return source_fail(source, line, "a string is not closed; %s",
+                               c == EOF ? "the file may be truncated"
+                                        : "write \\n for a line break");
+        buf_add_u8(&object->text, (uint8_t)c);
+        if (c == '"' && !is_escaped)
+            break;
+        is_escaped = c == '\\' && !is_escaped;
+    }
+    return true;
+}
+
+static bool is_at_records(struct object *object)
+{
+    const char *name = text_of_buf(&object->text) + object->name_offset;
+
+    return object->depth == 1 &&
+           (strncasecmp(name, "kvs\"", 4) == 0 || strncasecmp(name, "items\"", 6) == 0);
+}
+
+/* Copies up to the end of the object or, if it may enclose records, up to their array. */
+static enum cut cut_object(struct source *source, struct object *object, bool may_enclose)
+{
+    do {
+        int c = source_peek(source);
+
+        if (c == '[' && may_enclose && !object->has_records && is_at_records(object))
+            return CUT_AT_RECORDS;
+        if (c == EOF || object->tokens > TOKENS_MAX) {
+            source_fail(source, object->line, "the object that begins here is not closed%s",
+                        c == EOF ? "; the file may be truncated" : ", or has too many fields");
+            return CUT_FAILED;
+        }
+        buf_add_u8(&object->text, (uint8_t)source_take(source));
+        if (c == '"' && !copy_string(source, object))
+            return CUT_FAILED;
+        if (object->text.len >= OBJECT_MAX) {
+            source_fail(source, object->line, "the object is longer than any value may be");
+            return CUT_FAILED;
+        }
+        object->tokens += c == ',' || c == '{' || c == '[';
+        object->depth += c == '{' || c == '[';
+        object->depth -= c == '}' || c == ']';
+    } while (object->depth > 0);
+    return CUT_DONE;
+}
+
+static bool begin_object(struct source *source, struct object *object)
+{
+    int c = skip_space(source);
+
+    *object = (struct object){.text = object->text, .line = source->line};
+    buf_reset(&object->text);
+    if (c == EOF)
+        return source_fail(source, source->line,
+                           "the array is not closed; the file may be truncated");
+    if (c == '/' || c == '#')
+        return source_fail(source, source->line, "JSON has no comments; remove this one");
+    return c == '{' || source_fail(source, source->line,
+                                   "expected an object such as {\"key\":\"a\",\"value\":\"b\"}");
+}
+
+static json_t *parse(struct source *source, const struct object *object)
+{
+    json_error_t error;
+    json_t *json =
+        json_loadb((const char *)object->text.data, object->text.len,
+                   JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, &error);
+
+    /* With real numbers, the unsigned 64-bit ids of etcd and flags of Consul do not overflow. */
+    if (json == NULL)
+        source_fail(source, object->line + (uint64_t)(error.line > 1 ? error.line - 1 : 0),
+                    "invalid JSON: %s%s", error.text,
+                    json_error_code(&error) == json_error_invalid_utf8
+                        ? "; name the file's encoding, such as --encoding windows-1252"
+                        : "");
+    return json;
+}
+
+static bool deliver(struct json_records *records, const struct object *object, bool is_in_array)
+{
+    json_t *json = parse(&records->reader->source, object);
+    bool is_good = json != NULL;
+
+    if (is_good && !is_in_array && (object->has_records || json_record_is_empty_result(json)))
+        json_record_check_result(records, json, object->line);
+    else if (is_good)
+        is_good = json_record_deliver(records, json, object->line);
+    json_decref(json);
+    return is_good;
+}
+
+static bool read_array(struct json_records *records, bool is_bare)
+{
+    struct source *source = &records->reader->source;
+    struct object element = {0};
+    bool is_good = true;
+
+    dkv_assert(source_peek(source) == '[');
+    source_take(source);
+    records->is_in_bare_array = is_bare;
+    while (is_good && skip_space(source) != ']') {
+        is_good = begin_object(source, &element) &&
+                  cut_object(source, &element, false) == CUT_DONE &&
+                  deliver(records, &element, true);
+        if (is_good && skip_space(source) == ',')
+            source_take(source);
+        else if (is_good && source_peek(source) != ']' && source_peek(source) != EOF)
+            is_good = source_fail(source, source->line, "expected a comma or ]");
+    }
+    source_take(source);
+    records->is_in_bare_array = false;
+    buf_fini(&element.text);
+    return is_good;
+}
+
+static bool read_object(struct json_records *records, struct object *object)
+{
+    struct source *source = &records->reader->source;
+    enum cut cut = begin_object(source, object) ? cut_object(source, object, true) : CUT_FAILED;
+
+    if (cut == CUT_AT_RECORDS) {
+        object->has_records = true;
+        buf_add_text(&object->text, "[]");
+        cut = read_array(records, false) ? cut_object(source, object, false) : CUT_FAILED;
+    }
+    return cut == CUT_DONE && deliver(records, object, false);
+}
+
+bool import_json(struct import_reader *reader)
+{
+    struct json_records records = {.reader = reader, .wanted = reader->format};
+    struct object object = {0};
+    bool is_good = true;
+
+    for (int c; is_good && (c = skip_space(&reader->source)) != EOF;)
+        is_good = c == '[' ? read_array(&records, true) : read_object(&records, &object);
+    buf_fini(&object.text);
+    buf_fini(&records.key);
+    buf_fini(&records.value);
+    return is_good;
+}

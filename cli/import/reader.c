@@ -1,0 +1,100 @@
+#include "cli/import/reader.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "api/text.h"
+#include "base/assert.h"
+
+void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
+                 const char *format, ...)
+{
+    char *warning = reader->warnings[loss];
+    va_list arguments;
+    size_t len;
+
+    dkv_assert(loss < IMPORT_LOSS_COUNT);
+    if (warning[0] != '\0')
+        return;
+    len = (size_t)snprintf(warning, IMPORT_WARNING_SIZE, "line %" PRIu64 ": ", line);
+    va_start(arguments, format);
+    vsnprintf(warning + len, IMPORT_WARNING_SIZE - len, format, arguments);
+    va_end(arguments);
+}
+
+bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, const char *what,
+                          uint64_t line, struct buf *to)
+{
+    buf_reset(to);
+    /* Padding is required, because most short words are valid base64 without it. */
+    if (text.len % 4 == 0 && text_decode_base64(to, text.data, text.len))
+        return true;
+    return source_fail(&reader->source, line, "%s is not base64", what);
+}
+
+bool import_deliver(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
+                    uint64_t line)
+{
+    struct source *source = &reader->source;
+    const uint8_t *bytes = key.data;
+
+    if (source_has_failed(source))
+        return false;
+    if (key.len == 0)
+        return source_fail(source, line, "the key is empty");
+    if (key.len > IMPORT_KEY_MAX)
+        return source_fail(source, line, "the key has %zu bytes; no cluster takes more than %d",
+                           key.len, IMPORT_KEY_MAX);
+    if (value.len > IMPORT_VALUE_MAX)
+        return source_fail(source, line, "the value has %zu bytes; no cluster takes more than %d",
+                           value.len, IMPORT_VALUE_MAX);
+    for (size_t i = 0; i < key.len; i++) {
+        if (bytes[i] < 0x20 || bytes[i] == 0x7f)
+            return source_fail(source, line, "the key has the control character 0x%02x", bytes[i]);
+    }
+    reader->count++;
+    return reader->on_record(reader, key, value, line);
+}
+
+/* The byte at or after *at that is no white space, or EOF; *at moves past it. */
+static int next_visible(const struct source *source, size_t *at)
+{
+    while (*at < source->len) {
+        uint8_t c = source->text[(*at)++];
+
+        if (c != ' ' && c != '\t' && c != '\r' && c != '\n')
+            return c;
+    }
+    return EOF;
+}
+
+/* The title above a table may begin with a bracket too. */
+static bool is_json(const struct source *source)
+{
+    size_t at = 0;
+    int first = next_visible(source, &at), second = next_visible(source, &at);
+
+    if ((first == '/' || first == '#') && memchr(source->text, '{', source->len) != NULL)
+        return !import_csv_has_header(source);
+    if (first != '{' && first != '[')
+        return first == EOF;
+    return second == '"' || second == '{' || !import_csv_has_header(source);
+}
+
+bool import_read(struct import_reader *reader, FILE *file)
+{
+    struct source *source = &reader->source;
+    bool is_good = source_open(source, file, reader->encoding);
+
+    if (is_good && source->len >= 3 && memcmp(source->text, "```", 3) == 0)
+        is_good =
+            source_fail(source, 1, "this is a Markdown fence; remove it and the one at the end");
+    if (is_good && reader->format == IMPORT_AUTO && !is_json(source))
+        reader->format = IMPORT_CSV;
+    if (is_good)
+        is_good = reader->format == IMPORT_CSV ? import_csv(reader) : import_json(reader);
+    source_close(source);
+    dkv_assert(is_good || source_has_failed(source));
+    return !source_has_failed(source);
+}

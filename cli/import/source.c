@@ -1,0 +1,163 @@
+#include "cli/import/source.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "base/assert.h"
+
+bool source_fail(struct source *source, uint64_t line, const char *format, ...)
+{
+    size_t len = 0;
+    va_list arguments;
+
+    if (source_has_failed(source))
+        return false;
+    if (line > 0)
+        len = (size_t)snprintf(source->error, sizeof(source->error), "line %" PRIu64 ": ", line);
+    va_start(arguments, format);
+    vsnprintf(source->error + len, sizeof(source->error) - len, format, arguments);
+    va_end(arguments);
+    source->at = source->len = 0;
+    return false;
+}
+
+bool source_has_failed(const struct source *source)
+{
+    return source->error[0] != '\0';
+}
+
+static void read_raw(struct source *source)
+{
+    size_t len = fread(source->raw + source->raw_len, 1, sizeof(source->raw) - source->raw_len,
+                       source->file);
+
+    source->raw_len += len;
+    source->bytes_read += len;
+    if (ferror(source->file))
+        source_fail(source, 0, "cannot read it: %s", strerror(errno));
+}
+
+/* Text before an invalid sequence is delivered first, so that the error has the right line. */
+static void convert(struct source *source)
+{
+    char *in = source->raw, *out = (char *)source->text;
+    size_t in_left = source->raw_len, out_left = sizeof(source->text);
+    size_t result = iconv(source->converter, &in, &in_left, &out, &out_left);
+
+    source->len = sizeof(source->text) - out_left;
+    memmove(source->raw, in, in_left);
+    source->raw_len = in_left;
+    if (result == (size_t)-1 && source->len == 0)
+        source_fail(source, source->line, "the text is not valid %s", source->encoding);
+}
+
+static void refill(struct source *source)
+{
+    source->at = source->len = 0;
+    while (source->len == 0 && !source_has_failed(source)) {
+        read_raw(source);
+        if (source->raw_len == 0 || source_has_failed(source))
+            return;
+        if (source->encoding != NULL) {
+            convert(source);
+        } else {
+            memcpy(source->text, source->raw, source->raw_len);
+            source->len = source->raw_len;
+            source->raw_len = 0;
+        }
+    }
+}
+
+static bool begins_with(const struct source *source, const char *bytes, size_t len)
+{
+    return source->raw_len >= len && memcmp(source->raw, bytes, len) == 0;
+}
+
+/* Without a byte order mark, the zeros of the first two ASCII characters tell the encoding. */
+static const char *detect_encoding(const struct source *source)
+{
+    const char *raw = source->raw;
+
+    if (source->raw_len >= 4 && raw[0] == 0 && raw[1] == 0)
+        return "UTF-32BE";
+    if (source->raw_len >= 4 && raw[2] == 0 && raw[3] == 0)
+        return "UTF-32LE";
+    if (begins_with(source, "\xff\xfe", 2) || (source->raw_len >= 4 && raw[1] == 0 && raw[3] == 0))
+        return "UTF-16LE";
+    if (begins_with(source, "\xfe\xff", 2) || (source->raw_len >= 4 && raw[0] == 0 && raw[2] == 0))
+        return "UTF-16BE";
+    return NULL;
+}
+
+static bool check_is_text(struct source *source)
+{
+    static const struct {
+        const char *magic, *problem;
+    } kinds[] = {
+        {"\x1f\x8b", "it is compressed; pipe it through gunzip into dkvctl import -"},
+        {"\x28\xb5\x2f\xfd", "it is compressed; pipe it through unzstd into dkvctl import -"},
+        {"\xfd\x37zXZ", "it is compressed; pipe it through unxz into dkvctl import -"},
+        {"PK\x03\x04", "it is a ZIP archive or a spreadsheet; unpack it, or save it as CSV"},
+        {"\xd0\xcf\x11\xe0", "it is a spreadsheet; save it as CSV"},
+        {"DKVBACK\n", "it is a backup; use dkvctl snapshot restore"},
+    };
+
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (begins_with(source, kinds[i].magic, strlen(kinds[i].magic)))
+            return source_fail(source, 0, "%s", kinds[i].problem);
+    }
+    return true;
+}
+
+bool source_open(struct source *source, FILE *file, const char *encoding)
+{
+    dkv_assert(source->file == NULL);
+    source->file = file;
+    source->line = 1;
+    read_raw(source);
+    if (source_has_failed(source) || !check_is_text(source))
+        return false;
+    if (encoding == NULL)
+        encoding = detect_encoding(source);
+    if (encoding != NULL) {
+        source->converter = iconv_open("UTF-8", encoding);
+        if (source->converter == (iconv_t)-1)
+            return source_fail(source, 0, "unknown encoding \"%s\"; iconv -l lists them", encoding);
+        source->encoding = encoding;
+    }
+    refill(source);
+    while (source->len >= 3 && memcmp(source->text, "\xef\xbb\xbf", 3) == 0) {
+        source->len -= 3;
+        memmove(source->text, source->text + 3, source->len);
+    }
+    return !source_has_failed(source);
+}
+
+void source_close(struct source *source)
+{
+    if (source->encoding != NULL)
+        iconv_close(source->converter);
+    source->encoding = NULL;
+}
+
+int source_peek(struct source *source)
+{
+    if (source->at == source->len)
+        refill(source);
+    return source->at < source->len ? source->text[source->at] : EOF;
+}
+
+int source_take(struct source *source)
+{
+    int c = source_peek(source);
+
+    if (c == EOF)
+        return EOF;
+    source->at++;
+    if (c == '\r' || (c == '\n' && source->previous != '\r'))
+        source->line++;
+    source->previous = c;
+    return c;
+}

@@ -1,0 +1,41 @@
+/* The text of a file to import: in UTF-8 whatever its encoding, with a count of lines, and with
+ * the first error that a reader has found in it. */
+#ifndef CLI_IMPORT_SOURCE_H
+#define CLI_IMPORT_SOURCE_H
+
+#include <iconv.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "base/buf.h"
+
+enum { SOURCE_WINDOW = 64 * 1024, SOURCE_ERROR_SIZE = 512 };
+
+struct source {
+    FILE *file;
+    const char *encoding; /* NULL if the bytes pass unchanged */
+    iconv_t converter;
+    char raw[SOURCE_WINDOW];
+    size_t raw_len;
+    uint8_t text[SOURCE_WINDOW];
+    size_t at, len;
+    uint64_t bytes_read;
+    uint64_t line; /* of the next byte */
+    int previous;
+    char error[SOURCE_ERROR_SIZE]; /* empty while there is none */
+};
+
+/* Borrows the file.  Without `encoding` it tells UTF-8, UTF-16 and UTF-32 from the first bytes.
+ * Afterwards `text` has the first `len` bytes.  Close the source even if this fails. */
+bool source_open(struct source *source, FILE *file, const char *encoding);
+void source_close(struct source *source);
+
+/* Both return EOF at the end, and after an error. */
+int source_peek(struct source *source);
+int source_take(struct source *source);
+
+/* Records the error, unless there is one already, and returns false.  Line 0 is the whole file. */
+bool source_fail(struct source *source, uint64_t line, const char *format, ...) DKV_PRINTF(3, 4);
+bool source_has_failed(const struct source *source);
+
+#endif

@@ -1,0 +1,71 @@
+#include "cli/import/spool.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+const char *spool_directory(void)
+{
+    const char *directory = getenv("TMPDIR");
+
+    return directory != NULL && directory[0] != '\0' ? directory : "/var/tmp";
+}
+
+FILE *spool_open(void)
+{
+    char path[PATH_MAX];
+    FILE *spool;
+    int fd;
+
+    snprintf(path, sizeof(path), "%s/dkvctl.XXXXXX", spool_directory());
+    fd = mkstemp(path);
+    if (fd < 0)
+        return NULL;
+    unlink(path);
+    spool = fdopen(fd, "w+");
+    if (spool == NULL)
+        close(fd);
+    return spool;
+}
+
+static bool write_field(FILE *spool, struct dkv_slice bytes)
+{
+    uint32_t len = (uint32_t)bytes.len;
+
+    dkv_assert(len == bytes.len);
+    return fwrite(&len, sizeof(len), 1, spool) == 1 &&
+           (len == 0 || fwrite(bytes.data, len, 1, spool) == 1);
+}
+
+bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value)
+{
+    return write_field(spool, key) && write_field(spool, value);
+}
+
+bool spool_rewind(FILE *spool)
+{
+    return fflush(spool) == 0 && fseek(spool, 0, SEEK_SET) == 0;
+}
+
+static bool read_field(FILE *spool, struct buf *to)
+{
+    uint32_t len;
+
+    buf_reset(to);
+    if (fread(&len, sizeof(len), 1, spool) != 1)
+        return false;
+    to->len = fread(buf_reserve(to, len), 1, len, spool);
+    return to->len == len;
+}
+
+bool spool_read(FILE *spool, struct buf *key, struct buf *value)
+{
+    if (read_field(spool, key) && read_field(spool, value))
+        return true;
+    if (!ferror(spool))
+        errno = EIO;
+    return false;
+}

@@ -1,0 +1,89 @@
+#include <errno.h>
+#include <locale.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/args/complete.h"
+#include "cli/args/help.h"
+#include "cli/commands/commands.h"
+
+static int print_text(FILE *stream, struct buf *text, int exit)
+{
+    fputs(text_of_buf(text), stream);
+    buf_fini(text);
+    return exit;
+}
+
+static int refuse(const struct args *args)
+{
+    struct buf text = {0};
+
+    say_error(CTL_USAGE, "%s", args->error);
+    if (args->command != NULL) {
+        buf_add_text(&text, "Usage: ");
+        help_usage(&text, args->command);
+        buf_addf(&text, "\n\"dkvctl %s --help\" says more.\n", args->command->name);
+    } else if (args->family != NULL) {
+        help_family(&text, args->family);
+    } else {
+        buf_add_text(&text, "\"dkvctl --help\" lists the commands and flags.\n");
+    }
+    return print_text(stderr, &text, CTL_USAGE);
+}
+
+static int show_help(const struct args *args)
+{
+    bool is_wanted = args->has[FLAG_HELP];
+    struct buf text = {0};
+
+    if (args->family != NULL)
+        help_family(&text, args->family);
+    else if (args->command != NULL)
+        help_command(&text, args->command);
+    else
+        help_overview(&text);
+    return print_text(is_wanted ? stdout : stderr, &text, is_wanted ? CTL_OK : CTL_USAGE);
+}
+
+static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
+{
+    const struct args *args = &ctl->args;
+    struct buf text = {0};
+    int exit;
+
+    if (count > 0 && strcmp(words[0], "__complete") == 0) {
+        complete_words(&text, words + 1, count - 1);
+        return print_text(stdout, &text, CTL_OK);
+    }
+    if (count == 1 && strcmp(words[0], "__manual") == 0) {
+        help_manual(&text);
+        return print_text(stdout, &text, CTL_OK);
+    }
+    if (!args_parse(&ctl->args, words, count))
+        return refuse(args);
+    ctl->output = (enum output)args->number[FLAG_OUTPUT];
+    if (args->has[FLAG_VERSION])
+        return run_version(ctl);
+    if (args->command == NULL || args->has[FLAG_HELP])
+        return show_help(args);
+    exit = args->command->is_offline ? CTL_OK : client_open(&ctl->client, args);
+    return exit == CTL_OK ? args->command->run(ctl) : exit;
+}
+
+int main(int argc, char **argv)
+{
+    struct ctl *ctl = xcalloc(1, sizeof(*ctl));
+    int exit;
+
+    /* Tables need the widths of characters. */
+    (void)setlocale(LC_CTYPE, "C.UTF-8");
+    (void)setvbuf(stderr, NULL, _IOLBF, BUFSIZ);
+    exit = dispatch(ctl, (const char *const *)argv + 1, argc > 0 ? (size_t)argc - 1 : 0);
+    if (fflush(stdout) != 0 || ferror(stdout))
+        exit = say_error(exit_of_errno(errno), "cannot write the output: %s", strerror(errno));
+    client_close(&ctl->client);
+    args_fini(&ctl->args);
+    free(ctl);
+    return exit;
+}

@@ -1,0 +1,1 @@
+dkvctl completion fish | source

@@ -1,0 +1,244 @@
+/* The warnings of a status report, and the steps that an operator should take next. */
+#include <stdarg.h>
+#include <string.h>
+
+#include "cli/fields.h"
+#include "cli/status/report.h"
+#include "cli/term/human.h"
+
+enum { FULL_PERCENT = 80, FAR_BEHIND = 10000 };
+
+struct advice {
+    const json_t *report, *survey, *nodes, *rows;
+    json_t *warnings, *steps;
+};
+
+static void DKV_PRINTF(2, 3) add(json_t *list, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    json_array_append_new(list, json_vsprintf(format, arguments));
+    va_end(arguments);
+}
+
+/* Leaves in `to` the names of the members whose field has this value, and returns how many. */
+static size_t name_those(const json_t *rows, const char *field, const char *value, struct buf *to)
+{
+    size_t count = 0;
+
+    buf_reset(to);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        if (field_is(row, field, value))
+            buf_addf(to, "%s%s", count++ == 0 ? "" : ", ", field_text(row, "name"));
+    }
+    return count;
+}
+
+/* --- next steps --- */
+
+static void advise_without_leader(struct advice *advice)
+{
+    uint64_t voters = field_u64(advice->report, "voters");
+    struct buf missing = {0};
+
+    name_those(advice->rows, "state", "unreachable", &missing);
+    if (voters == 0) {
+        add(advice->steps, "These nodes do not name their members. Give all nodes in --endpoints, "
+                           "and start those that do not answer.");
+    } else if (field_u64(advice->report, "voting") > voters / 2) {
+        add(advice->steps, "A quorum answers, so an election should end within seconds. If none "
+                           "does, check that the nodes reach each other's peer ports; "
+                           "\"dkvctl health\" says what each waits for.");
+    } else if (missing.len > 0) {
+        add(advice->steps,
+            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile, "
+            "and --stale still reads.",
+            text_of_buf(&missing));
+        add(advice->steps, "Only if no majority can ever start again, see \"A majority is lost\" "
+                           "in recovery.md.");
+    } else {
+        add(advice->steps, "Too many voters are recovering; see \"The log is damaged\" in "
+                           "recovery.md.");
+    }
+    buf_fini(&missing);
+}
+
+static void advise_by_state(struct advice *advice)
+{
+    static const struct {
+        const char *state, *before, *after;
+    } steps[] = {
+        {"unreachable", "Check that dkvd runs on ",
+         ", and can be reached. If a node is lost for good, use \"dkvctl members replace\"."},
+        {"full", "Free disk space on ", ", or delete keys; see \"A disk is full\" in recovery.md."},
+        {"storage_away", "Bring back the storage of ", "; the node's log names the cause."},
+        {"damaged", "Test the disk of ",
+         ". The storage is rebuilt by itself if the other nodes run."},
+        {"no_content", "Start the nodes that are down, so that one can send its data to ", "."},
+        {"diverged", "The digests differ on ", "; see \"Nodes differ\" in recovery.md."},
+        {"recovering", "Stop no other node until the recovery of ", " is complete."},
+        {"syncing", "Wait for the snapshot to reach ", "."},
+        {"restoring", "Wait for the snapshot to be restored on ", "."},
+        {"starting", "Wait for the start of ", "."},
+        {"stopping", "Wait for the stop of ", ", and start dkvd again."},
+        {"not_ready", "Run \"dkvctl health\" against ", " for the reason."},
+    };
+    struct buf names = {0};
+
+    /* Without a leader, the missing nodes have their own advice. */
+    for (size_t i = !field_exists(advice->report, "leader"); i < sizeof(steps) / sizeof(steps[0]);
+         i++) {
+        if (name_those(advice->rows, "state", steps[i].state, &names) > 0)
+            add(advice->steps, "%s%s%s", steps[i].before, text_of_buf(&names), steps[i].after);
+    }
+    buf_fini(&names);
+}
+
+static void advise_on_strangers(struct advice *advice)
+{
+    const json_t *joining = json_object_get(advice->survey, "joining");
+
+    for (size_t i = 0; i < json_array_size(advice->nodes); i++) {
+        const json_t *conflict = json_object_get(json_array_get(advice->nodes, i), "conflict");
+
+        if (json_is_object(conflict)) {
+            add(advice->warnings, "There are two clusters: %s", field_text(conflict, "detail"));
+            add(advice->steps, "See \"Two clusters\" in recovery.md.");
+            break;
+        }
+    }
+    for (size_t i = 0; i < json_array_size(joining); i++) {
+        const char *name = field_text(json_array_get(joining, i), "name");
+
+        add(advice->steps, "%s asks to join. To let it in, run \"dkvctl members %s %s\".", name,
+            field_find_named(advice->rows, name) != NULL ? "replace" : "add", name);
+    }
+}
+
+/* --- warnings --- */
+
+static void warn_if_mixed(struct advice *advice, const char *field, const char *what,
+                          const char *remedy)
+{
+    struct buf text = {0}, names = {0};
+    json_t *seen = json_object();
+
+    for (size_t i = 0; i < json_array_size(advice->rows); i++) {
+        const char *value = field_text(json_array_get(advice->rows, i), field);
+
+        if (value[0] == '\0' || json_object_get(seen, value) != NULL)
+            continue;
+        json_object_set_new(seen, value, json_true());
+        name_those(advice->rows, field, value, &names);
+        buf_addf(&text, "%s%s on %s", text.len == 0 ? "" : "; ", value, text_of_buf(&names));
+    }
+    if (json_object_size(seen) > 1)
+        add(advice->warnings, "%s: %s. %s", what, text_of_buf(&text), remedy);
+    json_decref(seen);
+    buf_fini(&text);
+    buf_fini(&names);
+}
+
+static void warn_of_member(struct advice *advice, const json_t *row)
+{
+    const char *name = field_text(row, "name");
+    const json_t *failure = field_find_named(json_object_get(advice->survey, "failures"), name);
+    double limit = field_number(row, "storage_limit_bytes");
+
+    if (field_u64(row, "disk_used_percent") > FULL_PERCENT)
+        add(advice->warnings, "The disk of %s is %.0f%% full; %s are left.", name,
+            field_number(row, "disk_used_percent"),
+            human_size(field_number(row, "disk_available_bytes")).text);
+    if (limit > 0 && field_number(row, "storage_bytes") * 100 > limit * FULL_PERCENT)
+        add(advice->warnings, "The storage of %s has %s of at most %s.", name,
+            human_size(field_number(row, "storage_bytes")).text, human_size(limit).text);
+    if (field_is(row, "state", "ok") && field_u64(row, "lag") > FAR_BEHIND)
+        add(advice->warnings, "%s is %s entries behind; check its disk and its network.", name,
+            human_count(field_number(row, "lag")).text);
+    if (!field_is(row, "state", "unreachable") && !field_exists(row, "endpoint"))
+        add(advice->warnings, "%s cannot be asked from here%s%s. Add its address to --endpoints.",
+            name, failure != NULL ? ": " : "", field_text(failure, "error"));
+}
+
+static void warn_of_node(struct advice *advice, const json_t *node, size_t index)
+{
+    const json_t *backup = json_object_get(node, "backup");
+    const char *name = field_text(node, "name");
+
+    if (field_is_true(node, "certificate_expires_soon"))
+        add(advice->warnings, "The certificate of %s, or its CA, expires at %s; renew it.", name,
+            field_text(node, "certificate_expires"));
+    if (field_is(backup, "result", "failed"))
+        add(advice->warnings, "The last backup on %s has failed: %s", name,
+            field_text(backup, "error"));
+    if (field_is(node, "digest_check", "differs") || field_is(node, "digest_check", "undecided")) {
+        add(advice->warnings, "The digest of %s differs from that of another node.", name);
+        return;
+    }
+    for (size_t i = 0; i < index && field_is(node, "content", "ok"); i++) {
+        const json_t *other = json_array_get(advice->nodes, i);
+
+        if (field_is(other, "content", "ok") &&
+            field_u64(other, "applied_index") == field_u64(node, "applied_index") &&
+            !field_is(other, "digest", field_text(node, "digest"))) {
+            add(advice->warnings, "The digests of %s and %s differ at the same index.",
+                field_text(other, "name"), name);
+            break;
+        }
+    }
+}
+
+static bool contains(const json_t *array, const json_t *element)
+{
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (json_array_get(array, i) == element)
+            return true;
+    }
+    return false;
+}
+
+static void warn_of_endpoints(struct advice *advice)
+{
+    const json_t *all = json_object_get(advice->survey, "nodes");
+    const json_t *failures = json_object_get(advice->survey, "failures");
+
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *node = json_array_get(all, i);
+
+        if (!contains(advice->nodes, node) ||
+            field_find_named(advice->rows, field_text(node, "name")) == NULL)
+            add(advice->warnings, "%s is the node %s, which is not a member of this cluster.",
+                field_text(node, "endpoint"), field_text(node, "name"));
+    }
+    for (size_t i = 0; i < json_array_size(failures); i++) {
+        const json_t *failure = json_array_get(failures, i);
+
+        if (!field_exists(failure, "name"))
+            add(advice->warnings, "%s: %s.", field_text(failure, "endpoint"),
+                field_text(failure, "error"));
+    }
+}
+
+void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
+{
+    struct advice advice = {report,       survey,      nodes, json_object_get(report, "members"),
+                            json_array(), json_array()};
+
+    if (!field_exists(report, "leader"))
+        advise_without_leader(&advice);
+    advise_by_state(&advice);
+    advise_on_strangers(&advice);
+    warn_if_mixed(&advice, "version", "The versions differ", "Finish the rolling upgrade.");
+    warn_if_mixed(&advice, "access", "access.mode differs",
+                  "A node with off gives everybody access to all keys.");
+    for (size_t i = 0; i < json_array_size(advice.rows); i++)
+        warn_of_member(&advice, json_array_get(advice.rows, i));
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        warn_of_node(&advice, json_array_get(nodes, i), i);
+    warn_of_endpoints(&advice);
+    json_object_set_new(report, "warnings", advice.warnings);
+    json_object_set_new(report, "next_steps", advice.steps);
+}

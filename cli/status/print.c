@@ -1,0 +1,160 @@
+/* A status report as text. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/fields.h"
+#include "cli/status/report.h"
+#include "cli/term/escape.h"
+#include "cli/term/grid.h"
+#include "cli/term/human.h"
+
+static void print_escaped(enum color color, const char *text)
+{
+    struct buf escaped = {0};
+
+    escape_line(&escaped, slice_of_text(text));
+    term_paint(stdout, color, slice_of_buf(&escaped));
+    buf_fini(&escaped);
+}
+
+static void print_quorum(const json_t *report)
+{
+    uint64_t voters = field_u64(report, "voters"), voting = field_u64(report, "voting");
+    uint64_t learners = field_u64(report, "learners"),
+             spare = field_u64(report, "failures_tolerated");
+
+    if (!field_exists(report, "leader")) {
+        fputs(" No leader", stdout);
+        if (voters > 0)
+            printf(": %" PRIu64 " of %" PRIu64 " voters can vote, and it takes %" PRIu64, voting,
+                   voters, voters / 2 + 1);
+        puts(".");
+        return;
+    }
+    if (voting < voters)
+        printf(" %" PRIu64 " of", voting);
+    printf(" %" PRIu64 " voter%s", voters, human_plural(voters));
+    if (learners > 0)
+        printf(", %" PRIu64 " learner%s", learners, human_plural(learners));
+    if (spare == 0)
+        printf("; it stops if %s voter fails.\n", voting < voters ? "another" : "a");
+    else
+        printf("; it can lose %" PRIu64 " more voter%s.\n", spare, human_plural(spare));
+}
+
+static void print_verdict(const json_t *report)
+{
+    bool is_healthy = field_is(report, "health", "healthy");
+    bool is_degraded = field_is(report, "health", "degraded");
+
+    fputs(field_exists(report, "cluster") ? "Cluster " : "Cluster", stdout);
+    print_escaped(COLOR_BOLD, field_text(report, "cluster"));
+    fputs(": ", stdout);
+    print_escaped(is_healthy    ? COLOR_GREEN
+                  : is_degraded ? COLOR_YELLOW
+                                : COLOR_RED,
+                  is_healthy    ? "HEALTHY"
+                  : is_degraded ? "DEGRADED"
+                                : "UNAVAILABLE");
+    putchar('.');
+    print_quorum(report);
+}
+
+static void print_figures(const json_t *report)
+{
+    if (field_exists(report, "leader")) {
+        fputs("Leader ", stdout);
+        print_escaped(COLOR_BOLD, field_text(report, "leader"));
+        printf(" (term %" PRIu64, field_u64(report, "term"));
+        if (field_exists(report, "leader_for_s"))
+            printf(", for %s", human_duration(field_number(report, "leader_for_s")).text);
+        fputs(")   revision", stdout);
+    } else {
+        fputs("Revision", stdout);
+    }
+    printf(" %" PRIu64 "   %s key%s\n", field_u64(report, "revision"),
+           human_count(field_number(report, "keys")).text, human_plural(field_u64(report, "keys")));
+    if (!field_exists(report, "writes_per_s"))
+        return;
+    printf("%s writes/s   %s reads/s   ", human_count(field_number(report, "writes_per_s")).text,
+           human_count(field_number(report, "reads_per_s")).text);
+    if (field_exists(report, "last_backup_age_s"))
+        printf("last backup %s ago\n",
+               human_duration(field_number(report, "last_backup_age_s")).text);
+    else
+        puts("no scheduled backup yet");
+}
+
+static enum color color_of(const json_t *row)
+{
+    static const char *const passing[] = {"syncing",  "restoring",  "starting",
+                                          "stopping", "recovering", "no_leader"};
+
+    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++) {
+        if (field_is(row, "state", passing[i]))
+            return COLOR_YELLOW;
+    }
+    return field_is(row, "state", "ok") ? COLOR_GREEN : COLOR_RED;
+}
+
+static void add_row(struct grid *grid, const json_t *row)
+{
+    bool has_lag = field_exists(row, "lag") && !field_is(row, "role", "leader");
+
+    grid_add_text(grid, field_text(row, "name"));
+    grid_add_text(grid, field_text(row, "role"));
+    grid_add_text(grid, field_text(row, "state"));
+    grid_color(grid, color_of(row));
+    grid_add_text(grid, has_lag ? human_count(field_number(row, "lag")).text : "");
+    grid_add_text(grid, field_exists(row, "rtt_us")
+                            ? human_duration(field_number(row, "rtt_us") / 1e6).text
+                            : "");
+    grid_add_text(grid, field_text(row, "version"));
+    if (field_exists(row, "storage_bytes"))
+        grid_add(grid, "%s %s", field_text(row, "storage"),
+                 human_size(field_number(row, "storage_bytes")).text);
+    else
+        grid_add_text(grid, field_text(row, "storage"));
+    if (field_exists(row, "disk_used_percent"))
+        grid_add(grid, "%" PRIu64 "%%", field_u64(row, "disk_used_percent"));
+    else
+        grid_add_text(grid, "");
+    grid_add_bytes(grid, slice_of_text(field_text(row, "note")));
+}
+
+static void print_list(const json_t *list, enum color color, const char *label)
+{
+    struct buf text = {0};
+
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        buf_reset(&text);
+        escape_line(&text, slice_of_text(json_string_value(json_array_get(list, i))));
+        fputs(i == 0 ? "\n" : "", stdout);
+        term_paint(stdout, color, slice_of_text(label));
+        print_wrapped(slice_of_buf(&text), strlen(label));
+        putchar('\n');
+    }
+    buf_fini(&text);
+}
+
+void report_print(const json_t *report, bool is_raw)
+{
+    static const char *const titles[] = {"NODE",    "ROLE",    "STATE", ">LAG",  ">RTT",
+                                         "VERSION", "STORAGE", ">DISK", "NOTES", NULL};
+    const json_t *rows = json_object_get(report, "members");
+    struct grid grid;
+
+    if (!is_raw) {
+        print_verdict(report);
+        print_figures(report);
+        putchar('\n');
+    }
+    grid_init(&grid, titles, is_raw);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        add_row(&grid, json_array_get(rows, i));
+    grid_finish(&grid);
+    if (!is_raw) {
+        print_list(json_object_get(report, "warnings"), COLOR_YELLOW, "Warning: ");
+        print_list(json_object_get(report, "next_steps"), COLOR_BOLD, "Next: ");
+    }
+}

@@ -1,0 +1,254 @@
+#include "cli/status/report.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "cli/fields.h"
+#include "cli/term/human.h"
+
+struct facts {
+    const json_t *survey, *cluster;
+    json_t *nodes;        /* those of this cluster */
+    const json_t *newest; /* the node that knows most */
+    const char *leader;   /* or "" */
+};
+
+static void copy(json_t *to, const char *name, const json_t *from, const char *from_name)
+{
+    if (field_exists(from, from_name) || json_object_get(to, name) == NULL)
+        json_object_set(to, name,
+                        field_exists(from, from_name) ? json_object_get(from, from_name)
+                                                      : json_null());
+}
+
+static bool knows_more(const json_t *node, const json_t *other)
+{
+    if (field_u64(node, "commit_index") != field_u64(other, "commit_index"))
+        return field_u64(node, "commit_index") > field_u64(other, "commit_index");
+    return field_u64(node, "term") > field_u64(other, "term");
+}
+
+static bool is_same_cluster(const json_t *node, const json_t *other)
+{
+    return field_is(node, "cluster_id", field_text(other, "cluster_id")) &&
+           (!field_exists(node, "identity") || !field_exists(other, "identity") ||
+            field_is(node, "identity", field_text(other, "identity")));
+}
+
+static void gather(struct facts *facts, const json_t *survey)
+{
+    const json_t *all = json_object_get(survey, "nodes"),
+                 *cluster = json_object_get(survey, "cluster");
+
+    *facts = (struct facts){survey, cluster, json_array(), NULL, field_text(cluster, "leader")};
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *node = json_array_get(all, i);
+
+        if (!is_same_cluster(node, cluster != NULL ? cluster : json_array_get(all, 0)))
+            continue;
+        json_array_append(facts->nodes, node);
+        if (facts->newest == NULL || knows_more(node, facts->newest))
+            facts->newest = node;
+    }
+}
+
+/* --- members --- */
+
+static const char *state_of(const struct facts *facts, const json_t *member, const json_t *node)
+{
+    const json_t *failure =
+        field_find_named(json_object_get(facts->survey, "failures"), field_text(member, "name"));
+    const char *state = field_text(facts->cluster != NULL ? member : node, "state");
+
+    if (facts->cluster == NULL && node == NULL)
+        return "unreachable";
+    if (state[0] != '\0' && strcmp(state, "ok") != 0)
+        return strcmp(state, "snapshot") == 0 ? "syncing" : state;
+    /* The leader may not have noticed yet. */
+    if (node == NULL && field_is_true(failure, "is_silent"))
+        return "unreachable";
+    return facts->cluster == NULL ? "no_leader" : "ok";
+}
+
+static json_t *note_on(const struct facts *facts, const json_t *member, const json_t *node,
+                       const json_t *peer)
+{
+    const json_t *snapshot = json_object_get(peer, "snapshot");
+    double sent = field_number(snapshot, "sent_bytes"),
+           total = field_number(snapshot, "total_bytes");
+
+    if (sent > 0 && total >= sent)
+        return json_sprintf("%.0f%%, about %s left", sent * 100 / total,
+                            human_duration(1 + (int)(field_number(snapshot, "elapsed_ms") / 1000 *
+                                                     (total - sent) / sent))
+                                .text);
+    if (field_is_true(member, "becomes_voter"))
+        return json_string("will vote");
+    if (!field_is(member, "role", "learner") &&
+        (field_is_true(member, "only_learns") || field_is_true(node, "only_learns")))
+        return json_string("does not vote yet");
+    if (facts->cluster == NULL && node != NULL && field_exists(node, "leader") &&
+        !field_is(node, "role", "leader"))
+        return json_sprintf("waits for %s", field_text(node, "leader"));
+    if (facts->cluster == NULL && node != NULL)
+        return json_string(field_text(node, "role"));
+    return json_null();
+}
+
+static void add_sizes(json_t *row, const json_t *node)
+{
+    const json_t *disk = json_object_get(node, "disk");
+    double size = field_number(disk, "size_bytes");
+    double used = size - field_number(disk, "available_bytes");
+
+    copy(row, "storage_bytes", node, "storage_bytes");
+    copy(row, "storage_limit_bytes", node, "storage_limit_bytes");
+    copy(row, "disk_available_bytes", disk, "available_bytes");
+    json_object_set_new(row, "disk_used_percent",
+                        size > 0 && used >= 0 ? json_integer((json_int_t)(used * 100 / size + 0.5))
+                                              : json_null());
+}
+
+static json_t *describe_member(const struct facts *facts, const json_t *member)
+{
+    const char *name = field_text(member, "name"), *state;
+    const json_t *node = field_find_named(facts->nodes, name);
+    const json_t *leader = field_find_named(facts->nodes, facts->leader);
+    const json_t *peer = field_find_named(json_object_get(leader, "peers"), name);
+    uint64_t newest = field_u64(facts->newest, "commit_index");
+    uint64_t applied = field_u64(node, "applied_index");
+    bool is_voter = field_is(member, "role", "voter") || field_is(member, "role", "leader");
+    json_t *row;
+
+    state = state_of(facts, member, node);
+    row = json_pack("{s:s,s:s,s:s}", "name", name, "role",
+                    facts->cluster == NULL && is_voter ? "voter" : field_text(member, "role"),
+                    "state", state);
+    json_object_set_new(row, "votes",
+                        json_boolean(is_voter && strcmp(state, "unreachable") != 0 &&
+                                     !field_is_true(member, "only_learns") &&
+                                     !field_is_true(node, "only_learns")));
+    copy(row, "lag", member, "lag");
+    if (facts->cluster == NULL && node != NULL)
+        json_object_set_new(row, "lag",
+                            json_integer(newest > applied ? (json_int_t)(newest - applied) : 0));
+    copy(row, "rtt_us", strcmp(state, "unreachable") != 0 ? peer : NULL, "rtt_us");
+    for (const char *const *field = (const char *const[]){"version", "storage", "access", NULL};
+         *field != NULL; field++) {
+        copy(row, *field, member, *field);
+        copy(row, *field, node, *field);
+    }
+    add_sizes(row, node);
+    copy(row, "endpoint", node, "endpoint");
+    json_object_set_new(row, "note", note_on(facts, member, node, peer));
+    return row;
+}
+
+static void insert_by_name(json_t *rows, json_t *row)
+{
+    size_t at = 0;
+
+    while (at < json_array_size(rows) &&
+           strverscmp(field_text(json_array_get(rows, at), "name"), field_text(row, "name")) < 0)
+        at++;
+    json_array_insert_new(rows, at, row);
+}
+
+static json_t *describe_members(const struct facts *facts)
+{
+    const json_t *members =
+        json_object_get(facts->cluster != NULL ? facts->cluster : facts->newest, "members");
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < json_array_size(members); i++)
+        insert_by_name(rows, describe_member(facts, json_array_get(members, i)));
+    /* Before 0.3 only a leader names the members, and a node that joins knows none. */
+    for (size_t i = 0; json_array_size(members) == 0 && i < json_array_size(facts->nodes); i++) {
+        json_t *member =
+            json_pack("{s:s}", "name", field_text(json_array_get(facts->nodes, i), "name"));
+
+        insert_by_name(rows, describe_member(facts, member));
+        json_decref(member);
+    }
+    return rows;
+}
+
+/* --- the cluster --- */
+
+static void add_totals(json_t *report, const struct facts *facts)
+{
+    double reads = 0, writes = 0;
+    const json_t *backup = NULL;
+    bool has_rates = false;
+
+    for (size_t i = 0; i < json_array_size(facts->nodes); i++) {
+        const json_t *node = json_array_get(facts->nodes, i);
+        const json_t *own = json_object_get(node, "backup");
+
+        has_rates |= field_exists(node, "rates");
+        reads += field_number(json_object_get(node, "rates"), "reads");
+        writes += field_number(json_object_get(node, "rates"), "writes");
+        if (field_exists(own, "age_s") &&
+            (backup == NULL || field_u64(own, "age_s") < field_u64(backup, "age_s")))
+            backup = own;
+    }
+    copy(report, "revision", facts->newest, "applied_index");
+    copy(report, "revision", facts->newest, "revision");
+    copy(report, "keys", facts->newest, "keys");
+    json_object_set_new(report, "writes_per_s", has_rates ? json_real(writes) : json_null());
+    json_object_set_new(report, "reads_per_s", has_rates ? json_real(reads) : json_null());
+    copy(report, "last_backup_age_s", backup, "age_s");
+}
+
+static bool is_fine(const json_t *row)
+{
+    return field_is(row, "state", "ok") ||
+           (field_is(row, "role", "learner") &&
+            (field_is(row, "state", "syncing") || field_is(row, "state", "restoring")));
+}
+
+static void add_health(json_t *report, const struct facts *facts, const json_t *rows)
+{
+    json_int_t voters = 0, learners = 0, voting = 0;
+    bool is_degraded = false;
+    bool is_fenced = field_is_true(json_object_get(facts->newest, "conflict"), "fenced");
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        learners += field_is(row, "role", "learner");
+        voters += field_is(row, "role", "voter") || field_is(row, "role", "leader");
+        voting += field_is_true(row, "votes");
+        is_degraded |= !is_fine(row);
+    }
+    json_object_set_new(report, "health",
+                        json_string(facts->cluster == NULL || is_fenced ? "unavailable"
+                                    : is_degraded || voting < voters    ? "degraded"
+                                                                        : "healthy"));
+    json_object_set_new(report, "voters", json_integer(voters));
+    json_object_set_new(report, "learners", json_integer(learners));
+    json_object_set_new(report, "voting", json_integer(voting));
+    json_object_set_new(report, "failures_tolerated",
+                        json_integer(voting > voters / 2 ? voting - voters / 2 - 1 : 0));
+}
+
+json_t *report_make(const json_t *survey)
+{
+    json_t *report = json_object(), *rows;
+    struct facts facts;
+
+    dkv_assert(json_array_size(json_object_get(survey, "nodes")) > 0);
+    gather(&facts, survey);
+    rows = describe_members(&facts);
+    copy(report, "cluster", facts.newest, "cluster_name");
+    add_health(report, &facts, rows);
+    copy(report, "leader", facts.cluster, "leader");
+    copy(report, "term", facts.cluster != NULL ? facts.cluster : facts.newest, "term");
+    copy(report, "leader_for_s", field_find_named(facts.nodes, facts.leader), "leader_for_s");
+    add_totals(report, &facts);
+    json_object_set_new(report, "members", rows);
+    report_advise(report, survey, facts.nodes);
+    json_decref(facts.nodes);
+    return report;
+}

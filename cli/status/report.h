@@ -1,0 +1,16 @@
+/* Turns a survey into the report of `dkvctl status`, whose fields docs/dkvctl.md lists. */
+#ifndef CLI_STATUS_REPORT_H
+#define CLI_STATUS_REPORT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+/* Gives the report.  The survey must have a node.  Pure. */
+json_t *report_make(const json_t *survey);
+
+void report_print(const json_t *report, bool is_raw);
+
+/* For report.c: adds the warnings and the next steps. */
+void report_advise(json_t *report, const json_t *survey, const json_t *nodes);
+
+#endif

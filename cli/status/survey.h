@@ -1,0 +1,20 @@
+/* Asks the endpoints, and every member that they name, what they know.  It needs no leader, and
+ * waits for a node that hangs only for a second after the first answer.
+ *
+ * The result is one JSON object:
+ *   nodes      the answers to GET /node, each with its "endpoint"
+ *   cluster    the answer to GET /cluster, if one came
+ *   joining    the nodes that ask to join
+ *   failures   {endpoint, error, is_silent} for each address that gave no answer, and "name" if it
+ *              is a member's */
+#ifndef CLI_STATUS_SURVEY_H
+#define CLI_STATUS_SURVEY_H
+
+#include "cli/client/client.h"
+
+/* Gives the result, also if no node has answered. */
+json_t *survey_take(struct client *client);
+/* CTL_OK if a node has answered.  Otherwise it says why none has, and returns the exit code. */
+int survey_check(const json_t *survey);
+
+#endif

@@ -1,0 +1,143 @@
+#include "cli/term/grid.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "cli/fields.h"
+#include "cli/term/escape.h"
+
+enum { GAP = 2, CELL_SIZE = 1024, CELLS_STEP = 256, NARROWEST_CUT = 20 };
+
+struct grid_cell {
+    size_t offset, len;
+    enum color color;
+};
+
+static bool is_right_aligned(const struct grid *grid, size_t column)
+{
+    return grid->titles[column][0] == '>';
+}
+
+void grid_init(struct grid *grid, const char *const *titles, bool is_raw)
+{
+    *grid = (struct grid){.titles = titles, .is_raw = is_raw};
+    while (titles[grid->columns] != NULL)
+        grid->columns++;
+    dkv_assert(grid->columns > 0 && grid->columns <= GRID_COLUMNS_MAX);
+    for (size_t i = 0; i < grid->columns && !is_raw; i++) {
+        grid_add_text(grid, titles[i] + is_right_aligned(grid, i));
+        grid_color(grid, COLOR_BOLD);
+    }
+}
+
+static struct dkv_slice text_of(const struct grid *grid, const struct grid_cell *cell)
+{
+    return (struct dkv_slice){(const char *)slice_of_buf(&grid->text).data + cell->offset,
+                              cell->len};
+}
+
+void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
+{
+    struct grid_cell cell = {.offset = grid->text.len};
+    size_t column = grid->count % grid->columns, width;
+
+    escape_line(&grid->text, bytes);
+    cell.len = grid->text.len - cell.offset;
+    width = term_width(text_of(grid, &cell));
+    if (width > grid->widths[column])
+        grid->widths[column] = width;
+    if (grid->count % CELLS_STEP == 0)
+        grid->cells = xreallocarray(grid->cells, grid->count + CELLS_STEP, sizeof(cell));
+    grid->cells[grid->count++] = cell;
+}
+
+void grid_add_text(struct grid *grid, const char *text)
+{
+    grid_add_bytes(grid, slice_of_text(text[0] == '\0' ? "-" : text));
+}
+
+void grid_add(struct grid *grid, const char *format, ...)
+{
+    char text[CELL_SIZE];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    grid_add_bytes(grid, slice_of_text(text));
+}
+
+void grid_color(struct grid *grid, enum color color)
+{
+    dkv_assert(grid->count > 0);
+    grid->cells[grid->count - 1].color = color;
+}
+
+static void print_last(const struct grid *grid, struct dkv_slice text, size_t indent, size_t screen)
+{
+    size_t room = screen > indent + NARROWEST_CUT ? screen - indent : NARROWEST_CUT;
+
+    if (!grid->cuts_last_column) {
+        print_wrapped(text, indent);
+    } else if (term_fit(text, room) == text.len) {
+        term_paint(stdout, COLOR_NONE, text);
+    } else {
+        term_paint(stdout, COLOR_NONE, (struct dkv_slice){text.data, term_fit(text, room - 3)});
+        fputs("...", stdout);
+    }
+}
+
+static void print_row(const struct grid *grid, const struct grid_cell *cells, size_t screen)
+{
+    size_t used = 0, blanks = 0;
+
+    for (size_t i = 0; i < grid->columns; i++) {
+        struct dkv_slice text = text_of(grid, &cells[i]);
+        size_t padding = grid->widths[i] - term_width(text);
+
+        blanks += is_right_aligned(grid, i) ? padding : 0;
+        if (text.len > 0) {
+            printf("%*s", (int)blanks, "");
+            blanks = 0;
+        }
+        if (i + 1 == grid->columns && cells[i].color == COLOR_NONE)
+            print_last(grid, text, used, screen);
+        else
+            term_paint(stdout, cells[i].color, text);
+        blanks += GAP + (is_right_aligned(grid, i) ? 0 : padding);
+        used += grid->widths[i] + GAP;
+    }
+    putchar('\n');
+}
+
+void grid_flush(struct grid *grid)
+{
+    size_t screen = term_columns(stdout);
+
+    dkv_assert(grid->count % grid->columns == 0);
+    say_transient("");
+    for (size_t i = 0; i < grid->count; i++) {
+        if (grid->is_raw) {
+            term_paint(stdout, COLOR_NONE, text_of(grid, &grid->cells[i]));
+            putchar((i + 1) % grid->columns == 0 ? '\n' : '\t');
+        } else if (i % grid->columns == 0) {
+            print_row(grid, &grid->cells[i], screen);
+        }
+    }
+    grid->count = 0;
+    buf_reset(&grid->text);
+}
+
+void grid_finish(struct grid *grid)
+{
+    grid_flush(grid);
+    grid_discard(grid);
+}
+
+void grid_discard(struct grid *grid)
+{
+    free(grid->cells);
+    buf_fini(&grid->text);
+}
