@@ -27,6 +27,7 @@ include tests/unit/api/Makefile.inc
 include tests/unit/replica/Makefile.inc
 include tests/unit/datadir/Makefile.inc
 include tests/unit/node/Makefile.inc
+include tests/unit/cli/Makefile.inc
 include tests/plugins/Makefile.inc
 endif
 include tests/conformance/Makefile.inc

@@ -74,6 +74,7 @@ tests_bench_features_features_LDADD = $(LOAD_LIBS)
 EXTRA_DIST += tests/bench/features.sh
 
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh
+EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh tests/bench/dkvctl.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
 

@@ -75,3 +75,8 @@ tests_fuzz_fuzz_vote_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_wal_SOURCES = tests/fuzz/fuzz_wal.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_wal_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_wal_LDADD = $(FUZZ_LIBS)
+
+fuzz_programs += tests/fuzz/fuzz_import
+tests_fuzz_fuzz_import_SOURCES = tests/fuzz/fuzz_import.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_import_CPPFLAGS = $(cli_cppflags)
+tests_fuzz_fuzz_import_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)

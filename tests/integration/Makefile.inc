@@ -27,6 +27,7 @@ endif
 if PLUGIN_TRANSPORT_TLS
 dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh \
     tests/integration/tls_certificates.sh \
+    tests/integration/dkvctl_access.sh \
     tests/integration/make_certs.sh tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
 noinst_PROGRAMS += tests/integration/impostor
@@ -40,7 +41,7 @@ check_PROGRAMS += tests/integration/test_notify
 tests_integration_test_notify_SOURCES = tests/integration/test_notify.c
 tests_integration_test_notify_LDADD = $(UNIT_LIBS)
 endif
-EXTRA_DIST += tests/integration/manual.sh
+EXTRA_DIST += tests/integration/manual.sh tests/integration/dkvctl_lib.sh
 EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/integration/packages.sh tests/integration/containers.sh \
     tests/integration/bad_disk.c tests/integration/clients/clients.sh tests/integration/clients/client.go \
     tests/integration/clients/client.mjs tests/integration/clients/client.py \

@@ -18,6 +18,7 @@ lib_find_build() {
 }
 lib_builddir=${DKV_BUILDDIR:-$(lib_find_build)}
 DKVD=${DKVD:-$lib_builddir/dkvd}
+DKVCTL=${DKVCTL:-$lib_builddir/dkvctl}
 LOAD=${LOAD:-$lib_builddir/tests/bench/load/load}
 # make alone leaves each plugin in its folder; make check gathers them in one folder.
 lib_find_plugins() {

@@ -1,0 +1,223 @@
+#include "cli_test.h"
+
+#include "cli/import/batch.h"
+#include "cli/import/reader.h"
+#include "cli/term/escape.h"
+
+static struct import_reader reader;
+static struct buf records; /* KEY=VALUE| for each, escaped */
+
+static bool collect(struct import_reader *from, struct dkv_slice key, struct dkv_slice value,
+                    uint64_t line)
+{
+    (void)from, (void)line;
+    escape_line(&records, key);
+    buf_add_text(&records, "=");
+    escape_line(&records, value);
+    buf_add_text(&records, "|");
+    return true;
+}
+
+/* The records, or the error. */
+static const char *read_file(FILE *file, enum import_format format, const char *encoding)
+{
+    bool is_good;
+
+    reader = (struct import_reader){.format = format, .encoding = encoding, .on_record = collect};
+    buf_reset(&records);
+    is_good = import_read(&reader, file);
+    assert_int_equal(fclose(file), 0);
+    return is_good ? text_of_buf(&records) : reader.source.error;
+}
+
+static const char *read_bytes(struct dkv_slice bytes, enum import_format format,
+                              const char *encoding)
+{
+    FILE *file = tmpfile();
+
+    assert_non_null(file);
+    assert_int_equal(fwrite(bytes.data, 1, bytes.len, file), bytes.len);
+    rewind(file);
+    return read_file(file, format, encoding);
+}
+
+static const char *read_text(const char *text)
+{
+    return read_bytes(slice_of_text(text), IMPORT_AUTO, NULL);
+}
+
+static const char *read_sample(const char *name)
+{
+    return read_file(open_in_source("tests/fuzz/corpus/import", name), IMPORT_AUTO, NULL);
+}
+
+/* etcdctl 3.4.23 has written the samples of etcd. */
+static void reads_the_exports_of_etcd(void **state)
+{
+    (void)state;
+    assert_string_equal(
+        read_sample("etcd.json"),
+        "app/bytes=a\\nb\\x00\\xff|app/empty=|app/name=Café, \"one\"|app/session=x|");
+    assert_int_equal(reader.format, IMPORT_ETCD);
+    assert_has(reader.warnings[IMPORT_LOSS_LEASE], "will not expire");
+    assert_string_equal(reader.warnings[IMPORT_LOSS_PARTIAL], "");
+    assert_string_equal(read_sample("etcd-empty.json"), "");
+    assert_string_equal(read_sample("etcd-limited.json"), "app/bytes=a\\nb\\x00\\xff|");
+    assert_has(reader.warnings[IMPORT_LOSS_PARTIAL], "keys are missing");
+}
+
+static void reads_the_exports_of_consul_and_dkv(void **state)
+{
+    (void)state;
+    assert_string_equal(read_sample("consul.json"), "app/=|app/name=Café, \"one\"|");
+    assert_has(reader.warnings[IMPORT_LOSS_FLAGS], "line 7: ");
+    assert_string_equal(read_text("[{\"Key\":\"a\",\"Flags\":0,\"Value\":null}]"), "a=|");
+    assert_string_equal(read_sample("dkv.jsonl"),
+                        "app/name=Café, \"one\"\\n\\x00|\\xff\\xfe=a\\nb\\x00\\xff|");
+    assert_string_equal(read_sample("base64.tsv"), "\\xff\\xfe=a\\nb\\x00\\xff|");
+    assert_string_equal(read_text("{\"revision\":5,\"items\":[{\"key\":\"a\",\"value\":\"]\"}]}"),
+                        "a=]|");
+    assert_string_equal(read_text(""), "");
+    assert_string_equal(read_text(" [ ]\n"), "");
+}
+
+static void every_spelling_of_a_table_gives_the_same_keys(void **state)
+{
+    static const char *const spellings[] = {
+        "key,value\na,1\nb,\"x\ny\"\n",
+        "\xef\xbb\xbfkey,value\r\na,1\r\nb,\"x\r\ny\"\r\n",
+        "key,value\ra,1\rb,\"x\ry\"",
+        "sep=;\nKey;VALUE\na;1\n;\n\n  \nb;\"x\ny\"\n",
+        "[Settings], of \"May\n\nvalue\tnote\tkey\t\n1\t\ta\t\n\"x\ny\"\tn\tb\n",
+        "\"key\"|\"value\"\n\"a\"|\"1\"\n\"b\"|\"x\ny\"\n",
+        "key, value\na, 1\nb , \"x\ny\" \n",
+        ",key,value\n0,a,1\n1,b,\"x\ny\",,\n",
+        "{\"value\":\"1\",\"key\":\"a\"}\r\n\r\n{\n \"KEY\": \"b\",\n \"Value\": \"x\\ny\"\n}",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(spellings) / sizeof(spellings[0]); i++)
+        assert_string_equal(read_text(spellings[i]), "a=1|b=x\\ny|");
+    assert_string_equal(read_sample("utf16.csv"), "k=a\\nb|");
+    assert_has(reader.warnings[IMPORT_LOSS_TITLE], "line 3: ");
+    assert_has(reader.warnings[IMPORT_LOSS_COLUMN], "\"Note\"");
+    assert_string_equal(read_text("key,value\n\" a\",\"x\r\n\"\nb,5\"\n"), " a=x\\r\\n|b=5\"|");
+}
+
+static void a_bad_file_names_line_and_cause(void **state)
+{
+    static const char *const cases[][2] = {
+        {"a,1\nb,2\n", "line 1: the file is neither JSON nor a table"},
+        {"key,value,Key\n", "line 1: the header has two columns for the key"},
+        {"key,value\r\na,\"1\r\n2\"\r\nb\r\n", "line 4: the row has no value"},
+        {"key,value\na,1,5\n", "line 2: the row has more than the 2 columns"},
+        {"key,value\n,1\n", "line 2: the key is empty"},
+        {"key,value\na ,1\n", "line 2: the key begins or ends with white space"},
+        {"key,value\na,1\nb,\"2\nc,3\n", "line 3: the quote that opens here"},
+        {"key,value\na,\"1\"2\n", "line 2: text follows a closing quote"},
+        {"key,value\na,1\nkey,value\n", "line 3: the row repeats the header"},
+        {"key,value\na,caf\xe9\n", "line 2: the value is not UTF-8"},
+        {"key,value\n\"a\nb\",1\n", "line 2: the key has the control character 0x0a"},
+        {"{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"val", "line 2: a string is not closed"},
+        {"{\"key\":\"a\",\"value\":\"1\"\n{\"key\":\"b\"}\n",
+         "line 1: the object that begins here"},
+        {"\n{\"key\":\"a\",\n\"value\":1x}", "line 3: invalid JSON"},
+        {"{\"key\":\"a\",\"value\":1}", "line 1: \"value\" is not a string"},
+        {"{\"key\":\"a\",\"value\":null}", "line 1: \"value\" is not a string"},
+        {"{\"key\":\"a\"}", "line 1: the object has no \"value\""},
+        {"{\"a\":\"1\"}", "line 1: the object has no \"key\""},
+        {"{\"key\":\"a\",\"Key\":\"b\",\"value\":\"\"}", "has \"key\" twice"},
+        {"{\"key\":\"a\",\"value\":\"\",\"value_b64\":\"\"}", "has both"},
+        {"{\"key\":\"a\",\"value\":\"\"}\nnonsense\n", "line 2: expected an object"},
+        {"[{\"key\":\"a\",\"flags\":0,\"value\":\"hello\"}]", "line 1: value is not base64"},
+        {"[{\"key\":\"a\",\"value\":\"dGV4dA==\"}]", "line 1: the value may be text or base64"},
+        {"[{\"key\":\"a\",\"flags\":0,\"value\":\"\"},\n", "line 2: the array is not closed"},
+        {"{\"kvs\":[]", "line 1: the object that begins here is not closed"},
+        {"\x1f\x8b\x08", "it is compressed"},
+        {"```json\n{}\n```\n", "line 1: this is a Markdown fence"},
+        {"# keys\n{\"key\":\"a\",\"value\":\"\"}\n", "line 1: JSON has no comments"},
+        {"DKVBACK\n", "it is a backup"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_has(read_text(cases[i][0]), cases[i][1]);
+}
+
+static void options_settle_what_is_ambiguous(void **state)
+{
+    struct dkv_slice array = slice_of_text("[{\"key\":\"YQ==\",\"value\":\"Yg==\"}]");
+    struct dkv_slice latin = slice_of_text("key,value\na,caf\xe9\n");
+
+    (void)state;
+    assert_string_equal(read_bytes(array, IMPORT_DKV, NULL), "YQ===Yg==|");
+    assert_string_equal(read_bytes(array, IMPORT_CONSUL, NULL), "YQ===b|");
+    assert_string_equal(read_bytes(array, IMPORT_ETCD, NULL), "a=b|");
+    assert_string_equal(read_bytes(latin, IMPORT_AUTO, "ISO-8859-1"), "a=café|");
+    assert_has(read_bytes(latin, IMPORT_AUTO, "nonsense"), "unknown encoding");
+}
+
+static void add_utf16(struct buf *to, const char *ascii)
+{
+    for (; *ascii != '\0'; ascii++)
+        buf_add_u16(to, (uint16_t)*ascii);
+}
+
+/* Rows of 7 units put a surrogate pair across the end of a window. */
+static void utf16_is_converted_across_windows(void **state)
+{
+    enum { ROWS = 40000 };
+    struct buf text = {0};
+
+    (void)state;
+    add_utf16(&text, "key,value\n");
+    for (int i = 0; i < ROWS; i++) {
+        add_utf16(&text, "abc,");
+        buf_add_u32(&text, 0xde00d83d);
+        add_utf16(&text, "\n");
+    }
+    assert_int_equal(strlen(read_bytes(slice_of_buf(&text), IMPORT_AUTO, NULL)),
+                     ROWS * strlen("abc=\xf0\x9f\x98\x80|"));
+    text.len -= 4;
+    assert_string_equal(read_bytes(slice_of_buf(&text), IMPORT_AUTO, NULL),
+                        "line 40001: the text is not valid UTF-16LE");
+    buf_fini(&text);
+}
+
+static void a_batch_knows_its_keys(void **state)
+{
+    struct batch batch = {0};
+    json_t *body;
+    char key[16];
+
+    (void)state;
+    for (int i = 0; i < 2 * BATCH_RECORDS_MAX; i++) {
+        snprintf(key, sizeof(key), "k\"%d", i);
+        assert_false(batch_has(&batch, batch_hash(slice_of_text(key))));
+        if (i >= BATCH_RECORDS_MAX)
+            continue;
+        batch_add(&batch, batch_hash(slice_of_text(key)), slice_of_text(key), slice_of_text("v"));
+        assert_true(batch_has(&batch, batch_hash(slice_of_text(key))));
+    }
+    body = json_loads(text_of_buf(&batch.body), 0, NULL);
+    assert_int_equal(json_array_size(json_object_get(body, "then")), BATCH_RECORDS_MAX);
+    json_decref(body);
+    buf_fini(&batch.body);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(reads_the_exports_of_etcd),
+        cmocka_unit_test(reads_the_exports_of_consul_and_dkv),
+        cmocka_unit_test(every_spelling_of_a_table_gives_the_same_keys),
+        cmocka_unit_test(a_bad_file_names_line_and_cause),
+        cmocka_unit_test(options_settle_what_is_ambiguous),
+        cmocka_unit_test(utf16_is_converted_across_windows),
+        cmocka_unit_test(a_batch_knows_its_keys),
+    };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+
+    buf_fini(&records);
+    return failed;
+}

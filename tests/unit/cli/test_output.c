@@ -1,0 +1,136 @@
+#include "cli_test.h"
+
+#include "cli/status/report.h"
+#include "cli/term/escape.h"
+#include "cli/term/human.h"
+#include "cli/term/progress.h"
+
+static struct buf text;
+
+static const char *escaped(void (*escape)(struct buf *, struct dkv_slice), const char *bytes)
+{
+    buf_reset(&text);
+    escape(&text, slice_of_text(bytes));
+    return text_of_buf(&text);
+}
+
+static void nothing_can_steer_a_terminal(void **state)
+{
+    (void)state;
+    assert_string_equal(escaped(escape_line, "é\033[2J\n\r\x7f\x9b\xc2\x9b\xe2\x80\x8f"),
+                        "é\\x1b[2J\\n\\r\\x7f\\x9b\\u009b\\u200f");
+    assert_string_equal(escaped(escape_text, "a\n\tb\r"), "a\n\tb\\r");
+    assert_string_equal(escaped(escape_json, "\"\x7f\xc2\x9b\""), "\"\\u007f\\u009b\"");
+    assert_string_equal(escaped(escape_shell, "http://a:1/b"), "http://a:1/b");
+    assert_string_equal(escaped(escape_shell, "$(a) b"), "'$(a) b'");
+    assert_string_equal(escaped(escape_shell, "it's\n"), "$'it\\'s\\n'");
+}
+
+static void figures_are_rounded(void **state)
+{
+    (void)state;
+    assert_string_equal(human_count(999).text, "999");
+    assert_string_equal(human_count(999.6).text, "1.0k");
+    assert_string_equal(human_count(18200).text, "18k");
+    assert_string_equal(human_size(212 << 20).text, "212 MiB");
+    assert_string_equal(human_duration(0.00021).text, "0.21ms");
+    assert_string_equal(human_duration(1.5).text, "1.5s");
+    assert_string_equal(human_duration(59.7).text, "1m");
+    assert_string_equal(human_duration(76 * 3600).text, "3d 4h");
+}
+
+static const char *bar(uint64_t total, uint64_t done, size_t columns)
+{
+    struct progress progress = {.label = "Importing", .unit = "keys", .total = total};
+
+    buf_reset(&text);
+    progress_format(&text, &progress, done, 2, columns);
+    return text_of_buf(&text);
+}
+
+static void progress_has_rate_and_time_left(void **state)
+{
+    (void)state;
+    assert_string_equal(bar(1000, 250, 80),
+                        "Importing [===>           ]  25%  250 of 1.0k keys  125/s  7s left");
+    assert_string_equal(bar(1000, 250, 40), "Importing  25%  250 of 1.0k keys  125/s  7s left");
+    assert_string_equal(bar(0, 250, 80), "Importing 250 keys  125/s");
+    assert_string_equal(bar(100, 250, 80), "Importing 250 keys  125/s");
+}
+
+/* The report as JSON text.  The survey has ' for ". */
+static const char *report_of(const char *survey_text)
+{
+    json_t *survey, *report;
+    char *dumped;
+
+    buf_reset(&text);
+    for (const char *at = survey_text; *at != '\0'; at++)
+        buf_add_u8(&text, *at == '\'' ? '"' : (uint8_t)*at);
+    survey = json_loads(text_of_buf(&text), 0, NULL);
+    assert_non_null(survey);
+    report = report_make(survey);
+    dumped = json_dumps(report, JSON_COMPACT);
+    buf_reset(&text);
+    buf_add_text(&text, dumped);
+    free(dumped);
+    json_decref(report);
+    json_decref(survey);
+    return text_of_buf(&text);
+}
+
+/* dkvctl.sh has the states that real nodes reach quickly. */
+static void status_warns_before_something_fails(void **state)
+{
+    const char *report = report_of(
+        "{'cluster':{'leader':'a','members':["
+        "  {'name':'a','role':'leader','state':'ok','version':'0.3.0','access':'token'},"
+        "  {'name':'b','role':'voter','state':'ok','version':'0.2.0','access':'off'},"
+        "  {'name':'c','role':'learner','state':'snapshot','lag':18000}]},"
+        " 'nodes':[{'name':'a','endpoint':'A','content':'ok','digest':'1',"
+        "   'disk':{'size_bytes':1000,'available_bytes':150},"
+        "   "
+        "'peers':[{'name':'c','snapshot':{'sent_bytes':90,'total_bytes':100,'elapsed_ms':99000}}],"
+        "   'backup':{'result':'failed','error':'no space'}},"
+        "  {'name':'b','endpoint':'B','content':'ok','digest':'2','certificate_expires_soon':true},"
+        "  {'name':'x','endpoint':'X','cluster_id':'other'}],"
+        " 'joining':[{'name':'d'},{'name':'b'}]}");
+
+    (void)state;
+    assert_has(report, "\"health\":\"healthy\"");
+    assert_has(report, "90%, about 12s left");
+    assert_has(report, "0.3.0 on a; 0.2.0 on b");
+    assert_has(report, "token on a; off on b");
+    assert_has(report, "The disk of a is 85% full");
+    assert_has(report, "The last backup on a has failed: no space");
+    assert_has(report, "The certificate of b");
+    assert_has(report, "The digests of a and b differ");
+    assert_has(report, "X is the node x, which is not a member");
+    assert_has(report, "dkvctl members add d");
+    assert_has(report, "dkvctl members replace b");
+}
+
+static void status_needs_neither_a_leader_nor_new_fields(void **state)
+{
+    const char *report = report_of("{'nodes':[{'name':'a','role':'candidate','term':4}]}");
+
+    (void)state;
+    assert_has(report, "\"health\":\"unavailable\"");
+    assert_has(report, "\"note\":\"candidate\"");
+    assert_has(report, "Give all nodes in --endpoints");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(nothing_can_steer_a_terminal),
+        cmocka_unit_test(figures_are_rounded),
+        cmocka_unit_test(progress_has_rate_and_time_left),
+        cmocka_unit_test(status_warns_before_something_fails),
+        cmocka_unit_test(status_needs_neither_a_leader_nor_new_fields),
+    };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+
+    buf_fini(&text);
+    return failed;
+}
