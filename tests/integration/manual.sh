@@ -163,3 +163,14 @@ curl() {
     printf '%s\n' "$answer"
     return "$rc"
 }
+
+# It asks the node of the block, and gets a yes to its questions. As an operator would, it repeats a change
+# whose outcome is unknown, and then takes "not found" for done.
+dkvctl() {
+    local rc=7 tries end=$((SECONDS + lib_patience))
+    for ((tries = 0; rc == 7 && SECONDS < end; tries++)); do
+        rc=0
+        DKVCTL_ENDPOINTS=${http[manual_node]} DKVCTL_TIMEOUT=${lib_patience}s DKVCTL_YES=1 "$DKVCTL" "$@" || rc=$?
+    done
+    [[ $rc = 0 || ($rc = 3 && $tries -gt 1) || ($rc = 5 && $1 = status) ]]
+}

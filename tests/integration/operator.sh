@@ -52,13 +52,13 @@ for i in 1 2 3; do
 done
 expect_members "three nodes form a cluster" "$THREE"
 on 1 members
-check "the members are listed" printed $'^n[123]\tleader\tok\t'
+check "the members are listed" printed '^n[123] +leader +ok '
 put_settled 1 a one || give_up "a write"
 
 # --- monitoring, logs and configuration ---
 
 on 2 monitor
-check "a node is healthy" printed '"content":"ok"'
+check "the status names the node" printed '^n2 +(voter|leader) +ok '
 wait_for 30 has_event 1 node.started
 on 1 logs
 check "the log is shown as text" printed '^[0-9:]{8}  info  node.started  '
@@ -129,7 +129,7 @@ line="peers = n1=${peer[1]}, n2=${peer[2]}, n4=${peer[4]}"
 sed -i -E "s/^(peers|join) .*/$line/; /^advertise/d" "$work"/n[124].conf
 for i in 1 2 4; do on "$i" first-start; done
 check "all members move at once" is_stored 4 c three
-on 1 change-address "\"n3\",\"peer\":\"${peer[13]}" "\"n4\",\"peer\":\"${peer[4]}"
+on 1 change-address "n3 --peer ${peer[13]}" "n4 --peer ${peer[4]}"
 check "and an address is recorded afterwards" printed '^n4'
 
 # --- one node grows to three ---

@@ -11,7 +11,7 @@ set -u
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/conformance/redis_server.sh
 . "$lib_srcdir/tests/conformance/redis_server.sh"
-need_tool curl jq python3 sha256sum
+need_tool curl jq
 read -ra storages <<<"${STORAGES:-memory trie lmdb redis cache}"
 for plugin in "${storages[@]}"; do
     [ -e "$DKV_PLUGIN_PATH/$plugin.so" ] || skip_all "the storage plugin $plugin is not built"
@@ -104,7 +104,7 @@ rejoin_others() {
     must "the others ask to join" wait_for 60 members_are 1 "n1:voter n2:joining n3:joining"
     for i in 2 3; do
         on 1 rejoin n2 "n$i"
-        must "n$i is added" printed '^done$'
+        must "n$i is added" printed "^n$i +(learner|voter) "
     done
     must "all vote" wait_for 60 members_are 1 "$THREE"
 }
@@ -167,7 +167,7 @@ majority_fails() {
     node_kill 2
     node_kill 3
     on 1 export-stale
-    must "the export has the newest key" grep -q before-the-loss keys.json
+    must "the export has the newest key" grep -q before-the-loss keys.jsonl
     on 1 log-end
     must "the end of the log is shown" printed '^ends +at entry [0-9]+, term [0-9]+$'
     on 1 recover-alone <<<yes
@@ -209,8 +209,6 @@ is_full() {
 }
 
 make_work
-manual_text 1 dkv-copy.py
-printf %s "$text" >"$work/dkv-copy.py"
 
 count=${#storages[@]}
 round=${1:-0}
@@ -274,7 +272,7 @@ must "the node is ready" wait_for 60 all_ready
 filled=0
 must "its storage fills" wait_for 60 is_full
 on 1 find-full
-check "a full node says so" printed disk_writable
+check "a full node says so" printed '^n1 +leader +full '
 node_stop 1
 manual_configure 1 map-size 2048GiB 64MiB
 on 1 start
