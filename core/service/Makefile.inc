@@ -4,7 +4,9 @@ libdkvcore_a_SOURCES += \
     core/service/barrier.h core/service/barrier.c \
     core/service/count.c \
     core/service/keys.h core/service/keys.c \
-    core/service/txn.h \
+    core/service/leases.h core/service/leases.c \
+    core/service/txn.h core/service/txn_private.h core/service/txn.c core/service/txn_check.c \
+    core/service/txn_read.c core/service/txn_receipt.c core/service/txn_results.c \
     core/service/list.c \
     core/service/members.h core/service/members.c \
     core/service/read_key.c core/service/read_range.c \

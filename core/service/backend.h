@@ -41,6 +41,7 @@ struct service_backend {
     uint32_t key_max;           /* bytes; the cluster's limits */
     uint32_t value_max;
     uint64_t request_timeout_us; /* of a request that is made of several writes, and of reads */
+    uint64_t idempotency_ttl_ms;
     size_t reads_max; /* that may wait for a storage that is slow; the rest is for writes */
 };
 

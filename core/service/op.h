@@ -108,6 +108,7 @@ struct service_op {
     service_done_fn *done; /* NULL while no operation runs */
     void (*proceed)(struct service_op *op); /* after the barrier, or in a later turn */
     void *query;                            /* the struct service_range that is read */
+    void *compound; /* the transaction or lease request whose operations run in turn */
     struct dkv_slice key;
     bool is_list;
     bool is_held; /* by the storage */

@@ -48,8 +48,10 @@ struct service_txn {
     /* Hears of one whole run just before done(), when `result` is set; NULL if `result` is enough.  The count of a put is
      * valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
-    size_t page_bytes;     /* A get ends once it has given so many bytes; 0: no limit. */
-    size_t read_bytes_max; /* that the service may keep in memory for the visitor; 0: 16 MiB */
+    size_t page_bytes; /* A get ends once it has given so many bytes; 0: no limit. */
+    /* What the service may read for the visitor, also the keys that it only counts; 0: 16 MiB.  If
+     * other transactions hold much memory, reading ends earlier, with DKV_ENOMEM. */
+    size_t read_bytes_max;
 
     /* Results with DKV_OK.  The outcome is at most KV_OUTCOME_REQUIRE.  Without writes, the
      * revision is the one that was read. */

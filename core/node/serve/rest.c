@@ -274,6 +274,8 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .key_max = config->limits.key_max,
                                           .value_max = config->limits.value_max,
                                           .request_timeout_us = config->limits.request_timeout_us,
+                                          .idempotency_ttl_ms =
+                                              config->settings->cluster.idempotency_ttl_us / 1000,
                                           .reads_max = config->limits.requests_in_flight_max / 2};
     status = kv_reader_open(config->store, config->base, config->storage_verdict,
                             &r->backend.reader, err);

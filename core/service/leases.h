@@ -1,0 +1,56 @@
+/* Operations on leases: grant, renew, revoke, read and list.
+ *
+ * They follow the contract of txn.h, check rights as it does, and may end with its statuses.  A lease
+ * belongs to the name of the token that made it; others get SERVICE_ENOT_OWNER unless they have
+ * admin on all keys.  SERVICE_ENO_LEASE is always linearizable. */
+#ifndef SERVICE_LEASES_H
+#define SERVICE_LEASES_H
+
+#include "service/revisions.h"
+#include "service/txn.h"
+
+struct service_lease {
+    uint64_t id;           /* grant: 0 lets the service choose, and set it */
+    uint64_t ttl_ms;       /* in for grant; out for the others but revoke */
+    uint64_t remaining_ms; /* out for read and list */
+    /* Grant and revoke: the front end may set its idempotency key and awaits_apply, and reads its
+     * result. */
+    struct service_txn txn;
+
+    /* Read: gets the attached keys on which the caller has any right; NULL if they are not wanted.
+     * The key is borrowed.  Keys count only if the status is DKV_OK. */
+    void (*key)(struct service_lease *lease, struct dkv_slice key);
+
+    /* List: begins after `id`, and calls item() with the first three fields set. */
+    void (*item)(struct service_lease *lease);
+    uint64_t limit; /* 0: none */
+    bool has_more;  /* out: after `id` */
+
+    /* The service's own. */
+    struct service_op *op;
+    service_done_fn *done;
+    struct kv_txn_op change;
+    struct request_renew renewal;
+    struct service_range range;
+    uint8_t own_key[KV_LEASE_KEY_BYTES];
+    uint64_t clock_ms; /* of the barrier */
+    uint64_t count;
+    int status; /* that has ended the range */
+};
+
+void service_lease_grant(struct service_op *op, struct service_lease *lease, service_done_fn *done);
+/* Deletes its keys too. */
+void service_lease_revoke(struct service_op *op, struct service_lease *lease,
+                          service_done_fn *done);
+/* With DKV_OK the lease lives for at least ttl_ms from the time of the call.  The struct may be used
+ * for one renewal after another. */
+void service_lease_renew(struct service_op *op, struct service_lease *lease, service_done_fn *done);
+/* This and the list are linearizable, and set op->revision. */
+void service_lease_read(struct service_op *op, struct service_lease *lease, service_done_fn *done);
+/* The leases that the caller may use, in the order of their ids. */
+void service_lease_list(struct service_op *op, struct service_lease *lease, service_done_fn *done);
+
+/* In release(). */
+void service_lease_fini(struct service_lease *lease);
+
+#endif
