@@ -11,8 +11,13 @@ libdkvcore_a_SOURCES += \
     core/api/native/health.c \
     core/api/hraftd.c \
     core/api/native/keys.c \
+    core/api/fields.h core/api/fields.c \
     core/api/json_bytes.h core/api/json_bytes.c \
     core/api/params.h core/api/params.c \
+    core/api/write.h core/api/write.c \
+    core/api/native/delete.c \
+    core/api/native/leases.c \
+    core/api/native/txn.c core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/list.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/meter.h core/api/meter.c core/api/native/metrics.c \

@@ -101,6 +101,8 @@ static const char *explain(struct dkv_slice body, const json_error_t *where)
         return "it is not UTF-8";
     if (code == json_error_duplicate_key)
         return "a name occurs twice";
+    if (code == json_error_numeric_overflow)
+        return "a number is too big";
     if (typo != NULL)
         return typo;
     if (code == json_error_premature_end_of_input)
@@ -108,6 +110,12 @@ static const char *explain(struct dkv_slice body, const json_error_t *where)
     if (code == json_error_end_of_input_expected)
         return "more follows the first value";
     return "check the quotes, commas and backslashes there";
+}
+
+static void refuse_syntax(struct dkv_slice text, const json_error_t *where, struct dkv_error *err)
+{
+    dkv_error_set(err, DKV_EINVAL, "the body is no JSON: line %d, column %d: %s", where->line,
+                  where->column, explain(text, where));
 }
 
 json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
@@ -122,8 +130,7 @@ json_t *body_read_shown(struct dkv_slice body, const char *const *names, const c
             : json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &where);
 
     if (json == NULL) {
-        dkv_error_set(err, DKV_EINVAL, "the body is no JSON: line %d, column %d: %s", where.line,
-                      where.column, explain(text, &where));
+        refuse_syntax(text, &where, err);
     } else if (check(json, names, shown, err) != DKV_OK) {
         json_decref(json);
         json = NULL;
@@ -135,6 +142,76 @@ json_t *body_read_shown(struct dkv_slice body, const char *const *names, const c
 json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err)
 {
     return body_read_shown(body, names, NULL, err);
+}
+
+/* --- bodies that may be large --- */
+
+enum { DEPTH_MAX = 16, SHOWN_NAME_MAX = 60 };
+
+/* The error names the field of the outermost object in which a limit is passed. */
+static bool is_within_limits(struct dkv_slice text, size_t values_max, enum body_fault *fault_out,
+                             struct dkv_error *err)
+{
+    const uint8_t *bytes = text.data;
+    struct dkv_slice name = {"the body", strlen("the body")};
+    size_t depth = 0, values = 0;
+
+    for (size_t at = 0; at < text.len && depth <= DEPTH_MAX && values <= values_max; at++) {
+        size_t first = at + 1;
+
+        if (bytes[at] == '"') {
+            at = skip_string(bytes, first, text.len);
+            if (depth == 1 && at < text.len && at - first <= SHOWN_NAME_MAX)
+                name = (struct dkv_slice){bytes + first, at - first};
+        } else if (bytes[at] == '{' || bytes[at] == '[' || bytes[at] == ',') {
+            depth += bytes[at] != ',';
+            values++;
+        } else if (bytes[at] == '}' || bytes[at] == ']') {
+            depth -= depth > 0;
+        }
+    }
+    if (depth <= DEPTH_MAX && values <= values_max)
+        return true;
+    *fault_out = depth > DEPTH_MAX ? BODY_TOO_DEEP : BODY_TOO_MANY;
+    dkv_error_set(err, DKV_EINVAL, "%.*s: %s", (int)name.len, (const char *)name.data,
+                  depth > DEPTH_MAX
+                      ? "it is nested too deeply; a value that is JSON goes into a string"
+                      : "it has far too many members; split the request");
+    return false;
+}
+
+static json_t *load_object(struct dkv_slice text, struct dkv_error *err)
+{
+    json_error_t where;
+    json_t *json;
+
+    if (typed_trim(text).len == 0) {
+        dkv_error_set(err, DKV_EINVAL, "the body is empty; write {\"NAME\": …}");
+        return NULL;
+    }
+    json = json_loadb(text.data, text.len,
+                      JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &where);
+    if (json_is_object(json))
+        return json;
+    if (json == NULL)
+        refuse_syntax(text, &where, err);
+    else
+        dkv_error_set(err, DKV_EINVAL, "the body is no JSON object; write {\"NAME\": …}");
+    json_decref(json);
+    return NULL;
+}
+
+json_t *body_read_limited(struct dkv_slice body, size_t values_max, enum body_fault *fault_out,
+                          struct dkv_error *err)
+{
+    struct buf room = {0};
+    struct dkv_slice text = typed_decode(body, &room);
+    json_t *json;
+
+    *fault_out = BODY_MALFORMED;
+    json = is_within_limits(text, values_max, fault_out, err) ? load_object(text, err) : NULL;
+    buf_fini(&room);
+    return json;
 }
 
 /* --- hraftd's --- */

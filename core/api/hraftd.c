@@ -11,18 +11,20 @@
 #include "api/native/members.h"
 #include "api/reply.h"
 #include "api/text.h"
+#include "api/write.h"
 #include "base/blob.h"
 #include "base/mem.h"
 #include "service/keys.h"
+#include "service/txn.h"
 
 /* Go's net/http finds this type by looking at the body. */
 static const char sniffed[] = "text/plain; charset=utf-8";
 
 /* hraftd answers every failure with an empty 500.  These have no counterpart there, and are
  * answered as in the native API. */
-static const int native_statuses[] = {SERVICE_EUNAUTHENTICATED, SERVICE_ETOKENS_BEHIND,
-                                      SERVICE_EFORBIDDEN,       SERVICE_ESTARTING,
-                                      SERVICE_EREBUILDING,      SERVICE_EGONE};
+static const int native_statuses[] = {
+    SERVICE_EUNAUTHENTICATED, SERVICE_ETOKENS_BEHIND, SERVICE_EFORBIDDEN, SERVICE_ESTARTING,
+    SERVICE_EREBUILDING,      SERVICE_EGONE,          SERVICE_EKEY_REUSED};
 
 static void fail(struct call *call, int status)
 {
@@ -276,7 +278,7 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest)
         }
         command.key = call_key(call);
         if (may(call, ACCESS_WRITE, command.key))
-            service_write(&call->op, &command, answer_change);
+            write_one_key(call, &command, 0, 0, answer_change);
         break;
     default:
         reply_empty(call, 405, 0);

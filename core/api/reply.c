@@ -367,6 +367,11 @@ static void reply_gone(struct call *call)
     reply_empty(call, 503, 0);
 }
 
+static void reply_below_floor(struct call *call)
+{
+    reply_compacted(call, service_oldest_revision(call->op.service));
+}
+
 static void reply_key_too_long(struct call *call)
 {
     reply_problem(call, &problem_bad_key, "it is longer than cluster.key_max, %u bytes",
@@ -421,6 +426,7 @@ static const struct answer {
      .detail = "too many health checks wait already; try again"},
     {DKV_ECANCELED, &problem_stopping, .detail = "ask another node"},
     {SERVICE_EGONE, .reply = reply_gone},
+    {SERVICE_ECOMPACTED, .reply = reply_below_floor},
     {SERVICE_EFUTURE, &problem_future_revision,
      .detail = "the cluster has not reached that revision; use one that a node has given"},
     {SERVICE_EREPLACED, &problem_no_content,
@@ -517,12 +523,23 @@ void reply_created(struct call *call, json_t *json)
     reply_json_with(call, 201, json);
 }
 
+static bool is_path(struct dkv_slice path, const char *text)
+{
+    return path.len == strlen(text) && memcmp(path.data, text, path.len) == 0;
+}
+
 const char *api_error_body(void *ctx, const struct http_error *error, struct buf *body)
 {
     const struct api *api = ctx;
     char detail[256];
 
     /* The server knows how long a body may be, but not what decides it. */
+    if (error->status == 413 && (is_path(error->path, "/txn") || is_path(error->path, "/leases"))) {
+        snprintf(detail, sizeof(detail), "%s; split the request", error->detail);
+        dump(body, problem_json(problem_too_large.status, problem_too_large.code,
+                                problem_too_large.title, detail, OUTCOME_NONE, error->request_id));
+        return problem_type;
+    }
     if (error->status == 413)
         snprintf(detail, sizeof(detail), "%s; cluster.value_max is %u", error->detail,
                  service_value_max(api->service));

@@ -13,8 +13,10 @@
 
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
-    TOKEN_BODY_MAX = 128 << 10,  /* 64 rules with the longest keys */
-    MEMBER_BODY_MAX = 4 << 10    /* two names and an address */
+    TXN_BODY_ROOM = 512 << 10,   /* the same for three full lists */
+    LEASE_BODY_MAX = 4 << 10,
+    TOKEN_BODY_MAX = 128 << 10, /* 64 rules with the longest keys */
+    MEMBER_BODY_MAX = 4 << 10   /* two names and an address */
 };
 
 enum {
@@ -39,13 +41,27 @@ static void route_root(struct call *call, struct dkv_slice rest)
         refuse_path(call);
 }
 
+static void route_keys(struct call *call, struct dkv_slice rest)
+{
+    if (call->request->method == HTTP_DELETE)
+        route_delete_prefix(call);
+    else
+        route_list(call, rest);
+}
+
 /* Probes call a node by any name, also from a web page, and learn nothing: they need nothing. */
 static const struct route routes[] = {
     {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
     {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
-    {"/kv/", ROUTE_EXACT, route_list, NEEDS_LIST, NEEDS_TOKEN, .writes = UNSAFE_METHODS},
+    {"/kv/", ROUTE_EXACT, route_keys, NEEDS_LIST, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS},
     {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
-     .body_values = 1},
+     .repeatable = UNSAFE_METHODS, .body_values = 1},
+    /* The service checks the rights of these two. */
+    {"/txn", ROUTE_EXACT, route_txn, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_max = TXN_BODY_ROOM, .body_values = 2},
+    {"/leases", ROUTE_PARTS, route_leases, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_max = LEASE_BODY_MAX},
     {"/node", ROUTE_EXACT, route_node, .reading = NEEDS_TOKEN},
     {"/cluster", ROUTE_EXACT, route_cluster, .reading = NEEDS_TOKEN},
     {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
@@ -69,7 +85,7 @@ static const struct route routes[] = {
     /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
      * a value that would be little but escapes, of six bytes each, has to come in another way. */
     {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
-     .body_max = HRAFTD_BODY_ROOM, .body_values = 2},
+     .repeatable = 1 << HTTP_DELETE, .body_max = HRAFTD_BODY_ROOM, .body_values = 2},
     {"/join", ROUTE_EXACT, route_hraftd_join, .writing = NEEDS_ADMIN_OF_ALL, .writes = ALL_METHODS,
      .body_max = MEMBER_BODY_MAX},
     {"/status", ROUTE_EXACT, route_hraftd_status, .reading = NEEDS_TOKEN},
@@ -204,11 +220,11 @@ void api_handle(void *ctx, struct http_request *request)
         refuse_path(call);
         return;
     }
-    if (wants_idempotency(request)) {
+    if (wants_idempotency(request) && (route->repeatable >> request->method & 1) == 0) {
         reply_problem(
             call, &problem_idempotency,
-            "leave Idempotency-Key out; with If-Match or If-None-Match a write can be repeated: "
-            "412 says that it took effect before, or that somebody else wrote");
+            "a repetition would not be recognized here, so leave Idempotency-Key out; it works for "
+            "keys under /kv/, for /txn and for /leases");
         return;
     }
     if (!admit(call, route))
@@ -242,7 +258,8 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
     struct api *api = ctx;
 
     meter_count(api->meter, request->label, request->method, status, elapsed_us);
-    if (route != NULL && (is_about_keys(route->reading) || is_about_keys(route->writing)))
+    if (route != NULL && (is_about_keys(route->reading) || is_about_keys(route->writing) ||
+                          route->handle == route_txn))
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
 }
 

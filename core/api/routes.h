@@ -18,6 +18,7 @@ struct route {
     void (*handle)(struct call *call, struct dkv_slice rest);
     enum needs reading, writing;
     unsigned writes;      /* a bit for each enum http_method whose request is a write here */
+    unsigned repeatable;  /* likewise for those that take an Idempotency-Key */
     uint32_t body_max;    /* A body may have so many bytes, */
     uint32_t body_values; /* and so many times cluster.value_max more. */
     bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
@@ -25,11 +26,21 @@ struct route {
 
 const struct route *route_at(size_t i); /* NULL behind the last */
 
+/* Answers a GET of one key.  The record counts only with DKV_OK. */
+void route_key_reply(struct call *call, int status, const struct kv_record *record);
+/* Whether that answer is 304 for a key with this revision. */
+bool route_key_is_unmodified(const struct call *call, uint64_t revision);
+/* Whether the body may become a value.  If not, it has answered. */
+bool route_key_takes_body(struct call *call);
+
 void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
 void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */
 void route_count(struct call *call);                       /* /kv/?count=1 */
 /* From ?revision, and 0 without it.  For a bad one it answers 400 and returns false. */
 bool route_take_revision(struct call *call, uint64_t *revision_out);
+void route_delete_prefix(struct call *call);                  /* DELETE /kv/ */
+void route_txn(struct call *call, struct dkv_slice rest);     /* /txn */
+void route_leases(struct call *call, struct dkv_slice rest);  /* /leases… */
 void route_node(struct call *call, struct dkv_slice rest);    /* /node */
 void route_cluster(struct call *call, struct dkv_slice rest); /* /cluster */
 void route_metrics(struct call *call, struct dkv_slice rest); /* /metrics */

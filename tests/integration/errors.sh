@@ -368,10 +368,10 @@ ask 1 PUT /kv/kept -H "If-Match: $tag" -H 'If-None-Match: *' --data-binary x
 check "both conditions at once make no sense" refused 400 bad_header none
 ask 1 PUT /kv/kept -H 'Content-Range: bytes 2-3/4' --data-binary pt
 check "a part of a value is not taken for all of it" refused 400 bad_header none Content-Range
-for request in 'PUT /kv/kept' 'DELETE /kv/kept' 'POST /key' 'DELETE /key/kept'; do
+for request in 'POST /key' 'POST /cluster/leader'; do
     # shellcheck disable=SC2086
     ask 1 $request -H 'Idempotency-Key: "8e03978e"' -d '{"kept":"x"}'
-    check "$request with an Idempotency-Key is told that it does not help" refused 400 idempotency_not_supported none "If-Match"
+    check "$request with an Idempotency-Key is told that it does not help" refused 400 idempotency_not_supported none /txn
 done
 ask 1 GET /kv/kept -H 'Idempotency-Key: "8e03978e"'
 check "a GET needs none" answers 200

@@ -6,7 +6,9 @@
 
 #include "base/assert.h"
 #include "base/blob.h"
+#include "api/params.h"
 #include "api/reply.h"
+#include "api/write.h"
 #include "service/keys.h"
 
 /* --- reading --- */
@@ -51,35 +53,61 @@ static bool etags_have(struct dkv_slice list, uint64_t revision, bool weak_count
     return false;
 }
 
-static void found(struct call *call, const struct kv_record *record)
+static bool fails_if_match(const struct call *call, uint64_t revision)
 {
     struct dkv_slice wanted = http_request_field(call->request, HTTP_IF_MATCH);
+
+    return wanted.data != NULL && !etags_have(wanted, revision, false);
+}
+
+bool route_key_is_unmodified(const struct call *call, uint64_t revision)
+{
     struct dkv_slice known = http_request_field(call->request, HTTP_IF_NONE_MATCH);
 
-    if (wanted.data != NULL && !etags_have(wanted, record->revision, false))
+    return known.data != NULL && etags_have(known, revision, true) &&
+           !fails_if_match(call, revision);
+}
+
+static void found(struct call *call, const struct kv_record *record)
+{
+    call->lease = record->lease;
+    if (fails_if_match(call, record->revision))
         reply_condition_failed(call, record->revision);
-    else if (known.data != NULL && etags_have(known, record->revision, true))
+    else if (route_key_is_unmodified(call, record->revision))
         reply_empty(call, 304, record->revision);
     else
         reply_value(call, record->revision, record->value);
 }
 
-static void not_found(struct call *call, int status)
+void route_key_reply(struct call *call, int status, const struct kv_record *record)
 {
-    if (status == DKV_ENOENT && http_request_field(call->request, HTTP_IF_MATCH).data != NULL)
-        reply_condition_failed(call, 0);
-    else if (status == DKV_ENOENT)
-        reply_problem(call, &problem_not_found, "there is no such key");
-    else
+    if (status == DKV_OK)
+        found(call, record);
+    else if (status != DKV_ENOENT)
         reply_status(call, status);
+    else if (http_request_field(call->request, HTTP_IF_MATCH).data != NULL)
+        reply_condition_failed(call, 0);
+    else
+        reply_problem(call, &problem_not_found, "there is no such key");
 }
 
 static void get_done(struct service_op *op, int status)
 {
-    if (status == DKV_OK)
-        found(call_of(op), op->record);
+    route_key_reply(call_of(op), status, status == DKV_OK ? op->record : NULL);
+}
+
+static void read_key(struct call *call)
+{
+    enum service_consistency consistency;
+    uint64_t revision = 0;
+
+    if (!call_take_consistency(call, &consistency) ||
+        (call->request->query.len > 0 && !route_take_revision(call, &revision)))
+        return;
+    if (revision != 0)
+        service_get_at(&call->op, call_key(call), revision, consistency, get_done);
     else
-        not_found(call_of(op), status);
+        service_get(&call->op, call_key(call), consistency, get_done);
 }
 
 /* --- writing --- */
@@ -138,7 +166,7 @@ static void write_done(struct service_op *op, int status)
 
     if (!call_succeeded(call, status))
         return;
-    switch ((enum kv_outcome)result->outcome) {
+    switch ((enum kv_outcome)kv_result_outcome(result)) {
     case KV_OUTCOME_CREATED:
         reply_empty(call, 201, result->revision);
         return;
@@ -169,41 +197,50 @@ static bool is_encoded(const struct http_request *request)
                                 strncasecmp(encoding.data, plain, encoding.len) != 0);
 }
 
-static void write_key(struct call *call, enum kv_op op)
+bool route_key_takes_body(struct call *call)
 {
-    struct kv_command command = {.op = op, .key = call_key(call)};
-
     /* Such as `curl --continue-at` sends. */
     if (http_request_field(call->request, HTTP_CONTENT_RANGE).data != NULL) {
         reply_problem(call, &problem_bad_header,
                       "a value is written whole; send all of it, without Content-Range");
-        return;
+        return false;
     }
-    if (op == KV_OP_PUT && is_encoded(call->request)) {
+    if (call->request->method != HTTP_DELETE && is_encoded(call->request)) {
         reply_problem(call, &problem_encoding,
                       "a value is kept without its Content-Encoding; send it plain, or leave the "
                       "header out and unpack what GET gives");
-        return;
+        return false;
     }
+    return true;
+}
+
+static void write_key(struct call *call, enum kv_op op)
+{
+    struct kv_command command = {.op = op, .key = call_key(call)};
+    uint64_t lease, ttl_ms;
+
+    if (!route_key_takes_body(call))
+        return;
     if (op == KV_OP_PUT)
         command.value = call->request->body;
-    if (!take_conditions(call, &command))
+    if (!take_conditions(call, &command) || !params_take_lease(call, &lease, &ttl_ms))
         return;
     if (command.value.len > service_value_max(call->op.service)) {
         reply_problem(call, &problem_too_long, "the value has %zu bytes; cluster.value_max is %u",
                       command.value.len, service_value_max(call->op.service));
         return;
     }
-    service_write(&call->op, &command, write_done);
+    write_one_key(call, &command, lease, ttl_ms, write_done);
 }
 
 void route_key(struct call *call, struct dkv_slice rest)
 {
-    static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
+    static const char *const of_read[] = {"consistency", "revision", NULL};
+    static const char *const of_put[] = {"lease", "ttl", NULL}, *const of_delete[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
     enum access_right right = is_read ? ACCESS_READ : ACCESS_WRITE;
-    enum service_consistency consistency;
+    const char *const *of_write = method == HTTP_PUT ? of_put : of_delete;
 
     if (!is_read && method != HTTP_PUT && method != HTTP_DELETE) {
         reply_method_not_allowed(call, "GET, HEAD, PUT, DELETE");
@@ -217,6 +254,6 @@ void route_key(struct call *call, struct dkv_slice rest)
         write_key(call, KV_OP_PUT);
     else if (method == HTTP_DELETE)
         write_key(call, KV_OP_DELETE);
-    else if (call_take_consistency(call, &consistency))
-        service_get(&call->op, call_key(call), consistency, get_done);
+    else
+        read_key(call);
 }

@@ -1,0 +1,163 @@
+/* POST /txn: conditions and two branches in JSON, and the results of the branch that ran. */
+#include "api/routes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/json_bytes.h"
+#include "api/native/txn_body.h"
+#include "api/params.h"
+#include "base/mem.h"
+
+enum {
+    PAGE_BYTES = 1 << 20,
+    /* Parsing this much takes some tenths of a millisecond.  Longer bodies take turns. */
+    PARSE_AT_ONCE_BYTES = 16 << 10
+};
+
+struct txn_state {
+    struct service_txn txn;
+    struct txn_body body;
+    struct kv_txn_visitor visitor;
+    struct buf answer;
+    struct dkv_slice last_key; /* that a get has shown; borrowed during the run */
+    uint64_t granted;          /* the lease of the put with a ttl that follows; else 0 */
+};
+
+static void txn_state_free(struct call *call)
+{
+    struct txn_state *s = call->state;
+
+    service_txn_fini(&s->txn);
+    txn_body_fini(&s->body);
+    buf_fini(&s->answer);
+    free(s);
+}
+
+/* --- the answer --- */
+
+static void begin_answer(struct txn_state *s, const char *results)
+{
+    if (s->answer.len == 0)
+        buf_addf(&s->answer, "{\"revision\":%" PRIu64 ",\"succeeded\":%s,\"results\":%s",
+                 s->txn.result.revision,
+                 kv_result_outcome(&s->txn.result) == KV_OUTCOME_ELSE ? "false" : "true", results);
+}
+
+static void begin_result(void *ctx, const struct kv_txn_op *op, bool succeeded)
+{
+    struct txn_state *s = ctx;
+
+    (void)succeeded;
+    if (op->kind == KV_TXN_INNER || op->kind == KV_TXN_GRANT)
+        return;
+    begin_answer(s, "[");
+    json_bytes_separate(&s->answer);
+    buf_add_text(&s->answer, op->kind == KV_TXN_GET ? "{\"items\":[" : "{");
+}
+
+static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
+                     const struct kv_record *record)
+{
+    struct txn_state *s = ctx;
+
+    (void)op;
+    json_bytes_separate(&s->answer);
+    buf_add_u8(&s->answer, '{');
+    json_bytes_add(&s->answer, "key", key);
+    buf_add_u8(&s->answer, ',');
+    json_bytes_add(&s->answer, "value", record->value);
+    buf_addf(&s->answer, ",\"revision\":%" PRIu64 "}", record->revision);
+    s->last_key = key;
+    return true;
+}
+
+static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op_result *result)
+{
+    struct txn_state *s = ctx;
+    char id[PARAMS_LEASE_TEXT_SIZE];
+
+    if (op->kind == KV_TXN_INNER || op->kind == KV_TXN_GRANT) {
+        s->granted = op->lease;
+        return;
+    }
+    if (op->kind == KV_TXN_DELETE)
+        buf_addf(&s->answer, "\"deleted\":%" PRIu64, result->count);
+    if (op->kind == KV_TXN_PUT && s->granted != 0)
+        buf_addf(&s->answer, "\"lease\":\"%s\"", params_format_lease(s->granted, id));
+    if (op->kind == KV_TXN_GET)
+        buf_add_text(&s->answer, result->has_more ? "]," : "]");
+    if (op->kind == KV_TXN_GET && result->has_more)
+        json_bytes_add(&s->answer, "next", s->last_key);
+    buf_add_u8(&s->answer, '}');
+}
+
+static void txn_done(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    struct txn_state *s = call->state;
+    char place[FIELDS_PLACE_SIZE];
+
+    if (status != DKV_OK) {
+        call->place = txn_body_place(&s->body, &s->txn, status, place);
+        reply_status(call, status);
+        return;
+    }
+    begin_answer(s, s->txn.has_results ? "[" : "null");
+    buf_add_text(&s->answer, s->txn.has_results ? "]}\n" : "}\n");
+    call->is_replayed = kv_result_is_replayed(&s->txn.result);
+    reply_text(call, 200, "application/json", s->answer.data, s->answer.len);
+}
+
+/* --- the request --- */
+
+static void run(struct call *call)
+{
+    struct txn_state *s = call->state;
+
+    if (!txn_body_read(call, &s->body, &s->txn))
+        return;
+    if (s->txn.consistency == SERVICE_STALE && !kv_txn_is_read_only(&s->txn.txn))
+        reply_problem(call, &problem_bad_query,
+                      "consistency=stale is only for transactions without put and delete");
+    else
+        service_txn(&call->op, &s->txn, txn_done);
+}
+
+static void run_deferred(struct service_op *op, int status)
+{
+    if (!call_succeeded(call_of(op), status))
+        return;
+    service_fill_turn(op->service);
+    run(call_of(op));
+}
+
+void route_txn(struct call *call, struct dkv_slice rest)
+{
+    static const char *const parameters[] = {"consistency", NULL};
+    struct txn_state *s;
+
+    (void)rest;
+    if (call->request->method != HTTP_POST) {
+        reply_method_not_allowed(call, "POST");
+        return;
+    }
+    if (call_has_condition(call)) {
+        reply_problem(call, &problem_bad_header,
+                      "If-Match and If-None-Match are for /kv/KEY; here conditions go into \"if\"");
+        return;
+    }
+    s = xcalloc(1, sizeof(*s));
+    s->visitor = (struct kv_txn_visitor){begin_result, add_item, end_result, s};
+    s->txn.visitor = &s->visitor;
+    s->txn.page_bytes = PAGE_BYTES;
+    call->state = s;
+    call->cleanup = txn_state_free;
+    if (!call_check_query(call, parameters) || !call_take_consistency(call, &s->txn.consistency) ||
+        !params_take_idempotency_key(call, &s->txn.idempotency_key))
+        return;
+    if (call->request->body.len > PARSE_AT_ONCE_BYTES)
+        service_defer(&call->op, run_deferred);
+    else
+        run(call);
+}

@@ -1,0 +1,359 @@
+#include "api/native/txn_body.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/body.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* Three full lists have an eighth of this, so a list that is somewhat too long gets its count. */
+enum { VALUES_MAX = 20000 };
+
+/* An inner transaction, so that the grant takes no place in its list. */
+struct put_with_ttl {
+    struct kv_txn_block block;
+    struct kv_txn_op ops[2];
+};
+
+struct reader {
+    struct call *call;
+    struct txn_body *body;
+    struct service_txn *txn;
+};
+
+static bool is_text(struct dkv_slice slice, const char *text)
+{
+    return slice.len == strlen(text) && memcmp(slice.data, text, slice.len) == 0;
+}
+
+/* --- keys --- */
+
+static bool read_key(const struct fields *f, struct kv_range *range_out)
+{
+    if (!fields_take_bytes(f, "key", "key_b64", &range_out->key))
+        return false;
+    if (range_out->key.data == NULL)
+        return fields_refuse(f, "key", &problem_bad_body, "it is missing");
+    if (call_has_control_bytes(range_out->key))
+        return fields_refuse(f, "key", &problem_bad_key,
+                             "it has a control byte (below 0x20, or 0x7f)");
+    return true;
+}
+
+static bool read_range(const struct fields *f, struct kv_range *range_out)
+{
+    bool has_key = body_get(f->object, "key") != NULL || body_get(f->object, "key_b64") != NULL;
+
+    if (!fields_take_bytes(f, "prefix", "prefix_b64", &range_out->key))
+        return false;
+    if (has_key == (range_out->key.data != NULL))
+        return fields_refuse(f, NULL, &problem_bad_body, "give either key or prefix");
+    range_out->kind = has_key ? KV_RANGE_KEY : KV_RANGE_PREFIX;
+    return !has_key || read_key(f, range_out);
+}
+
+/* --- conditions --- */
+
+static const struct target {
+    const char *name;
+    enum kv_target target;
+} targets[] = {{"exists", KV_TARGET_EXISTS},   {"revision", KV_TARGET_REVISION},
+               {"created", KV_TARGET_CREATED}, {"value", KV_TARGET_VALUE},
+               {"value_b64", KV_TARGET_VALUE}, {"lease", KV_TARGET_LEASE}};
+
+/* NULL unless there is exactly one. */
+static const struct target *find_target(const json_t *object)
+{
+    const struct target *found = NULL;
+
+    for (size_t i = 0; i < sizeof(targets) / sizeof(targets[0]); i++) {
+        if (body_get(object, targets[i].name) == NULL)
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = &targets[i];
+    }
+    return found;
+}
+
+static bool read_operand(const struct fields *f, const char *name, struct kv_condition *condition)
+{
+    bool exists = false;
+
+    if (condition->target == KV_TARGET_VALUE)
+        return fields_take_bytes(f, "value", "value_b64", &condition->value);
+    if (condition->target == KV_TARGET_LEASE)
+        return is_text(body_text(body_get(f->object, name)), "0000000000000000") ||
+               fields_take_lease(f, name, &condition->number);
+    if (condition->target != KV_TARGET_EXISTS)
+        return fields_take_number(f, name, &condition->number);
+    if (!fields_take_bool(f, name, &exists))
+        return false;
+    condition->number = exists;
+    return true;
+}
+
+static bool read_relation(const struct fields *f, struct kv_condition *condition)
+{
+    static const char *const signs[] = {
+        [KV_EQUAL] = "=", [KV_NOT_EQUAL] = "!=", [KV_LESS] = "<", [KV_GREATER] = ">"};
+    bool has_order = condition->target != KV_TARGET_EXISTS && condition->target != KV_TARGET_LEASE;
+    unsigned last = has_order ? KV_GREATER : KV_NOT_EQUAL;
+    struct dkv_slice sign = {"=", 1};
+
+    if (!fields_take_text(f, "is", &sign))
+        return false;
+    for (unsigned i = 0; i <= last; i++) {
+        condition->relation = (enum kv_relation)i;
+        if (is_text(sign, signs[i]))
+            return true;
+    }
+    return fields_refuse(f, "is", &problem_bad_body, "%s",
+                         has_order ? "write =, !=, < or >"
+                                   : "with exists and lease, write = or !=");
+}
+
+static bool read_condition(const struct fields *f, struct kv_condition *condition)
+{
+    static const char *const names[] = {"key",   "key_b64",   "exists", "revision", "created",
+                                        "value", "value_b64", "lease",  "is",       NULL};
+    const struct target *target;
+
+    if (!fields_check(f, names) || !read_key(f, &condition->range))
+        return false;
+    target = find_target(f->object);
+    if (target == NULL)
+        return fields_refuse(f, NULL, &problem_bad_body,
+                             "give exactly one of exists, revision, created, value and lease");
+    condition->target = target->target;
+    return read_operand(f, target->name, condition) && read_relation(f, condition);
+}
+
+/* --- operations --- */
+
+static void add_grant(const struct reader *r, struct kv_txn_op *op, uint64_t ttl_ms)
+{
+    struct txn_body *body = r->body;
+    struct put_with_ttl *both;
+
+    if (body->puts_with_ttl == NULL)
+        body->puts_with_ttl = xcalloc(body->op_count, sizeof(*both));
+    both = &body->puts_with_ttl[op - body->ops];
+    op->lease = service_txn_new_lease(&r->call->op, r->txn);
+    both->ops[0] = (struct kv_txn_op){
+        .kind = KV_TXN_GRANT, .flags = KV_GRANT_UNTIL_EMPTY, .lease = op->lease, .ttl_ms = ttl_ms};
+    both->ops[1] = *op;
+    both->block = (struct kv_txn_block){.then_ops = both->ops, .then_count = 2};
+    *op = (struct kv_txn_op){.kind = KV_TXN_INNER, .inner = &both->block};
+}
+
+static bool read_put(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"key",   "key_b64", "value", "value_b64",
+                                        "lease", "ttl",     NULL};
+    uint64_t ttl_ms = 0;
+
+    op->kind = KV_TXN_PUT;
+    if (!fields_check(f, names) || !read_key(f, &op->range) ||
+        !fields_take_bytes(f, "value", "value_b64", &op->value) ||
+        !fields_take_lease(f, "lease", &op->lease) || !fields_take_ttl(f, "ttl", &ttl_ms))
+        return false;
+    if (op->value.data == NULL)
+        return fields_refuse(f, "value", &problem_bad_body, "it is missing; \"\" is an empty one");
+    if (op->lease != 0 && ttl_ms != 0)
+        return fields_refuse(f, NULL, &problem_bad_body,
+                             "lease and ttl exclude each other; ttl makes a lease of its own");
+    if (ttl_ms != 0)
+        add_grant(r, op, ttl_ms);
+    return true;
+}
+
+static bool read_get(const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"key", "key_b64", "prefix", "prefix_b64", "limit", NULL};
+
+    op->kind = KV_TXN_GET;
+    op->limit = TXN_PAGE_ITEMS;
+    if (!fields_check(f, names) || !read_range(f, &op->range) ||
+        !fields_take_number(f, "limit", &op->limit))
+        return false;
+    return (op->limit >= 1 && op->limit <= TXN_PAGE_ITEMS) ||
+           fields_refuse(f, "limit", &problem_bad_body, "write a number from 1 to %d",
+                         TXN_PAGE_ITEMS);
+}
+
+static bool read_delete(const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"key", "key_b64", "prefix", "prefix_b64", "all", NULL};
+    bool is_all = false, is_empty;
+
+    op->kind = KV_TXN_DELETE;
+    if (!fields_check(f, names) || !read_range(f, &op->range) ||
+        !fields_take_bool(f, "all", &is_all))
+        return false;
+    /* An empty prefix is more often an unset variable than a wish. */
+    is_empty = op->range.kind == KV_RANGE_PREFIX && op->range.key.len == 0;
+    if (is_empty && !is_all)
+        return fields_refuse(f, "prefix", &problem_bad_key,
+                             "it is empty; to delete every key, add \"all\":true");
+    return is_empty || !is_all ||
+           fields_refuse(f, "all", &problem_bad_body, "it goes only with an empty prefix");
+}
+
+static bool read_op(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"put", "get", "delete", NULL};
+    struct fields inner = *f;
+    unsigned count = 0;
+
+    if (!fields_check(f, names))
+        return false;
+    for (size_t i = 0; names[i] != NULL; i++) {
+        if (body_get(f->object, names[i]) != NULL && count++ == 0)
+            inner.member = names[i];
+    }
+    if (count != 1)
+        return fields_refuse(f, NULL, &problem_bad_body, "give exactly one of put, get and delete");
+    inner.object = json_object_get(f->object, inner.member);
+    if (inner.member == names[0])
+        return read_put(r, &inner, op);
+    return inner.member == names[1] ? read_get(&inner, op) : read_delete(&inner, op);
+}
+
+/* --- the three lists --- */
+
+static bool count_list(const struct fields *top, const char *name, size_t *count_out)
+{
+    const json_t *list = body_get(top->object, name);
+
+    if (list != NULL && !json_is_array(list))
+        return fields_refuse_type(top, name, "a list, […]");
+    *count_out = json_array_size(list);
+    return *count_out <= KV_TXN_LIST_MAX ||
+           fields_refuse(top, name, &problem_too_many_ops,
+                         "it has %zu members, and the most is %d; split the transaction",
+                         *count_out, KV_TXN_LIST_MAX);
+}
+
+static struct fields member_at(const struct txn_body *body, struct call *call, const char *list,
+                               size_t index)
+{
+    return (struct fields){call, json_array_get(json_object_get(body->json, list), index), list,
+                           index, NULL};
+}
+
+static struct fields op_at(const struct txn_body *body, struct call *call, size_t i)
+{
+    return i < body->then_count ? member_at(body, call, "then", i)
+                                : member_at(body, call, "else", i - body->then_count);
+}
+
+static bool read_lists(const struct reader *r)
+{
+    struct txn_body *body = r->body;
+
+    for (size_t i = 0; i < body->condition_count; i++) {
+        const struct fields member = member_at(body, r->call, "if", i);
+
+        if (!read_condition(&member, &body->conditions[i]))
+            return false;
+    }
+    for (size_t i = 0; i < body->op_count; i++) {
+        const struct fields member = op_at(body, r->call, i);
+
+        if (!read_op(r, &member, &body->ops[i]))
+            return false;
+    }
+    return true;
+}
+
+bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn *txn)
+{
+    static const char *const names[] = {"if", "then", "else", NULL};
+    const struct fields top = {.call = call, .object = fields_load(call, VALUES_MAX)};
+    size_t else_count = 0;
+
+    if (top.object == NULL)
+        return false;
+    body->json = top.object;
+    if (!fields_check(&top, names) || !count_list(&top, "if", &body->condition_count) ||
+        !count_list(&top, "then", &body->then_count) || !count_list(&top, "else", &else_count))
+        return false;
+    body->op_count = body->then_count + else_count;
+    body->conditions = xcalloc(body->condition_count + 1, sizeof(*body->conditions));
+    body->ops = xcalloc(body->op_count + 1, sizeof(*body->ops));
+    txn->txn.block = (struct kv_txn_block){.conditions = body->conditions,
+                                           .then_ops = body->ops,
+                                           .else_ops = body->ops + body->then_count,
+                                           .condition_count = body->condition_count,
+                                           .then_count = body->then_count,
+                                           .else_count = else_count};
+    return read_lists(&(struct reader){call, body, txn});
+}
+
+void txn_body_fini(struct txn_body *body)
+{
+    json_decref(body->json);
+    free(body->conditions);
+    free(body->ops);
+    free(body->puts_with_ttl);
+}
+
+/* --- the way back, for the service's refusals --- */
+
+static const char *place_of_op(const struct txn_body *body, size_t i, const char *field,
+                               char text[FIELDS_PLACE_SIZE])
+{
+    struct fields member = op_at(body, NULL, i);
+    enum kv_txn_op_kind kind = body->ops[i].kind;
+
+    member.member = kind == KV_TXN_GET ? "get" : kind == KV_TXN_DELETE ? "delete" : "put";
+    if (field == NULL)
+        field = body->ops[i].range.kind == KV_RANGE_PREFIX ? "prefix" : "key";
+    return fields_place(&member, field, text);
+}
+
+/* The state machine does not say which lease it has refused. */
+static const char *place_of_lease(const struct txn_body *body, char text[FIELDS_PLACE_SIZE])
+{
+    uint64_t first = 0;
+
+    for (size_t i = 0; i < body->op_count; i++) {
+        uint64_t lease = body->ops[i].lease;
+
+        if (lease != 0 && first == 0) {
+            first = lease;
+            (void)place_of_op(body, i, "lease", text);
+        } else if (lease != 0 && lease != first) {
+            size_t used = strlen(text);
+
+            snprintf(text + used, FIELDS_PLACE_SIZE - used, ", or the lease of a later put");
+            break;
+        }
+    }
+    return first != 0 ? text : NULL;
+}
+
+const char *txn_body_place(const struct txn_body *body, const struct service_txn *txn, int status,
+                           char text[FIELDS_PLACE_SIZE])
+{
+    if (status == SERVICE_ENO_LEASE || status == SERVICE_ENOT_OWNER ||
+        status == SERVICE_ELEASE_FULL)
+        return place_of_lease(body, text);
+    if (txn->bad_condition != NULL) {
+        const struct fields member =
+            member_at(body, NULL, "if", (size_t)(txn->bad_condition - body->conditions));
+
+        return fields_place(&member, "key", text);
+    }
+    for (size_t i = 0; txn->bad_op != NULL && i < body->op_count; i++) {
+        const struct kv_txn_op *op = &body->ops[i];
+        const struct kv_txn_op *both = op->kind == KV_TXN_INNER ? op->inner->then_ops : NULL;
+
+        if (txn->bad_op == op || (both != NULL && (txn->bad_op == both || txn->bad_op == both + 1)))
+            return place_of_op(body, i, status == SERVICE_EVALUE_TOO_LONG ? "value" : NULL, text);
+    }
+    return NULL;
+}
