@@ -20,6 +20,10 @@ struct api_world {
     unsigned changes;              /* of members, so far; all are done */
     struct request_members change; /* the last */
 
+    uint64_t tokens_revision; /* that the last write has named */
+    /* Runs when a request was carried out, before its caller hears of it; or NULL. */
+    void (*after_request)(struct api_world *world, struct request *request);
+
     /* The last answer. */
     int status;
     struct buf answer;     /* a NUL is behind it */
@@ -29,6 +33,11 @@ struct api_world {
 /* Has the keys a and b.  only_tokens: access.mode = token. */
 struct api_world *api_world_new(bool only_tokens);
 void api_world_free(struct api_world **world);
+
+/* Takes a command, and applies it as the next entry. */
+struct kv_result api_world_apply(struct api_world *world, struct blob *command);
+/* One turn of the loop, the service, the storage and the cluster. */
+void api_world_turn(struct api_world *world);
 
 /* Sends `METHOD TARGET`, with this token, if any, and a body, if its data is not NULL; on a connection of
  * its own.  Whatever comes back is an answer to HTTP's rules, else it asserts.  Gives the status. */

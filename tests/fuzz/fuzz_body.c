@@ -9,6 +9,7 @@
 #include "api_world.h"
 #include "base/assert.h"
 #include "base/typed.h"
+#include "kv/machine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -180,6 +181,48 @@ static void post_pairs(struct api_world *w, struct dkv_slice body)
     json_decref(pairs);
 }
 
+/* --- POST /txn and POST /leases --- */
+
+static int post_once(struct api_world *w, const char *target, struct dkv_slice body)
+{
+    struct buf request = {0};
+
+    buf_addf(&request,
+             "POST %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nIdempotency-Key: 1\r\n"
+             "Authorization: Bearer " API_WORLD_TOKEN "\r\nContent-Length: %zu\r\n\r\n",
+             target, body.len);
+    buf_add(&request, body.data, body.len);
+    (void)api_world_send(w, &request);
+    buf_fini(&request);
+    return w->status;
+}
+
+/* A repetition gets the same answer and changes nothing, and each operation has one result. */
+static void post_repeated(struct api_world *w, const char *target, struct dkv_slice body)
+{
+    struct kv_digest digest = kv_machine_state(w->machine)->digest;
+    int status = post_once(w, target, body);
+
+    if (status >= 400) {
+        (void)api_world_problem(w);
+        dkv_assert(status < 500);
+    } else {
+        json_t *wish = load(body), *first = api_world_json(w), *again;
+        const char *branch = json_is_true(json_object_get(first, "succeeded")) ? "then" : "else";
+
+        dkv_assert(json_array_size(json_object_get(first, "results")) ==
+                   json_array_size(json_object_get(wish, branch)));
+        digest = kv_machine_state(w->machine)->digest;
+        dkv_assert(post_once(w, target, body) == status);
+        again = api_world_json(w);
+        dkv_assert(json_equal(first, again));
+        json_decref(wish);
+        json_decref(first);
+        json_decref(again);
+    }
+    dkv_assert(memcmp(&digest, &kv_machine_state(w->machine)->digest, sizeof(digest)) == 0);
+}
+
 /* --- members --- */
 
 static const struct members_path {
@@ -281,6 +324,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     path = find_members_path(data[0]);
     if (path != NULL)
         post_members(w, path, body);
+    else if (data[0] == 'X' || data[0] == 'G')
+        post_repeated(w, data[0] == 'X' ? "/txn" : "/leases", body);
     else if (data[0] % 2 == 0)
         put_token(w, body);
     else

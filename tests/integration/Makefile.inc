@@ -55,3 +55,5 @@ EXTRA_DIST += tests/integration/sample.sh tests/integration/make_sample.sh
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
     tests/plugins/outside/Makefile
+dist_check_SCRIPTS += tests/integration/txn.sh
+EXTRA_DIST += tests/integration/packages_watch.sh

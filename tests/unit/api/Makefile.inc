@@ -30,3 +30,16 @@ tests_unit_api_test_rights_SOURCES = tests/unit/api/test_rights.c $(api_tokens)
 tests_unit_api_test_rights_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_api_test_rights_CFLAGS = $(AM_CFLAGS) $(JANSSON_CFLAGS)
 tests_unit_api_test_rights_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/api/test_txn tests/unit/api/test_leases tests/unit/service/test_txn
+txn_world = tests/unit/api/txn_world.c tests/unit/api/txn_world.h tests/fuzz/api_world.c
+txn_world_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/fuzz \
+    -I$(top_srcdir)/tests/unit/api $(JANSSON_CFLAGS)
+tests_unit_api_test_txn_SOURCES = tests/unit/api/test_txn.c $(txn_world)
+tests_unit_api_test_txn_CPPFLAGS = $(txn_world_cppflags)
+tests_unit_api_test_txn_LDADD = $(UNIT_LIBS)
+tests_unit_api_test_leases_SOURCES = tests/unit/api/test_leases.c $(txn_world)
+tests_unit_api_test_leases_CPPFLAGS = $(txn_world_cppflags)
+tests_unit_api_test_leases_LDADD = $(UNIT_LIBS)
+tests_unit_service_test_txn_SOURCES = tests/unit/service/test_txn.c $(txn_world)
+tests_unit_service_test_txn_CPPFLAGS = $(txn_world_cppflags)
+tests_unit_service_test_txn_LDADD = $(UNIT_LIBS)

@@ -75,7 +75,8 @@ static void fill(struct fake_store *store, struct history *history, struct dkv_s
 
 static void serve(struct ask *ask)
 {
-    struct http_handler handler = {.request = api_handle, .body_limit = api_body_limit};
+    struct http_handler handler = {
+        .request = api_handle, .body_limit = api_body_limit, .error_body = api_error_body};
     struct http_config config;
     struct dkv_error err = {0};
 
@@ -100,6 +101,7 @@ void ask_init_with(struct ask *ask, struct dkv_slice value)
                         .backend = {.turn_wanted = on_turn_wanted,
                                     .key_max = 500,
                                     .value_max = 1000,
+                                    .idempotency_ttl_ms = 300000,
                                     .request_timeout_us = 60000000}};
     list_init(&ask->asked);
     ask->backend.ops = &ask->ops;
