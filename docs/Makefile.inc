@@ -37,6 +37,7 @@ EXTRA_DIST += \
     docs/decisions/0032-repair.md docs/decisions/0033-digests-are-compared.md \
     docs/decisions/0034-leases.md \
     docs/decisions/0041-replicated-clock.md \
+    docs/decisions/0042-history-window.md \
     docs/decisions/0044-libcurl.md \
     docs/decisions/0035-strangers.md \
     docs/decisions/0036-snapshot-patches.md docs/decisions/0039-cluster-identity.md \

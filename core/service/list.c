@@ -13,8 +13,8 @@ static bool on_item(struct service_range *range, struct dkv_slice key,
 
     if (list->count == list->limit || list->bytes >= PAGE_BYTES)
         return false;
-    list->item(list, key, record);
     service__note_shown(list->op, record->revision);
+    list->item(list, key, record);
     list->count++;
     list->bytes += key.len + record->value.len;
     return true;

@@ -21,7 +21,7 @@ dist_check_SCRIPTS += tests/integration/cache.sh
 endif
 if PLUGIN_STORAGE_REDIS
 dist_check_SCRIPTS += tests/integration/redis.sh tests/integration/redis_errors.sh \
-    tests/integration/redis_lists.sh
+    tests/integration/redis_lists.sh tests/integration/revisions.sh
 endif
 
 if PLUGIN_TRANSPORT_TLS

@@ -1,0 +1,578 @@
+/* Reads at a revision, over the real machine and window, against a model of all revisions. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/blob.h"
+#include "base/rng.h"
+#include "fake_store.h"
+#include "kv/machine.h"
+#include "service/backend.h"
+#include "service/keys.h"
+#include "service/rights.h"
+
+enum { KEYS = 64, KEY_LEN_MAX = 4, REVISIONS_MAX = 8000, BATCH_MAX = 6, LIMIT = 64 << 10 };
+
+/* --- the node --- */
+
+static struct world {
+    struct service_backend backend;
+    struct service *service;
+    struct access_board *board;
+    struct fake_store *store;
+    struct kv_machine *machine;
+    atomic_int verdict;
+    struct list barriers;
+
+    struct raft_entry entries[BATCH_MAX];
+    size_t entry_count; /* not applied yet */
+    uint64_t revision;  /* of the last entry */
+    struct rng rng;
+} world;
+
+static void on_ask(struct service_backend *backend, struct request *request)
+{
+    (void)backend;
+    assert_int_equal(request->kind, REQUEST_BARRIER);
+    list_push(&world.barriers, &request->link);
+}
+
+static void on_view(struct service_backend *backend, struct node_view *view_out)
+{
+    *view_out = (struct node_view){.revision = history_visible(backend->history)};
+}
+
+static void ignore(struct service_backend *backend)
+{
+    (void)backend;
+}
+
+static void add_entry(struct blob *command)
+{
+    assert_true(world.entry_count < BATCH_MAX);
+    world.entries[world.entry_count++] = (struct raft_entry){.index = ++world.revision,
+                                                             .term = 1,
+                                                             .type = RAFT_ENTRY_DATA,
+                                                             .data = command->bytes,
+                                                             .len = command->len,
+                                                             .owner = command};
+}
+
+/* After a failure the entries stay.  With DKV_EUNCERTAIN the storage is then ahead of `visible`. */
+static void apply(int status)
+{
+    static struct kv_result results[BATCH_MAX];
+    struct kv_batch batch = {
+        .entries = world.entries, .count = world.entry_count, .results = results};
+    bool was_late = world.store->late;
+
+    if (world.entry_count == 0)
+        return;
+    world.store->late = false;
+    world.store->fail_apply = status;
+    assert_int_equal(kv_machine_apply(world.machine, &batch), status);
+    world.store->late = was_late;
+    while (status == DKV_OK && world.entry_count > 0)
+        blob_unref(world.entries[--world.entry_count].owner);
+}
+
+static void add_write(enum kv_op op, struct dkv_slice key, struct dkv_slice value)
+{
+    add_entry(kv_command_encode(&(struct kv_command){.op = op, .key = key, .value = value}));
+}
+
+static void add_lease_op(enum kv_txn_op_kind kind, uint64_t lease)
+{
+    struct kv_txn_op op = {.kind = kind, .lease = lease, .ttl_ms = kind == KV_TXN_GRANT ? 9000 : 0};
+    const struct kv_txn txn = {.block = {.then_ops = &op, .then_count = 1}};
+    struct blob *command;
+
+    assert_int_equal(kv_txn_encode(&txn, &command), DKV_OK);
+    add_entry(command);
+}
+
+static void write_numbered(enum kv_op op, unsigned from, unsigned to, size_t value_len)
+{
+    static const char value[4000];
+
+    for (unsigned i = from; i < to; i++) {
+        char key[16];
+
+        add_write(op, (struct dkv_slice){key, (size_t)snprintf(key, sizeof(key), "k%05u", i)},
+                  (struct dkv_slice){value, value_len});
+        apply(DKV_OK);
+    }
+}
+
+static void pass_barriers(void)
+{
+    struct list *node;
+
+    while ((node = list_pop(&world.barriers)) != NULL) {
+        struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
+
+        apply(DKV_OK);
+        barrier->revision = world.revision;
+        request_answer(&barrier->head, DKV_OK);
+    }
+}
+
+static int setup(void **state)
+{
+    static const struct service_backend_ops ops = {.ask = on_ask, .node_view = on_view};
+    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
+    struct dkv_error err = {0};
+
+    (void)state;
+    world = (struct world){
+        .backend = {.ops = &ops,
+                    .history = history_new(&(struct history_config){.max_bytes = LIMIT}),
+                    .turn_wanted = ignore,
+                    .sweep_wanted = ignore,
+                    .request_timeout_us = 600000000},
+        .board = access_board_new(),
+        .store = fake_store_new()};
+    list_init(&world.barriers);
+    rng_init(&world.rng, 1);
+    history_hooks(world.backend.history, &config.history);
+    assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
+                     DKV_OK);
+    assert_int_equal(
+        kv_reader_open(&world.store->base, NULL, &world.verdict, &world.backend.reader, &err),
+        DKV_OK);
+    world.backend.guard = access_guard_new(world.board);
+    world.service = service_new(&world.backend);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    apply(DKV_OK);
+    kv_reader_close(&world.backend.reader);
+    service_free(&world.service);
+    access_guard_free(&world.backend.guard);
+    access_board_free(&world.board);
+    kv_machine_close(&world.machine);
+    history_free(&world.backend.history);
+    fake_store_free(world.store);
+    return 0;
+}
+
+/* --- the front end --- */
+
+static struct client {
+    struct service_op op;
+    struct service_range range;
+    struct service_list list;
+    struct service_count count;
+    uint64_t age_us;
+    int status; /* DKV_PENDING until done() */
+    unsigned items, items_max;
+    unsigned next_key; /* of the model */
+} client;
+
+static struct service_credentials credentials(const struct service_op *op)
+{
+    (void)op;
+    return (struct service_credentials){.kind = CREDENTIALS_NONE, .certificate = ""};
+}
+
+static bool is_connected(const struct service_op *op)
+{
+    (void)op;
+    return true;
+}
+
+static uint64_t age_us(const struct service_op *op)
+{
+    (void)op;
+    return client.age_us;
+}
+
+static void release(struct service_op *op)
+{
+    (void)op;
+    service_range_fini(&client.range);
+    service_list_fini(&client.list);
+    service_count_fini(&client.count);
+}
+
+static void done(struct service_op *op, int status)
+{
+    (void)op;
+    assert_int_equal(client.status, DKV_PENDING);
+    client.status = status;
+}
+
+static void begin(void)
+{
+    static const struct service_front_end front_end = {.credentials = credentials,
+                                                       .is_connected = is_connected,
+                                                       .age_us = age_us,
+                                                       .release = release};
+    const struct dkv_slice all = {"", 0};
+
+    client = (struct client){.status = DKV_PENDING};
+    service_op_init(&client.op, world.service, &front_end);
+    assert_int_equal(service_admit(&client.op, NEEDS_READ), DKV_OK);
+    assert_int_equal(service_authorize_prefix(&client.op, ACCESS_READ, all), DKV_OK);
+    assert_int_equal(service_authorize_prefix(&client.op, ACCESS_LIST, all), DKV_OK);
+}
+
+/* Runs the operation to its end, with between() before each of its steps. */
+static int finish(void (*between)(void))
+{
+    int status;
+
+    for (unsigned turns = 0; client.status == DKV_PENDING; turns++) {
+        assert_true(turns < 100);
+        pass_barriers();
+        if (between != NULL)
+            between();
+        if (fake_store_run(world.store) == 0)
+            service_turn(world.service);
+    }
+    status = client.status;
+    client.status = DKV_PENDING;
+    return status;
+}
+
+/* --- the model --- */
+
+static struct key {
+    uint8_t bytes[KEY_LEN_MAX];
+    size_t len;
+} keys[KEYS];                               /* in order */
+static uint16_t model[REVISIONS_MAX][KEYS]; /* the revision of each key's record; 0: absent */
+
+static uint64_t below(uint64_t bound)
+{
+    return rng_below(&world.rng, bound);
+}
+
+static struct dkv_slice key_at(uint64_t i)
+{
+    return (struct dkv_slice){keys[i].bytes, keys[i].len};
+}
+
+/* The bytes are those at which the predecessor of a bound is hard. */
+static void make_keys(void)
+{
+    static const uint8_t first[] = {1, 'a', 'b', 0xff};
+    static const struct key rest[KEYS / 4] = {{{0}, 0},          {{0}, 1},
+                                              {{0, 0}, 2},       {{0, 1}, 2},
+                                              {{0, 0xff}, 2},    {{1}, 1},
+                                              {{'a'}, 1},        {{'a', 0}, 2},
+                                              {{'a', 0xff}, 2},  {{'a', 0xff, 1}, 3},
+                                              {{'b'}, 1},        {{'b', 'a'}, 2},
+                                              {{0xfe, 0xff}, 2}, {{0xff}, 1},
+                                              {{0xff, 0xff}, 2}, {{0xff, 0xff, 0xff}, 3}};
+
+    for (size_t i = 0; i < KEYS; i++) {
+        const struct key *tail = &rest[i % (KEYS / 4)];
+
+        keys[i] = (struct key){{first[i / (KEYS / 4)]}, 1 + tail->len};
+        memcpy(keys[i].bytes + 1, tail->bytes, tail->len);
+        assert_true(i == 0 || kv_key_compare(key_at(i - 1), key_at(i)) < 0);
+    }
+}
+
+static void add_random_entry(void)
+{
+    uint16_t revision = (uint16_t)(world.revision + 1);
+    uint64_t key = below(KEYS), choice = below(10);
+
+    assert_true(revision < REVISIONS_MAX);
+    memcpy(model[revision], model[revision - 1], sizeof(model[0]));
+    if (choice == 0) {
+        add_lease_op(below(2) == 0 ? KV_TXN_GRANT : KV_TXN_REVOKE, 1 + below(3));
+    } else if (choice < 5) {
+        add_write(KV_OP_DELETE, key_at(key), (struct dkv_slice){0});
+        model[revision][key] = 0;
+    } else {
+        add_write(KV_OP_PUT, key_at(key), (struct dkv_slice){&revision, sizeof(revision)});
+        model[revision][key] = revision;
+    }
+}
+
+static void write_at_random(void)
+{
+    static const int outcomes[] = {DKV_OK, DKV_OK, DKV_EUNCERTAIN, DKV_EUNAVAIL};
+
+    if (below(2) == 0)
+        return;
+    apply(DKV_OK);
+    for (uint64_t count = 1 + below(BATCH_MAX); count > 0; count--)
+        add_random_entry();
+    apply(outcomes[below(4)]);
+}
+
+static void assert_record(const struct kv_record *record, uint16_t revision, bool has_value)
+{
+    assert_int_equal(record->revision, revision);
+    assert_int_equal(record->value.len, has_value ? sizeof(revision) : 0);
+    if (has_value)
+        assert_memory_equal(record->value.data, &revision, sizeof(revision));
+}
+
+static bool find_next_key(void)
+{
+    while (client.next_key < KEYS &&
+           (model[client.range.revision][client.next_key] == 0 ||
+            !kv_range_contains(&client.range.keys, key_at(client.next_key))))
+        client.next_key++;
+    return client.next_key < KEYS;
+}
+
+static bool on_model_item(struct service_range *range, struct dkv_slice key,
+                          const struct kv_record *record)
+{
+    assert_true(find_next_key());
+    assert_int_equal(kv_key_compare(key, key_at(client.next_key)), 0);
+    assert_record(record, model[range->revision][client.next_key], !range->keys_only);
+    if (client.items++ == client.items_max)
+        return false;
+    client.next_key++;
+    return true;
+}
+
+static struct kv_range random_range(void)
+{
+    struct kv_range range = {(enum kv_range_kind)below(3), key_at(below(KEYS)), {"", 0}};
+
+    if (range.kind == KV_RANGE_BETWEEN && below(4) > 0)
+        range.end = key_at(below(KEYS));
+    if (range.kind != KV_RANGE_KEY && below(2) == 0)
+        range.key.len = below(2);
+    return range;
+}
+
+static void check_range(uint64_t revision)
+{
+    client.range = (struct service_range){.keys = random_range(),
+                                          .revision = revision,
+                                          .keys_only = below(4) == 0,
+                                          .expected = below(4),
+                                          .item = on_model_item};
+    if (below(4) == 0) {
+        struct dkv_slice after = key_at(client.next_key = (unsigned)below(KEYS));
+
+        buf_add(&client.range.after, after.data, after.len);
+        client.next_key++;
+    }
+    do {
+        client.items = 0;
+        client.items_max = 1 + (unsigned)below(30);
+        service_read_range(&client.op, &client.range, done);
+        assert_int_equal(finish(write_at_random), DKV_OK);
+        assert_int_equal(client.range.has_more, find_next_key());
+    } while (client.range.has_more);
+}
+
+static void check_key(uint64_t revision, uint64_t key)
+{
+    service_read_key(&client.op, key_at(key), revision, done);
+    assert_int_equal(finish(write_at_random), model[revision][key] != 0 ? DKV_OK : DKV_ENOENT);
+    if (model[revision][key] != 0)
+        assert_record(client.op.record, model[revision][key], true);
+}
+
+static void test_reads_show_the_model_whatever_the_storage_shows(void **state)
+{
+    (void)state;
+    make_keys();
+    add_random_entry();
+    apply(DKV_OK);
+    while (world.revision < REVISIONS_MAX - 1000) {
+        uint64_t newest = service_newest_revision(world.service);
+        uint64_t oldest = service_oldest_revision(world.service) + 1;
+        uint64_t revision = newest - below(below(2) == 0 ? 1 : newest - oldest + 1);
+
+        world.store->late = world.store->late_scans = below(2) == 0;
+        begin();
+        service_await_revision(&client.op, revision, SERVICE_STALE, done);
+        assert_int_equal(finish(NULL), DKV_OK);
+        check_range(revision);
+        for (int i = 0; i < 4; i++)
+            check_key(revision, below(KEYS));
+        service_op_close(&client.op);
+    }
+    assert_true(service_oldest_revision(world.service) > REVISIONS_MAX / 2);
+}
+
+/* --- single cases --- */
+
+static bool count_item(struct service_range *range, struct dkv_slice key,
+                       const struct kv_record *record)
+{
+    (void)record;
+    assert_int_equal(kv_key_is_own(key), range->is_own);
+    client.items++;
+    return true;
+}
+
+static void test_leases_have_a_past(void **state)
+{
+    uint8_t bytes[KV_LEASE_KEY_BYTES];
+    struct dkv_slice key = kv_lease_key(bytes, 7);
+
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 1, 0);
+    add_lease_op(KV_TXN_GRANT, 7);
+    add_lease_op(KV_TXN_GRANT, 8);
+    add_lease_op(KV_TXN_REVOKE, 7);
+    apply(DKV_OK);
+    begin();
+    for (uint64_t revision = 0; revision <= 4; revision++) {
+        service_read_key(&client.op, key, revision, done);
+        assert_int_equal(finish(NULL), revision == 2 || revision == 3 ? DKV_OK : DKV_ENOENT);
+    }
+    client.range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = {key.data, 2}},
+                                          .is_own = true,
+                                          .revision = 3,
+                                          .item = count_item};
+    service_read_range(&client.op, &client.range, done);
+    assert_int_equal(finish(NULL), DKV_OK);
+    assert_int_equal(client.items, 2);
+    service_op_close(&client.op);
+}
+
+static void test_many_keys_that_came_and_went(void **state)
+{
+    (void)state;
+    history_set_max_bytes(world.backend.history, 8 << 20);
+    write_numbered(KV_OP_PUT, 0, 4500, 0);
+    write_numbered(KV_OP_DELETE, 10, 4500, 0);
+    write_numbered(KV_OP_PUT, 5000, 7500, 0);
+    begin();
+    client.count.revision = 4500;
+    service_count(&client.op, &client.count, SERVICE_STALE, done);
+    assert_int_equal(finish(NULL), DKV_OK);
+    assert_true(client.count.count == 4500 && client.count.newest == 4500);
+    service_op_close(&client.op);
+}
+
+static int get_stale_at(uint64_t revision)
+{
+    int status;
+
+    begin();
+    service_get_at(&client.op, (struct dkv_slice){"k00000", 6}, revision, SERVICE_STALE, done);
+    status = finish(NULL);
+    service_op_close(&client.op);
+    return status;
+}
+
+static void test_future_and_compacted_revisions(void **state)
+{
+    uint64_t oldest;
+
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 100, 1000);
+    oldest = service_oldest_revision(world.service);
+    assert_int_equal(get_stale_at(oldest), DKV_OK);
+    assert_int_equal(get_stale_at(oldest - 1), SERVICE_ECOMPACTED);
+    /* Another node has applied this entry already. */
+    add_write(KV_OP_DELETE, (struct dkv_slice){"k00000", 6}, (struct dkv_slice){0});
+    assert_int_equal(get_stale_at(101), DKV_ENOENT);
+    assert_int_equal(get_stale_at(102), SERVICE_EFUTURE);
+}
+
+static void on_list_item(struct service_list *list, struct dkv_slice key,
+                         const struct kv_record *record)
+{
+    (void)key;
+    assert_true(record->revision <= list->op->stale_index);
+    client.items++;
+}
+
+static void overrun(void)
+{
+    write_numbered(KV_OP_PUT, 0, 40, 4000);
+}
+
+static void overrun_once(void)
+{
+    if (world.revision == 40)
+        overrun();
+}
+
+static void replace_content(void)
+{
+    kv_machine_close_history(world.machine);
+}
+
+static int list_beside(uint64_t revision, void (*between)(void))
+{
+    int status;
+
+    begin();
+    client.list = (struct service_list){.revision = revision, .limit = 100, .item = on_list_item};
+    service_list(&client.op, &client.list, SERVICE_LINEARIZABLE, done);
+    status = finish(between);
+    service_op_close(&client.op);
+    assert_int_equal(client.items, status == DKV_OK ? 40 : 0);
+    return status;
+}
+
+static void test_a_list_of_the_present_outlives_its_revision(void **state)
+{
+    (void)state;
+    overrun();
+    assert_int_equal(list_beside(0, overrun_once), DKV_OK);
+    assert_true(client.list.is_exact && client.list.revision == 80);
+    world.store->late_scans = true;
+    assert_int_equal(list_beside(0, overrun), DKV_OK);
+    assert_false(client.list.is_exact);
+    assert_int_equal(list_beside(world.revision, overrun), SERVICE_ECOMPACTED);
+    assert_int_equal(list_beside(0, replace_content), DKV_OK);
+    assert_false(client.list.is_exact);
+    assert_int_equal(list_beside(world.revision, NULL), SERVICE_EREPLACED);
+}
+
+static void test_waiting_for_a_revision(void **state)
+{
+    (void)state;
+    begin();
+    service_await_applied(&client.op, 2, done);
+    write_numbered(KV_OP_PUT, 0, 1, 0);
+    service_follow_history(world.service);
+    assert_true(service_sweep(world.service) && atomic_load(&world.backend.follows_history));
+    assert_int_equal(client.status, DKV_PENDING);
+    write_numbered(KV_OP_PUT, 0, 1, 0);
+    service_follow_history(world.service);
+    assert_int_equal(finish(NULL), DKV_OK);
+
+    service_await_applied(&client.op, 3, done);
+    service_cancel(world.service);
+    assert_int_equal(finish(NULL), DKV_EUNCERTAIN);
+    service_await_applied(&client.op, 3, done);
+    client.age_us = world.backend.request_timeout_us;
+    assert_false(service_sweep(world.service));
+    assert_int_equal(finish(NULL), DKV_EUNCERTAIN);
+    assert_false(atomic_load(&world.backend.follows_history));
+    service_op_close(&client.op);
+}
+
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH(test_reads_show_the_model_whatever_the_storage_shows),
+        WITH(test_leases_have_a_past),
+        WITH(test_many_keys_that_came_and_went),
+        WITH(test_future_and_compacted_revisions),
+        WITH(test_a_list_of_the_present_outlives_its_revision),
+        WITH(test_waiting_for_a_revision),
+    };
+
+    return cmocka_run_group_tests_name("service/revisions", tests, NULL, NULL);
+}
