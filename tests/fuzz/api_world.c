@@ -17,6 +17,7 @@
 #include "kv/machine.h"
 #include "kv/timer.h"
 #include "replica/history/history.h"
+#include "replica/request_backup.h"
 #include "watch_log.h"
 
 enum { ROUNDS_MAX = 100000 };
@@ -106,6 +107,11 @@ static void answer_requests(struct api_world *w)
         } else if (request->kind == REQUEST_MEMBERS) {
             w->change = *container_of(request, struct request_members, head);
             w->changes++;
+        } else if (request->kind == REQUEST_BACKUP) {
+            struct request_backup *backup = container_of(request, struct request_backup, head);
+
+            buf_reset(&backup->data);
+            backup->is_last = true;
         }
         if (w->after_request != NULL)
             w->after_request(w, request);

@@ -74,6 +74,9 @@ static void test_members_are_changed_by_admins_of_all_keys(void **state)
     assert_int_equal(ask(w, "DELETE /cluster/members/n3", nearly, NULL), 403);
     assert_int_equal(ask(w, "DELETE /cluster/members/n3", all, NULL), 200);
     assert_int_equal(ask(w, "GET /cluster/members", part, NULL), 200);
+    assert_int_equal(ask(w, "GET /snapshot", nearly, NULL), 403);
+    assert_int_equal(ask(w, "PUT /snapshot", nearly, "x"), 403);
+    assert_int_equal(ask(w, "GET /snapshot", all, NULL), 200);
     free(part);
     free(nearly);
     free(all);

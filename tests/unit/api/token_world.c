@@ -1,6 +1,7 @@
 #include "token_world.h"
 
 #include "base/blob.h"
+#include "replica/request_backup.h"
 
 struct world *world_of(struct ask *ask)
 {
@@ -56,6 +57,8 @@ void between(struct ask *ask)
             carry_out(world_of(ask), container_of(request, struct request_write, head));
         if (request->kind == REQUEST_BARRIER)
             container_of(request, struct request_barrier, head)->revision = world_of(ask)->revision;
+        if (request->kind == REQUEST_BACKUP)
+            container_of(request, struct request_backup, head)->is_last = true;
         request->status = DKV_OK;
         if (request->kind == REQUEST_MEMBERS && request->tokens_revision != 0 &&
             request->tokens_revision < world_of(ask)->revision)
