@@ -96,6 +96,7 @@ static int open_applier(struct node_fixture *f, struct dkv_error *err)
     memcpy(config.machine.home.cluster_id, n->identity.dir.cluster_id,
            sizeof(config.machine.home.cluster_id));
     config.machine.home.directory = n->identity.dir.incarnation;
+    node__open_history(n, &config.machine.history);
     return applier_open(&config, &n->applier, &n->state, err);
 }
 
@@ -141,6 +142,7 @@ static void stop(struct node_fixture *f)
     if (n->replica != NULL)
         replica_leave_storage(n->replica);
     applier_close(&n->applier);
+    node__close_history(n);
     replica_close(&n->replica);
     fake_store_free(container_of(n->store, struct fake_store, base));
     event_base_free(n->base);
