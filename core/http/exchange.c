@@ -177,13 +177,16 @@ bool http_request_park(struct http_request *req)
     struct http_server *server = ex->server;
 
     dkv_assert(ex->in_handler && !ex->is_streamed);
-    if (ex->is_parked)
+    if (ex->is_parked) {
+        ex->handed_us = http__now(server);
         return true;
+    }
     /* Bodies that wait for minutes must leave memory for the writes that they wait for. */
     if (server->stats.waiting >= server->config.waiting_max ||
         (ex->held > 0 && server->parked_bytes + ex->held > server->config.in_flight_bytes_max / 2))
         return false;
     ex->is_parked = true;
+    ex->handed_us = http__now(server);
     server->stats.in_flight--;
     server->stats.waiting++;
     server->parked_bytes += ex->held;
@@ -252,6 +255,13 @@ const char *http_request_identity(const struct http_request *req)
 bool http_request_has_client(const struct http_request *req)
 {
     return exchange_of(req)->conn != NULL;
+}
+
+bool http_request_is_half_closed(const struct http_request *req)
+{
+    const struct exchange *ex = exchange_of(req);
+
+    return ex->conn == NULL || ex->conn->is_eof;
 }
 
 uint64_t http_request_age_us(const struct http_request *req)

@@ -104,6 +104,8 @@ bool http_request_header_at(const struct http_request *req, size_t position,
 uint64_t http_request_age_us(const struct http_request *req); /* since it was handed over */
 /* False when nobody will read the answer.  It has to be given all the same. */
 bool http_request_has_client(const struct http_request *req);
+/* The client sends no more, or is gone: on_abort has been called, or would have been. */
+bool http_request_is_half_closed(const struct http_request *req);
 /* The client's address as text, without the port; "" when it is gone. */
 const char *http_request_peer(const struct http_request *req);
 /* The name in the client's certificate, which the client has proved; "" without one. */
@@ -129,7 +131,7 @@ bool http_query_find(struct dkv_slice query, const char *name, struct dkv_slice 
 /* The request waits for an event, as a watch does.  Until it is answered it counts against
  * waiting_max and not in_flight_max, and it is never slow.  The handler ends it when the server
  * drains; its connection is then closed after half a second, whether the client has read or not.
- * False: too many requests or bytes are parked already, and nothing has changed. */
+ * Each call restarts its age.  False: too many requests or bytes are parked, and nothing has changed. */
 bool http_request_park(struct http_request *req);
 /* The request is expected to take long, as a backup does.  It stays in flight, but is never slow. */
 void http_request_set_lengthy(struct http_request *req);
@@ -180,6 +182,9 @@ struct evbuffer *http_reply_buffer(struct http_request *req);
 /* DKV_OK; DKV_PENDING when taken, but the client is slow: go on after on_drain; DKV_ECANCELED when
  * nobody wants the body: go to http_reply_end. */
 int http_reply_chunk(struct http_request *req, const void *data, size_t len);
+/* For streams that can wait, and of which there may be thousands.  False while unread answers fill
+ * half of in_flight_bytes_max, unless the chunk is short and this client keeps up.  No on_drain follows. */
+bool http_reply_has_room(const struct http_request *req, size_t len);
 /* The request is gone after this.  An answer of known length that fell short closes the
  * connection, so that the client notices. */
 void http_reply_end(struct http_request *req);

@@ -401,6 +401,14 @@ int http_reply_chunk(struct http_request *req, const void *data, size_t len)
     return ex->wants_drain ? DKV_PENDING : DKV_OK;
 }
 
+bool http_reply_has_room(const struct http_request *req, size_t len)
+{
+    const struct exchange *ex = container_of(req, const struct exchange, request);
+
+    return ex->server->buffered_bytes < ex->server->config.in_flight_bytes_max / 2 ||
+           ex->conn == NULL || (len <= REPLY_ROOM && !ex->conn->is_writing);
+}
+
 void http_reply_end(struct http_request *req)
 {
     struct exchange *ex = exchange_of(req);

@@ -74,6 +74,32 @@ static void test_parked_bodies_leave_room_for_writes(void **state)
     close(two);
 }
 
+static void test_streams_that_nobody_reads_have_a_common_limit(void **state)
+{
+    static const char block[1 << 16];
+    struct http_request *stuck, *healthy;
+    int one, two;
+
+    (void)state;
+    the->config.in_flight_bytes_max = 1 << 20;
+    restart();
+    one = client_new();
+    two = client_new();
+    stuck = kept_after(one, GET("/later"));
+    healthy = kept_after(two, GET("/later"));
+    http_reply_start(stuck, 200, NULL, HTTP_LENGTH_CHUNKED);
+    for (int i = 0; i < 1000 && http_reply_has_room(stuck, 1); i++) {
+        (void)http_reply_chunk(stuck, block, sizeof(block));
+        turn();
+    }
+    assert_in_range(the->server->buffered_bytes, 1 << 19, (1 << 19) + 2 * sizeof(block));
+    assert_true(http_reply_has_room(healthy, 100));
+    assert_false(http_reply_has_room(healthy, sizeof(block)));
+    close(one);
+    await(http_reply_has_room(healthy, sizeof(block)));
+    close(two);
+}
+
 static void test_a_lengthy_request_is_in_flight_but_not_slow(void **state)
 {
     struct http_request *request;
@@ -241,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(test_parked_requests_have_their_own_limit),
         RUN(test_parked_bodies_leave_room_for_writes),
+        RUN(test_streams_that_nobody_reads_have_a_common_limit),
         RUN(test_a_lengthy_request_is_in_flight_but_not_slow),
         RUN(test_a_stop_does_not_wait_for_a_stream_that_nobody_reads),
         RUN(test_a_chunked_upload_is_followed_by_the_next_request),
