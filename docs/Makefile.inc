@@ -4,7 +4,8 @@ dist_doc_DATA = \
     docs/backup.md \
     docs/dkvctl.md \
     docs/containers.md docs/glossary.md docs/guarantees.md docs/http.md docs/log-events.md \
-    docs/monitoring.md docs/operations.md docs/recovery.md docs/rest.md docs/security.md docs/storage.md
+    docs/monitoring.md docs/operations.md docs/recovery.md docs/recipes.md \
+    docs/rest.md docs/security.md docs/storage.md
 EXTRA_DIST += \
     docs/architecture.md docs/formats.md docs/benchmarks.md docs/plugin-guide.md docs/testing.md \
     docs/decisions/0001-one-connection-each-way.md \

@@ -19,6 +19,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/leases.c \
     core/api/native/txn.c core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/list.c \
+    core/api/native/lock.c core/api/native/long_poll.c core/api/native/watch.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/meter.h core/api/meter.c core/api/native/metrics.c \
     core/api/native/stats.h core/api/native/stats.c \

@@ -62,6 +62,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->lease = 0;
     call->is_replayed = false;
     call->place = NULL;
+    call->end_stream = NULL;
     call->state = NULL;
     call->cleanup = NULL;
     service_op_init(&call->op, api->service, &front_end);

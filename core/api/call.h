@@ -29,7 +29,9 @@ struct call {
     uint64_t lease;       /* for Dkv-Lease; 0: none */
     bool is_replayed;     /* for Dkv-Replayed */
     const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
-    void *state;          /* of a route that needs more; freed by cleanup */
+    /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */
+    void (*end_stream)(struct call *call, const void *document, size_t len);
+    void *state; /* of a route that needs more; freed by cleanup */
     void (*cleanup)(struct call *call);
 };
 

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "service/revisions.h"
 #include "service/txn.h"
+#include "service/watch.h"
 
 const struct problem problem_bad_key = {400, "bad_key", "The key is not acceptable", OUTCOME_NONE};
 const struct problem problem_bad_query = {400, "bad_query", "A query parameter is not acceptable",
@@ -98,6 +99,8 @@ static const struct problem problem_answer_too_large = {
     413, "answer_too_large", "The answer would be too large", OUTCOME_NONE};
 static const struct problem problem_key_reused = {
     422, "idempotency_key_reused", "The Idempotency-Key belongs to another request", OUTCOME_NONE};
+static const struct problem problem_waiting = {429, "too_many_waiting",
+                                               "Too many requests are waiting", OUTCOME_NONE};
 static const struct problem problem_deadlines = {
     429, "too_many_deadlines", "There are too many leases and receipts", OUTCOME_NONE};
 const struct problem problem_partly_deleted = {503, "partly_deleted", "Not all keys were deleted",
@@ -130,7 +133,10 @@ void reply_with(struct call *call, unsigned status, struct http_reply_fields *fi
                  lease, call->is_replayed ? "Dkv-Replayed: true\r\n" : "");
         fields->extra = lines;
     }
-    http_reply(call->request, (int)status, fields, body, len);
+    if (call->end_stream != NULL)
+        call->end_stream(call, body, len);
+    else
+        http_reply(call->request, (int)status, fields, body, len);
     fields->extra = NULL;
     finish(call);
 }
@@ -457,6 +463,10 @@ static const struct answer {
      .detail =
          "an earlier request with this Idempotency-Key made a lease that still exists; take a "
          "new key for each write"},
+    {SERVICE_ETOO_MANY_WAITING, &problem_waiting,
+     .detail =
+         "this node has http.max_waiting watches, long polls and requests for locks, or their "
+         "bodies fill half of http.max_bytes_in_flight; ask another node, or raise the limit"},
     {REQUEST_EDEADLINES, &problem_deadlines,
      .detail =
          "the cluster has cluster.max_deadlines leases and receipts; wait until some have ended"},

@@ -62,6 +62,9 @@ static const struct route routes[] = {
      .repeatable = UNSAFE_METHODS, .body_max = TXN_BODY_ROOM, .body_values = 2},
     {"/leases", ROUTE_PARTS, route_leases, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_max = LEASE_BODY_MAX},
+    {"/watch", ROUTE_EXACT, route_watch, .reading = NEEDS_TOKEN},
+    {"/lock/", ROUTE_PREFIX, route_lock, NEEDS_WRITE, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_values = 1},
     {"/node", ROUTE_EXACT, route_node, .reading = NEEDS_TOKEN},
     {"/cluster", ROUTE_EXACT, route_cluster, .reading = NEEDS_TOKEN},
     {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
@@ -224,7 +227,7 @@ void api_handle(void *ctx, struct http_request *request)
         reply_problem(
             call, &problem_idempotency,
             "a repetition would not be recognized here, so leave Idempotency-Key out; it works for "
-            "keys under /kv/, for /txn and for /leases");
+            "keys under /kv/, for /txn, /leases and /lock/");
         return;
     }
     if (!admit(call, route))

@@ -8,6 +8,9 @@ libdkvcore_a_SOURCES += \
     core/service/txn.h core/service/txn_private.h core/service/txn.c core/service/txn_check.c \
     core/service/txn_read.c core/service/txn_receipt.c core/service/txn_results.c \
     core/service/list.c \
+    core/service/lock.h core/service/lock.c \
+    core/service/watch.h core/service/watch_private.h core/service/watch.c \
+    core/service/watch_deliver.c core/service/watch_index.c core/service/watch_sweep.c \
     core/service/members.h core/service/members.c \
     core/service/read_key.c core/service/read_range.c \
     core/service/revisions.h core/service/revisions.c \

@@ -22,6 +22,10 @@ struct service *service_new(struct service_backend *backend)
 
 void service_free(struct service **service)
 {
+    if (*service == NULL)
+        return;
+    watch__free(*service);
+    lock__free(*service);
     free(*service);
     *service = NULL;
 }
@@ -94,6 +98,7 @@ void service_turn(struct service *service)
 {
     struct list *node;
 
+    watch__turn(service);
     service->turn_bytes = 0;
     while (service->turn_bytes < SERVICE_TURN_BYTES_MAX &&
            (node = list_pop(&service->deferred)) != NULL) {
@@ -112,6 +117,7 @@ void service_cancel(struct service *service)
 {
     struct list *node;
 
+    service_drain(service);
     service__cancel_waits(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);

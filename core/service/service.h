@@ -27,6 +27,10 @@ void service_turn(struct service *service);
 bool service_sweep(struct service *service);
 /* Tells the listeners if the history window has moved.  Call it in each pass of the loop. */
 void service_follow_history(struct service *service);
+/* The same for watches, which need it four times a second as long as there are any. */
+bool service_sweep_watches(struct service *service);
+/* The node is stopping: tells all watches how far they are, ends them, and refuses new ones. */
+void service_drain(struct service *service);
 /* Fails all deferred operations with DKV_ECANCELED, because the node is stopping. */
 void service_cancel(struct service *service);
 

@@ -9,6 +9,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/footprint.sh
+dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh contrib/monitoring
 

@@ -92,6 +92,8 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (service_sweep(rest->service))
         arm_sweep(rest);
+    if (service_sweep_watches(rest->service))
+        arm_sweep(rest);
 }
 
 void *rest_ctx(struct service_backend *backend)
@@ -362,6 +364,7 @@ void rest_flush(struct rest *rest)
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx)
 {
     http_server_drain(rest->server, done, ctx);
+    service_drain(rest->service);
 }
 
 void rest_close(struct rest **rest)

@@ -7,3 +7,14 @@ check_PROGRAMS += tests/unit/service/test_revisions
 tests_unit_service_test_revisions_SOURCES = tests/unit/service/test_revisions.c tests/lib/fake_store.h
 tests_unit_service_test_revisions_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_service_test_revisions_LDADD = $(UNIT_LIBS)
+watch_world = tests/unit/service/watch_world.h tests/unit/service/watch_world.c
+
+check_PROGRAMS += tests/unit/service/test_watch
+tests_unit_service_test_watch_SOURCES = tests/unit/service/test_watch.c $(watch_world)
+tests_unit_service_test_watch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_watch_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_lock
+tests_unit_service_test_lock_SOURCES = tests/unit/service/test_lock.c $(watch_world)
+tests_unit_service_test_lock_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_lock_LDADD = $(UNIT_LIBS)

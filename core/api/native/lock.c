@@ -1,0 +1,134 @@
+/* POST and DELETE /lock/{key}. */
+#include "api/routes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/params.h"
+#include "api/reply.h"
+#include "base/mem.h"
+#include "service/lock.h"
+
+static void on_locked(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct service_lock *lock = call->state;
+    char text[80], lease[PARAMS_LEASE_TEXT_SIZE];
+    int len;
+
+    call->request->on_abort = NULL;
+    call->is_replayed = lock->is_replayed;
+    if (status == SERVICE_ELOCKED) {
+        reply_problem(call, &problem_locked,
+                      "the key exists and is not on this lease; try again, or give a longer wait");
+        return;
+    }
+    if (!call_succeeded(call, status))
+        return;
+    len = snprintf(text, sizeof(text), "{\"fence\":%" PRIu64 ",\"lease\":\"%s\"}\n", lock->fence,
+                   params_format_lease(lock->lease, lease));
+    reply_text(call, 200, "application/json", text, (size_t)len);
+}
+
+static void on_abort(struct http_request *request, enum http_abort why)
+{
+    (void)why;
+    service_lock_abandon(request->user);
+}
+
+static bool park(struct service_op *op)
+{
+    return http_request_park(call_of(op)->request);
+}
+
+static void acquire(struct call *call, struct service_lock *lock)
+{
+    static const char *const names[] = {"lease", "ttl", "wait", NULL};
+
+    if (!call_check_query(call, names) || !params_take_lease(call, &lock->lease, &lock->ttl_ms) ||
+        !params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &lock->wait_ms) ||
+        !route_key_takes_body(call))
+        return;
+    if (lock->lease == 0 && lock->ttl_ms == 0) {
+        reply_problem(call, &problem_bad_query,
+                      "a lock must end when its holder fails; give lease=ID, or a ttl such as 10s");
+        return;
+    }
+    if (lock->wait_ms > 0 && lock->idempotency_key.len > 0) {
+        reply_problem(call, &problem_idempotency,
+                      "a request that waits makes several attempts; leave Idempotency-Key out and "
+                      "give lease=ID, with which a repetition is safe");
+        return;
+    }
+    lock->value = call->request->body;
+    lock->park = park;
+    call->request->user = lock;
+    call->request->on_abort = on_abort;
+    service_lock(&call->op, lock, on_locked);
+}
+
+static void on_unlocked(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct service_lock *lock = call->state;
+
+    call->is_replayed = lock->is_replayed;
+    if (status == SERVICE_ELOCK_GONE)
+        reply_problem(
+            call, &problem_condition,
+            "no lock on this key has that fence; it was released, or its lease has ended");
+    else if (call_succeeded(call, status))
+        reply_empty(call, 204, 0);
+}
+
+static void release(struct call *call, struct service_lock *lock)
+{
+    static const char *const names[] = {"fence", NULL};
+    bool has_fence;
+
+    if (!call_check_query(call, names) ||
+        !params_take_number(call, "fence", &lock->fence, &has_fence))
+        return;
+    if (lock->fence == 0)
+        reply_problem(call, &problem_bad_query, "give fence=N, as POST on this path answered it");
+    else
+        service_unlock(&call->op, lock, on_unlocked);
+}
+
+static void lock_free(struct call *call)
+{
+    service_lock_fini(call->state);
+    free(call->state);
+}
+
+void route_lock(struct call *call, struct dkv_slice rest)
+{
+    enum http_method method = call->request->method;
+    struct service_lock *lock;
+
+    if (method != HTTP_POST && method != HTTP_DELETE) {
+        reply_method_not_allowed(call, "POST, DELETE");
+        return;
+    }
+    if (call_has_condition(call)) {
+        reply_problem(call, &problem_bad_header, "a lock has no ETag; its fence is the condition");
+        return;
+    }
+    if (rest.len == 0) {
+        reply_problem(call, &problem_bad_key, "the key is empty; write /lock/KEY");
+        return;
+    }
+    if (!call_take_key(call, rest))
+        return;
+    lock = xcalloc(1, sizeof(*lock));
+    lock->key = call_key(call);
+    call->state = lock;
+    call->cleanup = lock_free;
+    if (!params_take_idempotency_key(call, &lock->idempotency_key))
+        return;
+    if (method == HTTP_POST)
+        acquire(call, lock);
+    else
+        release(call, lock);
+}

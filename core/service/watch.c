@@ -1,0 +1,225 @@
+/* The life of a watch, and its rights. */
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "service/rights.h"
+#include "service/watch_private.h"
+
+/* --- rights --- */
+
+static unsigned rights_of(const struct service_watch *watch)
+{
+    if (watch->kind == SERVICE_WATCH_LOCK)
+        return ACCESS_WRITE;
+    if (watch->keys.kind == KV_RANGE_KEY)
+        return ACCESS_READ;
+    return watch->kind == SERVICE_WATCH_KEYS || MUTANT(790) ? ACCESS_LIST
+                                                            : ACCESS_LIST | ACCESS_READ;
+}
+
+/* A new admission also notices that the token has expired, or that access.mode has changed. */
+int service_watch_authorize(struct service_watch *watch)
+{
+    struct service_op *op = watch->op;
+    int status = service_admit(op, NEEDS_TOKEN);
+
+    if (status == DKV_OK)
+        status = service_check_range(op, rights_of(watch), &watch->keys);
+    if (status != DKV_OK)
+        return status;
+    watch->checked_version = op->caller_version;
+    watch->expires_s = op->is_free || MUTANT(791) ? 0 : op->caller->expires_s;
+    return DKV_OK;
+}
+
+void watch__refresh_rights(struct watchers *w)
+{
+    service_refresh_tokens(w->service);
+    w->now_s = clock_wall_s();
+}
+
+bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
+{
+    int status;
+
+    if (watch->checked_version == access_guard_version(w->service->backend->guard) &&
+        (watch->expires_s == 0 || w->now_s < watch->expires_s))
+        return true;
+    w->spent += WATCH_CALLBACK_COST;
+    status = service_watch_authorize(watch);
+    if (status != DKV_OK)
+        watch__end(w, watch, status);
+    return status == DKV_OK;
+}
+
+/* --- the watches of a thread --- */
+
+static void on_moved(struct service_listener *listener)
+{
+    struct watchers *w = container_of(listener, struct watchers, listener);
+
+    w->spent = 0;
+    watch__follow(w);
+}
+
+static struct watchers *watchers_new(struct service *service)
+{
+    struct watchers *w = xcalloc(1, sizeof(*w));
+
+    w->service = service;
+    w->listener.moved = on_moved;
+    list_init(&w->listener.link);
+    watch__index_init(&w->index);
+    list_init(&w->all);
+    list_init(&w->due);
+    list_init(&w->catching_up);
+    list_init(&w->stalled);
+    list_init(&w->timed);
+    list_init(&w->overdue);
+    return w;
+}
+
+void watch__free(struct service *service)
+{
+    struct watchers *w = service->watchers;
+
+    if (w == NULL)
+        return;
+    dkv_assert(w->count == 0);
+    watch__release_changes(w);
+    watch__index_fini(&w->index);
+    free(w);
+    service->watchers = NULL;
+}
+
+/* Each part has a budget of its own, so that none starves the others. */
+void watch__turn(struct service *service)
+{
+    struct watchers *w = service->watchers;
+
+    if (w == NULL)
+        return;
+    w->spent = 0;
+    watch__follow(w);
+    w->spent = SERVICE_TURN_BYTES_MAX / 2;
+    watch__catch_up(w);
+    w->spent = SERVICE_TURN_BYTES_MAX / 2;
+    watch__visit(w);
+}
+
+size_t service_watch_count(const struct service *service)
+{
+    return service->watchers == NULL ? 0 : service->watchers->count;
+}
+
+/* --- one watch --- */
+
+void watch__place(struct watchers *w, struct service_watch *watch)
+{
+    dkv_assert(list_is_empty(&watch->link));
+    if (watch->position >= w->position || MUTANT(792)) {
+        watch->state = WATCH_SYNCED;
+        list_push(&watch->group->synced, &watch->link);
+    } else {
+        watch->state = WATCH_CATCHING_UP;
+        list_push(&w->catching_up, &watch->link);
+        watch__want_turn(w);
+    }
+}
+
+static void begin_to_listen(struct watchers *w)
+{
+    struct service *service = w->service;
+
+    dkv_assert(list_is_empty(&w->due));
+    service_listen(service, &w->listener);
+    w->position = service_newest_revision(service);
+    w->healthy_us = w->probed_us = clock_now_us();
+    service->backend->sweep_wanted(service->backend);
+}
+
+int service_watch_start(struct service_watch *watch, uint64_t after)
+{
+    struct service *service = watch->op->service;
+    int status = service_watch_authorize(watch);
+    struct watchers *w;
+
+    dkv_assert(watch->state == WATCH_INACTIVE);
+    if (status != DKV_OK)
+        return status;
+    if (service->is_draining)
+        return DKV_ECANCELED;
+    if (after < service_oldest_revision(service))
+        return SERVICE_ECOMPACTED;
+    if (service->watchers == NULL)
+        service->watchers = watchers_new(service);
+    w = service->watchers;
+    if (w->count++ == 0)
+        begin_to_listen(w);
+    watch->group = watch__group_join(&w->index, &watch->keys);
+    watch->position = after;
+    watch->started_us = watch->progress_us = clock_now_us();
+    list_init(&watch->link);
+    list_init(&watch->in_timed);
+    list_push(&w->all, &watch->in_all);
+    if (watch->deadline_us != 0)
+        list_push(&w->timed, &watch->in_timed);
+    watch__place(w, watch);
+    return DKV_OK;
+}
+
+void service_watch_resume(struct service_watch *watch)
+{
+    if (watch->state == WATCH_PAUSED)
+        watch__place(watch->op->service->watchers, watch);
+}
+
+void service_watch_cancel(struct service_watch *watch)
+{
+    struct watchers *w;
+
+    if (watch->state == WATCH_INACTIVE)
+        return;
+    w = watch->op->service->watchers;
+    watch->position = service_watch_position(watch);
+    watch->state = WATCH_INACTIVE;
+    list_remove(&watch->link);
+    list_remove(&watch->in_all);
+    list_remove(&watch->in_timed);
+    if (w->current == watch)
+        w->current = NULL;
+    if (watch->group->members == 1 && w->changes_group == watch->group)
+        w->changes_group = NULL;
+    watch__group_leave(&w->index, watch->group);
+    watch->group = NULL;
+    if (--w->count == 0)
+        service_unlisten(w->service, &w->listener);
+}
+
+void watch__end(struct watchers *w, struct service_watch *watch, int status)
+{
+    dkv_assert(watch->state != WATCH_INACTIVE && status != DKV_OK);
+    /* An answer with a problem document is several times the work of an event. */
+    w->spent += (size_t)4 * WATCH_CALLBACK_COST;
+    service_watch_cancel(watch);
+    watch->ops->ended(watch, status);
+}
+
+bool service_watch_is_active(const struct service_watch *watch)
+{
+    return watch->state != WATCH_INACTIVE;
+}
+
+uint64_t service_watch_position(const struct service_watch *watch)
+{
+    uint64_t shared;
+
+    if (watch->state != WATCH_SYNCED)
+        return watch->position;
+    shared = watch->op->service->watchers->position;
+    if (!list_is_empty(&watch->group->in_due) && !MUTANT(793))
+        shared--;
+    return watch->position > shared ? watch->position : shared;
+}

@@ -1,0 +1,227 @@
+/* Locks have one holder, hand over with one attempt, and leave nothing behind. */
+#include "watch_world.h"
+
+#include "kv/machine.h"
+#include "service/lock.h"
+
+enum { CLIENTS = 8, LONG_MS = 600000 };
+
+static struct client {
+    struct caller caller;
+    struct service_lock lock;
+    int status; /* DKV_PENDING until it has ended */
+} clients[CLIENTS];
+static size_t client_count;
+static bool has_room;
+
+static void on_done(struct service_op *op, int status)
+{
+    container_of(op, struct client, caller.op)->status = status;
+}
+
+static bool park(struct service_op *op)
+{
+    (void)op;
+    return has_room;
+}
+
+static struct client *client_new(const char *token)
+{
+    struct client *c = &clients[client_count++];
+
+    assert_true(client_count <= CLIENTS);
+    *c = (struct client){.lock = {.key = text("lock"), .park = park}, .status = DKV_PENDING};
+    caller_init(&c->caller, token);
+    return c;
+}
+
+/* lease 0: with a TTL. */
+static struct client *acquire(const char *token, uint64_t lease, uint64_t wait_ms)
+{
+    struct client *c = client_new(token);
+
+    c->lock.lease = lease;
+    c->lock.ttl_ms = lease == 0 ? LONG_MS : 0;
+    c->lock.wait_ms = wait_ms;
+    service_lock(&c->caller.op, &c->lock, on_done);
+    settle();
+    return c;
+}
+
+static int release(uint64_t fence)
+{
+    struct client *c = client_new("other");
+
+    c->lock.fence = fence;
+    service_unlock(&c->caller.op, &c->lock, on_done);
+    settle();
+    return c->status;
+}
+
+static void grant(uint64_t lease, const char *owner)
+{
+    (void)apply_ops(&(struct kv_txn_op){KV_TXN_GRANT, .lease = lease, .ttl_ms = LONG_MS}, 1, owner);
+}
+
+static uint64_t lease_count(void)
+{
+    return kv_machine_state(world.machine)->leases;
+}
+
+static void test_a_handover_takes_one_attempt(void **state)
+{
+    struct client *holder = acquire("app", 0, 0);
+    struct client *first = acquire("app", 0, LONG_MS), *second = acquire("app", 0, LONG_MS);
+
+    (void)state;
+    assert_int_equal(holder->status, DKV_OK);
+    assert_int_equal(acquire("app", 0, 0)->status, SERVICE_ELOCKED);
+    assert_int_equal(lease_count(), 1);
+    world.proposals = 0;
+    assert_int_equal(release(holder->lock.fence), DKV_OK);
+    assert_int_equal(world.proposals, 2);
+    assert_int_equal(first->status, DKV_OK);
+    assert_true(first->lock.fence > holder->lock.fence);
+    assert_int_equal(release(holder->lock.fence), SERVICE_ELOCK_GONE);
+    assert_int_equal(second->status, DKV_PENDING);
+    assert_int_equal(lease_count(), 1);
+    second->lock.watch.deadline_us = 1;
+    sweep_for_a_second();
+    assert_int_equal(second->status, SERVICE_ELOCKED);
+    has_room = false;
+    assert_int_equal(acquire("app", 0, LONG_MS)->status, SERVICE_ETOO_MANY_WAITING);
+}
+
+static void test_a_lease_gets_its_lock_again_but_only_for_its_owner(void **state)
+{
+    struct client *first, *repeated, *later;
+
+    (void)state;
+    grant(7, "app");
+    (void)put("lock", "plain");
+    first = acquire("app", 7, LONG_MS);
+    repeated = acquire("app", 7, LONG_MS);
+    (void)put("lock", NULL);
+    settle();
+    later = acquire("app", 7, 0);
+    assert_int_equal(first->status, DKV_OK);
+    assert_int_equal(repeated->status, DKV_OK);
+    assert_int_equal(later->status, DKV_OK);
+    assert_int_equal(repeated->lock.fence, first->lock.fence);
+    assert_int_equal(later->lock.fence, first->lock.fence);
+    assert_int_equal(acquire("other", 7, 0)->status, SERVICE_ENOT_OWNER);
+    assert_int_equal(acquire("app", 8, LONG_MS)->status, SERVICE_ENO_LEASE);
+}
+
+static void test_waiters_that_cannot_take_the_lock_make_way(void **state)
+{
+    struct client *revoked, *without_lease, *last;
+
+    (void)state;
+    grant(7, "other");
+    (void)put("lock", "plain");
+    without_lease = acquire("other", 7, LONG_MS);
+    revoked = acquire("app", 0, LONG_MS);
+    last = acquire("other", 0, LONG_MS);
+    (void)apply_ops(&(struct kv_txn_op){KV_TXN_REVOKE, .lease = 7}, 1, "other");
+    (void)put("lock", NULL);
+    turn();
+    publish_tokens(NULL);
+    settle();
+    assert_int_equal(without_lease->status, SERVICE_ENO_LEASE);
+    assert_int_equal(revoked->status, SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(last->status, DKV_OK);
+}
+
+static void test_a_client_that_leaves_during_its_attempt_keeps_nothing(void **state)
+{
+    struct client *gone, *next;
+
+    (void)state;
+    (void)put("lock", "plain");
+    gone = acquire("app", 0, LONG_MS);
+    next = acquire("app", 0, LONG_MS);
+    (void)put("lock", NULL);
+    while (list_is_empty(&world.asked))
+        turn();
+    service_lock_abandon(&gone->lock);
+    assert_int_equal(gone->status, DKV_PENDING);
+    settle();
+    assert_int_equal(gone->status, SERVICE_EGONE);
+    assert_int_equal(next->status, DKV_OK);
+    assert_int_equal(lease_count(), 1);
+}
+
+static void test_a_deletion_that_has_left_the_window_is_not_missed(void **state)
+{
+    static char large[400000];
+    struct client *first, *second;
+
+    (void)state;
+    memset(large, 'x', sizeof(large) - 1);
+    (void)put("lock", "plain");
+    first = acquire("app", 0, LONG_MS);
+    second = acquire("app", 0, LONG_MS);
+    (void)put("lock", NULL);
+    for (int i = 0; i < 4; i++)
+        (void)put("large", large);
+    settle();
+    assert_int_equal(first->status, DKV_OK);
+    assert_int_equal(second->status, DKV_PENDING);
+    assert_int_equal(release(first->lock.fence), DKV_OK);
+    assert_int_equal(second->status, DKV_OK);
+}
+
+static void test_a_repetition_gets_the_first_answer(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        struct client *c = client_new("app");
+
+        c->lock.ttl_ms = LONG_MS;
+        c->lock.idempotency_key = text("once");
+        service_lock(&c->caller.op, &c->lock, on_done);
+        c->caller.has_left = i == 0;
+        settle();
+        assert_int_equal(c->status, DKV_OK);
+        assert_int_equal(c->lock.is_replayed, i == 1);
+    }
+    assert_int_equal(clients[1].lock.fence, clients[0].lock.fence);
+    assert_int_equal(clients[1].lock.lease, clients[0].lock.lease);
+    assert_int_equal(release(clients[1].lock.fence), DKV_OK);
+    assert_int_equal(lease_count(), 0);
+}
+
+static int begin_test(void **state)
+{
+    client_count = 0;
+    has_room = true;
+    return setup(state);
+}
+
+static int end_test(void **state)
+{
+    service_drain(world.service);
+    settle();
+    for (size_t i = 0; i < client_count; i++) {
+        service_op_close(&clients[i].caller.op);
+        service_lock_fini(&clients[i].lock);
+    }
+    return teardown(state);
+}
+
+#define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, end_test)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(test_a_handover_takes_one_attempt),
+        RUN(test_a_lease_gets_its_lock_again_but_only_for_its_owner),
+        RUN(test_waiters_that_cannot_take_the_lock_make_way),
+        RUN(test_a_client_that_leaves_during_its_attempt_keeps_nothing),
+        RUN(test_a_deletion_that_has_left_the_window_is_not_missed),
+        RUN(test_a_repetition_gets_the_first_answer),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,343 @@
+/* Watches show each change once and in order, or say why they cannot. */
+#include "watch_world.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+
+enum { CROWD = 5000, SEEN_MAX = 2048 };
+
+struct watcher {
+    struct service_watch watch;
+    enum service_delivery answer;
+    struct service_watch *cancels; /* in its callback */
+    char seen[SEEN_MAX];           /* "2:a=1,b 3:a=2 " */
+    uint64_t progress;
+    int status;
+};
+
+static struct caller app;
+static struct watcher *watchers;
+static size_t watcher_count;
+static unsigned encoded;
+
+static struct watcher *watcher_of(struct service_watch *watch)
+{
+    return container_of(watch, struct watcher, watch);
+}
+
+static void encode(struct buf *to, const struct service_changes *changes)
+{
+    struct kv_change change;
+    size_t cursor = 0;
+
+    encoded++;
+    buf_addf(to, "%u:", (unsigned)changes->revision);
+    while (service_changes_next(changes, &cursor, &change)) {
+        buf_add(to, change.key.data, change.key.len);
+        if (change.has_new)
+            buf_addf(to, "=%.1s", (const char *)change.new_record.value.data);
+        buf_add_u8(to, ',');
+    }
+    to->data[to->len - 1] = ' ';
+}
+
+static enum service_delivery on_changes(struct service_watch *watch,
+                                        struct service_changes *changes)
+{
+    struct watcher *w = watcher_of(watch);
+    struct buf *line = &changes->encodings[0];
+
+    assert_true(changes->revision > w->progress);
+    if (w->answer == SERVICE_NOT_TAKEN)
+        return w->answer;
+    if (line->len == 0)
+        encode(line, changes);
+    assert_true(strlen(w->seen) + line->len < SEEN_MAX);
+    memcpy(w->seen + strlen(w->seen), line->data, line->len);
+    if (w->cancels != NULL)
+        service_watch_cancel(w->cancels);
+    return w->answer;
+}
+
+static void on_progress(struct service_watch *watch, uint64_t revision)
+{
+    assert_true(revision >= watcher_of(watch)->progress);
+    watcher_of(watch)->progress = revision;
+}
+
+static void on_ended(struct service_watch *watch, int status)
+{
+    assert_int_equal(watcher_of(watch)->status, DKV_OK);
+    watcher_of(watch)->status = status;
+}
+
+static struct watcher *prepare(enum kv_range_kind kind, const char *key, const char *end)
+{
+    static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
+    struct watcher *w = &watchers[watcher_count++];
+
+    w->watch =
+        (struct service_watch){.op = &app.op, .ops = &ops, .keys = {kind, text(key), text(end)}};
+    return w;
+}
+
+static struct watcher *start(struct watcher *w, uint64_t after)
+{
+    assert_int_equal(service_watch_start(&w->watch, after), DKV_OK);
+    return w;
+}
+
+static struct watcher *watch_prefix(const char *prefix)
+{
+    return start(prepare(KV_RANGE_PREFIX, prefix, ""), world.view.revision);
+}
+
+static void overflow_window(void)
+{
+    static char large[400000];
+
+    memset(large, 'x', sizeof(large) - 1);
+    for (int i = 0; i < 4; i++)
+        (void)put("large", large);
+}
+
+static void test_each_range_gets_its_part_of_a_revision(void **state)
+{
+    const struct kv_txn_op ops[] = {
+        {KV_TXN_GRANT, .lease = 7, .ttl_ms = 1000},
+        {KV_TXN_PUT, .range = {.key = text("a")}, .value = text("1"), .lease = 7},
+        {KV_TXN_PUT, .range = {.key = text("ab")}, .value = text("2")},
+        {KV_TXN_PUT, .range = {.key = text("b")}, .value = text("3"), .lease = 7}};
+    struct watcher *key = start(prepare(KV_RANGE_KEY, "a", ""), 1);
+    struct watcher *range = start(prepare(KV_RANGE_BETWEEN, "aa", "c"), 1);
+    struct watcher *prefix = watch_prefix("a"), *all = watch_prefix(""),
+                   *none = watch_prefix("abc");
+    struct watcher *future = start(prepare(KV_RANGE_PREFIX, "", ""), 2), *late;
+
+    (void)state;
+    (void)apply_ops(ops, 4, "app");
+    (void)apply_ops(&(struct kv_txn_op){KV_TXN_REVOKE, .lease = 7}, 1, "app");
+    settle();
+    late = start(prepare(KV_RANGE_PREFIX, "", ""), 1);
+    service_watch_cancel(&key->watch);
+    (void)put("a", "4");
+    settle();
+    assert_string_equal(key->seen, "2:a=1 3:a ");
+    assert_string_equal(range->seen, "2:ab=2,b=3 3:b ");
+    assert_string_equal(prefix->seen, "2:a=1,ab=2 3:a 4:a=4 ");
+    assert_string_equal(all->seen, "2:a=1,ab=2,b=3 3:a,b 4:a=4 ");
+    assert_string_equal(late->seen, all->seen);
+    assert_string_equal(future->seen, "3:a,b 4:a=4 ");
+    assert_string_equal(none->seen, "");
+    assert_int_equal(service_watch_position(&none->watch), 4);
+}
+
+static void test_a_crowd_shares_one_encoding_over_several_turns(void **state)
+{
+    struct watcher *last = NULL;
+
+    (void)state;
+    for (int i = 0; i < CROWD; i++)
+        last = watch_prefix("k");
+    watchers[0].cancels = &watchers[1].watch;
+    watchers[2].cancels = &watchers[2].watch;
+    settle();
+    (void)put("k", "1");
+    turn();
+    assert_string_equal(watchers[0].seen, "2:k=1 ");
+    assert_string_equal(last->seen, "");
+    assert_int_equal(service_watch_position(&last->watch), 1);
+    (void)put("k", "2");
+    settle();
+    assert_int_equal(encoded, 2);
+    assert_string_equal(watchers[1].seen, "");
+    assert_string_equal(watchers[2].seen, "2:k=1 ");
+    for (int i = 3; i < CROWD; i++)
+        assert_string_equal(watchers[i].seen, "2:k=1 3:k=2 ");
+}
+
+static uint32_t next_random(uint32_t *seed)
+{
+    *seed = *seed * 1664525 + 1013904223;
+    return *seed >> 16;
+}
+
+static void test_slow_watchers_see_what_a_fast_one_sees(void **state)
+{
+    static const char *const keys[] = {"k1", "k2", "x"};
+    struct watcher *fast = watch_prefix("k");
+    uint32_t seed = 1;
+
+    (void)state;
+    for (int step = 0; step < 3000; step++) {
+        struct watcher *w = &watchers[next_random(&seed) % watcher_count];
+
+        if (step % 100 == 0)
+            (void)start(prepare(KV_RANGE_PREFIX, "k", ""), 1);
+        if (w != fast)
+            w->answer = (enum service_delivery)(next_random(&seed) % 3);
+        service_watch_resume(&w->watch);
+        on_progress(&w->watch, service_watch_position(&w->watch));
+        if (step % 15 == 0)
+            (void)put(keys[next_random(&seed) % 3], step % 4 == 0 ? NULL : "v");
+        if (next_random(&seed) % 50 == 0)
+            (void)service_sweep_watches(world.service);
+        if (next_random(&seed) % 20 == 0)
+            turn();
+    }
+    for (size_t i = 0; i < watcher_count; i++) {
+        watchers[i].answer = SERVICE_TAKEN;
+        service_watch_resume(&watchers[i].watch);
+    }
+    sweep_for_a_second();
+    assert_true(strlen(fast->seen) > 500);
+    for (size_t i = 0; i < watcher_count; i++)
+        assert_string_equal(watchers[i].seen, fast->seen);
+}
+
+static void test_whoever_falls_out_of_the_window_is_told(void **state)
+{
+    struct watcher *slow = watch_prefix("k"), *synced = watch_prefix("k");
+    struct watcher *future = start(prepare(KV_RANGE_KEY, "k", ""), 100);
+
+    (void)state;
+    slow->answer = SERVICE_TAKEN_PAUSE;
+    (void)put("k", "1");
+    (void)put("k", "2");
+    settle();
+    (void)put("k", "3");
+    overflow_window();
+    settle();
+    assert_int_equal(synced->status, SERVICE_ECOMPACTED);
+    assert_string_equal(synced->seen, "2:k=1 3:k=2 ");
+    service_watch_resume(&slow->watch);
+    settle();
+    assert_int_equal(slow->status, SERVICE_ECOMPACTED);
+    assert_string_equal(slow->seen, "2:k=1 ");
+    assert_int_equal(future->status, DKV_OK);
+    assert_int_equal(service_watch_start(&slow->watch, 2), SERVICE_ECOMPACTED);
+}
+
+static void test_a_watch_needs_the_rights_of_its_read(void **state)
+{
+    struct watcher *values = watch_prefix("k"), *keys = prepare(KV_RANGE_PREFIX, "k", "");
+
+    (void)state;
+    keys->watch.kind = SERVICE_WATCH_KEYS;
+    (void)start(keys, 1);
+    publish_tokens("\"allow list k\",\"allow read k\",\"deny read k/secret\"");
+    (void)put("k", "1");
+    settle();
+    assert_int_equal(values->status, SERVICE_EFORBIDDEN);
+    assert_string_equal(values->seen, "");
+    assert_string_equal(keys->seen, "2:k=1 ");
+    assert_int_equal(service_watch_start(&prepare(KV_RANGE_KEY, "k/secret", "")->watch, 2),
+                     SERVICE_EFORBIDDEN);
+    publish_tokens(NULL);
+    sweep_for_a_second();
+    assert_int_equal(keys->status, SERVICE_EUNAUTHENTICATED);
+}
+
+static void test_a_token_that_expires_or_becomes_needed_ends_a_watch(void **state)
+{
+    struct watcher *w = watch_prefix("k");
+
+    (void)state;
+    /* The clock cannot be moved, so the date is. */
+    assert_int_equal(w->watch.expires_s, app.op.caller->expires_s);
+    ((struct access_token *)(uintptr_t)app.op.caller)->expires_s = w->watch.expires_s = 1;
+    (void)put("k", "1");
+    settle();
+    assert_int_equal(w->status, SERVICE_EUNAUTHENTICATED);
+    access_board_set_mode(world.board, false, NULL);
+    w = watch_prefix("k");
+    access_board_set_mode(world.board, true, NULL);
+    (void)put("k", "2");
+    settle();
+    assert_int_equal(w->status, SERVICE_EUNAUTHENTICATED);
+    assert_string_equal(w->seen, "");
+}
+
+static void probe_again(void)
+{
+    world.service->watchers->probed_us = 0;
+    sweep_for_a_second();
+    sweep_for_a_second();
+}
+
+static void test_lasting_trouble_ends_watches(void **state)
+{
+    struct watcher *w = watch_prefix("k");
+
+    (void)state;
+    world.barrier_status = DKV_EUNAVAIL;
+    probe_again();
+    assert_int_equal(w->status, DKV_OK);
+    world.backend.request_timeout_us = 0;
+    probe_again();
+    assert_int_equal(w->status, DKV_EUNAVAIL);
+    world.barrier_status = DKV_OK;
+    w = watch_prefix("k");
+    probe_again();
+    assert_int_equal(w->status, DKV_OK);
+    world.view.storage_trouble[0] = '?';
+    probe_again();
+    assert_int_equal(w->status, SERVICE_EAWAY);
+}
+
+static void test_progress_deadlines_and_a_stop(void **state)
+{
+    struct watcher *w = watch_prefix("k"), *timed = prepare(KV_RANGE_KEY, "k", "");
+
+    (void)state;
+    timed->watch.deadline_us = clock_now_us();
+    (void)start(timed, 1);
+    (void)put("x", "1");
+    settle();
+    w->watch.progress_us = 0;
+    sweep_for_a_second();
+    assert_int_equal(w->progress, 2);
+    assert_int_equal(timed->status, SERVICE_EWAIT_OVER);
+    (void)put("k", "1");
+    (void)put("x", "2");
+    service_drain(world.service);
+    assert_string_equal(w->seen, "3:k=1 ");
+    assert_int_equal(w->progress, 4);
+    assert_int_equal(w->status, DKV_ECANCELED);
+    assert_int_equal(service_watch_start(&w->watch, 4), DKV_ECANCELED);
+    assert_int_equal(service_watch_count(world.service), 0);
+}
+
+static int begin_test(void **state)
+{
+    watchers = xcalloc(CROWD, sizeof(*watchers));
+    watcher_count = encoded = 0;
+    (void)setup(state);
+    caller_init(&app, "app");
+    return 0;
+}
+
+static int end_test(void **state)
+{
+    (void)teardown(state);
+    free(watchers);
+    return 0;
+}
+
+#define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, end_test)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(test_each_range_gets_its_part_of_a_revision),
+        RUN(test_a_crowd_shares_one_encoding_over_several_turns),
+        RUN(test_slow_watchers_see_what_a_fast_one_sees),
+        RUN(test_whoever_falls_out_of_the_window_is_told),
+        RUN(test_a_watch_needs_the_rights_of_its_read),
+        RUN(test_a_token_that_expires_or_becomes_needed_ends_a_watch),
+        RUN(test_lasting_trouble_ends_watches),
+        RUN(test_progress_deadlines_and_a_stop),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
