@@ -57,10 +57,10 @@ static const struct route routes[] = {
      .repeatable = UNSAFE_METHODS},
     {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_values = 1},
-    /* The service checks the rights of these two. */
+    /* The rights of a transaction follow from its body. */
     {"/txn", ROUTE_EXACT, route_txn, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_max = TXN_BODY_ROOM, .body_values = 2},
-    {"/leases", ROUTE_PARTS, route_leases, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+    {"/leases", ROUTE_PARTS, route_leases, NEEDS_LEASES, NEEDS_LEASES, .writes = UNSAFE_METHODS,
      .repeatable = UNSAFE_METHODS, .body_max = LEASE_BODY_MAX},
     {"/watch", ROUTE_EXACT, route_watch, .reading = NEEDS_TOKEN},
     {"/lock/", ROUTE_PREFIX, route_lock, NEEDS_WRITE, NEEDS_WRITE, .writes = UNSAFE_METHODS,

@@ -12,7 +12,7 @@ bool text_is_utf8(const void *data, size_t len)
     const uint8_t *at = data, *end = at + len;
 
     while (at < end) {
-        size_t step = utf8_len(at, (size_t)(end - at));
+        size_t step = *at < 0x80 ? 1 : utf8_len(at, (size_t)(end - at));
 
         if (step == 0)
             return false;

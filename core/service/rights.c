@@ -123,6 +123,8 @@ int service_admit(struct service_op *op, enum needs needs)
         return refuse_caller(op);
     if (needs == NEEDS_ADMIN_OF_ALL)
         return MUTANT(411) ? DKV_OK : service_authorize_prefix(op, ACCESS_ADMIN, all_keys);
+    if (needs == NEEDS_LEASES)
+        return service_check_lease_user(op);
     if (suffices(op->caller, needs)) {
         op->rights = needs == NEEDS_ADMIN ? ACCESS_ADMIN : 0;
         return DKV_OK;

@@ -20,6 +20,7 @@ enum needs {
     NEEDS_READ,  /* and so on: a token that has this right on some keys */
     NEEDS_WRITE,
     NEEDS_LIST,
+    NEEDS_LEASES,      /* write on some keys, or admin on all */
     NEEDS_ADMIN,       /* also with access.mode = off */
     NEEDS_ADMIN_OF_ALL /* admin on all keys: it is about the whole cluster */
 };
