@@ -99,12 +99,19 @@ static void get_done(struct service_op *op, int status)
 static void read_key(struct call *call)
 {
     enum service_consistency consistency;
+    bool has_query = call->request->query.len > 0;
+    bool waits = has_query && call_query(call, "wait").data != NULL;
     uint64_t revision = 0;
 
     if (!call_take_consistency(call, &consistency) ||
-        (call->request->query.len > 0 && !route_take_revision(call, &revision)))
+        (has_query && !route_take_revision(call, &revision)))
         return;
-    if (revision != 0)
+    if (waits && revision != 0)
+        reply_problem(call, &problem_bad_query,
+                      "the past does not change; give wait or revision, not both");
+    else if (waits)
+        route_long_poll(call, consistency);
+    else if (revision != 0)
         service_get_at(&call->op, call_key(call), revision, consistency, get_done);
     else
         service_get(&call->op, call_key(call), consistency, get_done);
@@ -235,7 +242,7 @@ static void write_key(struct call *call, enum kv_op op)
 
 void route_key(struct call *call, struct dkv_slice rest)
 {
-    static const char *const of_read[] = {"consistency", "revision", NULL};
+    static const char *const of_read[] = {"consistency", "revision", "wait", NULL};
     static const char *const of_put[] = {"lease", "ttl", NULL}, *const of_delete[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
