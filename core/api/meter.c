@@ -15,7 +15,7 @@ struct route_counters {
 
 struct meter {
     _Alignas(CACHE_LINE) atomic_bool is_taken;
-    _Atomic uint64_t reads, writes, connections;
+    _Atomic uint64_t reads, writes, connections, watchers;
     struct route_counters *_Atomic routes[METER_ROUTES]; /* allocated by the first request */
 };
 
@@ -43,7 +43,7 @@ struct meter *meter_acquire(void)
 
 void meter_release(struct meter **meter)
 {
-    meter_set_connections(*meter, 0);
+    meter_set_gauges(*meter, 0, 0);
     atomic_store(&(*meter)->is_taken, false);
     *meter = NULL;
 }
@@ -89,8 +89,9 @@ void meter_count_data_request(struct meter *meter, bool is_write)
     add(is_write ? &meter->writes : &meter->reads, 1);
 }
 
-void meter_set_connections(struct meter *meter, uint64_t connections)
+void meter_set_gauges(struct meter *meter, uint64_t connections, uint64_t watchers)
 {
+    atomic_store_explicit(&meter->watchers, watchers, memory_order_relaxed);
     atomic_store_explicit(&meter->connections, connections, memory_order_relaxed);
 }
 
@@ -130,6 +131,7 @@ struct meter_totals meter_sum_totals(void)
     for (size_t i = 0; i < METERS_MAX; i++) {
         totals.reads += load(&meters[i].reads);
         totals.writes += load(&meters[i].writes);
+        totals.watchers += load(&meters[i].watchers);
         totals.connections += load(&meters[i].connections);
     }
     return totals;

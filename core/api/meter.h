@@ -25,7 +25,7 @@ void meter_release(struct meter **meter);
 void meter_count(struct meter *meter, unsigned route, unsigned method, int status,
                  uint64_t elapsed_us);
 void meter_count_data_request(struct meter *meter, bool is_write);
-void meter_set_connections(struct meter *meter, uint64_t connections);
+void meter_set_gauges(struct meter *meter, uint64_t connections, uint64_t watchers);
 
 /* False if the route has had no request. */
 bool meter_sum_route(unsigned route, struct meter_route *sum_out);
@@ -33,7 +33,7 @@ bool meter_sum_route(unsigned route, struct meter_route *sum_out);
 int meter_status(unsigned code);
 
 struct meter_totals {
-    uint64_t reads, writes, connections;
+    uint64_t reads, writes, connections, watchers;
 };
 struct meter_totals meter_sum_totals(void);
 

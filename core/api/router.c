@@ -10,6 +10,7 @@
 #include "api/reply.h"
 #include "api/routes.h"
 #include "base/mem.h"
+#include "service/watch.h"
 
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
@@ -250,9 +251,9 @@ void api_handle_metrics(void *ctx, struct http_request *request)
         route_metrics(call, (struct dkv_slice){NULL, 0});
 }
 
-static bool is_about_keys(enum needs needs)
+static bool is_about_keys(const struct route *route)
 {
-    return needs == NEEDS_READ || needs == NEEDS_WRITE || needs == NEEDS_LIST;
+    return route->reading == NEEDS_READ || route->reading == NEEDS_LIST || route->body_values > 0;
 }
 
 void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us)
@@ -268,7 +269,7 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
 
 void api_count_connections(struct api *api, uint64_t connections)
 {
-    meter_set_connections(api->meter, connections);
+    meter_set_gauges(api->meter, connections, service_watch_count(api->service));
 }
 
 bool api_is_probe(void *ctx, const struct http_request *request)

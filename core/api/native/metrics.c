@@ -174,6 +174,8 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
 static void add_state(struct exposition *to, const struct node_view *view,
                       const struct node_stats *stats)
 {
+    exposition_gauge(to, "dkv_watchers", "Watches, long polls and lock waiters.",
+                     meter_sum_totals().watchers);
     exposition_gauge(to, "dkv_history_size_bytes", "Memory of the change history.",
                      stats->history_bytes);
     exposition_gauge(to, "dkv_history_oldest_revision", "Oldest revision that can be read.",

@@ -53,14 +53,15 @@ static void test_meters_are_summed_and_outlast_their_threads(void **state)
     assert_false(meter_sum_route(3, &sum));
     meter_count(one, 3, 2, 431, 10);
     meter_count(other, 3, 2, 431, UINT64_MAX);
-    meter_set_connections(one, 5);
-    meter_set_connections(other, 2);
+    meter_set_gauges(one, 5, 4);
+    meter_set_gauges(other, 2, 1);
     meter_release(&one);
     assert_true(meter_sum_route(3, &sum));
     for (unsigned code = 0; code < METER_CODES; code++)
         assert_int_equal(sum.requests[2][code], meter_status(code) == 431 ? 2 : 0);
     assert_int_equal(sum.duration.sum_us, 10);
     assert_int_equal(meter_sum_totals().connections, 2);
+    assert_int_equal(meter_sum_totals().watchers, 1);
     meter_release(&other);
 }
 
