@@ -262,8 +262,7 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
     struct api *api = ctx;
 
     meter_count(api->meter, request->label, request->method, status, elapsed_us);
-    if (route != NULL && (is_about_keys(route->reading) || is_about_keys(route->writing) ||
-                          route->handle == route_txn))
+    if (route != NULL && is_about_keys(route))
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
 }
 
