@@ -11,7 +11,8 @@ RUN cd /src && ./autogen.sh && cd /build && \
     /src/configure -q --prefix=/usr --sysconfdir=/etc --localstatedir=/var --with-systemdsystemunitdir=no \
         --disable-dependency-tracking CFLAGS=-O2 && \
     make -j"$(nproc)" && make install-strip DESTDIR=/image && \
-    rm -rf /image/usr/include /image/usr/share /image/usr/lib/pkgconfig /image/etc
+    rm -rf /image/usr/include /image/usr/share/man /image/usr/lib/pkgconfig /image/etc && \
+    ln -s dkv-make-certs /image/usr/bin/make-certs
 
 FROM debian:bookworm-slim
 LABEL org.opencontainers.image.title="dkv" \
@@ -25,7 +26,6 @@ RUN apt-get update -q && \
     useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/dkv --shell /usr/sbin/nologin dkv && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/dkv
 COPY --from=build /image/ /
-COPY scripts/make-certs /usr/bin/
 # A port of a container is reached from outside only if it is not bound to its loopback.
 ENV DKV_HTTP_LISTEN=0.0.0.0:8500 DKV_NODE_DATA_DIR=/var/lib/dkv
 USER 10001:10001

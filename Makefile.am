@@ -15,7 +15,9 @@ dkvinclude_HEADERS = include/dkv/types.h include/dkv/plugin.h include/dkv/storag
     include/dkv/wrap.h
 pkgconfig_DATA = dkv-plugin.pc
 
-EXTRA_DIST = GNUmakefile autogen.sh README.md LICENSE SECURITY.md NEWS.md CONTRIBUTING.md
+EXTRA_DIST = GNUmakefile autogen.sh LICENSE
+# Documents keep their paths below docdir, so that their links and the paths in messages lead somewhere.
+nobase_dist_doc_DATA = README.md SECURITY.md NEWS.md CONTRIBUTING.md
 BUILT_SOURCES =
 CLEANFILES =
 DISTCLEANFILES =
@@ -23,6 +25,7 @@ noinst_LIBRARIES =
 noinst_HEADERS =
 plugins_PROGRAMS =
 bin_PROGRAMS =
+bin_SCRIPTS =
 sbin_PROGRAMS =
 noinst_PROGRAMS =
 check_LIBRARIES =
@@ -40,3 +43,4 @@ include conf/Makefile.inc
 include docs/Makefile.inc
 include tests/Makefile.inc
 include scripts/Makefile.inc
+include contrib/Makefile.inc

@@ -7,8 +7,9 @@ AS_IF([test "x$enable_hardening" = xyes && test "x${with_sanitizer:-no}" = xno],
     m4_foreach_w([flag], [-fstack-protector-strong -fstack-clash-protection -fcf-protection
         -fno-strict-overflow -ftrivial-auto-var-init=zero],
         [_DKV_TRY_CFLAG([DKV_HARDENING_CFLAGS], flag)])
-    AS_CASE([" $CFLAGS "],
-        [*" -O0 "*], [],
+    # A distribution's own level comes later on the command line, where it would be a redefinition.
+    AS_CASE([" $CPPFLAGS $CFLAGS "],
+        [*" -O0 "* | *-D_FORTIFY_SOURCE*], [],
         [*" -O"*], [DKV_HARDENING_CPPFLAGS="-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"])
     DKV_HARDENING_LDFLAGS="-Wl,-z,relro -Wl,-z,now"
     DKV_PIE_CFLAGS="-fPIE"

@@ -75,7 +75,14 @@ stage_containers() {
     # The image is built at once. The containers wait for the stage gcc, where scripts/demo takes the same ports.
     ! is_selected gcc || go=$state/gcc.verdict
     # The script needs no plugins from a build, and must not run make in one that is in use.
-    TEST_GO=$go DKV_PLUGIN_PATH=/nonexistent run_script containers tests/integration/containers.sh
+    built_debs && TEST_GO=$go TEST_DEBS=$work/debs DKV_PLUGIN_PATH=/nonexistent \
+        run_script containers tests/integration/containers.sh
+}
+
+stage_distribution() {
+    built_debs &&
+        DKV_PLUGIN_PATH=/nonexistent run_script distribution tests/integration/distribution.sh "$work/debs" \
+            "$work"/debs/dkv-*.tar.xz
 }
 
 # The commit chooses the tenth, so that a failure can be repeated. A tarball has none, and uses its NEWS.md.

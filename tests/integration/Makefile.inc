@@ -11,7 +11,7 @@ dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.s
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/metrics.sh
-EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh contrib/monitoring
+EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
 
 noinst_PROGRAMS += tests/integration/newer_snapshot
 tests_integration_newer_snapshot_SOURCES = tests/integration/newer_snapshot.c
@@ -43,6 +43,8 @@ tests_integration_test_notify_SOURCES = tests/integration/test_notify.c
 tests_integration_test_notify_LDADD = $(UNIT_LIBS)
 endif
 EXTRA_DIST += tests/integration/manual.sh tests/integration/dkvctl_lib.sh
+EXTRA_DIST += tests/integration/manual.sh
+EXTRA_DIST += tests/integration/statefulset.sh tests/integration/debian_install.sh tests/integration/distribution.sh
 EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/integration/packages.sh tests/integration/containers.sh \
     tests/integration/bad_disk.c tests/integration/clients/clients.sh tests/integration/clients/client.go \
     tests/integration/clients/client.mjs tests/integration/clients/client.py \

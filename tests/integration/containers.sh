@@ -3,6 +3,8 @@
 # killed, one node loses the inner network and finds it again, everything is restarted, and the data
 # is there. Where the base image is not, it is made with debootstrap, since a registry may be out of
 # reach. All that was made is removed, also after a failure.
+#
+# The StatefulSet is played with the same image. If TEST_DEBS names a directory, its packages are installed too.
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
@@ -237,4 +239,26 @@ fifth_votes() {
 fifth_has_data() { [ "$(https 5 sealed)" = letter ]; }
 check "a fifth node joins with TLS" wait_for 60 fifth_votes
 check "and gives the data over HTTPS" wait_for 60 fifth_has_data
+run_compose --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
+
+# --- other tests that need the images ---
+
+# run_part SCRIPT ARGUMENT...: its results count as this script's.
+run_part() {
+    local line rc=0
+    "$here/$1" "${@:2}" >"$work/part.tap" 2>&1 </dev/null || rc=$?
+    while IFS= read -r line; do
+        case $line in
+        'ok '*) ok "$1: ${line#* - }" ;;
+        'not ok '*) not_ok "$1: ${line#* - }" ;;
+        '1..0 # SKIP '*) ok "$1 ${line#1..0 }" ;;
+        1..*) ;;
+        *) note "${line#\# }" ;;
+        esac
+    done <"$work/part.tap"
+    is "$1 ends without an error" 0 "$rc"
+}
+
+run_part statefulset.sh "dkv:$DKV_IMAGE_TAG"
+[ -z "${TEST_DEBS:-}" ] || run_part debian_install.sh "$base" "$TEST_DEBS"
 finish

@@ -31,7 +31,7 @@ fi
 lint_result "a 32-bit target is refused with the reason"
 
 find docs -name '*.md' | sort | while IFS= read -r file; do
-    grep -q -w -F -e "$file" docs/Makefile.inc || echo "$file is not in EXTRA_DIST of docs/Makefile.inc"
+    grep -q -w -F -e "$file" docs/Makefile.inc || echo "$file is not in docs/Makefile.inc"
 done >>"$findings"
 lint_result "every document is distributed"
 lint_done

@@ -1,4 +1,4 @@
-EXTRA_DIST += plugins/storage/cache/README.md
+nobase_dist_doc_DATA += plugins/storage/cache/README.md
 
 if PLUGIN_STORAGE_CACHE
 plugins_PROGRAMS += plugins/storage/cache/cache.so

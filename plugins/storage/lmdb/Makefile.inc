@@ -12,7 +12,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/view.c plugins/storage/lmdb/view.h \
     plugins/storage/lmdb/write.c plugins/storage/lmdb/write.h
 lmdb_libs = $(LMDB_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
-EXTRA_DIST += plugins/storage/lmdb/README.md
+nobase_dist_doc_DATA += plugins/storage/lmdb/README.md
 
 if PLUGIN_STORAGE_LMDB
 plugins_PROGRAMS += plugins/storage/lmdb/lmdb.so

@@ -1,4 +1,4 @@
-EXTRA_DIST += plugins/storage/memory/README.md
+nobase_dist_doc_DATA += plugins/storage/memory/README.md
 
 # All but the descriptor, which the storage trie has its own of.
 noinst_LIBRARIES += libstoragememory.a

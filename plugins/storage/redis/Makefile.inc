@@ -15,7 +15,7 @@ redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/stream.c plugins/storage/redis/stream.h \
     plugins/storage/redis/tls.c plugins/storage/redis/tls.h
 redis_libs = libstorageredis.a $(HIREDIS_LIBS) $(XXHASH_LIBS) $(LIBEVENT_LIBS)
-EXTRA_DIST += plugins/storage/redis/README.md
+nobase_dist_doc_DATA += plugins/storage/redis/README.md
 
 if PLUGIN_STORAGE_REDIS
 # All but the descriptor, for the plugin and for its tests.

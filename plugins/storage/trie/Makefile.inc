@@ -1,4 +1,4 @@
-EXTRA_DIST += plugins/storage/trie/README.md
+nobase_dist_doc_DATA += plugins/storage/trie/README.md
 
 if PLUGIN_STORAGE_TRIE
 plugins_PROGRAMS += plugins/storage/trie/trie.so

@@ -1,4 +1,4 @@
-EXTRA_DIST += plugins/transport/tcp/README.md
+nobase_dist_doc_DATA += plugins/transport/tcp/README.md
 
 if PLUGIN_TRANSPORT_TCP
 plugins_PROGRAMS += plugins/transport/tcp/tcp.so

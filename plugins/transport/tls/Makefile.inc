@@ -14,7 +14,7 @@ tls_sources = plugins/transport/tls/tls.c plugins/transport/tls/tls.h \
     plugins/transport/tls/stream.c plugins/transport/tls/stream.h \
     plugins/transport/tls/verify.c plugins/transport/tls/verify.h plugins/common/socket.h
 tls_libs = -levent_openssl $(OPENSSL_LIBS) $(LIBEVENT_LIBS) -lpthread
-EXTRA_DIST += plugins/transport/tls/README.md
+nobase_dist_doc_DATA += plugins/transport/tls/README.md
 
 if PLUGIN_TRANSPORT_TLS
 plugins_PROGRAMS += plugins/transport/tls/tls.so

@@ -1,0 +1,81 @@
+# Build from the tarball of `make dist`: rpmbuild -tb dkv-VERSION.tar.xz
+# The macros of systemd are optional, so that an rpmbuild without them works too.
+%{!?_unitdir: %global _unitdir %{_prefix}/lib/systemd/system}
+
+Name:           dkv
+Version:        0.3.0
+Release:        1%{?dist}
+Summary:        Replicated key-value store with Raft and a REST API
+License:        Apache-2.0
+Source0:        %{name}-%{version}.tar.xz
+ExclusiveArch:  x86_64 aarch64 ppc64le riscv64
+
+BuildRequires:  gcc make systemd-rpm-macros
+BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
+BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb)
+Requires:       openssl
+Requires(post): systemd
+
+%description
+dkv keeps keys on several machines and replicates every write with Raft. It
+offers linearizable reads, transactions, leases, locks and watches over HTTP,
+and stores its data in LMDB, in memory or in Redis.
+
+%package devel
+Summary:        Files for the development of dkv plugins
+Requires:       %{name}%{?_isa} = %{version}-%{release}
+
+%description devel
+The headers of dkv's plugin ABI, and the conformance suite dkv-plugin-check.
+
+%prep
+%setup -q
+
+%build
+%configure --docdir=%{_datadir}/doc/dkv --with-storage-redis --with-systemdsystemunitdir=%{_unitdir}
+%make_build
+
+%install
+%make_install
+
+%post
+systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
+%{?systemd_post:%systemd_post dkvd.service}
+
+%preun
+%{?systemd_preun:%systemd_preun dkvd.service}
+
+%postun
+%{?systemd_postun_with_restart:%systemd_postun_with_restart dkvd.service}
+
+# /var/lib/dkv belongs to no package, so that a removal keeps the data.
+%files
+%license LICENSE
+%doc %{_datadir}/doc/dkv
+%dir %{_sysconfdir}/dkv
+%dir %{_sysconfdir}/dkv/conf.d
+%config(noreplace) %{_sysconfdir}/dkv/dkv.conf
+%{_bindir}/dkv-make-certs
+%{_bindir}/dkvctl
+%{_sbindir}/dkvd
+%{_libdir}/dkv
+%{_unitdir}/dkvd.service
+%{_prefix}/lib/sysusers.d/dkv.conf
+%{_prefix}/lib/tmpfiles.d/dkv.conf
+%{_datadir}/bash-completion
+%{_datadir}/fish
+%{_datadir}/zsh
+%{_mandir}/man1/dkv-make-certs.1*
+%{_mandir}/man1/dkvctl.1*
+%{_mandir}/man5/dkv.conf.5*
+%{_mandir}/man8/dkvd.8*
+
+%files devel
+%{_bindir}/dkv-plugin-check
+%{_includedir}/dkv
+%{_libdir}/pkgconfig/dkv-plugin.pc
+%{_mandir}/man1/dkv-plugin-check.1*
+
+%changelog
+* Sat Dec 26 2026 dkv maintainers <dkv@example.org> - 0.3.0-1
+- See NEWS.md for the changes of this release.
