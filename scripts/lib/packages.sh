@@ -107,7 +107,7 @@ packages_for() {
     echo "$BUILD_PACKAGES libcmocka-dev curl jq openssl procps xz-utils redis-server redis-tools"
     case $1 in
     gcc | asan | tsan | distcheck)
-        echo git abigail-tools musl-tools lmdb-utils python3 'clang-format-14|clang-format' shellcheck mandoc \
+        echo git abigail-tools musl-tools lmdb-utils python3 flake8 'clang-format-14|clang-format' shellcheck mandoc \
             ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs
         ;;
     clients) client_packages ;;

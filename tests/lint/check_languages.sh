@@ -1,5 +1,6 @@
 #!/bin/sh
-# No new source file escapes a linter: check_tidy.sh has the C files, and check_shell.sh the shell scripts.
+# No new source file escapes a linter: check_tidy.sh has the C files, check_shell.sh the shell scripts, and
+# check_python.sh the Python files of tests and scripts.
 . "$(dirname "$0")/lib.sh"
 
 legacy_files | while IFS= read -r file; do
@@ -17,7 +18,7 @@ find . \( -name .git -o -path './build*' -o -name _build -o -name _inst -o -name
         done
     c_files >"$scratch/c"
     grep -E '^[^/]+/.*\.[ch]$' "$scratch/all" | grep -v -x -F -f "$scratch/c"
-} | sort -u | without_legacy_files |
+} | grep -v -E '^(tests|scripts)/.*\.py$' | sort -u | without_legacy_files |
     sed 's|$| has no linter: add its usual one to tests/lint, and exempt what that covers here|' >>"$findings"
 lint_result "every new source file has a linter"
 lint_done
