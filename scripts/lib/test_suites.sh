@@ -7,9 +7,9 @@ main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_
 
 # Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
 # finds planted bugs. They see the cache and the storage `delay` over one storage each.
-# upgrade_0.3.sh repeats upgrade_0.2.sh on another sample.
+# upgrade_0.3.sh repeats upgrade_0.2.sh on another sample. recipes.sh is about the clients' programs.
 not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|first_steps|storage_bench|suite_bites|backends)\.sh'
-not_for_sanitizers+='|/upgrade_0\.3\.sh'
+not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
 not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis))\.sh'
 
 has_threads='/(integration|conformance)/.*\.sh|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
