@@ -1,7 +1,9 @@
 #!/bin/bash
 # The programs of docs/recipes.md, as they stand there, while nodes are killed and programs paused.
 # shellcheck disable=SC2317
+# shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/integration/manual.sh
 . "$(dirname "$0")/manual.sh"
 need_tool python3 jq
 ask_plainly=1

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Watches, long polls and locks on three nodes, of which n2 serves clients on worker threads.
 # shellcheck disable=SC2317
+# shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
 ask_plainly=1
