@@ -8,7 +8,7 @@ ask_plainly=1
 
 cluster_new 3 memory '[history]' 'max_size = 1MiB' '[cluster]' 'value_max = 1MiB'
 printf '[threads]\nworkers = 2\n' >>"$work/n2.conf"
-printf '[http]\nmax_waiting = 2\nrequest_timeout = 2s\n' >>"$work/n3.conf"
+printf '[http]\nmax_waiting = 2\n' >>"$work/n3.conf"
 cluster_start
 wait_for 60 all_ready || give_up "the cluster starts"
 
@@ -153,12 +153,12 @@ for _ in 1 2 3; do write PUT /kv/large "@$work/large"; done
 ask_settled 1 GET "/watch?prefix=&since=$first"
 check "a start below the window is refused" refused 410 compacted none
 open_watch cut_off 3 prefix=
+open_watch stopped 2 prefix=
 check "n2 stops with an open watch" node_stop 2
-while read_line all; do before=${last:-} last=$line; done
+while read_line stopped; do before=${last:-} last=$line; done
 check "which first hears how far it is" [ "$(jq .revision <<<"$before")" -ge "$first" ]
 is "and then why it ends" stopping "$(jq -r .code <<<"$last")"
 node_kill 1
-read_news sse
 read_news cut_off
 is "a node without a leader ends its watches" no_leader "$(jq -r .code <<<"$line")"
 check "and stops" node_stop 3
