@@ -113,7 +113,7 @@ packages_for() {
     clients) client_packages ;;
     monitoring) packages_of prometheus=prometheus promtool='promtool|prometheus' ;;
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
-    distribution) echo debhelper systemd lintian rpm ;;
+    distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     trixie) echo ca-certificates ;;
     esac

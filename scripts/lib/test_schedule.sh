@@ -72,7 +72,7 @@ run_stages() {
     # The tests of main and gcc run make in their build directory, so other users of it wait for them.
     start_lane 0 containers after:main after:gcc clients monitoring packages mutants
     start_lane 10 build:asan build:tsan build:fuzz trixie
-    start_lane 10 after:main after:gcc distcheck tidy distribution
+    start_lane 10 after:main after:gcc distcheck tidy distros
     wait
     lanes=()
     check_verdicts

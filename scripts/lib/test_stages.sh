@@ -79,9 +79,9 @@ stage_containers() {
         run_script containers tests/integration/containers.sh
 }
 
-stage_distribution() {
+stage_distros() {
     built_debs &&
-        DKV_PLUGIN_PATH=/nonexistent run_script distribution tests/integration/distribution.sh "$work/debs" \
+        DKV_PLUGIN_PATH=/nonexistent run_script distros tests/integration/distribution.sh "$work/debs" \
             "$work"/debs/dkv-*.tar.xz
 }
 
