@@ -8,7 +8,7 @@ set -u
 # shellcheck source=tests/conformance/redis_server.sh
 . "$lib_srcdir/tests/conformance/redis_server.sh"
 ask_plainly=1
-need_tool jq "$LOAD"
+need_tool curl jq "$LOAD"
 storages=('' memory trie lmdb redis cache)
 for plugin in "${storages[@]:1}"; do
     [ -e "${DKV_PLUGIN_PATH:-}/$plugin.so" ] || skip_all "missing: the plugin $plugin is not built"
@@ -54,16 +54,17 @@ list() {
 }
 
 # The values of a page with keys=1 exceed what one scan of Redis may fetch.
-load=("$LOAD" -c 4 --warmup 0 --value-size 3000)
+load=("$LOAD" -c 4 --warmup 0 --value-size 2300)
 "${load[@]}" --keys 500 --prefill -d 0.1 --rate 10 "${http[1]}" >/dev/null || give_up "the keys are written"
 if ! { put_settled 1 changed old && put_settled 1 deleted old; }; then give_up "keys are written"; fi
 list 1 limit=1000 >"$work/items"
 old=$revision
 is "there are several pages" "502 true" "$(jq -rs '"\(map(.items[]) | length) \(length > 1)"' "$work/pages")"
 list 1 keys=1 "$old" >"$work/keys"
+curl -sf -o "$work/backup" "http://${http[1]}/snapshot" || give_up "a backup is taken"
 
 put_settled 1 changed new && put_settled 1 created new && ask_settled 1 DELETE /kv/deleted
-"${load[@]}" --keys 700 --rate 100 -d 3600 "${http[1]}" >/dev/null &
+"${load[@]}" --keys 600 --rate 100 -d 3600 "${http[1]}" >/dev/null &
 lib_tests_pids[0]=$!
 has_moved() {
     page 1 'limit=1&keys=1' && [ "$revision" -gt $((old + 30)) ]
@@ -82,14 +83,14 @@ for i in 1 2 3 4 5; do
     ask_settled "$i" GET "/kv/?count=1&revision=$old"
     is "$name reads and counts keys there" "old old 404 {\"revision\":$old,\"count\":502,\"newest\":$old}" \
         "$got$(<"$work/body")"
-    list "$i" limit=300 >"$work/present$i"
+    list "$i" limit=400 >"$work/present$i"
     present[i]=$revision
 done
 kill "${lib_tests_pids[0]}"
 lib_tests_pids[0]=
 for i in 1 2 3 4 5; do
     is "${storages[i]} has listed the present exactly" "$(<"$work/present$i")" \
-        "$(list $((i % 5 + 1)) limit=300 "${present[i]}")"
+        "$(list $((i % 5 + 1)) limit=400 "${present[i]}")"
 done
 
 ask_settled 2 GET '/kv/?revision=999999999&consistency=stale'
@@ -110,5 +111,19 @@ oldest=$(jq .oldest_revision "$work/body")
 is "the oldest revision can be listed" "$(list 1 keys=1 "$oldest")" "$(list 2 keys=1 "$oldest")"
 ask_settled 2 GET "/kv/?revision=$((oldest - 1))"
 check "and the one before it cannot" refused 410 compacted none
+
+# A restore replaces the content as a snapshot does, and makes revisions differ from log indexes.
+ask_settled 1 PUT /snapshot --data-binary "@$work/backup"
+answers 200 || give_up "the backup is restored"
+restored=$(jq .revision "$work/body")
+put_settled 1 changed newer
+for i in 1 2 3 4 5; do
+    ask_settled "$i" GET "/kv/changed?revision=$restored"
+    got=$(<"$work/body")
+    ask_settled "$i" GET "/kv/changed?revision=${present[i]}"
+    gone=$code
+    page "$i" limit=1
+    is "after a restore ${storages[i]} has only the revisions since then" "old 410 1" "$got $gone $((revision > restored))"
+done
 for i in 2 3 5; do check "${storages[i]} stops" node_stop "$i"; done
 finish
