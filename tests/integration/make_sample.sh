@@ -13,7 +13,8 @@ export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
 . "$(dirname "$0")/sample.sh"
 need_tool curl jq tar xz
 [[ $("$DKVD" --version) =~ ^dkvd\ ([0-9]+\.[0-9]+) ]] || give_up "$DKVD tells its version"
-sample=data_${BASH_REMATCH[1]}.tar.xz
+version=${BASH_REMATCH[1]}
+sample=data_$version.tar.xz
 
 # must NODE METHOD PATH [CURL-OPTION...]
 must() {
@@ -36,11 +37,44 @@ fill_log() {
     for round in $(seq 80); do must 2 PUT /kv/new/filler -d "$(printf '%08000d' "$round")"; done
 }
 
+has_expired() {
+    as first 2 GET "/kv/$1" && [ "$code" = 404 ]
+}
+
+# Leaves the id in $lease.
+grant() {
+    must 2 POST /leases -d '{"ttl":"30d"}'
+    lease=$(jq -r .id "$work/body")
+}
+
+# write_version_3 PREFIX: transactions, a receipt, and leases that are renewed, revoked and expire.
+# The lease clock stands still while the sample is not used.
+write_version_3() {
+    [ "$version" != 0.2 ] || return 0
+    grant
+    must 2 PUT "/kv/$1/revoked?lease=$lease" -d x
+    must 2 DELETE "/leases/$lease"
+    grant
+    must 2 PUT "/kv/$1/$(printf 'l%0495d' 0)?lease=$lease" -d 'the longest key with a lease'
+    must 2 POST /txn -d '{"if":[{"key":"old/key1","value":"value 1"}],"then":[
+        {"put":{"key":"'"$1"'/txn/leased","value":"a","lease":"'"$lease"'"}},
+        {"put":{"key":"'"$1"'/txn/ttl","value":"b","ttl":"7d"}},
+        {"put":{"key":"'"$1"'/txn/gone","value":"c"}}]}'
+    must 2 DELETE "/kv/?prefix=$1/txn/g"
+    must 2 PUT "/kv/$1/expired?ttl=100ms" -d x
+    wait_for 60 has_expired "$1/expired" || give_up "a key expires"
+    must 2 POST "/leases/$lease/renew"
+    once 2 "$1"
+    answers 201 || give_up "a write leaves a receipt"
+    header etag >>"$work/receipts"
+}
+
 make_work
 # shellcheck disable=SC2119
 redis_start
 "$DKVD" --make-token "$work/first.token"
 configure_nodes
+[ "$version" = 0.2 ] || printf '[cluster]\nidempotency_ttl = 1d\n' >>"$work/n2.conf"
 for i in 1 2 6; do node_start "$i"; done
 wait_for 60 is_ready 2 || give_up "the cluster is founded"
 
@@ -63,6 +97,7 @@ must 2 POST /cluster/members -d '{"name":"n4"}'
 wait_for 60 voters_are 5 || give_up "n3 and n4 vote"
 must 2 POST /cluster/members -d '{"name":"n5","role":"learner"}'
 wait_for 60 all_ready || give_up "five nodes are ready"
+write_version_3 old
 fill_log
 
 # What follows is in the logs only, and n1 has none of it.
@@ -73,6 +108,7 @@ make_token writer '{"rules":["allow read new/","allow write new/"]}'
 must 2 DELETE /access/tokens/revoked
 for k in 1 2 3; do must 2 PUT "/kv/new/key$k" -d "value $k"; done
 must 2 DELETE /kv/new/key2
+write_version_3 new
 wait_for 60 nodes_agree 2 3 4 5 || give_up "the running nodes have caught up"
 
 content 2 >"$work/content"
@@ -81,11 +117,16 @@ tokens 2 >"$work/tokens"
 members 2 >"$work/members"
 show 2 /node .digest >"$work/digest"
 show 2 /node .identity >"$work/identity"
+files=(content content_old tokens members digest identity)
+if [ "$version" != 0.2 ]; then
+    leases 2 >"$work/leases"
+    files+=(leases receipts)
+fi
 node_stop 5
 for i in 2 3 4 6; do node_kill "$i"; done
 redis-cli -s "$redis_socket" save >/dev/null
 cp "$redis_folder/dump.rdb" "$work"
 (cd "$work" && tar -cJ --sort=name --owner=0 --group=0 --numeric-owner n[1-5] dump.rdb ./*.token \
-    content content_old tokens members digest identity) >"$(dirname "$0")/$sample"
+    "${files[@]}") >"$(dirname "$0")/$sample"
 ok "$sample is made"
 finish

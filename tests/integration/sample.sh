@@ -77,9 +77,21 @@ members() {
         '.members | sort_by(.name)[] | {name, peer, votes: (.role | IN("leader", "voter"))}'
 }
 
-# nodes_agree NODE...: on the applied index and the digest.
+# leases NODE: each with its TTL and its keys.
+leases() {
+    local id
+    for id in $(show "$1" /leases '.leases[].id' | tr -d '"'); do
+        show "$1" "/leases/$id" '{id, ttl_ms, keys}' || return 1
+    done
+}
+
+# once NODE PREFIX: a write with an Idempotency-Key.
+once() {
+    as first "$1" PUT "/kv/$2/once" -d 'written once' -H "Idempotency-Key: $2"
+}
+
+# nodes_agree NODE...: on the digest. The applied index moves with the lease clock.
 nodes_agree() {
     local i
-    [ "$(for i in "$@"; do show "$i" /node '[.applied_index, .digest]'; done | uniq -c |
-        awk '{ print $1 }')" = $# ]
+    [ "$(for i in "$@"; do show "$i" /node .digest; done | uniq -c | awk '{ print $1 }')" = $# ]
 }

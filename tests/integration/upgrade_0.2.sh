@@ -1,7 +1,7 @@
 #!/bin/bash
 # This version opens the data directories that release 0.2.0 has left, with every storage, tokens,
 # changed members and compacted logs. n1 and n5 were stopped, the others killed; n1 lags behind.
-# An argument selects the sample of another release.
+# An argument selects the sample of another release. From 0.3 on it has leases and receipts.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
@@ -33,6 +33,14 @@ has_identity() {
     [[ $(show "$1" /node .identity) =~ [0-9a-f]{32} ]]
 }
 
+# One receipt is in storages and snapshots, and the other in the logs.
+repeat_writes() {
+    local prefix
+    for prefix in old new; do
+        once "$1" "$prefix" && [ "$(header dkv-replayed)" = true ] && header etag
+    done
+}
+
 check_cluster() {
     local i
     cluster_start
@@ -52,6 +60,9 @@ check_cluster() {
     for i in 1 2 3 4 5; do check_same "$1: n$i has the identity" identity show "$i" /node .identity; done
     check_same "$1: the tokens are the same" tokens tokens 1
     check_same "$1: and so are the members" members members 1
+    [ -e "$work/leases" ] || return 0
+    check_same "$1: the leases have their TTLs and keys" leases leases 1
+    check_same "$1: repeated writes get their first results" receipts repeat_writes 4
 }
 
 make_work
@@ -84,5 +95,9 @@ check_cluster "after a restart"
 as writer 1 PUT /kv/new/after -d x
 as writer 4 GET /kv/new/after
 is "writes go on" x "$(cat "$work/body")"
+if [ -e "$work/leases" ]; then
+    for id in $(jq -r .id "$work/leases"); do as first 3 DELETE "/leases/$id"; done
+    is "revoked leases take their keys along" "$(($(wc -l <"$work/content") + 1 - 6))" "$(show 5 '/kv/?count=1' .count)"
+fi
 check "and reach every node" wait_for 60 nodes_agree 1 2 3 4 5
 finish
