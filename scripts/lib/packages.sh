@@ -115,6 +115,7 @@ packages_for() {
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
     distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
+    upgrade) echo git ;;
     trixie) echo ca-certificates ;;
     esac
     case $1 in

@@ -70,7 +70,7 @@ run_stages() {
     trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
     start_lane 0 main gcc asan tsan fuzz long
     # The tests of main and gcc run make in their build directory, so other users of it wait for them.
-    start_lane 0 containers after:main after:gcc clients monitoring packages mutants
+    start_lane 0 containers after:main after:gcc clients monitoring packages upgrade mutants
     start_lane 10 build:asan build:tsan build:fuzz trixie
     start_lane 10 after:main after:gcc distcheck tidy distros
     wait

@@ -66,6 +66,11 @@ stage_monitoring() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script monitoring tests/integration/monitoring.sh
 }
 
+# The build of the old release stays in the work directory for the next run.
+stage_upgrade() {
+    built gcc && DKV_BUILDDIR=$work/gcc run_script upgrade tests/integration/rolling_upgrade.sh "$work/release-0.2"
+}
+
 stage_packages() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script packages tests/integration/packages.sh
 }
