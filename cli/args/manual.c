@@ -52,7 +52,7 @@ static void add_text(struct buf *to, const char *text)
 
         add_escaped(to, text, len);
         text += len;
-        ends_line = *text == '\0' || text[-1] == '.' ||
+        ends_line = *text == '\0' || to->data[to->len - 1] == '.' ||
                     to->len - start + strcspn(text + 1, " ") >= SOURCE_WIDTH;
         buf_add_text(to, ends_line ? "\n" : " ");
         if (ends_line)

@@ -60,9 +60,7 @@ static void begin_attempt(struct client *client, struct call *call, uint64_t now
 
     /* A node that hangs must leave time for the next.  With the defaults, the share is longer than
      * http.request_timeout, so a node that works can still say what it waits for. */
-    if (client->count > 1 && call->only == NULL && may_repeat(call))
-        patience_us = share_us;
-    else if (patience_us < share_us)
+    if ((client->count > 1 && call->only == NULL && may_repeat(call)) || patience_us < share_us)
         patience_us = share_us;
     attempts->patience_us = patience_us + call->wait_us;
     attempts->began_us = now_us;

@@ -1,4 +1,5 @@
 /* One attempt of a call, as a transfer of libcurl. */
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -135,6 +136,13 @@ static void set_body(struct call *call)
         curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, 1L);
 }
 
+/* The command of `dkvctl lock` must not inherit connections. */
+static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    (void)context, (void)purpose;
+    return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
 static void set_connection(const struct client *client, struct call *call)
 {
     const struct args *args = client->args;
@@ -145,6 +153,7 @@ static void set_connection(const struct client *client, struct call *call)
     if (client->count > 1 && call->only == NULL)
         connect_us /= 2;
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)(connect_us / 1000 + 1));
+    curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, on_socket);
     curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(curl, CURLOPT_SSLCERT, args->text[FLAG_CERT]);
     curl_easy_setopt(curl, CURLOPT_SSLKEY, args->text[FLAG_KEY]);

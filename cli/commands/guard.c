@@ -214,9 +214,8 @@ int guard_finish(struct guard *guard, bool *was_ended_out)
 
     *was_ended_out = false;
     /* A deadline that the guard has left unread shows as ECONNRESET, once, before its message. */
-    if (read(guard->fd, was_ended_out, sizeof(*was_ended_out)) < 0 &&
-        read(guard->fd, was_ended_out, sizeof(*was_ended_out)) < 0)
-        *was_ended_out = true;
+    while (read(guard->fd, was_ended_out, sizeof(*was_ended_out)) < 0 && errno == ECONNRESET)
+        continue;
     handle_signals(SIG_DFL, SIG_DFL);
     guard_pid = 0;
     close(guard->fd);
