@@ -176,6 +176,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "leader", name_or_null(view.leader));
     json_object_set_new(body, "commit_index", number(view.commit_index));
     json_object_set_new(body, "applied_index", number(view.applied_index));
+    json_object_set_new(body, "revision", number(view.revision));
     json_object_set_new(body, "snapshot_index", number(view.snapshot_index));
     json_object_set_new(body, "keys", number(view.keys));
     json_object_set_new(body, "storage", json_string(view.storage));
