@@ -1,5 +1,6 @@
 #include "base/mem.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@ enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 
 
 static _Noreturn void out_of_memory(size_t size)
 {
-    fprintf(stderr, "dkvd: out of memory (%zu bytes wanted)\n", size);
+    fprintf(stderr, "%s: out of memory (%zu bytes wanted)\n", program_invocation_short_name, size);
     abort();
 }
 

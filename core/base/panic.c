@@ -1,5 +1,6 @@
 #include "base/assert.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -24,8 +25,8 @@ static _Noreturn void end(void)
 
 void dkv_panic(const char *file, int line, const char *condition)
 {
-    fprintf(stderr, "dkvd: assertion failed: %s (%s:%d); please report this as a bug\n", condition,
-            file, line);
+    fprintf(stderr, "%s: assertion failed: %s (%s:%d); please report this as a bug\n",
+            program_invocation_short_name, condition, file, line);
     end();
 }
 
