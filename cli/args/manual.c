@@ -15,14 +15,6 @@ static const char head[] =
     ".RI [ FLAGS ] \" COMMAND \" [ OPERANDS ]\n"
     ".SH DESCRIPTION\n";
 
-static const char *const description[] = {
-    "dkvctl is the command-line client of dkv. Data goes to standard output, and messages to "
-    "standard error. Flags may stand before or after the command. Durations and sizes have a "
-    "unit, as in 500ms, 30s, 12h, 90d or 64KiB.",
-    "If a node fails, dkvctl tries the next endpoint. It repeats a write only if that cannot take "
-    "effect twice; otherwise the exit code is 7.",
-    "A command that destroys data asks first. Without a terminal it needs --yes."};
-
 static const char tail[] = ".SH SEE ALSO\n"
                            ".BR dkvd (8),\n"
                            ".BR dkv.conf (5),\n"
@@ -107,6 +99,18 @@ static void add_command(struct buf *to, const struct command *command)
     buf_add_text(to, ".RE\n");
 }
 
+static void add_description(struct buf *to)
+{
+    add_text(to, "dkvctl is the command-line client of dkv. Data goes to standard output, and "
+                 "messages to standard error. Flags may stand before or after the command. "
+                 "Durations and sizes have a unit, as in 500ms, 30s, 12h, 90d or 64KiB.");
+    buf_add_text(to, ".PP\n");
+    add_text(to, "If a node fails, dkvctl tries the next endpoint. It repeats a write only if that "
+                 "cannot take effect twice; otherwise the exit code is 7.");
+    buf_add_text(to, ".PP\n");
+    add_text(to, "A command that destroys data asks first. Without a terminal it needs --yes.");
+}
+
 static void add_environment(struct buf *to)
 {
     static const char *const variables[][2] = {
@@ -127,10 +131,7 @@ static void add_environment(struct buf *to)
 void help_manual(struct buf *to)
 {
     buf_add_text(to, head);
-    for (size_t i = 0; i < sizeof(description) / sizeof(description[0]); i++) {
-        buf_add_text(to, i == 0 ? "" : ".PP\n");
-        add_text(to, description[i]);
-    }
+    add_description(to);
     buf_add_text(to, ".SH COMMANDS\n");
     for (const struct command *command = commands; command->name != NULL; command++)
         add_command(to, command);

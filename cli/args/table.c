@@ -55,6 +55,7 @@ const struct flag flags[FLAG_COUNT] = {
         .min = MS(100)},
     [FLAG_LEASE] = {"lease", TYPE_TEXT, "ID", .help = "Delete the key when this lease ends."},
     [FLAG_PREFIX] = {"prefix", TYPE_SWITCH, .help = "All keys that begin with KEY."},
+    [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which deletes every key."},
     [FLAG_VALUES] = {"values", TYPE_SWITCH, .help = "Show revisions and values too."},
     [FLAG_LIMIT] = {"limit", TYPE_NUMBER, "N", "Show at most N keys.", .min = 1},
     [FLAG_SINCE] = {"since", TYPE_NUMBER, "REV",
@@ -88,7 +89,8 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Accept the client certificate of this name instead of a secret."},
     [FLAG_KEEP_SECRET] = {"keep-secret", TYPE_SWITCH,
         .help = "Change the rules and expiry of a token, and keep its secret."},
-    [FLAG_DURATION] = {"duration", TYPE_DURATION, "DURATION", "How long to write, and then to read.",
+    [FLAG_DURATION] = {"duration", TYPE_DURATION, "DURATION",
+        "How long to write, and then to read.",
         .fallback = "5s", .min = MS(10), .max = DAYS(1)},
     [FLAG_CONNECTIONS] = {"connections", TYPE_NUMBER, "N", "Requests in flight.",
         .fallback = "16", .min = 1, .max = 512},
@@ -109,7 +111,8 @@ const struct command commands[] = {
      .details = "Without VALUE it reads standard input. Write -- before a key or value that "
                 "begins with a dash. -o raw prints the new revision.",
      .example = "dkvctl put --ttl 30s services/web 192.0.2.7:80"},
-    {.name = "del", .operands = "KEY", .run = run_del, .flags = FLAG(PREFIX) | FLAG(IF_REVISION),
+    {.name = "del", .operands = "KEY", .run = run_del,
+     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(IF_REVISION),
      .summary = "Delete a key, or all keys with a prefix",
      .details = "With --prefix it counts the keys and asks first. Deleting more than 10,000 keys "
                 "or 32 MiB takes several revisions.",
@@ -134,7 +137,7 @@ const struct command commands[] = {
      .summary = "Run a transaction",
      .details = "It reads the JSON of POST /txn from FILE or standard input. The exit code is 4 "
                 "if the conditions failed, and the else branch ran.",
-     .example = "echo '{\"then\":[{\"get\":{\"key\":\"a\"}},{\"delete\":{\"key\":\"a\"}}]}' | dkvctl txn"},
+     .example = "echo '{\"then\":[{\"delete\":{\"key\":\"a\"}}]}' | dkvctl txn"},
     {.name = "lease grant", .operands = "TTL", .run = run_lease_grant,
      .summary = "Create a lease, and print its id",
      .example = "lease=$(dkvctl lease grant 30s)"},
@@ -176,7 +179,8 @@ const struct command commands[] = {
                 "second for the others. The exit code is 5 unless the cluster is healthy."},
     {.name = "health", .operands = "", .run = run_health,
      .summary = "Check that each endpoint is ready",
-     .details = "It needs no token. The exit code is 5 if one is not ready, and 6 if none answers."},
+     .details = "It needs no token. The exit code is 5 if one is not ready, and 6 if none "
+                "answers."},
     {.name = "members list", .alias = "members", .operands = "", .run = run_members_list,
      .summary = "List members, and nodes that ask to join"},
     {.name = "members add", .operands = "NAME", .run = run_members_add,

@@ -29,6 +29,7 @@ enum flag_id {
     FLAG_PUT_TTL,
     FLAG_LEASE,
     FLAG_PREFIX,
+    FLAG_ALL,
     FLAG_VALUES,
     FLAG_LIMIT,
     FLAG_SINCE,

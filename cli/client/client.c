@@ -10,6 +10,9 @@
 
 enum { FIRST_PAUSE_US = 50000, LONGEST_PAUSE_US = 800000, LONGEST_POLL_MS = 1000 };
 
+/* How long a write is repeated at most.  By default the cluster remembers it for five minutes. */
+enum { RECEIPT_US = 120000000 };
+
 void client_random_id(char id_out[33])
 {
     uint8_t bytes[16];
@@ -27,7 +30,8 @@ static uint64_t timeout_of(const struct client *client, const struct call *call)
 
 static bool may_repeat(const struct call *call)
 {
-    return call->repeat == REPEAT_ALWAYS || call->attempts->key[0] != '\0';
+    return call->repeat == REPEAT_ALWAYS ||
+           (call->attempts->key[0] != '\0' && clock_now_us() - call->started_us < RECEIPT_US);
 }
 
 void client_start(struct client *client, struct call *call)
@@ -154,7 +158,7 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
         return false;
     if (attempts->count % client->count == 0)
         pause_us = round > 4 ? LONGEST_PAUSE_US : (uint64_t)FIRST_PAUSE_US << (round - 1);
-    /* An attempt that the deadline cuts short would turn a clear refusal into an unknown outcome. */
+    /* An attempt that is cut short would turn a clear refusal into an unknown outcome. */
     if (has_answered)
         needed_us = now_us - attempts->began_us + FIRST_PAUSE_US;
     attempts->index = (attempts->index + 1) % client->count;

@@ -1,4 +1,4 @@
-/* bench: a closed loop of writes, then one of linearizable reads, on the first endpoint that works. */
+/* bench: a closed loop of writes, then one of reads, on the first endpoint that works. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>

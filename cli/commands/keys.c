@@ -122,18 +122,37 @@ static int confirm_prefix(struct ctl *ctl)
                    human_plural(count), prefix);
 }
 
+static int send_delete(struct ctl *ctl, struct call *call)
+{
+    call_path(call, "/kv/", slice_of_text(""));
+    call_query(call, "prefix", ctl_operand(ctl, 0));
+    if (ctl_operand(ctl, 0).len == 0)
+        call_query(call, "all", slice_of_text("yes"));
+    client_try(&ctl->client, call);
+    /* An Idempotency-Key covers one revision, and a large prefix takes several. */
+    if (call_failed_with(call, "too_many_changes")) {
+        call->repeat = REPEAT_NEVER;
+        client_try(&ctl->client, call);
+    }
+    if (call_failed_with(call, "bad_key") && ctl_operand(ctl, 0).len > 0)
+        return say_error(CTL_FAILED, "%s is older than 0.3, or refuses the prefix: %s",
+                         call->endpoint->url, call->verdict.text);
+    return call_report(call);
+}
+
 static int delete_prefix(struct ctl *ctl)
 {
     struct call call = {.method = "DELETE", .repeat = REPEAT_WITH_KEY};
     int exit = ctl_check_exclusive(ctl, FLAG_PREFIX, FLAG_IF_REVISION);
     uint64_t deleted;
 
-    call_path(&call, "/kv/", slice_of_text(""));
-    call_query(&call, "prefix", ctl_operand(ctl, 0));
+    /* An unset variable in a script must not delete everything, even with --yes. */
+    if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
+        exit = say_error(CTL_USAGE, "the prefix is empty; add --all to delete every key");
     if (exit == CTL_OK)
         exit = confirm_prefix(ctl);
     if (exit == CTL_OK)
-        exit = client_do(&ctl->client, &call);
+        exit = send_delete(ctl, &call);
     deleted = field_u64(call.json, "deleted");
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(call.json);

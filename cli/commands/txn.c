@@ -39,6 +39,8 @@ static void print_results(const struct ctl *ctl, const json_t *results)
         grid_add(&grid, "%zu", i + 1);
         if (field_exists(result, "deleted"))
             grid_add(&grid, "deleted %" PRIu64, field_u64(result, "deleted"));
+        else if (field_exists(result, "lease"))
+            grid_add(&grid, "lease %s", field_text(result, "lease"));
         else
             grid_add_text(&grid, has_more ? "and more keys" : items != NULL ? "not found" : "done");
         grid_add_bytes(&grid, slice_of_text(""));
@@ -65,17 +67,25 @@ static int show(const struct ctl *ctl, const json_t *answer)
     return has_succeeded ? CTL_OK : CTL_CONDITION;
 }
 
+static bool is_about_body(const struct call *call)
+{
+    return call->status == 400 &&
+           (call->verdict.exit == CTL_FAILED || call->verdict.exit == CTL_USAGE);
+}
+
 int run_txn(struct ctl *ctl)
 {
     struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY};
     struct buf input = {0}, room = {0};
-    int exit =
-        input_read_all(ctl->args.count > 0 ? ctl->args.operands[0] : "-", TXN_MAX_BYTES, &input);
+    const char *path = ctl->args.count > 0 ? ctl->args.operands[0] : "-";
+    int exit = input_read_all(path, TXN_MAX_BYTES, &input);
 
     call_path(&call, "/txn", slice_of_text(""));
     call.body = typed_decode(slice_of_buf(&input), &room);
-    if (exit == CTL_OK)
-        exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK && client_try(&ctl->client, &call) != CTL_OK)
+        exit = is_about_body(&call) ? say_error(CTL_FAILED, "%s: %s", input_name(path),
+                                                field_text(call.json, "detail"))
+                                    : call_report(&call);
     if (exit == CTL_OK)
         exit = show(ctl, call.json);
     call_fini(&call);

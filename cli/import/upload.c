@@ -13,7 +13,7 @@
 #include "cli/term/term.h"
 
 enum {
-    FLIGHTS = 16,
+    FLIGHTS = 32,
     BATCH_BYTES = 192 * 1024,
     /* A larger value gains nothing from a transaction, and goes as a PUT without base64. */
     LARGE_VALUE = 32 * 1024,

@@ -112,28 +112,25 @@ static void add_sizes(json_t *row, const json_t *node)
 
 static json_t *describe_member(const struct facts *facts, const json_t *member)
 {
-    const char *name = field_text(member, "name"), *state;
+    const char *name = field_text(member, "name");
     const json_t *node = field_find_named(facts->nodes, name);
     const json_t *leader = field_find_named(facts->nodes, facts->leader);
     const json_t *peer = field_find_named(json_object_get(leader, "peers"), name);
-    uint64_t newest = field_u64(facts->newest, "commit_index");
-    uint64_t applied = field_u64(node, "applied_index");
     bool is_voter = field_is(member, "role", "voter") || field_is(member, "role", "leader");
+    const char *state = state_of(facts, member, node);
+    bool is_reachable = strcmp(state, "unreachable") != 0;
     json_t *row;
 
-    state = state_of(facts, member, node);
     row = json_pack("{s:s,s:s,s:s}", "name", name, "role",
                     facts->cluster == NULL && is_voter ? "voter" : field_text(member, "role"),
                     "state", state);
     json_object_set_new(row, "votes",
-                        json_boolean(is_voter && strcmp(state, "unreachable") != 0 &&
+                        json_boolean(is_voter && is_reachable &&
                                      !field_is_true(member, "only_learns") &&
                                      !field_is_true(node, "only_learns")));
-    copy(row, "lag", member, "lag");
-    if (facts->cluster == NULL && node != NULL)
-        json_object_set_new(row, "lag",
-                            json_integer(newest > applied ? (json_int_t)(newest - applied) : 0));
-    copy(row, "rtt_us", strcmp(state, "unreachable") != 0 ? peer : NULL, "rtt_us");
+    /* A new leader knows nothing of the log of a member that it has not reached. */
+    copy(row, "lag", is_reachable || field_u64(member, "match_index") > 0 ? member : NULL, "lag");
+    copy(row, "rtt_us", is_reachable ? peer : NULL, "rtt_us");
     for (const char *const *field = (const char *const[]){"version", "storage", "access", NULL};
          *field != NULL; field++) {
         copy(row, *field, member, *field);
