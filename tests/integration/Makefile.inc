@@ -8,7 +8,7 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/alone.sh tests/integration/two_clusters.sh tests/integration/recovery_manual.sh
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
-dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/footprint.sh
+dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
