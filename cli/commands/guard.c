@@ -116,7 +116,9 @@ static void end_command(struct watchdog *dog)
     kill(-dog->command, SIGKILL);
     if (!dog->has_exited)
         kill(dog->command, SIGKILL);
-    while (!dog->has_exited)
+    /* The lock is released next, so the whole group should be gone by then. */
+    kill_us = clock_now_us() + dog->grace_us;
+    while (!dog->has_exited || (clock_now_us() < kill_us && kill(-dog->command, 0) == 0))
         wait_for_news(dog, UINT64_MAX);
 }
 

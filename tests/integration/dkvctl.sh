@@ -106,7 +106,7 @@ holder=$!
 lib_tests_pids+=("$holder")
 wait_for 60 test -s child
 kill -STOP "$holder"
-expect 0 '' lock l -- sh -c '! kill -0 "$(cat child)"'
+expect 0 '' lock l -- sh -c '! grep State: "/proc/$(cat child)/status"'
 kill -CONT "$holder"
 wait "$holder"
 is "the holder that was stopped has lost its lock" 1 $?
