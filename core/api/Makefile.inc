@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/keys.c \
     core/api/fields.h core/api/fields.c \
     core/api/json_bytes.h core/api/json_bytes.c \
+    core/api/json_large.h core/api/json_large.c \
     core/api/params.h core/api/params.c \
     core/api/write.h core/api/write.c \
     core/api/native/delete.c \

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/json_large.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/typed.h"
@@ -180,36 +181,46 @@ static bool is_within_limits(struct dkv_slice text, size_t values_max, enum body
     return false;
 }
 
-static json_t *load_object(struct dkv_slice text, struct dkv_error *err)
+static json_t *load_object(struct dkv_slice text, const char *example, enum body_fault *fault_out,
+                           struct dkv_error *err)
 {
     json_error_t where;
-    json_t *json;
+    json_t *json = NULL;
+    int status;
 
     if (typed_trim(text).len == 0) {
-        dkv_error_set(err, DKV_EINVAL, "the body is empty; write {\"NAME\": …}");
+        dkv_error_set(err, DKV_EINVAL, "the body is empty; write %s", example);
         return NULL;
     }
-    json = json_loadb(text.data, text.len,
-                      JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &where);
-    if (json_is_object(json))
+    status = json_large_load(text, &json, &where);
+    if (status == DKV_OK && json_is_object(json))
         return json;
-    if (json == NULL)
+    if (status == DKV_OK) {
+        dkv_error_set(err, DKV_EINVAL, "the body is no JSON object; write %s", example);
+    } else if (status == DKV_EINVAL) {
         refuse_syntax(text, &where, err);
-    else
-        dkv_error_set(err, DKV_EINVAL, "the body is no JSON object; write {\"NAME\": …}");
+    } else {
+        *fault_out = BODY_TOO_LARGE;
+        dkv_error_set(err, status, "%s",
+                      status == DKV_ENOMEM
+                          ? "there is no memory for the body; split the request"
+                          : "the body has more than 512 KiB outside of its string values");
+    }
     json_decref(json);
     return NULL;
 }
 
-json_t *body_read_limited(struct dkv_slice body, size_t values_max, enum body_fault *fault_out,
-                          struct dkv_error *err)
+json_t *body_read_limited(struct dkv_slice body, size_t values_max, const char *example,
+                          enum body_fault *fault_out, struct dkv_error *err)
 {
     struct buf room = {0};
     struct dkv_slice text = typed_decode(body, &room);
     json_t *json;
 
     *fault_out = BODY_MALFORMED;
-    json = is_within_limits(text, values_max, fault_out, err) ? load_object(text, err) : NULL;
+    json = is_within_limits(text, values_max, fault_out, err)
+               ? load_object(text, example, fault_out, err)
+               : NULL;
     buf_fini(&room);
     return json;
 }

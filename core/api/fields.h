@@ -23,7 +23,7 @@ struct fields {
 
 /* Gives the body's object, which has at most about `values_max` values at all levels.  For anything
  * else it answers, and gives NULL. */
-json_t *fields_load(struct call *call, size_t values_max);
+json_t *fields_load(struct call *call, size_t values_max, const char *example);
 
 /* The place of the object, or of its field if `name` is not NULL.  Returns `text`. */
 const char *fields_place(const struct fields *fields, const char *name,

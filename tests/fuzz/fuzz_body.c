@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/json_large.h"
 #include "api_world.h"
 #include "base/assert.h"
 #include "base/typed.h"
@@ -197,12 +198,32 @@ static int post_once(struct api_world *w, const char *target, struct dkv_slice b
     return w->status;
 }
 
+/* The parser for large bodies takes what jansson takes, and reads it alike. */
+static void compare_parsers(struct dkv_slice body)
+{
+    struct buf text = {0};
+    json_t *theirs, *ours = NULL;
+    json_error_t error;
+
+    buf_addf(&text, "[\"%17000s\",", "");
+    buf_add(&text, body.data, body.len);
+    buf_add_u8(&text, ']');
+    theirs = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL,
+                        NULL);
+    (void)json_large_load((struct dkv_slice){text.data, text.len}, &ours, &error);
+    dkv_assert(theirs == NULL ? ours == NULL : json_equal(theirs, ours));
+    json_decref(theirs);
+    json_decref(ours);
+    buf_fini(&text);
+}
+
 /* A repetition gets the same answer and changes nothing, and each operation has one result. */
 static void post_repeated(struct api_world *w, const char *target, struct dkv_slice body)
 {
     struct kv_digest digest = kv_machine_state(w->machine)->digest;
     int status = post_once(w, target, body);
 
+    compare_parsers(body);
     if (status >= 400) {
         (void)api_world_problem(w);
         dkv_assert(status < 500);

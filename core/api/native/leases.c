@@ -136,19 +136,19 @@ static const char *const no_parameters[] = {NULL};
 static void grant(struct call *call, struct lease_state *s)
 {
     static const char *const names[] = {"ttl", NULL};
+    static const char example[] = "{\"ttl\":\"30s\"}";
     struct fields body = {.call = call};
 
     if (!call_check_query(call, no_parameters))
         return;
-    body.object = fields_load(call, BODY_VALUES_MAX);
+    body.object = fields_load(call, BODY_VALUES_MAX, example);
     if (body.object == NULL)
         return;
     s->body = body.object;
     if (!fields_check(&body, names) || !fields_take_ttl(&body, "ttl", &s->lease.ttl_ms))
         return;
     if (s->lease.ttl_ms == 0)
-        (void)fields_refuse(&body, "ttl", &problem_bad_ttl,
-                            "it is missing; write {\"ttl\":\"30s\"}");
+        (void)fields_refuse(&body, "ttl", &problem_bad_ttl, "it is missing; write %s", example);
     else
         service_lease_grant(&call->op, &s->lease, grant_done);
 }
@@ -205,7 +205,7 @@ static void route_renew(struct call *call, struct lease_state *s)
         return;
     }
     if (call->request->body.len > 0) {
-        json_t *body = fields_load(call, BODY_VALUES_MAX);
+        json_t *body = fields_load(call, BODY_VALUES_MAX, "{}");
 
         if (body == NULL)
             return;

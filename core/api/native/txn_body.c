@@ -272,7 +272,8 @@ static bool read_lists(const struct reader *r)
 bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn *txn)
 {
     static const char *const names[] = {"if", "then", "else", NULL};
-    const struct fields top = {.call = call, .object = fields_load(call, VALUES_MAX)};
+    static const char example[] = "{\"then\":[{\"put\":{\"key\":\"a\",\"value\":\"x\"}}]}";
+    const struct fields top = {.call = call, .object = fields_load(call, VALUES_MAX, example)};
     size_t else_count = 0;
 
     if (top.object == NULL)

@@ -43,3 +43,7 @@ tests_unit_api_test_leases_LDADD = $(UNIT_LIBS)
 tests_unit_service_test_txn_SOURCES = tests/unit/service/test_txn.c $(txn_world)
 tests_unit_service_test_txn_CPPFLAGS = $(txn_world_cppflags)
 tests_unit_service_test_txn_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/api/test_json_large
+tests_unit_api_test_json_large_SOURCES = tests/unit/api/test_json_large.c
+tests_unit_api_test_json_large_CFLAGS = $(AM_CFLAGS) $(JANSSON_CFLAGS)
+tests_unit_api_test_json_large_LDADD = $(UNIT_LIBS)

@@ -87,7 +87,7 @@ static void bad_input_makes_no_entry(void **state)
         int status;
         const char *code, *detail;
     } cases[] = {
-        {"POST /leases", NULL, 400, "bad_body", "empty"},
+        {"POST /leases", NULL, 400, "bad_body", "empty; write {\\'ttl"},
         {"POST /leases", "{}", 400, "bad_ttl", "ttl: it is missing"},
         {"POST /leases", "{'TTL':30}", 400, "unknown_field", "TTL: "},
         {"POST /leases", "{'ttl':30}", 400, "wrong_type", "ttl: it is a number"},
