@@ -72,7 +72,8 @@ stage_upgrade() {
 }
 
 stage_packages() {
-    built gcc && DKV_BUILDDIR=$work/gcc run_script packages tests/integration/packages.sh
+    built gcc && DKV_BUILDDIR=$work/gcc run_script packages tests/integration/packages.sh &&
+        DKV_BUILDDIR=$work/gcc run_script packages tests/integration/packages_watch.sh
 }
 
 stage_containers() {

@@ -124,8 +124,10 @@ done 2> >(grep -v Killed >&2)
 ok "every transaction succeeds once, across three kills"
 
 wait_for 60 all_ready || give_up "all nodes are ready in the end"
-ask_settled 1 DELETE '/kv/?prefix=pkg/lib'
-check "the libraries are deleted by their prefix: $(cat "$work/body")" answers 200
+ask 1 DELETE '/kv/?prefix=pkg/lib'
+note "the libraries are deleted by their prefix: $(cat "$work/body")"
+[ "$code" = 200 ] || ask_settled 1 DELETE '/kv/?prefix=pkg/lib'
+check "a delete by prefix comes to its end" answers 200
 wait_for 60 send last PUT /kv/last --data-binary x || give_up "the last write is answered"
 revision=$(header etag | tr -d '"')
 wait_for 60 has_seen "$revision" || give_up "the watcher sees the last write"
