@@ -71,8 +71,8 @@ struct service_txn {
     bool has_receipt_name;
 };
 
-/* An id for a grant in this transaction: random, or derived from its idempotency key, so that a
- * repetition names the same leases. */
+/* An id for a grant in this transaction.  It is derived from the idempotency key, so that a repetition
+ * names the same leases.  Without one it has 15 bits of the time and 48 random ones. */
 uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn);
 
 /* Sets op->is_write.  A transaction without writes is a read, and makes no entry.  After done() the

@@ -6,10 +6,14 @@
 
 #include "access/secret.h"
 #include "base/blob.h"
+#include "base/clock.h"
 #include "base/codec.h"
 #include "base/mutant.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
+
+/* An id has 63 bits, because clients of etcd keep it in a signed number. */
+enum { RANDOM_BITS = 48, PERIOD_BITS = 63 - RANDOM_BITS, PERIOD_US = 128 * 1000 };
 
 static void hash(const void *data, size_t len, uint8_t hash_out[KV_RECEIPT_HASH_BYTES])
 {
@@ -65,10 +69,10 @@ static uint64_t derive_id(struct service_op *op, struct service_txn *t)
     memcpy(text, t->txn.receipt_name, KV_RECEIPT_HASH_BYTES);
     put_u32(text + KV_RECEIPT_HASH_BYTES, t->new_leases++);
     hash(text, sizeof(text), id);
-    return get_u64(id);
+    return get_u64(id) >> 1;
 }
 
-static uint64_t draw_id(struct service *service)
+static uint64_t draw_bits(struct service *service)
 {
     if (service->random_count == 0) {
         /* The kernel gives up to 256 bytes whole, also when a signal arrives. */
@@ -80,14 +84,21 @@ static uint64_t draw_id(struct service *service)
     return service->random[--service->random_count];
 }
 
+/* The time comes first, so that the records of new leases are neighbours in an ordered storage, and a
+ * batch changes few of its pages. */
+static uint64_t draw_id(struct service *service)
+{
+    uint64_t period = clock_now_us() / PERIOD_US % (1u << PERIOD_BITS);
+
+    return period << RANDOM_BITS | draw_bits(service) >> (64 - RANDOM_BITS);
+}
+
 uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn)
 {
     uint64_t id = 0;
 
-    /* Clients of etcd keep an id in a signed number, and take 0 for none. */
     while (id == 0)
-        id = (txn->idempotency_key.len > 0 && !MUTANT(816) ? derive_id(op, txn)
-                                                           : draw_id(op->service)) >>
-             1;
+        id = txn->idempotency_key.len > 0 && !MUTANT(816) ? derive_id(op, txn)
+                                                          : draw_id(op->service);
     return id;
 }
