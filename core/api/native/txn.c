@@ -11,6 +11,7 @@
 
 enum {
     PAGE_BYTES = 1 << 20,
+    SHORT_ANSWER_BYTES = 32 << 10,
     /* Parsing this much takes some tenths of a millisecond.  Longer bodies take turns. */
     PARSE_AT_ONCE_BYTES = 16 << 10
 };
@@ -19,7 +20,9 @@ struct txn_state {
     struct service_txn txn;
     struct txn_body body;
     struct kv_txn_visitor visitor;
+    const struct http_request *request;
     struct buf answer;
+    bool is_shed;              /* The results are long, and there is no room for them. */
     struct dkv_slice last_key; /* that a get has shown; borrowed during the run */
     uint64_t granted;          /* the lease of the put with a ttl that follows; else 0 */
 };
@@ -60,8 +63,13 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
                      const struct kv_record *record)
 {
     struct txn_state *s = ctx;
+    size_t len = s->answer.len + key.len + record->value.len;
 
     (void)op;
+    /* The server sheds long answers only to GET, because any other request may have written. */
+    s->is_shed |= len > SHORT_ANSWER_BYTES && !http_reply_has_room(s->request, len);
+    if (s->is_shed)
+        return true;
     json_bytes_separate(&s->answer);
     buf_add_u8(&s->answer, '{');
     json_bytes_add(&s->answer, "key", key);
@@ -97,14 +105,22 @@ static void txn_done(struct service_op *op, int status)
     struct call *call = call_of(op);
     struct txn_state *s = call->state;
     char place[FIELDS_PLACE_SIZE];
+    bool has_results = s->txn.has_results && !s->is_shed;
 
     if (status != DKV_OK) {
         call->place = txn_body_place(&s->body, &s->txn, status, place);
         reply_status(call, status);
         return;
     }
-    begin_answer(s, s->txn.has_results ? "[" : "null");
-    buf_add_text(&s->answer, s->txn.has_results ? "]}\n" : "}\n");
+    if (s->is_shed && !op->is_write) {
+        reply_problem(call, &problem_overload,
+                      "too many bytes of answers wait for their clients to read them");
+        return;
+    }
+    if (s->is_shed)
+        buf_reset(&s->answer);
+    begin_answer(s, has_results ? "[" : "null");
+    buf_add_text(&s->answer, has_results ? "]}\n" : "}\n");
     call->is_replayed = kv_result_is_replayed(&s->txn.result);
     reply_text(call, 200, "application/json", s->answer.data, s->answer.len);
 }
@@ -149,6 +165,7 @@ void route_txn(struct call *call, struct dkv_slice rest)
     }
     s = xcalloc(1, sizeof(*s));
     s->visitor = (struct kv_txn_visitor){begin_result, add_item, end_result, s};
+    s->request = call->request;
     s->txn.visitor = &s->visitor;
     s->txn.page_bytes = PAGE_BYTES;
     call->state = s;

@@ -1,6 +1,11 @@
 /* POST /txn, DELETE /kv/?prefix= and Idempotency-Key. */
 #include "txn_world.h"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "http/http.h"
+
 #define TXN "POST /txn"
 
 /* --- what a transaction does --- */
@@ -121,6 +126,33 @@ static void an_answer_has_a_limit(void **state)
     assert_body(c, "{'revision':4,'succeeded':true,'results':null}");
     assert_value(c, "a", NULL);
     buf_fini(&gets);
+}
+
+static void long_results_are_shed_while_answers_are_unread(void **state)
+{
+    static const char unread[] = TXN " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 33\r\n"
+                                     "Authorization: Bearer " API_WORLD_TOKEN "\r\n\r\n"
+                                     "{\"then\":[{\"get\":{\"prefix\":\"m\"}}]}";
+    struct client *c = *state;
+    struct http_config config;
+    int fd = ask_connect(&c->world->ask);
+
+    http_config_init(&config);
+    config.in_flight_bytes_max = 2 << 20;
+    http_server_set_limits(c->world->ask.server, &config);
+    fill(c, "m", 2, 900000);
+    assert_int_equal(send(fd, unread, strlen(unread), 0), strlen(unread));
+    for (unsigned turns = 0; recv(fd, (char[1]){0}, 1, 0) != 1; turns++) {
+        assert_true(turns < 1000);
+        api_world_turn(c->world);
+    }
+    send_to(c, TXN, "{'then':[{'get':{'key':'m00000'}}]}");
+    assert_problem(c, 429, "overloaded", "answers");
+    send_to(c, TXN, "{'then':[{'delete':{'key':'b'}},{'get':{'prefix':'m','limit':1}}]}");
+    assert_body(c, "{'revision':4,'succeeded':true,'results':null}");
+    send_to(c, TXN, "{'then':[{'get':{'key':'a'}}]}");
+    assert_has(c, "'value':'v'");
+    close(fd);
 }
 
 static void overwrite_a(struct api_world *w, struct request *request)
@@ -551,6 +583,7 @@ int main(void)
         WITH_CLIENT(any_bytes_come_back),
         WITH_CLIENT(a_get_is_a_page),
         WITH_CLIENT(an_answer_has_a_limit),
+        WITH_CLIENT(long_results_are_shed_while_answers_are_unread),
         WITH_CLIENT(results_are_those_of_the_entry),
         WITH_CLIENT(only_results_with_records_need_the_storage),
         WITH_CLIENT(a_full_list_may_have_a_ttl_on_each_put),
