@@ -125,8 +125,8 @@ void gate_open(struct lmdb_store *store);
 
 /* committer.c */
 int committer_start(struct lmdb_store *store, struct dkv_error *err);
-/* Commits what is left, waits for the thread. */
 void committer_set_limits(struct lmdb_store *store); /* with the lock, or before the start */
+/* Commits what is left, waits for the thread. */
 void committer_stop(struct lmdb_store *store);
 /* What is on the disk is unknown: nothing is written any more.  store->lock is held. */
 void committer_poison(struct lmdb_store *store, int code);
