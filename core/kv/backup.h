@@ -55,7 +55,7 @@ struct kv_backup_writer {
 void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_info *info,
                      struct buf *out);
 /* `key` begins with its name space and `stored` with its record header. The order is free, but no
- * key may come twice, which a reader cannot check. */
+ * key may come twice, which only a restore checks (kv/restore.h). */
 void kv_backup_add(struct kv_backup_writer *writer, struct dkv_slice key, struct dkv_slice stored,
                    struct buf *out);
 void kv_backup_end(struct kv_backup_writer *writer, struct buf *out);

@@ -165,7 +165,7 @@ static bool take_record(struct kv_backup_reader *r, struct dkv_slice stored_key,
     struct kv_record record;
     struct dkv_slice key;
 
-    if (stored_key.len < 2 || kv_record_decode(stored, &record) != DKV_OK ||
+    if (stored_key.len < 2 || kv_record_decode(stored, &record) != DKV_OK || record.revision == 0 ||
         record.revision > r->info.revision)
         return false;
     key = (struct dkv_slice){space + 1, stored_key.len - 1};

@@ -1,13 +1,16 @@
 #include "kv/restore.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
+#include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/backup_io.h"
 #include "kv/command.h"
+#include "kv/lease.h"
 #include "kv/snapshot_format.h"
 
 /* --- the command --- */
@@ -53,6 +56,99 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
         (restore_out->takes_tokens || kv_record_decode(restore_out->tokens, &record) != DKV_OK))
         return DKV_EINVAL;
     return DKV_OK;
+}
+
+/* --- the check before the command --- */
+
+/* Later user keys are only looked up, because the keys of a storage need not fit into memory. The
+ * machine keeps leases and receipts there anyway. */
+enum { FIRST_SLOTS = 1024, USER_KEYS_MAX = 6000000 };
+
+static struct kv_digest hash_of(uint8_t space, struct dkv_slice key)
+{
+    struct kv_digest hash = kv_digest_of((struct dkv_slice){&space, 1}, key);
+
+    hash.high |= 1;
+    return hash;
+}
+
+/* Returns the slot that has the hash, or the free one for it. */
+static struct kv_digest *find_slot(const struct kv_restore_check *c, struct kv_digest hash)
+{
+    size_t at = (size_t)hash.low & (c->slots - 1);
+
+    dkv_assert(c->count < c->slots);
+    while (c->hashes[at].high != 0 &&
+           (c->hashes[at].high != hash.high || c->hashes[at].low != hash.low))
+        at = (at + 1) & (c->slots - 1);
+    return &c->hashes[at];
+}
+
+static bool grow(struct kv_restore_check *c)
+{
+    struct kv_restore_check old = *c;
+    size_t slots = old.slots == 0 ? FIRST_SLOTS : 2 * old.slots;
+    struct kv_digest *hashes = mem_try(slots * sizeof(*hashes));
+
+    if (hashes == NULL)
+        return false;
+    c->hashes = memset(hashes, 0, slots * sizeof(*hashes));
+    c->slots = slots;
+    for (size_t i = 0; i < old.slots; i++) {
+        if (old.hashes[i].high != 0)
+            *find_slot(c, old.hashes[i]) = old.hashes[i];
+    }
+    free(old.hashes);
+    return true;
+}
+
+static int contradiction(const char *what, struct dkv_error *err)
+{
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: %s", what);
+}
+
+int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored_key,
+                         struct dkv_slice value, struct dkv_error *err)
+{
+    const uint8_t *space = stored_key.data;
+    struct dkv_slice key = {space + 1, stored_key.len - 1};
+    struct kv_attachment attachment;
+    bool is_attachment = kv_attachment_decode(key, value, &attachment) == DKV_OK;
+    /* An attachment is noted without its lease, because a key has at most one. */
+    struct kv_digest hash = is_attachment ? hash_of(0, attachment.key) : hash_of(*space, key);
+    struct kv_digest *slot;
+
+    if (4 * check->count >= 3 * check->slots && !grow(check))
+        return dkv_error_set(err, DKV_ENOMEM, "no memory to check the keys of the backup");
+    slot = find_slot(check, hash);
+    if (slot->high != 0)
+        return contradiction(is_attachment ? "a key is attached twice" : "a key occurs twice", err);
+    if (*space == KV_SPACE_USER && check->count >= USER_KEYS_MAX)
+        return DKV_OK;
+    *slot = hash;
+    check->count++;
+    if (is_attachment)
+        buf_add_u64(&check->leases, attachment.lease);
+    return DKV_OK;
+}
+
+int kv_restore_check_finish(const struct kv_restore_check *check, struct dkv_error *err)
+{
+    for (size_t at = 0; at < check->leases.len; at += sizeof(uint64_t)) {
+        uint8_t name[KV_LEASE_KEY_BYTES];
+        struct dkv_slice key = kv_lease_key(name, get_u64(check->leases.data + at));
+
+        if (find_slot(check, hash_of(KV_SPACE_OWN, key))->high == 0)
+            return contradiction("a key is attached to a lease that it lacks", err);
+    }
+    return DKV_OK;
+}
+
+void kv_restore_check_fini(struct kv_restore_check *check)
+{
+    free(check->hashes);
+    buf_fini(&check->leases);
+    *check = (struct kv_restore_check){0};
 }
 
 /* --- the snapshot --- */

@@ -33,6 +33,21 @@ struct blob *kv_restore_encode(const struct kv_restore *restore);
 /* Takes the whole command, and borrows from it. DKV_EINVAL: it is no RESTORE. */
 int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_out);
 
+/* Finds records that are valid alone and contradict each other. No node could load them, and a
+ * committed restore cannot be taken back. It starts zeroed. */
+struct kv_restore_check {
+    struct kv_digest *hashes; /* of the keys so far, with linear probing; zero is a free slot */
+    size_t slots, count;
+    struct buf leases; /* the u64 ids that attachments name */
+};
+
+/* Takes a record that the reader has accepted: its key in the storage, and its value without the
+ * header. Both calls give KV_BACKUP_EDAMAGED, and the first also DKV_ENOMEM. */
+int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored_key,
+                         struct dkv_slice value, struct dkv_error *err);
+int kv_restore_check_finish(const struct kv_restore_check *check, struct dkv_error *err);
+void kv_restore_check_fini(struct kv_restore_check *check);
+
 /* The backup is missing or unreadable, or not the one that the entry names. */
 enum { KV_RESTORE_ESOURCE = -2399 };
 

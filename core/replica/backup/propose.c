@@ -65,7 +65,8 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
     if (r->role != RAFT_LEADER || r->term != order->term)
         return;
     if (p->phase == PROPOSAL_NONE || p->order.id != order->id) {
-        if (staged__find(r, order->id) == NULL)
+        /* A leader that cannot apply its own entry must neither refuse nor repeat it. */
+        if (staged__find(r, order->id) == NULL || order->id == p->made_id)
             return;
         if (backup__blocks_writes(r) || p->saver.is_active) {
             refuse(r, from, order->id, BACKUP_EREFUSED, "another restore is under way");
@@ -155,6 +156,7 @@ static void propose(struct replica *r)
     if (replica__step(r, &event) == DKV_OK) {
         dkv_assert(term == p->order.term);
         p->phase = PROPOSAL_MADE;
+        p->made_id = p->order.id;
     }
     blob_unref(command);
 }

@@ -27,25 +27,35 @@ static int exceeds(struct dkv_slice key, const char *what, size_t len, uint32_t 
                          what, len, shown, key.len > KEY_SHOWN ? "..." : "", what, limit);
 }
 
-static int check_limits(void *ctx, struct dkv_slice stored_key, struct dkv_slice stored,
-                        struct dkv_error *err)
+static int check_limits(const struct backup_stage *s, struct dkv_slice stored_key,
+                        struct dkv_slice value, struct dkv_error *err)
 {
-    const struct backup_stage *s = ctx;
     struct dkv_slice key = {(const uint8_t *)stored_key.data + 1, stored_key.len - 1};
     struct kv_attachment attachment;
-    struct kv_record record;
-    int status = kv_record_decode(stored, &record);
 
-    dkv_assert(status == DKV_OK);
-    if (kv_attachment_decode(key, record.value, &attachment) == DKV_OK)
+    if (kv_attachment_decode(key, value, &attachment) == DKV_OK)
         key = attachment.key;
     else if (kv_key_is_own(key) && !kv_backup_is_tokens_key(stored_key))
         return DKV_OK; /* Every storage holds a lease and a receipt. */
     if (key.len > s->key_max && !kv_key_is_own(key))
         return exceeds(key, "key", key.len, s->key_max, err);
-    if (record.value.len > s->value_max && !MUTANT(839))
-        return exceeds(key, "value", record.value.len, s->value_max, err);
+    if (value.len > s->value_max && !MUTANT(839))
+        return exceeds(key, "value", value.len, s->value_max, err);
     return DKV_OK;
+}
+
+static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
+                        struct dkv_error *err)
+{
+    struct backup_stage *s = ctx;
+    struct kv_record record;
+    int status = kv_record_decode(stored, &record);
+
+    dkv_assert(status == DKV_OK);
+    status = check_limits(s, key, record.value, err);
+    if (status == DKV_OK && s->from == 0)
+        status = kv_restore_check_add(&s->check, key, record.value, err);
+    return status;
 }
 
 static int create(struct backup_stage *s, struct fs *fs)
@@ -87,6 +97,8 @@ static int store(struct backup_stage *s, struct fs *fs)
 
     if (status == DKV_OK && s->is_last)
         status = kv_backup_finish(s->reader, &s->info, &s->err);
+    if (status == DKV_OK && s->is_last)
+        status = kv_restore_check_finish(&s->check, &s->err);
     if (status != DKV_OK)
         return status;
     status = write_piece(s, fs);
@@ -126,6 +138,7 @@ void stage__close(struct replica *r)
     if (s->file != NULL)
         (void)s->file->fs->ops->close(s->file);
     kv_backup_reader_free(&s->reader);
+    kv_restore_check_fini(&s->check);
     buf_fini(&s->piece);
     *s = (struct backup_stage){.replica = r};
 }
@@ -178,7 +191,7 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->active_us = r->now_us;
     s->key_max = r->config.key_max;
     s->value_max = r->config.value_max;
-    s->reader = kv_backup_reader_new(check_limits, s);
+    s->reader = kv_backup_reader_new(check_record, s);
     return DKV_OK;
 }
 

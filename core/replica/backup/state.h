@@ -83,6 +83,7 @@ struct backup_stage {
     struct buf piece;
     struct fs_file *file;
     struct kv_backup_reader *reader;
+    struct kv_restore_check check; /* Only the coordinator needs it. */
     struct kv_backup_info info;
     struct env_job job;
     int status;
@@ -158,6 +159,7 @@ struct backup_proposal {
     raft_id from;
     uint64_t heard_us, deadline_us;
     raft_index index;
+    uint64_t made_id; /* of the restore that this node has last proposed */
     struct backup_saver saver;
 };
 

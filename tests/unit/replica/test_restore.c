@@ -8,6 +8,7 @@
 
 #include "kv/lease.h"
 #include "kv/restore.h"
+#include "replica/backup/state.h"
 #include "replica/internal.h"
 #include "restores.h"
 
@@ -201,6 +202,103 @@ static void test_a_bad_file_changes_nothing(void **state)
     assert_nothing_changed(all);
 }
 
+static void add_record(struct kv_backup_writer *writer, uint8_t space, struct dkv_slice key,
+                       struct dkv_slice value, uint64_t revision)
+{
+    struct kv_record record = {.changes = 1, .revision = revision, .value = value};
+    uint8_t name[32] = {space}, stored[KV_RECORD_HEADER_BYTES + KV_LEASE_VALUE_BYTES_MAX];
+
+    memcpy(name + 1, key.data, key.len);
+    kv_backup_add(writer, (struct dkv_slice){name, key.len + 1}, kv_record_encode(stored, &record),
+                  &file);
+}
+
+/* Each record is a letter and a lease id: a key, a lease, a lease at revision 0, or an attachment
+ * of the one key. */
+static void make_file_of(const char *records)
+{
+    struct kv_backup_info info = {.revision = BACKUP_REVISION};
+    struct dkv_slice key = {"key", 3}, size = {"\1\0\0\0", 4};
+    uint8_t name[32], value[KV_LEASE_VALUE_BYTES_MAX];
+    struct kv_backup_writer writer;
+
+    buf_reset(&file);
+    kv_backup_begin(&writer, &info, &file);
+    for (const char *at = records; *at != '\0'; at += 2) {
+        struct kv_lease lease = {.id = (uint64_t)at[1], .ttl_ms = 30000, .deadline_ms = 30000};
+
+        if (*at == 'k')
+            add_record(&writer, KV_SPACE_USER, key, size, 2);
+        else if (*at == 'a')
+            add_record(&writer, KV_SPACE_OWN, kv_attachment_key(name, lease.id, key), size, 2);
+        else
+            add_record(&writer, KV_SPACE_OWN, kv_lease_key(name, lease.id),
+                       kv_lease_encode(value, &lease), *at == 'l' ? 2 : 0);
+    }
+    kv_backup_end(&writer, &file);
+    kv_backup_writer_fini(&writer);
+}
+
+static void test_records_that_contradict_each_other_change_nothing(void **state)
+{
+    static const char *const bad[] = {"k0l1k0", "l1k0l1", "l1a2", "l1l2a1a2", "z1"};
+    struct replicas *all = *state;
+    uint32_t n = prepare(all, NULL);
+    struct client_backup c;
+
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        make_file_of(bad[i]);
+        assert_int_equal(restores_run(all, n, &c, &file), KV_BACKUP_EDAMAGED);
+        assert_nothing_changed(all);
+    }
+    make_file_of("a1k0l2l1");
+    assert_int_equal(restores_run(all, n, &c, &file), DKV_OK);
+}
+
+static void test_a_repeated_key_is_found_among_many(void **state)
+{
+    struct kv_restore_check check = {0};
+    struct dkv_error err = {0};
+    uint32_t key[2] = {KV_SPACE_USER * 0x01010101u, 0};
+    struct dkv_slice slice = {key, sizeof(key)}, value = {"", 0};
+
+    (void)state;
+    for (key[1] = 0; key[1] < 3000; key[1]++)
+        assert_int_equal(kv_restore_check_add(&check, slice, value, &err), DKV_OK);
+    for (key[1] = 0; key[1] < 3000; key[1]++)
+        assert_int_equal(kv_restore_check_add(&check, slice, value, &err), KV_BACKUP_EDAMAGED);
+    kv_restore_check_fini(&check);
+}
+
+static void test_a_leader_that_loses_the_file_does_not_deny_its_entry(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all, NULL);
+    struct replica *r = all->nodes[leader].replica;
+    struct backup_proposal *p = &r->backup->proposal;
+    char path[STAGE_PATH_MAX];
+    struct backup_order order;
+    struct client_backup c;
+
+    restores_begin(all, (leader + 1) % 3, &c, &file, BACKUP_TOKENS_DEFAULT);
+    while (p->phase != PROPOSAL_MADE)
+        assert_true(replicas_step(all));
+    order = p->order;
+    folder__staged_path(order.id, path);
+    assert_int_equal(r->env->fs->ops->remove(r->env->fs, path), DKV_OK);
+    while (p->phase == PROPOSAL_MADE)
+        assert_true(replicas_step(all));
+
+    /* The coordinator repeats its order before the leader has handed over. */
+    assert_true(r->lacks_content && r->role == RAFT_LEADER);
+    propose__on_order(r, p->from, &order);
+    propose__turn(r);
+    assert_null(staged__outcome(r, order.id));
+    assert_int_equal(restores_await(all, &c), DKV_OK);
+    replicas_run(all, 10 * T_US);
+    assert_content(all, 0, NEW_KEYS);
+}
+
 static void test_the_limits_of_every_member_count(void **state)
 {
     struct replicas *all = *state;
@@ -383,6 +481,9 @@ int main(void)
         DURABLE(test_a_cluster_keeps_its_tokens_unless_it_has_none_or_is_told),
         DURABLE(test_a_lease_has_the_time_that_it_had_left),
         DURABLE(test_a_bad_file_changes_nothing),
+        ONE_DURABLE(test_records_that_contradict_each_other_change_nothing),
+        cmocka_unit_test(test_a_repeated_key_is_found_among_many),
+        DURABLE(test_a_leader_that_loses_the_file_does_not_deny_its_entry),
         DURABLE(test_the_limits_of_every_member_count),
         DURABLE(test_a_minority_with_the_file_is_not_enough),
         DURABLE(test_nothing_is_replaced_that_cannot_be_saved),
