@@ -84,6 +84,17 @@ json_t *field_find_named(const json_t *array, const char *name)
     return NULL;
 }
 
+void field_insert_named(json_t *array, json_t *element)
+{
+    const char *name = field_text(element, "name");
+    size_t at = 0;
+
+    while (at < json_array_size(array) &&
+           strverscmp(field_text(json_array_get(array, at), "name"), name) <= 0)
+        at++;
+    json_array_insert_new(array, at, element);
+}
+
 struct dkv_slice slice_of_text(const char *text)
 {
     return (struct dkv_slice){text, strlen(text)};

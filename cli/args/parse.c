@@ -198,6 +198,8 @@ static bool bind_flags(struct parser *parser)
         char origin[64];
 
         snprintf(origin, sizeof(origin), "--%s", flags[id].name);
+        if (args->command != NULL && id == FLAG_PREFIX && strcmp(args->command->name, "get") == 0)
+            return fail(args, "get reads one key; use \"dkvctl list --values PREFIX\"");
         if (args->command != NULL && !command_takes(args->command, id))
             return fail(args, "%s does not take %s", args->command->name, origin);
         if (!set_flag(args, id, given->value, origin))

@@ -217,8 +217,8 @@ const struct command commands[] = {
     {.name = "snapshot restore", .operands = "FILE", .run = run_snapshot_restore,
      .flags = FLAG(WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",
-     .details = "The cluster keeps running, and keeps its members and tokens. The leader first "
-                "saves the content that is replaced."},
+     .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
+                "unless it never had any. The leader first saves the content that is replaced."},
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,

@@ -52,7 +52,9 @@ int call_report(struct call *call)
 {
     int exit = call->verdict.exit;
     const char *lines = text_of_buf(&call->failures);
-    const char *hint = exit == CTL_UNHEALTHY ? "\n\"dkvctl status\" shows what is wrong." : "";
+    const char *hint = exit == CTL_UNHEALTHY || call->verdict.is_silent
+                           ? "\n\"dkvctl status\" shows what is wrong."
+                           : "";
 
     if (exit == CTL_OK)
         return exit;

@@ -17,6 +17,17 @@ static bool has_part(CURLU *url, CURLUPart which)
     return has;
 }
 
+/* A proxy may need a path, but below /kv every request would be about some key. */
+static bool has_key_path(CURLU *url)
+{
+    char *path = NULL;
+    bool has = curl_url_get(url, CURLUPART_PATH, &path, 0) == CURLUE_OK &&
+               (strcmp(path, "/kv") == 0 || strncmp(path, "/kv/", 4) == 0);
+
+    curl_free(path);
+    return has;
+}
+
 static const char *normalize(const char *text, bool is_bare, struct endpoint *endpoint_out)
 {
     CURLU *url = curl_url();
@@ -29,6 +40,8 @@ static const char *normalize(const char *text, bool is_bare, struct endpoint *en
         wrong = "has a user name; use --token-file";
     else if (has_part(url, CURLUPART_QUERY) || has_part(url, CURLUPART_FRAGMENT))
         wrong = "has a query or a fragment";
+    else if (has_key_path(url))
+        wrong = "has the path /kv; give only the address of the node";
     else if (is_bare && !has_part(url, CURLUPART_PORT))
         curl_url_set(url, CURLUPART_PORT, "8500", 0);
     if (wrong == NULL && curl_url_get(url, CURLUPART_URL, &normal, 0) == CURLUE_OK) {

@@ -96,10 +96,15 @@ static int exit_of(long status, const char *code)
     static const struct {
         const char *code;
         int exit;
-    } by_code[] = {{"not_found", CTL_NOT_FOUND},      {"lease_not_found", CTL_NOT_FOUND},
-                   {"locked", CTL_CONDITION},         {"majority_at_risk", CTL_UNHEALTHY},
-                   {"https_needed", CTL_UNREACHABLE}, {"bad_key", CTL_USAGE},
-                   {"target_too_long", CTL_USAGE}};
+    } by_code[] = {{"not_found", CTL_NOT_FOUND},
+                   {"lease_not_found", CTL_NOT_FOUND},
+                   {"locked", CTL_CONDITION},
+                   {"majority_at_risk", CTL_UNHEALTHY},
+                   {"https_needed", CTL_UNREACHABLE},
+                   {"bad_key", CTL_USAGE},
+                   {"target_too_long", CTL_USAGE},
+                   {"bad_lease", CTL_USAGE},
+                   {"bad_ttl", CTL_USAGE}};
 
     for (size_t i = 0; i < sizeof(by_code) / sizeof(by_code[0]); i++) {
         if (strcmp(code, by_code[i].code) == 0)
@@ -112,6 +117,24 @@ static int exit_of(long status, const char *code)
     if (status == 503 || status == 504)
         return CTL_UNHEALTHY;
     return status == 412 ? CTL_CONDITION : CTL_FAILED;
+}
+
+/* A node's advice names requests, and the user has commands. */
+static void name_commands(struct verdict *verdict)
+{
+    static const char *const names[][2] = {{"GET /cluster/members", "\"dkvctl members\""},
+                                           {"GET /cluster", "\"dkvctl status\""},
+                                           {"POST /leases", "\"dkvctl lease grant\""},
+                                           {"?force=yes", "--force"}};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        struct verdict old = *verdict;
+        const char *at = strstr(old.text, names[i][0]);
+
+        if (at != NULL && at[strlen(names[i][0])] != '/')
+            explain(verdict, "%.*s%s%s", (int)(at - old.text), old.text, names[i][1],
+                    at + strlen(names[i][0]));
+    }
 }
 
 static void judge_problem(const struct evidence *evidence, struct verdict *verdict)
@@ -141,6 +164,7 @@ static void judge_problem(const struct evidence *evidence, struct verdict *verdi
                 PACKAGE_VERSION);
     else
         explain(verdict, "%s: %s", field_text(evidence->json, "title"), detail);
+    name_commands(verdict);
     /* A title begins a sentence, unless its first word is a name such as Idempotency-Key. */
     if (isupper((unsigned char)verdict->text[0]) &&
         strspn(verdict->text + 1, "abcdefghijklmnopqrstuvwxyz") == strcspn(verdict->text + 1, " :"))

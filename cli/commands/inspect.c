@@ -100,7 +100,7 @@ int run_slowlog(struct ctl *ctl)
     struct call call = {0};
     size_t answers = 0;
 
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes) && exit != CTL_DENIED; i++) {
         const json_t *node = json_array_get(nodes, i);
 
         if (ask_node(ctl, &call, node, "/slowlog") == CTL_OK) {

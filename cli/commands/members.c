@@ -8,6 +8,7 @@ static void print_members(const struct ctl *ctl, const json_t *answer)
     static const char *const titles[] = {"NODE", "ROLE", "STATE",   ">LAG",
                                          "PEER", "HTTP", "VERSION", NULL};
     const json_t *members = json_object_get(answer, "members");
+    json_t *sorted;
     struct grid grid;
 
     if (ctl->output == OUTPUT_JSON) {
@@ -16,9 +17,12 @@ static void print_members(const struct ctl *ctl, const json_t *answer)
     }
     if (json_array_size(members) == 0)
         return;
+    sorted = json_array();
+    for (size_t i = 0; i < json_array_size(members); i++)
+        field_insert_named(sorted, json_incref(json_array_get(members, i)));
     grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
     for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+        const json_t *member = json_array_get(sorted, i);
 
         grid_add_text(&grid, field_text(member, "name"));
         grid_add_text(&grid, field_text(member, "role"));
@@ -30,6 +34,7 @@ static void print_members(const struct ctl *ctl, const json_t *answer)
         grid_add_text(&grid, field_text(member, "version"));
     }
     grid_finish(&grid);
+    json_decref(sorted);
 }
 
 static void print_leader(const struct ctl *ctl, const json_t *answer)

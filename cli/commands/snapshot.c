@@ -215,7 +215,7 @@ static void show_restored(const struct ctl *ctl, const json_t *answer)
     say("Restored %" PRIu64 " key%s at revision %" PRIu64 "; the tokens were %s.", keys,
         human_plural(keys), field_u64(answer, "revision"), field_text(answer, "tokens"));
     if (field_exists(replaced, "file"))
-        say("What it has replaced is on %s in %s.", field_text(replaced, "node"),
+        say("The replaced content is saved on %s: %s", field_text(replaced, "node"),
             field_text(replaced, "file"));
 }
 

@@ -118,6 +118,16 @@ static void stream(struct watch *watch)
     client_try(&watch->ctl->client, call);
 }
 
+static int report_gap(struct watch *watch)
+{
+    if (!call_failed_with(&watch->call, "compacted"))
+        return call_report(&watch->call);
+    return say_error(CTL_FAILED,
+                     "no endpoint has the changes after revision %" PRIu64 " any more, because of "
+                     "a restore, a restart or history.max_size; list the keys again",
+                     watch->position);
+}
+
 /* Returns false if the watch cannot go on, with the exit code. */
 static bool prepare_resumption(struct watch *watch, int *exit_out)
 {
@@ -125,12 +135,14 @@ static bool prepare_resumption(struct watch *watch, int *exit_out)
     struct client *client = &watch->ctl->client;
     bool has_ended = watch->problem != NULL || call->verdict.exit == CTL_OK;
 
+    if (field_u64(watch->problem, "status") == 401 || field_u64(watch->problem, "status") == 403) {
+        *exit_out = say_error(CTL_DENIED, "%s", field_text(watch->problem, "detail"));
+        return false;
+    }
     /* Each node has its own window of history, so another may have what this one lacks. */
     if (call_failed_with(call, "compacted") || call_failed_with(call, "future_revision")) {
         if (++watch->refusals >= client->count) {
-            *exit_out =
-                say_error(CTL_FAILED, "no endpoint has the changes after revision %" PRIu64 ": %s",
-                          watch->position, call->verdict.text);
+            *exit_out = report_gap(watch);
             return false;
         }
     } else if (!watch->has_begun || !(has_ended || call->verdict.is_transient)) {

@@ -78,7 +78,10 @@ static bool get_bytes(struct json_records *records, const json_t *const members[
         return source_fail(source, line, "the object has both \"%s\" and \"%s\"",
                            member_names[plain], member_names[encoded]);
     if (members[given] == NULL)
-        return source_fail(source, line, "the object has no \"%s\"", member_names[plain]);
+        return source_fail(
+            source, line,
+            "the object has no \"%s\"; each should be like {\"key\":\"a\",\"value\":\"b\"}",
+            member_names[plain]);
     if (text.data == NULL)
         return source_fail(source, line, "\"%s\" is not a string; put it in quotes",
                            member_names[given]);

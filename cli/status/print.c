@@ -82,7 +82,7 @@ static void print_figures(const json_t *report)
         printf("last backup %s ago\n",
                human_duration(field_number(report, "last_backup_age_s")).text);
     else
-        puts("no scheduled backup yet");
+        puts(field_is_true(report, "has_backup_schedule") ? "no backup yet" : "no backup schedule");
 }
 
 static enum color color_of(const json_t *row)

@@ -142,16 +142,6 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
     return row;
 }
 
-static void insert_by_name(json_t *rows, json_t *row)
-{
-    size_t at = 0;
-
-    while (at < json_array_size(rows) &&
-           strverscmp(field_text(json_array_get(rows, at), "name"), field_text(row, "name")) < 0)
-        at++;
-    json_array_insert_new(rows, at, row);
-}
-
 static json_t *describe_members(const struct facts *facts)
 {
     const json_t *members =
@@ -159,13 +149,13 @@ static json_t *describe_members(const struct facts *facts)
     json_t *rows = json_array();
 
     for (size_t i = 0; i < json_array_size(members); i++)
-        insert_by_name(rows, describe_member(facts, json_array_get(members, i)));
+        field_insert_named(rows, describe_member(facts, json_array_get(members, i)));
     /* Before 0.3 only a leader names the members, and a node that joins knows none. */
     for (size_t i = 0; json_array_size(members) == 0 && i < json_array_size(facts->nodes); i++) {
         json_t *member =
             json_pack("{s:s}", "name", field_text(json_array_get(facts->nodes, i), "name"));
 
-        insert_by_name(rows, describe_member(facts, member));
+        field_insert_named(rows, describe_member(facts, member));
         json_decref(member);
     }
     return rows;
@@ -177,12 +167,13 @@ static void add_totals(json_t *report, const struct facts *facts)
 {
     double reads = 0, writes = 0;
     const json_t *backup = NULL;
-    bool has_rates = false;
+    bool has_rates = false, has_schedule = false;
 
     for (size_t i = 0; i < json_array_size(facts->nodes); i++) {
         const json_t *node = json_array_get(facts->nodes, i);
         const json_t *own = json_object_get(node, "backup");
 
+        has_schedule |= field_u64(own, "interval_s") > 0;
         has_rates |= field_exists(node, "rates");
         reads += field_number(json_object_get(node, "rates"), "reads");
         writes += field_number(json_object_get(node, "rates"), "writes");
@@ -195,6 +186,7 @@ static void add_totals(json_t *report, const struct facts *facts)
     copy(report, "keys", facts->newest, "keys");
     json_object_set_new(report, "writes_per_s", has_rates ? json_real(writes) : json_null());
     json_object_set_new(report, "reads_per_s", has_rates ? json_real(reads) : json_null());
+    json_object_set_new(report, "has_backup_schedule", json_boolean(has_schedule));
     copy(report, "last_backup_age_s", backup, "age_s");
 }
 

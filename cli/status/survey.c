@@ -175,7 +175,7 @@ int survey_check(const json_t *survey)
 
     if (json_array_size(json_object_get(survey, "nodes")) > 0)
         return CTL_OK;
-    for (size_t i = 0; i < json_array_size(failures); i++) {
+    for (size_t i = 0; i < json_array_size(failures) && exit != CTL_DENIED; i++) {
         const json_t *failure = json_array_get(failures, i);
 
         say_error(exit, "%s: %s", field_text(failure, "endpoint"), field_text(failure, "error"));

@@ -122,7 +122,7 @@ expect 0 n leader
 expect 0 learner members demote n3
 expect 0 '' members promote n3
 expect 2 'This removes n3' members remove n3
-expect 3 '' members remove -y n9
+expect 3 '"dkvctl members" shows' members remove -y n9
 expect 3 '' members replace -y n9 n8
 expect 0 '' members add n2 --peer "${peer[2]}"
 expect 0 '[' slowlog -o json

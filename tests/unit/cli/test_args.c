@@ -144,6 +144,7 @@ static void endpoints_are_normalized(void **state)
     assert_string_equal(endpoint_of("a.example:1", false), "http://a.example:1");
     assert_string_equal(endpoint_of("a.example", true), "https://a.example:8500");
     assert_string_equal(endpoint_of("HTTP://[::1]:2/dkv/", true), "http://[::1]:2/dkv");
+    assert_has(endpoint_of("a.example:1/kv/", false), "has the path /kv");
     assert_has(endpoint_of("file:///x", false), "neither http://");
     assert_has(endpoint_of("a.example:port", false), "neither a URL");
     assert_has(endpoint_of("http://u:p@a.example", false), "user name");
