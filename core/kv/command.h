@@ -102,11 +102,13 @@ int kv_command_decode(const void *data, size_t len, struct kv_command *command_o
 /* What a leader must know before it proposes a command.  Both branches of a transaction count. */
 struct kv_command_traits {
     enum kv_op op;
-    bool adds_data;         /* it puts a key or grants a lease; all others may use reserved space */
-    bool is_own;            /* a plain write to one of the daemon's own keys */
-    bool is_leader_only;    /* TICK, RENEW, EXPIRE and RESTORE are never forwarded */
-    bool sets_deadlines;    /* a TICK must precede it */
-    uint32_t new_deadlines; /* leases and receipts that it may create */
+    /* It puts a key, grants a lease, or is much longer than its deletes need.  All others may use
+     * reserved space. */
+    bool adds_data;
+    bool is_own;               /* a plain write to one of the daemon's own keys */
+    bool is_leader_only;       /* TICK, RENEW, EXPIRE and RESTORE are never forwarded */
+    bool sets_deadlines;       /* a TICK must precede it */
+    uint32_t new_deadlines;    /* leases and receipts that it may create */
     size_t key_max, value_max; /* the longest that it puts */
 };
 

@@ -233,10 +233,15 @@ int kv_txn_encode(const struct kv_txn *txn, struct blob **command_out)
 
 /* --- decoding: once to validate and count, and once to fill the tree --- */
 
+/* A transaction that only deletes has room for a condition on each of its keys, and for this much
+ * more.  A larger one would fill the log's reserve faster than plain deletes do. */
+enum { DELETE_ALLOWANCE_BYTES = 4096, DELETE_OVERHEAD_BYTES = 16 };
+
 struct parser {
     struct decoder d;
     struct kv_command_traits *traits;
     size_t members;
+    size_t delete_bytes;      /* of the deletes and revokes */
     struct kv_txn_op last_op; /* of the outermost block */
     /* The arrays are NULL in the first pass. */
     struct kv_condition *conditions;
@@ -327,6 +332,8 @@ static bool read_op(struct parser *p, unsigned depth, struct kv_txn_op *op)
     if ((fields & (HAS_CONDITION | HAS_BLOCK)) && !read_nested(p, depth, op))
         return false;
     add_traits(p->traits, op);
+    if (op->kind == KV_TXN_DELETE || op->kind == KV_TXN_REVOKE)
+        p->delete_bytes += DELETE_OVERHEAD_BYTES + op->range.key.len + op->range.end.len;
     return !p->d.failed && op_is_valid(op);
 }
 
@@ -387,7 +394,11 @@ int kv_txn_inspect(struct dkv_slice payload, struct kv_command_traits *traits)
     struct parser p = {.traits = traits};
     struct kv_txn txn;
 
-    return read_txn(&p, payload, &txn) ? DKV_OK : DKV_EINVAL;
+    if (!read_txn(&p, payload, &txn))
+        return DKV_EINVAL;
+    if (payload.len > 2 * p.delete_bytes + DELETE_ALLOWANCE_BYTES)
+        traits->adds_data = true;
+    return DKV_OK;
 }
 
 int kv_txn_decode(struct dkv_slice payload, struct kv_txn **txn_out)

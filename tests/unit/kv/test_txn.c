@@ -147,6 +147,36 @@ static void test_a_leader_learns_what_a_command_needs(void **state)
     assert_false(traits_of(kv_command_encode_compact(1)).is_leader_only);
 }
 
+static void test_conditions_and_gets_cannot_fill_the_reserve_for_deletes(void **state)
+{
+    static char key[KV_KEY_BYTES_MAX];
+    const struct kv_range range = {.key = {memset(key, 'k', sizeof(key)), sizeof(key)}};
+    struct kv_condition conditions[KV_TXN_LIST_MAX];
+    struct kv_txn_op deletes[KV_TXN_LIST_MAX], gets[KV_TXN_LIST_MAX];
+    struct kv_txn txn = {.block = {conditions, deletes, gets, KV_TXN_LIST_MAX, KV_TXN_LIST_MAX, 0}};
+
+    (void)state;
+    for (size_t i = 0; i < KV_TXN_LIST_MAX; i++) {
+        conditions[i] = (struct kv_condition){.range = range, .target = KV_TARGET_REVISION};
+        deletes[i] = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = range};
+        gets[i] = (struct kv_txn_op){.kind = KV_TXN_GET, .range = range};
+    }
+    assert_false(traits_of(encode_txn(&txn)).adds_data);
+    txn.block.then_count = 1;
+    assert_true(traits_of(encode_txn(&txn)).adds_data);
+
+    txn.block.condition_count = 1;
+    conditions[0].target = KV_TARGET_VALUE;
+    conditions[0].value = (struct dkv_slice){zeros, 1000};
+    assert_false(traits_of(encode_txn(&txn)).adds_data);
+    conditions[0].value.len = MIB;
+    assert_true(traits_of(encode_txn(&txn)).adds_data);
+
+    txn.block.condition_count = 0;
+    txn.block.else_count = KV_TXN_LIST_MAX;
+    assert_true(traits_of(encode_txn(&txn)).adds_data);
+}
+
 static void test_what_breaks_a_rule_is_not_encoded(void **state)
 {
     const struct kv_txn_op bad[] = {
@@ -479,6 +509,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH(test_the_bytes_of_a_transaction_stay_as_they_are),
         WITH(test_a_leader_learns_what_a_command_needs),
+        WITH(test_conditions_and_gets_cannot_fill_the_reserve_for_deletes),
         WITH(test_what_breaks_a_rule_is_not_encoded),
         WITH(test_nesting_has_a_limit),
         WITH(test_no_plain_write_reaches_a_lease),
