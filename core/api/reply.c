@@ -423,7 +423,8 @@ static const struct answer {
     {DKV_EUNCERTAIN, .reply = reply_behind},
     {DKV_ENOSPC, .reply = reply_full},
     {DKV_ENOTSUP, &problem_upgrade, .is_for_writes = true,
-     .detail = "a node runs an older dkvd that cannot read this write; upgrade all nodes"},
+     .detail = "a member runs an older dkvd, has not met the leader yet, or logs "
+               "storage.no_leases; start and upgrade all nodes"},
     {DKV_ENOTSUP, &problem_not_supported, .detail = "ask a node with another storage plugin"},
     {SERVICE_EUNORDERED, &problem_not_supported,
      .detail = "this node's storage plugin cannot list keys in order"},

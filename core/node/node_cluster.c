@@ -76,28 +76,6 @@ static void refuse_too_old(const struct node *n, const char *name, struct net_he
                    name, n->identity.dir.node_name, name);
 }
 
-static bool holds(uint64_t limit, uint64_t wanted, uint64_t least)
-{
-    return limit == 0 || (limit >= wanted && limit >= least);
-}
-
-/* Commands of version 3 scan, and store longer keys and values.  A storage that was large enough for
- * 0.2 still starts, because no rolling restart can lower the limits of a cluster. */
-static bool stores_leases(const struct dkv_store *store, const struct settings_cluster *cluster)
-{
-    return (store->caps & DKV_CAP_SCAN) != 0 &&
-           holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN) &&
-           holds(store->value_max, cluster->value_max + KV_STORED_VALUE_EXTRA, KV_STORED_VALUE_MIN);
-}
-
-/* A storage that is away has not told its capabilities, and its node must keep taking the log. */
-unsigned node__entry_version(const struct node *n)
-{
-    if (n->is_storage_away || stores_leases(n->store, &n->settings->cluster))
-        return KV_COMMAND_VERSION;
-    return KV_COMMAND_VERSION_TXN - 1;
-}
-
 bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
                                  struct net_hello_answer *answer)
 {
@@ -112,7 +90,7 @@ bool node__admits_joiner_version(const struct node *n, const struct net_hello *h
     answer->verdict = NET_UNKNOWN_NODE;
     (void)snprintf(answer->why, sizeof(answer->why),
                    "the cluster uses transactions or leases, which node %s cannot apply: it needs "
-                   "dkvd 0.3 or newer, and a storage plugin that can scan",
+                   "dkvd 0.3 or newer, and a storage that can hold leases",
                    hello->name);
     return false;
 }

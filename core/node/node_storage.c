@@ -1,5 +1,6 @@
 /* The storage as a part of the node: opened beside the start, replaced by a stand-in while it is away, and
  * opened again when it has lost something. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -40,6 +41,59 @@ static int open_opener(struct node *n, struct dkv_error *err)
     return opener_open(&config, &n->opener, err);
 }
 
+static bool holds(uint64_t limit, uint64_t wanted, uint64_t least)
+{
+    return limit == 0 || (limit >= wanted && limit >= least);
+}
+
+/* Commands of version 3 scan, and store longer keys and values.  A storage that was large enough for
+ * 0.2 still starts, because no rolling restart can lower the limits of a cluster. */
+static bool stores_leases(const struct dkv_store *store, const struct settings_cluster *cluster)
+{
+    return (store->caps & DKV_CAP_SCAN) != 0 &&
+           holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN) &&
+           holds(store->value_max, cluster->value_max + KV_STORED_VALUE_EXTRA, KV_STORED_VALUE_MIN);
+}
+
+/* A storage that is away has not told its capabilities, and its node must keep taking the log. */
+unsigned node__entry_version(const struct node *n)
+{
+    if (n->is_storage_away || stores_leases(n->store, &n->settings->cluster))
+        return KV_COMMAND_VERSION;
+    return KV_COMMAND_VERSION_TXN - 1;
+}
+
+/* Clients only get upgrade_first, which names neither the node nor the cause. */
+static void warn_if_without_leases(const struct node *n)
+{
+    const struct settings_cluster *cluster = &n->settings->cluster;
+    const struct dkv_store *store = n->store;
+    const char *cause = "it cannot scan; choose another storage plugin";
+    char limits[320];
+
+    if (node__entry_version(n) >= KV_COMMAND_VERSION_TXN)
+        return;
+    if (store->caps & DKV_CAP_SCAN) {
+        bool holds_keys =
+            holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN);
+
+        (void)snprintf(limits, sizeof(limits),
+                       "it holds %s of %" PRIu64 " bytes, and leases need %u more than cluster.%s "
+                       "(%u at least); choose another storage plugin, or stop all nodes and lower "
+                       "that setting",
+                       holds_keys ? "values" : "keys",
+                       holds_keys ? (uint64_t)store->value_max : (uint64_t)store->key_max,
+                       holds_keys ? KV_STORED_VALUE_EXTRA : KV_STORED_KEY_EXTRA,
+                       holds_keys ? "value_max" : "key_max",
+                       holds_keys ? KV_STORED_VALUE_MIN : KV_STORED_KEY_MIN);
+        cause = limits;
+    }
+    log_warn("storage", "storage.no_leases",
+             "this node's storage cannot hold leases, so the cluster cannot use transactions, "
+             "leases, locks or Idempotency-Key",
+             LOG_STR("storage", n->settings->storage.plugin), LOG_STR("err", cause), LOG_END);
+}
+
 int node__find_storage(struct node *n, struct dkv_error *err)
 {
     int status = n->opener == NULL ? open_opener(n, err) : DKV_OK;
@@ -51,6 +105,7 @@ int node__find_storage(struct node *n, struct dkv_error *err)
     n->is_storage_away = status == DKV_PENDING;
     n->store = n->is_storage_away ? absent_store_new() : opener_store(n->opener);
     n->base = n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->storage_base;
+    warn_if_without_leases(n);
     return DKV_OK;
 }
 
