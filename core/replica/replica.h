@@ -51,6 +51,8 @@ struct replica_ops {
      * soon, as for a restart, and opens the storage anew. */
     void (*begin_anew)(void *ctx);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
+    /* The bytes that the storage may use, or 0 if it does not say; optional. */
+    uint64_t (*storage_limit)(void *ctx);
 };
 
 struct replica_member {

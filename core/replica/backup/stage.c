@@ -44,6 +44,18 @@ static int check_limits(const struct backup_stage *s, struct dkv_slice stored_ke
     return DKV_OK;
 }
 
+/* No storage needs less than the keys and records themselves. */
+static int count_content(struct backup_stage *s, size_t bytes, struct dkv_error *err)
+{
+    s->content_bytes += bytes;
+    if (s->storage_limit == 0 || s->content_bytes <= s->storage_limit)
+        return DKV_OK;
+    return dkv_error_set(err, BACKUP_ELIMITS,
+                         "its storage is limited to %llu bytes, and the backup holds more; raise "
+                         "that limit (lmdb: map_size, redis: maxmemory)",
+                         (unsigned long long)s->storage_limit);
+}
+
 static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                         struct dkv_error *err)
 {
@@ -53,6 +65,8 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
 
     dkv_assert(status == DKV_OK);
     status = check_limits(s, key, record.value, err);
+    if (status == DKV_OK)
+        status = count_content(s, key.len + stored.len, err);
     if (status == DKV_OK && s->from == 0)
         status = kv_restore_check_add(&s->check, key, record.value, err);
     return status;
@@ -191,6 +205,8 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->active_us = r->now_us;
     s->key_max = r->config.key_max;
     s->value_max = r->config.value_max;
+    if (r->config.ops->storage_limit != NULL)
+        s->storage_limit = r->config.ops->storage_limit(r->config.ctx);
     s->reader = kv_backup_reader_new(check_record, s);
     return DKV_OK;
 }

@@ -80,6 +80,8 @@ struct backup_stage {
     bool is_busy, is_last;
     uint64_t written;
     uint32_t key_max, value_max;
+    uint64_t storage_limit; /* 0: none is known */
+    uint64_t content_bytes; /* of the keys and records so far */
     struct buf piece;
     struct fs_file *file;
     struct kv_backup_reader *reader;

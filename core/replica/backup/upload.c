@@ -95,6 +95,14 @@ void upload__abort(struct replica *r, uint64_t session)
         upload__end(r, BACKUP_EFAILED, "the client has not sent the whole file");
 }
 
+static void end_at_member(struct replica *r, raft_id member, int status, const char *cause)
+{
+    char why[BACKUP_WHY_MAX + MEMBER_NAME_MAX + 16];
+
+    (void)snprintf(why, sizeof(why), "node %s: %.299s", backup__name_of(r, member), cause);
+    upload__end(r, status, why);
+}
+
 void upload__on_stored(struct replica *r)
 {
     struct backup_coordinator *c = &r->backup->coordinator;
@@ -102,7 +110,9 @@ void upload__on_stored(struct replica *r)
     struct request_backup *request = c->request;
 
     dkv_assert(c->phase == RESTORE_UPLOAD && request != NULL);
-    if (stage->status != DKV_OK) {
+    if (stage->status == BACKUP_ELIMITS) {
+        end_at_member(r, r->config.self, stage->status, stage->err.text);
+    } else if (stage->status != DKV_OK) {
         upload__end(r, stage->status, stage->err.text);
     } else if (!stage->is_last) {
         c->request = NULL;
@@ -159,12 +169,10 @@ static const struct backup_target *find_objection(const struct backup_coordinato
 static void refuse_for(struct replica *r, const struct backup_target *target)
 {
     int status = target->refusal.status;
-    char why[BACKUP_WHY_MAX + MEMBER_NAME_MAX + 16];
 
-    (void)snprintf(why, sizeof(why), "node %s: %s", backup__name_of(r, target->id),
-                   target->refusal.why);
-    upload__end(r, status == BACKUP_ELIMITS || status == DKV_ENOSPC ? status : BACKUP_EREFUSED,
-                why);
+    if (status != BACKUP_ELIMITS && status != DKV_ENOSPC)
+        status = BACKUP_EREFUSED;
+    end_at_member(r, target->id, status, target->refusal.why);
 }
 
 static void order_when_spread(struct replica *r)

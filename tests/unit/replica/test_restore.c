@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -315,6 +316,38 @@ static void test_the_limits_of_every_member_count(void **state)
     assert_nothing_changed(all);
 }
 
+static const void *small_host;
+static uint64_t small_limit;
+
+static uint64_t storage_limit(void *ctx)
+{
+    return ctx == small_host ? small_limit : 0;
+}
+
+static void test_the_storage_of_every_member_must_hold_the_backup(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = prepare(all, NULL);
+    struct client_backup c;
+
+    all->ops.storage_limit = storage_limit;
+    small_limit = UINT64_C(400) * NEW_KEYS;
+    for (uint32_t n = 0; n < all->count; n++) {
+        struct replica *r = all->nodes[n].replica;
+        char expected[MEMBER_NAME_MAX + 32];
+
+        small_host = r->config.ctx;
+        (void)snprintf(expected, sizeof(expected), "node %s: its storage",
+                       backup__name_of(r, r->config.self));
+        assert_int_equal(restores_run(all, leader, &c, &file), BACKUP_ELIMITS);
+        assert_ptr_equal(strstr(c.request.why, expected), c.request.why);
+        assert_non_null(strstr(c.request.why, "12000 bytes"));
+        assert_nothing_changed(all);
+    }
+    small_limit = file.len;
+    assert_int_equal(restores_run(all, leader, &c, &file), DKV_OK);
+}
+
 static void test_a_minority_with_the_file_is_not_enough(void **state)
 {
     struct replicas *all = *state;
@@ -485,6 +518,7 @@ int main(void)
         cmocka_unit_test(test_a_repeated_key_is_found_among_many),
         DURABLE(test_a_leader_that_loses_the_file_does_not_deny_its_entry),
         DURABLE(test_the_limits_of_every_member_count),
+        DURABLE(test_the_storage_of_every_member_must_hold_the_backup),
         DURABLE(test_a_minority_with_the_file_is_not_enough),
         DURABLE(test_nothing_is_replaced_that_cannot_be_saved),
         DURABLE(test_an_old_member_prevents_it),
