@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "access/table.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/slowlog.h"
@@ -150,6 +151,15 @@ static uint64_t storage_limit(void *ctx)
     return limit;
 }
 
+static int check_tokens(struct dkv_slice text, struct dkv_error *err)
+{
+    struct access_table *table = NULL;
+    int status = access_table_new(text, 0, &table, err);
+
+    access_table_unref(table);
+    return status;
+}
+
 const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .is_reachable = is_reachable,
                                               .probe = node__probe,
@@ -160,6 +170,7 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .sync_storage = node__sync_storage,
                                               .slow_write = slowlog_add,
                                               .storage_limit = storage_limit,
+                                              .check_tokens = check_tokens,
                                               .begin_anew = begin_anew};
 
 static void hear_of_self(struct node *n, const struct net_known *self)

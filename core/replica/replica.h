@@ -53,6 +53,8 @@ struct replica_ops {
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
     /* The bytes that the storage may use, or 0 if it does not say; optional. */
     uint64_t (*storage_limit)(void *ctx);
+    /* DKV_OK if a table of tokens can be read; on any thread; optional. */
+    int (*check_tokens)(struct dkv_slice text, struct dkv_error *err);
 };
 
 struct replica_member {

@@ -11,6 +11,9 @@
 
 enum { KEY_SHOWN = 40 };
 
+/* The revision and the clock go on from the backup's, and the reader takes them only up to 2^62. */
+#define RESTORED_NUMBER_MAX (UINT64_C(1) << 61)
+
 /* --- the job --- */
 
 static int exceeds(struct dkv_slice key, const char *what, size_t len, uint32_t limit,
@@ -56,6 +59,25 @@ static int count_content(struct backup_stage *s, size_t bytes, struct dkv_error 
                          (unsigned long long)s->storage_limit);
 }
 
+static int check_tokens(const struct backup_stage *s, struct dkv_slice text, struct dkv_error *err)
+{
+    const struct replica_ops *ops = s->replica->config.ops;
+    struct dkv_error cause = {0};
+
+    if (ops->check_tokens == NULL || ops->check_tokens(text, &cause) == DKV_OK)
+        return DKV_OK;
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED,
+                         "the backup is damaged: its tokens cannot be read: %.200s", cause.text);
+}
+
+static int check_numbers(const struct kv_backup_info *info, struct dkv_error *err)
+{
+    if (info->revision <= RESTORED_NUMBER_MAX && info->clock_ms <= RESTORED_NUMBER_MAX)
+        return DKV_OK;
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: its %s is above 2^61",
+                         info->revision > RESTORED_NUMBER_MAX ? "revision" : "clock");
+}
+
 static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                         struct dkv_error *err)
 {
@@ -67,6 +89,8 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
     status = check_limits(s, key, record.value, err);
     if (status == DKV_OK)
         status = count_content(s, key.len + stored.len, err);
+    if (status == DKV_OK && s->from == 0 && kv_backup_is_tokens_key(key))
+        status = check_tokens(s, record.value, err);
     if (status == DKV_OK && s->from == 0)
         status = kv_restore_check_add(&s->check, key, record.value, err);
     return status;
@@ -111,6 +135,8 @@ static int store(struct backup_stage *s, struct fs *fs)
 
     if (status == DKV_OK && s->is_last)
         status = kv_backup_finish(s->reader, &s->info, &s->err);
+    if (status == DKV_OK && s->is_last)
+        status = check_numbers(&s->info, &s->err);
     if (status == DKV_OK && s->is_last)
         status = kv_restore_check_finish(&s->check, &s->err);
     if (status != DKV_OK)

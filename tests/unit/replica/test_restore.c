@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "access/table.h"
 #include "kv/lease.h"
 #include "kv/restore.h"
 #include "replica/backup/state.h"
@@ -254,6 +255,50 @@ static void test_records_that_contradict_each_other_change_nothing(void **state)
     }
     make_file_of("a1k0l2l1");
     assert_int_equal(restores_run(all, n, &c, &file), DKV_OK);
+}
+
+static int check_tokens(struct dkv_slice text, struct dkv_error *err)
+{
+    struct access_table *table = NULL;
+    int status = access_table_new(text, 1, &table, err);
+
+    access_table_unref(table);
+    return status;
+}
+
+static void test_unreadable_tokens_change_nothing(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n = prepare(all, "{\"version\": 1, \"tokens\": [7]}");
+    struct client_backup c;
+
+    all->ops.check_tokens = check_tokens;
+    assert_int_equal(restores_run(all, n, &c, &file), KV_BACKUP_EDAMAGED);
+    assert_non_null(strstr(c.request.why, "tokens"));
+    assert_nothing_changed(all);
+    buf_fini(&file);
+    file = restores_make_file("new", 1, 1, "{\"version\": 1, \"tokens\": []}");
+    assert_int_equal(restores_run(all, n, &c, &file), DKV_OK);
+}
+
+static void test_a_revision_or_clock_near_its_end_changes_nothing(void **state)
+{
+    static const struct kv_backup_info bad[] = {
+        {.revision = (UINT64_C(1) << 62) - 1},
+        {.revision = 1, .clock_ms = (UINT64_C(1) << 62) - 1}};
+    struct replicas *all = *state;
+    uint32_t n = prepare(all, NULL);
+    struct kv_backup_writer writer;
+    struct client_backup c;
+
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        buf_reset(&file);
+        kv_backup_begin(&writer, &bad[i], &file);
+        kv_backup_end(&writer, &file);
+        kv_backup_writer_fini(&writer);
+        assert_int_equal(restores_run(all, n, &c, &file), KV_BACKUP_EDAMAGED);
+        assert_nothing_changed(all);
+    }
 }
 
 static void test_a_repeated_key_is_found_among_many(void **state)
@@ -515,6 +560,8 @@ int main(void)
         DURABLE(test_a_lease_has_the_time_that_it_had_left),
         DURABLE(test_a_bad_file_changes_nothing),
         ONE_DURABLE(test_records_that_contradict_each_other_change_nothing),
+        ONE_DURABLE(test_unreadable_tokens_change_nothing),
+        ONE_DURABLE(test_a_revision_or_clock_near_its_end_changes_nothing),
         cmocka_unit_test(test_a_repeated_key_is_found_among_many),
         DURABLE(test_a_leader_that_loses_the_file_does_not_deny_its_entry),
         DURABLE(test_the_limits_of_every_member_count),
