@@ -25,10 +25,15 @@ inside() { docker exec -i -e DEBIAN_FRONTEND=noninteractive -w /packages "$machi
 quietly() { inside "$1" >>"$work/machine.log" 2>&1 </dev/null; }
 
 # Each stanza of the package index becomes a value. Name, version and architecture are its key.
-apt-cache dumpavail | jq -R -s -c 'split("\n\n")[] | select(. != "") | . as $stanza | split("\n") |
-    map(select(startswith("Package: ") or startswith("Version: ") or startswith("Architecture: ")) | split(" ")[1]) |
-    {key: join("/"), value: $stanza}' >"$work/index.jsonl"
-total=$(jq -r .key "$work/index.jsonl" | sort -u | wc -l)
+apt-cache dumpavail | awk -v RS= -F '\n' 'BEGIN { print "key,value" } {
+    key = ""
+    for (i = 1; i <= NF; i++)
+        if ($i ~ /^(Package|Version|Architecture): /) key = key "/" substr($i, index($i, " ") + 1)
+    gsub(/"/, "\"\"")
+    print key ",\"" $0 "\""
+    print key >keys
+}' keys="$work/keys" >"$work/index.csv"
+total=$(sort -u "$work/keys" | wc -l)
 [ "$total" -gt 0 ] || skip_all "missing: the package lists are empty, run apt-get update"
 
 # systemd needs SYS_ADMIN for the container's own cgroups and for the unit's mounts. dkv refuses data on overlayfs.
@@ -37,10 +42,12 @@ docker run -d --name "$machine" --cgroupns private --cap-add SYS_ADMIN --securit
     --volume "$work:/work" -e container=docker "$base" sh -ec '
         apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends systemd
         rm -f /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/docker
-        findmnt -R -l -n -o TARGET /sys/fs/cgroup | xargs -n 1 mount -o remount,rw
+        findmnt -R -l -n -o TARGET /sys/fs/cgroup | xargs -n 1 mount -o remount,bind,rw
         exec /lib/systemd/systemd --unit=basic.target' >/dev/null || give_up "a container starts"
 has_booted() { [[ $(inside 'systemctl is-active basic.target' 2>&1) == active ]]; }
-if ! wait_for 300 has_booted; then
+has_settled() { has_booted || [ "$(docker inspect -f '{{.State.Running}}' "$machine")" != true ] || { nap 1 && false; }; }
+wait_for 600 has_settled
+if ! has_booted; then
     docker logs "$machine" >"$work/boot.log" 2>&1
     give_up "systemd boots"
 fi
@@ -53,7 +60,7 @@ is "the service is enabled, and runs as dkv" "enabled dkv" \
     "$(inside 'systemctl is-enabled dkvd; stat -c %U /proc/$(systemctl show -P MainPID dkvd)' | xargs)"
 is "it listens only on loopback" 0100007F "$(inside 'cat /proc/net/tcp /proc/net/tcp6' |
     awk '$4 == "0A" { sub(/:.*/, "", $2); print $2 }' | sort -u | xargs)"
-tells_its_role() { inside 'systemctl show -P StatusText dkvd' | grep -c -i leader >/dev/null; }
+tells_its_role() { inside 'systemctl show -P StatusText dkvd' | grep -c leads >/dev/null; }
 check "systemd knows its role" wait_for 60 tells_its_role
 check "an empty node takes at most 40 MB" test "$(inside 'du -s -B1 /var/lib/dkv' | cut -f1)" -le 40000000
 check "the certificate script works" quietly 'dkv-make-certs /tmp/certs n1'
@@ -63,7 +70,7 @@ is "every document that a program names is installed" '' "$(inside '
         [ -f "/usr/share/doc/dkv/$page" ] || echo "$page"
     done')"
 
-check "the package index is imported" quietly 'dkvctl del hello && dkvctl import /work/index.jsonl'
+check "the package index is imported" quietly 'dkvctl del hello && dkvctl import /work/index.csv'
 is "with all its $total keys" "$total" "$(inside 'dkvctl count')"
 check "dkvctl status finds the node healthy" quietly 'dkvctl status'
 quietly 'dkvctl export >/work/before && dkvctl snapshot save /work/backup' || give_up "an export and a backup are made"

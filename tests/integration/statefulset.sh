@@ -97,7 +97,7 @@ pod_start() {
     address[$1]=${subnet%.*}.$((next_host++))
     docker run -d --name "$network-$1" --label "dkv.test=$network" --hostname "$pod" --restart always \
         --network "$network" --network-alias "$pod.$service" --ip "${address[$1]}" --dns 127.0.0.1 \
-        "${options[@]}" "${added_environment[@]}" "$image" >/dev/null
+        "${options[@]}" "${added_environment[@]}" "$image" >>"$work/docker.log" 2>&1
 }
 
 pod_delete() {
