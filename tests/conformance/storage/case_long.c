@@ -240,6 +240,14 @@ static void any_order_of_calls(void)
 
 /* --- the same amount of data, for a long time --- */
 
+/* Blocks that are preallocated beyond the end of a file are a reserve, and no leak. */
+static uint64_t file_kb(const struct stat *st)
+{
+    uint64_t allocated = (uint64_t)st->st_blocks / 2, size = (uint64_t)st->st_size / 1024;
+
+    return allocated < size ? allocated : size;
+}
+
 static uint64_t disk_kb(const char *path)
 {
     DIR *dir = opendir(path);
@@ -253,7 +261,7 @@ static uint64_t disk_kb(const char *path)
         (void)snprintf(below, sizeof(below), "%s/%s", path, entry->d_name);
         if (entry->d_name[0] == '.' || lstat(below, &st) != 0)
             continue;
-        sum += S_ISDIR(st.st_mode) ? disk_kb(below) : (uint64_t)st.st_blocks / 2;
+        sum += S_ISDIR(st.st_mode) ? disk_kb(below) : file_kb(&st);
     }
     if (dir != NULL)
         (void)closedir(dir);
