@@ -167,7 +167,8 @@ static int add_text(const char *text, size_t len, void *to)
 
 static void dump(struct buf *to, json_t *json)
 {
-    int failed = json_dump_callback(json, add_text, to, JSON_COMPACT);
+    /* With the default of 17 digits, 131.843 would be written as 131.84299999999999. */
+    int failed = json_dump_callback(json, add_text, to, JSON_COMPACT | JSON_REAL_PRECISION(15));
 
     dkv_assert(failed == 0);
     buf_add_u8(to, '\n');

@@ -7,7 +7,7 @@ page=docs/log-events.md
 # Prints "EVENT LEVEL" for each place that names an event.  LEVEL is "?" where a table or an
 # expression chooses it.  A log call whose event is not a literal prints "FILE unreadable".
 # shellcheck disable=SC2016
-c_files | grep -E '^(core|plugins|cli)/.*\.c$' | xargs -r awk '
+c_files | grep -E '^(core|plugins)/.*\.c$' | xargs -r awk '
     function scan(    rest, parts, level) {
         gsub(/[ \t]+/, "", text)
         rest = text

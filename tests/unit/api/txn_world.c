@@ -169,3 +169,10 @@ uint64_t last_index(const struct client *c)
 {
     return c->world->ask.store->index;
 }
+
+void revoke_once(struct api_world *w, struct request *request)
+{
+    (void)request;
+    w->after_request = NULL;
+    revoke_all_tokens(w);
+}

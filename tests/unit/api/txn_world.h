@@ -46,6 +46,8 @@ void make_token(struct client *c, const char *name, const char *rules, char toke
 void fill(struct client *c, const char *prefix, unsigned count, size_t value_len);
 /* Replaces all tokens by none, as if another node had done so. */
 void revoke_all_tokens(struct api_world *w);
+/* As after_request, it revokes all tokens after the next request to the replica. */
+void revoke_once(struct api_world *w, struct request *request);
 
 uint64_t last_index(const struct client *c);
 
