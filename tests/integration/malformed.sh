@@ -144,7 +144,8 @@ bad "HTTP/0.9" 'GET /kv/good\r\n'
 bad "the preface of HTTP/2" 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
 is "nothing was written" 'behind good' "$(keys)"
-is "the node has counted them" "$sent" "$(get "${http[1]}" /node | jq .refused.requests)"
+# The length of 2^32 + 5 is well-formed, and gets 413.
+is "the node has counted them" $((sent - 1)) "$(get "${http[1]}" /node | jq .refused.requests)"
 check "and stops in good order" node_stop 1
 check "$sent malformed requests, $accepted accepted" [ "$accepted" = 0 ]
 finish

@@ -245,7 +245,7 @@ bad() {
 }
 bad '/kv/?prefx=l/' GET '"prefx" is not known here; GET on this path takes prefix, after, after_b64, limit, keys, consistency'
 bad '/kv/k?consistensy=stale' GET '"consistensy" is not known here; GET on this path takes consistency'
-bad '/kv/k?ttl=30s' PUT '"ttl" is not known here; PUT on this path takes no parameter'
+bad '/kv/k?tll=30s' PUT '"tll" is not known here; PUT on this path takes lease, ttl'
 bad '/kv/k?consistency=bogus' PUT '"consistency" is not known here'
 bad '/kv/k?consistency=stale' DELETE '"consistency" is not known here'
 bad '/kv/?prefix=l/&prefix=m/' GET 'prefix is there twice'

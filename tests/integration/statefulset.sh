@@ -45,7 +45,7 @@ manifest() {
         (.spec.selector | .matchLabels // .) == $set.spec.template.metadata.labels)')"
     is "every port of a Service is one of the container" 0 \
         "$(manifest '[.[].spec.ports[]?.port] - [$container.ports[].containerPort] | length')"
-    read -r name service replicas group grace < <(manifest '[$set.metadata.name, $set.spec.serviceName,
+    read -r set_name service replicas group grace < <(manifest '[$set.metadata.name, $set.spec.serviceName,
         $set.spec.replicas, $pod.securityContext.fsGroup, $pod.terminationGracePeriodSeconds] | @tsv')
 }
 
@@ -91,7 +91,7 @@ make_secret() {
 
 # pod_start ORDINAL: each pod gets an address that none has had.
 pod_start() {
-    local pod=$name-$1 options
+    local pod=$set_name-$1 options
     [ -d "$work/data-$pod" ] || install -d -m 2775 -g "$group" "$work/data-$pod" "$work/data-$pod/lost+found"
     mapfile -t options < <(run_options "$pod")
     address[$1]=${subnet%.*}.$((next_host++))
@@ -102,7 +102,7 @@ pod_start() {
 
 pod_delete() {
     docker stop -t "$grace" "$network-$1" >/dev/null
-    docker logs "$network-$1" >>"$work/$name-$1.log" 2>&1
+    docker logs "$network-$1" >>"$work/$set_name-$1.log" 2>&1
     exit_code=$(docker inspect -f '{{.State.ExitCode}}' "$network-$1")
     docker rm -v "$network-$1" >/dev/null
 }
@@ -111,8 +111,8 @@ await_ready() {
     local i
     for i in "$@"; do
         wait_for 60 passes "$startup" "$i" && wait_for 60 passes "$readiness" "$i" && continue
-        docker logs "$network-$i" >>"$work/$name-$i.log" 2>&1
-        give_up "$name-$i becomes ready"
+        docker logs "$network-$i" >>"$work/$set_name-$i.log" 2>&1
+        give_up "$set_name-$i becomes ready"
     done
 }
 
@@ -169,7 +169,7 @@ check "metrics need no token" wait_for 60 has_metrics
 added_environment=(--env=DKV_CLUSTER_BOOTSTRAP=no)
 for i in 2 1 0; do
     pod_delete "$i"
-    is "$name-$i stops within its grace period" 0 "$exit_code"
+    is "$set_name-$i stops within its grace period" 0 "$exit_code"
     check "the others take writes meanwhile" wait_for 60 writes $(((i + 1) % 3)) "without-$i"
     pod_start "$i"
     await_ready "$i"
@@ -183,23 +183,23 @@ pod_start 4
 await_ready 3 4
 check "two new replicas become voters" wait_for 60 has_voters 5
 check "and have the data" wait_for 60 reads 4 first
-removes() { kubectl_exec 0 dkvctl members remove "$name-$1" --yes >>"$work/remove.log" 2>&1 || has_voters "$1"; }
+removes() { kubectl_exec 0 dkvctl members remove "$set_name-$1" --yes >>"$work/remove.log" 2>&1 || has_voters "$1"; }
 for i in 4 3; do
     pod_delete "$i"
-    check "$name-$i is removed" wait_for 60 removes "$i"
-    rm -rf "$work/data-$name-$i"
+    check "$set_name-$i is removed" wait_for 60 removes "$i"
+    rm -rf "$work/data-$set_name-$i"
     check "$i voters are left" wait_for 60 has_voters "$i"
 done
 pod_start 3
 await_ready 3
 check "a removed name can return with a new volume" wait_for 60 has_voters 4
 pod_delete 3
-wait_for 60 removes 3 || give_up "$name-3 is removed again"
+wait_for 60 removes 3 || give_up "$set_name-3 is removed again"
 
 # --- a lost volume ---
 
 docker rm -f -v "$network-1" >/dev/null
-rm -rf "$work/data-$name-1"
+rm -rf "$work/data-$set_name-1"
 check "two pods take writes" wait_for 60 writes 0 during-loss
 pod_start 1
 await_ready 1
