@@ -38,8 +38,10 @@ in_order() { grep -x -E "$1" "$work/ran" | xargs; }
 
 is "the default passes" '0 1 passed, 0 failed' "$(run)"
 is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--full adds up all stages" '0 11 passed, 0 failed' "$(run --full)"
-is "and runs each once" 'asan clients containers distcheck fuzz gcc mutants packages tidy trixie tsan' "$(stages_run)"
+is "--full adds up all stages" '0 14 passed, 0 failed' "$(run --full)"
+is "and runs each once" \
+    'asan clients containers distcheck distros fuzz gcc monitoring mutants packages tidy trixie tsan upgrade' \
+    "$(stages_run)"
 is "each build is made once" 4 "$(grep -c '^build-' "$work/ran")"
 is "distcheck waits for the tests in its directory" 'gcc distcheck' "$(in_order 'gcc|distcheck')"
 is "so do the mutants" 'gcc mutants' "$(in_order 'gcc|mutants')"
