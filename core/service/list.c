@@ -37,7 +37,7 @@ static void read_despite_loss(struct service_list *list)
 {
     struct service_op *op = list->op;
 
-    if (list->count > 0 || list->restarts++ == RESTARTS_MAX) {
+    if (list->restarts++ >= RESTARTS_MAX) {
         service_unpin(op);
         read_rest(list, 0);
         return;
@@ -54,8 +54,13 @@ static void on_range_done(struct service_op *op, int status)
     bool is_lost = status == SERVICE_ECOMPACTED || status == SERVICE_EREPLACED;
 
     if (is_lost && list->revision == 0 && !MUTANT(787)) {
-        read_despite_loss(list);
-        return;
+        if (list->count == 0) {
+            read_despite_loss(list);
+            return;
+        }
+        /* The rest could come from a restored content, so the page ends early. */
+        list->range.has_more = true;
+        status = DKV_OK;
     }
     service_unpin(op);
     list->has_more = list->range.has_more;

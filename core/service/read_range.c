@@ -35,6 +35,9 @@ struct range_state {
     size_t piece_bytes; /* that the storage had to fetch */
     size_t last_item;   /* its offset */
     bool is_cut;        /* The storage may have more keys of the range. */
+
+    size_t pieces;                /* that were begun */
+    struct history_status window; /* before the first piece; only for a read of the present */
 };
 
 /* --- bounds --- */
@@ -180,6 +183,18 @@ static bool merge(struct range_state *s, struct history_past *past)
 
 static void scan_piece(struct service_op *op);
 
+/* One scan is atomic, but a restore may fall between two. While the window is closed, nobody knows
+ * which content the storage shows. */
+static bool may_mix_contents(const struct range_state *s)
+{
+    struct history_status now;
+
+    if (s->pieces == 1)
+        return false;
+    history_get_status(service_history(s->op->service), &now);
+    return !s->window.is_open || now.epoch != s->window.epoch;
+}
+
 static void end_piece(struct range_state *s, int status)
 {
     struct service_op *op = s->op;
@@ -191,6 +206,8 @@ static void end_piece(struct range_state *s, int status)
 
         status = history_past_open(service_history(op->service), op->past.revision, op->past.epoch,
                                    &keys, &past);
+    } else if (status == DKV_OK && may_mix_contents(s)) {
+        status = SERVICE_EREPLACED;
     }
     goes_on = status == DKV_OK && merge(s, past);
     history_past_close(&past);
@@ -243,6 +260,8 @@ static void scan_piece(struct service_op *op)
     if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
         return;
     service_fill_turn(op->service);
+    if (s->pieces++ == 0 && op->past.revision == 0)
+        history_get_status(service_history(op->service), &s->window);
     buf_reset(&s->piece);
     s->piece_count = s->piece_bytes = 0;
     s->is_cut = false;
@@ -269,6 +288,7 @@ void reads_range(struct service_op *op, struct service_range *range)
     range->state = s;
     range->has_more = false;
     s->op = op;
+    s->pieces = 0;
     s->range = range;
     s->piece_limit =
         range->expected > 0 && range->expected < PIECE_KEYS ? range->expected : PIECE_KEYS;

@@ -7,7 +7,7 @@ set -u -o pipefail
 
 usage() {
     cat <<'TEXT'
-usage: tests/bench/commits.sh [--rounds N] [--seconds S] [--storage PLUGIN] [--builds DIR] COMMIT...
+usage: tests/bench/commits.sh [--rounds N] [--seconds S] [--warmup S] [--storage PLUGIN] [--builds DIR] COMMIT...
 
 Builds HEAD and each COMMIT with the default flags, and measures three nodes of each in turn: writes
 and linearizable reads over 64 connections to the leader. Each round starts new clusters, and begins
@@ -16,6 +16,7 @@ HEAD / COMMIT within a round.
 
   --rounds N        15
   --seconds S       for each measurement (2)
+  --warmup S        before the writes (0.5); 15 s fill the history window
   --storage PLUGIN  lmdb
   --builds DIR      keeps the builds there for the next run; with --rounds 0 it only builds
 
@@ -25,9 +26,10 @@ TEXT
 
 rounds=15
 seconds=2
+warmup=0.5
 storage=lmdb
 builds=
-take_options 'rounds= seconds= storage= builds= ...' "$@"
+take_options 'rounds= seconds= warmup= storage= builds= ...' "$@"
 [ "${#words[@]}" -gt 0 ] || { usage >&2 && exit 64; }
 need_tool git jq
 make_work
@@ -59,7 +61,7 @@ measure() {
     cluster_new 3 "$storage" '[wal]' 'segment_size = 64MiB'
     cluster_start
     wait_for 60 all_ready || give_up "$commit: three nodes are ready"
-    rate --prefill >>"$root/$commit.writes" || give_up "$commit: writes are measured"
+    rate --warmup "$warmup" --prefill >>"$root/$commit.writes" || give_up "$commit: writes are measured"
     rate -p 0 >>"$root/$commit.reads" || give_up "$commit: reads are measured"
     for i in 1 2 3; do node_kill "$i"; done
     rm -rf "$work"

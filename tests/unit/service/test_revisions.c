@@ -537,6 +537,41 @@ static void test_a_list_of_the_present_outlives_its_revision(void **state)
     assert_int_equal(list_beside(world.revision, NULL), SERVICE_EREPLACED);
 }
 
+static unsigned steps;
+
+/* A restore begins after the first piece of a read. */
+static void replace_content_later(void)
+{
+    if (++steps == 3)
+        replace_content();
+}
+
+static void test_a_count_does_not_span_a_restore(void **state)
+{
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 4500, 0);
+    begin();
+    steps = 0;
+    service_count(&client.op, &client.count, SERVICE_STALE, done);
+    assert_int_equal(finish(replace_content_later), SERVICE_EREPLACED);
+    service_op_close(&client.op);
+}
+
+static void test_a_page_ends_where_a_restore_begins(void **state)
+{
+    (void)state;
+    history_set_max_bytes(world.backend.history, 8 << 20);
+    write_numbered(KV_OP_PUT, 0, 4500, 0);
+    begin();
+    steps = 0;
+    client.list = (struct service_list){.limit = 4500, .item = on_list_item};
+    service_list(&client.op, &client.list, SERVICE_STALE, done);
+    assert_int_equal(finish(replace_content_later), DKV_OK);
+    assert_true(client.list.has_more && client.list.is_exact);
+    assert_in_range(client.items, 1, 4499);
+    service_op_close(&client.op);
+}
+
 static void test_waiting_for_a_revision(void **state)
 {
     (void)state;
@@ -571,6 +606,8 @@ int main(void)
         WITH(test_many_keys_that_came_and_went),
         WITH(test_future_and_compacted_revisions),
         WITH(test_a_list_of_the_present_outlives_its_revision),
+        WITH(test_a_count_does_not_span_a_restore),
+        WITH(test_a_page_ends_where_a_restore_begins),
         WITH(test_waiting_for_a_revision),
     };
 
