@@ -25,7 +25,8 @@
 
 enum { BULK_STEP_BYTES = 256 << 10, BULK_PAUSE_US = 1000, BUSY_US = 100 * 1000 };
 
-static uint8_t zeros[DIRECT_CHUNK] __attribute__((aligned(DIRECT_ALIGN))); /* nobody writes here */
+/* Direct I/O makes these pages resident, so a write names a small buffer many times. */
+static uint8_t zeros[64 << 10] __attribute__((aligned(DIRECT_ALIGN)));
 
 struct posix_fs {
     struct fs base;
@@ -345,11 +346,17 @@ static int write_zeros_direct(struct fs_file *base, uint64_t len, uint64_t offse
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
         return DKV_EINVAL;
     while (len > 0 && status == DKV_OK) {
-        struct iovec iov = {zeros, len < sizeof(zeros) ? len : sizeof(zeros)};
+        struct iovec iov[DIRECT_CHUNK / sizeof(zeros)];
+        size_t chunk = len < DIRECT_CHUNK ? len : DIRECT_CHUNK;
+        int count = 0;
 
-        status = posix_write(base, &iov, 1, offset);
-        offset += iov.iov_len;
-        len -= iov.iov_len;
+        for (size_t at = 0; at < chunk; at += sizeof(zeros))
+            iov[count++] =
+                (struct iovec){zeros, chunk - at < sizeof(zeros) ? chunk - at : sizeof(zeros)};
+        pace(posix_file(base), chunk);
+        status = write_all(fd, iov, count, offset, 0);
+        offset += chunk;
+        len -= chunk;
     }
     (void)fcntl(fd, F_SETFL, flags);
     return status;
