@@ -33,11 +33,19 @@ all_tests() {
     variable "$1" TESTS | tr ' ' '\n'
 }
 
+# These integration scripts leave out some checks under a sanitizer.
+need_plain_build='/(members|recovery|secrets|threads)\.sh'
+
+# Beside the stage asan, the other integration scripts run only there, unless the stage main has them.
+without_those_of_asan() {
+    KEPT="$main_scripts|$need_plain_build|$not_for_sanitizers" awk '!/\/integration\/.*\.sh$/ || $0 ~ ENVIRON["KEPT"]'
+}
+
 # tests_of STAGE: one in each line.
 tests_of() {
     case $1 in
     main) all_tests gcc | grep -E "$main_scripts|/[^/.]*$" ;;
-    gcc) all_tests gcc ;;
+    gcc) if is_selected asan; then all_tests gcc | without_those_of_asan; else all_tests gcc; fi ;;
     asan) all_tests asan | grep -v -E "$not_for_sanitizers" ;;
     tsan) all_tests tsan | grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
     distcheck) all_tests gcc | grep -E "$in_tarball" | grep -v -E "$same_in_tarball" ;;
