@@ -3,6 +3,7 @@
 
 # The stage main has every test program, the simulator and the conformance suite. Of the other scripts it has these.
 main_scripts='/(sim|conformance)/|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
+main_scripts+='|/integration/(txn|watch|backup)\.sh'
 main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages|replica)\.sh'
 
 # Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
