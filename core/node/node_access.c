@@ -1,6 +1,7 @@
 /* Who may use this node: the mode and the first token from the configuration, the others from the storage. */
 #include <string.h>
 
+#include "access/table.h"
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -170,4 +171,13 @@ void node__watch_access(struct node *n)
     n->access_barrier = (struct request_barrier){
         .head = {.kind = REQUEST_BARRIER, .done = barrier_done}, .ignores_fence = true};
     replica_ask(n->replica, &n->access_barrier.head);
+}
+
+int node__check_tokens(struct dkv_slice text, struct dkv_error *err)
+{
+    struct access_table *table = NULL;
+    int status = access_table_new(text, 0, &table, err);
+
+    access_table_unref(table);
+    return status;
 }

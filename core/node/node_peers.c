@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "access/table.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/slowlog.h"
@@ -133,33 +132,6 @@ static void remember(void *ctx, const struct replica_acknowledged *acknowledged)
         tell_known(n);
 }
 
-static void note_limit(void *ctx, const char *name, uint64_t value)
-{
-    uint64_t *limit = ctx;
-
-    if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
-        *limit = value;
-}
-
-static uint64_t storage_limit(void *ctx)
-{
-    const struct node *n = ctx;
-    uint64_t limit = 0;
-
-    if (n->store->ops->stats != NULL)
-        n->store->ops->stats(n->store, note_limit, &limit);
-    return limit;
-}
-
-static int check_tokens(struct dkv_slice text, struct dkv_error *err)
-{
-    struct access_table *table = NULL;
-    int status = access_table_new(text, 0, &table, err);
-
-    access_table_unref(table);
-    return status;
-}
-
 const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .is_reachable = is_reachable,
                                               .probe = node__probe,
@@ -169,8 +141,8 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
                                               .slow_write = slowlog_add,
-                                              .storage_limit = storage_limit,
-                                              .check_tokens = check_tokens,
+                                              .storage_limit = node__storage_limit,
+                                              .check_tokens = node__check_tokens,
                                               .begin_anew = begin_anew};
 
 static void hear_of_self(struct node *n, const struct net_known *self)

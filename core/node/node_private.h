@@ -180,6 +180,7 @@ int node__open_storage(struct node *n, struct dkv_error *err); /* after */
 bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *err);
 void node__watch_storage(struct node *n); /* each turn of the loop */
 raft_index node__sync_storage(void *ctx);
+uint64_t node__storage_limit(void *ctx); /* in bytes; 0 if the storage names none */
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 
@@ -194,6 +195,7 @@ void node__tell_access(const struct node *n); /* warns if everybody, or nobody, 
 void node__watch_access(struct node *n);      /* each turn of the loop */
 /* As kv_machine_config.tokens; ctx is the board. */
 void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value);
+int node__check_tokens(struct dkv_slice text, struct dkv_error *err); /* of a backup */
 
 /* node_reload.c */
 void node__reload(struct node *n);       /* answers in the log, later */
