@@ -86,15 +86,16 @@ def replay(txns):
 
 
 def check_real_time(txns, log):
-    """What ended before another began is not ordered after a change that the other missed."""
-    changes, earliest = sorted(log), None
-    for txn in reversed(txns):
-        if earliest is not None and earliest["end"] < txn["start"]:
-            missed = bisect.bisect(changes, revision_of(earliest)) - bisect.bisect(changes, revision_of(txn))
-            precedes = txn["writes"] and revision_of(txn) in log
-            require(missed == 0 and not precedes, "the order contradicts real time", earliest, txn)
-        if earliest is None or txn["end"] < earliest["end"]:
-            earliest = txn
+    """A transaction sees every change that one which ended before its start has seen."""
+    changes, newest = sorted(log), None
+    ended = collections.deque(sorted(txns, key=operator.itemgetter("end")))
+    for txn in sorted(txns, key=operator.itemgetter("start")):
+        while ended[0]["end"] < txn["start"]:
+            before = ended.popleft()
+            newest = max(newest or before, before, key=revision_of)
+        seen = revision_of(txn) - txn["writes"]
+        require(newest is None or bisect.bisect(changes, revision_of(newest)) <= bisect.bisect(changes, seen),
+                "the order contradicts real time", newest, txn)
 
 
 def check_past(reads, log):
