@@ -15,7 +15,7 @@
 #include "cli/exit.h"
 #include "cli/term/term.h"
 
-/* The time-out of poll() stands still in suspend, and the lease does not. */
+/* The time-out of poll() pauses during suspend, and the lease does not. */
 enum { LONGEST_SLEEP_MS = 100, CANNOT_EXECUTE = 126, NOT_FOUND = 127, SIGNALED = 128 };
 
 static const int passed_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};

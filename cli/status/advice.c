@@ -72,7 +72,7 @@ static void advise_by_state(struct advice *advice)
         const char *state, *before, *after;
     } steps[] = {
         {"unreachable", "Check that dkvd runs on ",
-         ", and can be reached. If a node is lost for good, use \"dkvctl members replace\"."},
+         ", and can be reached. If a node is lost permanently, use \"dkvctl members replace\"."},
         {"full", "Free disk space on ", ", or delete keys; see \"A disk is full\" in recovery.md."},
         {"storage_away", "Bring back the storage of ", "; the node's log names the cause."},
         {"damaged", "Test the disk of ",

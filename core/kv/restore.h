@@ -34,7 +34,7 @@ struct blob *kv_restore_encode(const struct kv_restore *restore);
 int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_out);
 
 /* Finds records that are valid alone and contradict each other. No node could load them, and a
- * committed restore cannot be taken back. It starts zeroed. */
+ * committed restore cannot be undone. It starts zeroed. */
 struct kv_restore_check {
     struct kv_digest *hashes; /* of the keys so far, with linear probing; zero is a free slot */
     size_t slots, count;

@@ -39,7 +39,7 @@ total=$(sort -u "$work/keys" | wc -l)
 # systemd needs SYS_ADMIN for the container's own cgroups and for the unit's mounts. dkv refuses data on overlayfs.
 docker run -d --name "$machine" --cgroupns private --cap-add SYS_ADMIN --security-opt apparmor=unconfined \
     --tmpfs /run --tmpfs /run/lock --volume /var/lib/dkv --volume /srv --volume "$packages:/packages:ro" \
-    --volume "$work:/work" -e container=docker "$base" sh -ec '
+    --volume "$work:/files" -e container=docker "$base" sh -ec '
         apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends systemd
         rm -f /usr/sbin/policy-rc.d /etc/dpkg/dpkg.cfg.d/docker
         findmnt -R -l -n -o TARGET /sys/fs/cgroup | xargs -n 1 mount -o remount,bind,rw
@@ -70,14 +70,14 @@ is "every document that a program names is installed" '' "$(inside '
         [ -f "/usr/share/doc/dkv/$page" ] || echo "$page"
     done')"
 
-check "the package index is imported" quietly 'dkvctl del hello && dkvctl import /work/index.csv'
+check "the package index is imported" quietly 'dkvctl del hello && dkvctl import /files/index.csv'
 is "with all its $total keys" "$total" "$(inside 'dkvctl count')"
 check "dkvctl status finds the node healthy" quietly 'dkvctl status'
-quietly 'dkvctl export >/work/before && dkvctl snapshot save /work/backup' || give_up "an export and a backup are made"
+quietly 'dkvctl export >/files/before && dkvctl snapshot save /files/backup' || give_up "an export and a backup are made"
 
-check "an upgrade keeps the data" quietly 'apt install -y --reinstall ./dkv_*.deb && dkvctl export | cmp - /work/before'
+check "an upgrade keeps the data" quietly 'apt install -y --reinstall ./dkv_*.deb && dkvctl export | cmp - /files/before'
 check "a removal stops the service" quietly 'apt purge -y dkv && ! systemctl is-active dkvd'
-check "and keeps the data" quietly 'apt install -y ./dkv_*.deb && dkvctl export | cmp - /work/before'
+check "and keeps the data" quietly 'apt install -y ./dkv_*.deb && dkvctl export | cmp - /files/before'
 
 quietly 'systemctl stop dkvd && find /var/lib/dkv -mindepth 1 -delete' || give_up "all data is deleted"
 # shellcheck disable=SC2016
@@ -88,10 +88,10 @@ quietly 'for i in 1 2 3; do
             --set cluster.peers=new1=127.0.0.1:8301,new2=127.0.0.1:8302,new3=127.0.0.1:8303
     done' || give_up "three new nodes start"
 wait_for 60 quietly 'dkvctl --endpoints 127.0.0.1:8501 status' || give_up "they form a cluster"
-check "the backup is restored into them" quietly 'dkvctl --endpoints 127.0.0.1:8501 snapshot restore --yes /work/backup'
+check "the backup is restored into them" quietly 'dkvctl --endpoints 127.0.0.1:8501 snapshot restore --yes /files/backup'
 for i in 1 2 3; do
     check "new$i exports the same bytes" \
-        wait_for 60 quietly "dkvctl --endpoints 127.0.0.1:850$i export | cmp - /work/before"
+        wait_for 60 quietly "dkvctl --endpoints 127.0.0.1:850$i export | cmp - /files/before"
 done
 [ "$lib_failed" = 0 ] || tail -n 30 "$work/machine.log" | sed 's/^/# /'
 finish

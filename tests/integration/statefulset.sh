@@ -143,8 +143,8 @@ make_network >"$work/network.log" 2>&1 || give_up "a network is created"
 # --- first start ---
 
 awk '/^<!-- run: secrets -->/ { getline; inside = 1; next } /^```/ { inside = 0 } inside' \
-    "$lib_srcdir/docs/kubernetes.md" | docker run --rm -i --network none --user 0 --volume "$work:/work" \
-    --workdir /work --entrypoint sh "$image" -e >"$work/secrets.log" 2>&1 || give_up "the page's commands make secrets"
+    "$lib_srcdir/docs/kubernetes.md" | docker run --rm -i --network none --user 0 --volume "$work:/files" \
+    --workdir /files --entrypoint sh "$image" -e >"$work/secrets.log" 2>&1 || give_up "the page's commands make secrets"
 check "the key of the CA is not in the Secret" test ! -e "$work/tls/ca.key"
 make_secret dkv-tls "$work"/tls/* || give_up "the Secret dkv-tls is laid out"
 make_secret dkv-token "$work/root" || give_up "the Secret dkv-token is laid out"

@@ -208,7 +208,7 @@ static void check_txn(struct operation *o)
         ledger_claim_result(w, o->node, o->txn_hash, o->since, &o->write.result);
 }
 
-/* A cluster that has applied a command of version 3 takes them for good. */
+/* A cluster that has applied a command of version 3 always accepts them. */
 static void check_refusal(struct operation *o)
 {
     struct world *w = o->world;
