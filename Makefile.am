@@ -39,6 +39,7 @@ TESTS =
 include core/Makefile.inc
 include plugins/Makefile.inc
 include cli/Makefile.inc
+include web/Makefile.inc
 include conf/Makefile.inc
 include docs/Makefile.inc
 include tests/Makefile.inc

@@ -35,6 +35,7 @@ DKV_PLUGIN([storage], [lmdb], [LMDB], [lmdb >= 0.9.17 lmdb < 0.9.90], [liblmdb-d
 DKV_PLUGIN([storage], [redis], [HIREDIS], [hiredis >= 0.14 libssl >= 3.0 libcrypto], [libhiredis-dev libssl-dev], [hiredis-devel openssl-devel], [auto])
 DKV_PLUGIN([transport], [tcp])
 DKV_PLUGIN([transport], [tls], [OPENSSL], [libssl >= 3.0 libcrypto], [libssl-dev], [openssl-devel])
+DKV_ETCD
 
 PKG_CHECK_MODULES([CMOCKA], [cmocka >= 1.1.5], [have_cmocka=yes], [have_cmocka=no])
 AM_CONDITIONAL([HAVE_CMOCKA], [test "$have_cmocka" = yes])
@@ -64,6 +65,7 @@ AC_MSG_NOTICE([
     compiler          $CC
     plugins           $dkv_plugins
     plugin folder     $dkv_pluginsdir
+    API of etcd       $with_etcd
     left out          ${dkv_plugins_off:-none}
     sanitizer         ${with_sanitizer:-no}
     fuzzer            ${with_fuzzer:-no}

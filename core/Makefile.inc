@@ -21,6 +21,7 @@ include core/datadir/Makefile.inc
 include core/service/Makefile.inc
 include core/http/Makefile.inc
 include core/api/Makefile.inc
+include core/api/etcd/Makefile.inc
 include core/node/Makefile.inc
 
 sbin_PROGRAMS += dkvd

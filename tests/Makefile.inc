@@ -37,6 +37,11 @@ include tests/integration/Makefile.inc
 include tests/fuzz/Makefile.inc
 include tests/bench/Makefile.inc
 include tests/blackbox/Makefile.inc
+include tests/bench/etcd/Makefile.inc
+include tests/etcd/Makefile.inc
+include tests/etcd/clients/Makefile.inc
+include tests/kubernetes/Makefile.inc
+include tests/page/Makefile.inc
 include tests/lint/Makefile.inc
 # The scripts take longest, so they begin first.
 TESTS += $(dist_check_SCRIPTS) $(check_PROGRAMS)

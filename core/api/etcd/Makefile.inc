@@ -1,0 +1,1 @@
+libdkvcore_a_SOURCES += core/api/etcd/module.h

@@ -1,0 +1,59 @@
+/* What etcd.so exports to the daemon: etcd's v3 API on one serving thread.
+ *
+ * This is no public ABI.  The daemon accepts only a module of its own build, and gives it the
+ * functions of host.h.  All calls but bind() happen on the thread of the service. */
+#ifndef API_ETCD_MODULE_H
+#define API_ETCD_MODULE_H
+
+#include <stdint.h>
+
+#define ETCD_MODULE_FILE   "etcd.so"
+#define ETCD_MODULE_SYMBOL "dkv_etcd_module"
+
+struct api;
+struct etcd_host;
+struct etcd_server;
+struct event_base;
+struct http_handler;
+struct service;
+
+/* What a reload may change.  Counts and sizes are this thread's share. */
+struct etcd_limits {
+    uint64_t calls_max;          /* http.max_requests_in_flight */
+    uint64_t request_bytes_max;  /* http.max_bytes_in_flight */
+    uint64_t response_bytes_max; /* etcd.max_response_bytes */
+    uint64_t watches_max;        /* etcd.max_watches */
+    uint64_t header_timeout_us, body_timeout_us, idle_timeout_us, write_timeout_us;
+    uint64_t slow_request_us;
+    uint64_t leaderless_max_us; /* three election timeouts */
+};
+
+/* Everything is borrowed until close(). */
+struct etcd_config {
+    struct event_base *base;
+    struct service *service;
+    struct api *api; /* the native one of this thread, for its checks of browsers and its counters */
+    struct etcd_limits limits;
+};
+
+struct etcd_module {
+    const char *build_id; /* This member stays the first. */
+    /* Once, on the main thread, before all else. */
+    void (*bind)(const struct etcd_host *host);
+
+    /* Fills in the handler for the HTTP server of etcd.listen. */
+    struct etcd_server *(*open)(const struct etcd_config *config, struct http_handler *handler_out);
+    void (*set_limits)(struct etcd_server *server, const struct etcd_limits *limits);
+    /* At the end of each turn of the loop: after service_follow_history, before http_server_flush. */
+    void (*flush)(struct etcd_server *server);
+    /* The node is stopping: after service_drain and http_server_drain.  The module closes each
+     * connection when its calls have ended, and so lets the HTTP server finish. */
+    void (*drain)(struct etcd_server *server);
+    /* After service_cancel, kv_reader_close and http_server_free, and before service_free. */
+    void (*close)(struct etcd_server *server);
+};
+
+/* In the daemon (host.c): the argument of bind(). */
+const struct etcd_host *etcd_host_functions(void);
+
+#endif
