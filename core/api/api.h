@@ -16,6 +16,9 @@ struct http_request;
 struct api *api_new(struct service *service, const struct api_access *origins);
 void api_free(struct api **api); /* nothing may be pending in the service */
 
+/* Whether Host and Origin permit an answer: the defence against web pages of other sites. */
+bool api_allows_request(const struct api *api, const struct http_request *request);
+
 /* For struct http_handler: ctx is the struct api. */
 void api_handle(void *ctx, struct http_request *request);
 /* How many bytes of body this request may have, by its head alone; refused with 413 above. */

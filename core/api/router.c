@@ -178,7 +178,7 @@ static bool is_host_allowed(const struct api *api, const struct http_request *re
     return !api_access_is_browser(&signs);
 }
 
-static bool is_allowed(const struct api *api, const struct http_request *request)
+bool api_allows_request(const struct api *api, const struct http_request *request)
 {
     struct dkv_slice origin = http_request_field(request, HTTP_ORIGIN);
 
@@ -216,7 +216,7 @@ void api_handle(void *ctx, struct http_request *request)
     const struct route *route = find_route(request->path);
     size_t len;
 
-    if (!is_allowed(call->api, request) && !is_for_all(route)) {
+    if (!api_allows_request(call->api, request) && !is_for_all(route)) {
         refuse_caller(call);
         return;
     }
@@ -243,7 +243,7 @@ void api_handle_metrics(void *ctx, struct http_request *request)
     struct call *call = call_new(ctx, request);
     const struct route *route = find_route(request->path);
 
-    if (!is_allowed(call->api, request))
+    if (!api_allows_request(call->api, request))
         refuse_caller(call);
     else if (route == NULL || route->handle != route_metrics)
         reply_problem(call, &problem_no_route, "this port serves only /metrics");
@@ -285,7 +285,7 @@ static uint64_t room_for_body(const struct api *api, const struct route *route)
 uint64_t api_body_limit(void *ctx, struct http_request *request)
 {
     struct api *api = ctx;
-    const struct route *route = is_allowed(api, request) ? find_route(request->path) : NULL;
+    const struct route *route = api_allows_request(api, request) ? find_route(request->path) : NULL;
     uint64_t room = route == NULL ? 0 : room_for_body(api, route);
     struct call *call;
 
