@@ -3,23 +3,36 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "api/call.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
 enum { METERS_MAX = 72, CODES_PER_CLASS = 32, CACHE_LINE = 64 };
 
+struct durations {
+    _Atomic uint64_t buckets[HISTOGRAM_BUCKETS], sum_us;
+};
+
 struct route_counters {
     _Atomic uint64_t requests[METER_METHODS][METER_CODES];
-    _Atomic uint64_t buckets[HISTOGRAM_BUCKETS], sum_us;
+    struct durations durations;
+};
+
+struct etcd_counters {
+    _Atomic uint64_t calls[METER_GRPC_CODES];
+    struct durations durations;
 };
 
 struct meter {
     _Alignas(CACHE_LINE) atomic_bool is_taken;
     _Atomic uint64_t reads, writes, connections, watchers;
     struct route_counters *_Atomic routes[METER_ROUTES]; /* allocated by the first request */
+    struct etcd_counters *_Atomic etcd; /* one for each method; allocated by the first call */
 };
 
 static struct meter meters[METERS_MAX];
+static const char *const *etcd_method_names;
+static unsigned etcd_method_count;
 
 static uint64_t load(const _Atomic uint64_t *counter)
 {
@@ -29,6 +42,21 @@ static uint64_t load(const _Atomic uint64_t *counter)
 static void add(_Atomic uint64_t *counter, uint64_t n)
 {
     atomic_store_explicit(counter, load(counter) + n, memory_order_relaxed);
+}
+
+static void add_duration(struct durations *durations, uint64_t elapsed_us)
+{
+    if (elapsed_us == UINT64_MAX)
+        return;
+    add(&durations->buckets[histogram_bucket(elapsed_us)], 1);
+    add(&durations->sum_us, elapsed_us);
+}
+
+static void merge_durations(struct histogram *sum, const struct durations *durations)
+{
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
+        sum->buckets[i] += load(&durations->buckets[i]);
+    sum->sum_us += load(&durations->sum_us);
 }
 
 struct meter *meter_acquire(void)
@@ -78,10 +106,7 @@ void meter_count(struct meter *meter, unsigned route, unsigned method, int statu
         atomic_store(&meter->routes[route], counters);
     }
     add(&counters->requests[method][code_of(status)], 1);
-    if (elapsed_us == UINT64_MAX)
-        return;
-    add(&counters->buckets[histogram_bucket(elapsed_us)], 1);
-    add(&counters->sum_us, elapsed_us);
+    add_duration(&counters->durations, elapsed_us);
 }
 
 void meter_count_data_request(struct meter *meter, bool is_write)
@@ -101,9 +126,7 @@ static void merge(struct meter_route *sum, const struct route_counters *counters
         for (size_t code = 0; code < METER_CODES; code++)
             sum->requests[method][code] += load(&counters->requests[method][code]);
     }
-    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-        sum->duration.buckets[i] += load(&counters->buckets[i]);
-    sum->duration.sum_us += load(&counters->sum_us);
+    merge_durations(&sum->duration, &counters->durations);
 }
 
 bool meter_sum_route(unsigned route, struct meter_route *sum_out)
@@ -122,6 +145,53 @@ bool meter_sum_route(unsigned route, struct meter_route *sum_out)
         merge(sum_out, counters);
     }
     return is_used;
+}
+
+void meter_name_etcd_methods(const char *const *names, unsigned count)
+{
+    dkv_assert(count <= METER_ETCD_METHODS);
+    etcd_method_names = names;
+    etcd_method_count = count;
+}
+
+void api_count_etcd_call(struct api *api, unsigned method, unsigned grpc_status, bool is_data,
+                         bool is_write, uint64_t elapsed_us)
+{
+    struct meter *meter = api->meter;
+    struct etcd_counters *counters = atomic_load_explicit(&meter->etcd, memory_order_relaxed);
+
+    dkv_assert(method < etcd_method_count && grpc_status < METER_GRPC_CODES);
+    if (counters == NULL) {
+        counters = xcalloc(METER_ETCD_METHODS, sizeof(*counters));
+        atomic_store(&meter->etcd, counters);
+    }
+    add(&counters[method].calls[grpc_status], 1);
+    add_duration(&counters[method].durations, elapsed_us);
+    if (is_data)
+        meter_count_data_request(meter, is_write);
+}
+
+const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out)
+{
+    uint64_t all = 0;
+
+    if (method >= etcd_method_count)
+        return NULL;
+    memset(sum_out, 0, sizeof(*sum_out));
+    for (size_t i = 0; i < METERS_MAX; i++) {
+        const struct etcd_counters *counters = atomic_load(&meters[i].etcd);
+
+        if (counters == NULL)
+            continue;
+        for (size_t code = 0; code < METER_GRPC_CODES; code++) {
+            uint64_t calls = load(&counters[method].calls[code]);
+
+            sum_out->calls[code] += calls;
+            all += calls;
+        }
+        merge_durations(&sum_out->duration, &counters[method].durations);
+    }
+    return all > 0 ? etcd_method_names[method] : NULL;
 }
 
 struct meter_totals meter_sum_totals(void)

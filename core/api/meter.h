@@ -10,7 +10,9 @@
 #include "base/histogram.h"
 
 enum { METER_ROUTES = 64, METER_METHODS = 6, METER_CODES = 1 + 4 * 32 };
+enum { METER_ETCD_METHODS = 32, METER_GRPC_CODES = 17 };
 
+struct api;
 struct meter;
 
 struct meter_route {
@@ -31,6 +33,22 @@ void meter_set_gauges(struct meter *meter, uint64_t connections, uint64_t watche
 bool meter_sum_route(unsigned route, struct meter_route *sum_out);
 /* The HTTP status that an index into meter_route.requests stands for. */
 int meter_status(unsigned code);
+
+/* ---- etcd's API ---- */
+
+struct meter_etcd_method {
+    uint64_t calls[METER_GRPC_CODES];
+    struct histogram duration;
+};
+
+/* Before the serving threads start. The names are borrowed until the process ends. */
+void meter_name_etcd_methods(const char *const *names, unsigned count);
+/* method is an index into those names. is_data: the call counts as a read or as a write.
+ * elapsed_us UINT64_MAX: the call is not timed. */
+void api_count_etcd_call(struct api *api, unsigned method, unsigned grpc_status, bool is_data,
+                         bool is_write, uint64_t elapsed_us);
+/* Returns the name of the method, or NULL if it has had no call. */
+const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out);
 
 struct meter_totals {
     uint64_t reads, writes, connections, watchers;

@@ -13,5 +13,6 @@ libdkvcore_a_SOURCES += \
     core/http/sweep.c \
     core/http/target.c \
     core/http/transport.c \
+    core/http/tunnel.c \
     core/http/upload.c \
     core/http/writing.c

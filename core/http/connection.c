@@ -341,6 +341,8 @@ void http__conn_input(struct http_conn *conn)
 
     if (conn->is_looking || conn->is_dead)
         return;
+    if (conn->may_be_tunnel && http__tunnel_detect(conn))
+        return;
     conn->is_looking = true;
     while (http__conn_may_take(conn)) {
         struct evbuffer_iovec first;
@@ -440,6 +442,16 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
 
 /* ---- Life ---- */
 
+void http__conn_attach(struct http_conn *conn)
+{
+    bufferevent_setcb(conn->bev, on_read, on_write, on_event, conn);
+    bufferevent_setwatermark(conn->bev, EV_WRITE, HTTP_OUTPUT_LOW, 0);
+    /* Answers are written by the flush; the loop is asked only for what the socket did not take. */
+    if (conn->transport->flush != NULL)
+        bufferevent_disable(conn->bev, EV_WRITE);
+    bufferevent_enable(conn->bev, EV_READ);
+}
+
 struct http_conn *http__conn_new(struct http_server *server, const struct http_transport *transport,
                                  struct bufferevent *bev)
 {
@@ -454,12 +466,8 @@ struct http_conn *http__conn_new(struct http_server *server, const struct http_t
     list_init(&conn->idle_of_source);
     list_init(&conn->pipeline);
     conn->idle_since_us = server->now_us;
-    bufferevent_setcb(bev, on_read, on_write, on_event, conn);
-    bufferevent_setwatermark(bev, EV_WRITE, HTTP_OUTPUT_LOW, 0);
-    /* Answers are written by the flush; the loop is asked only for what the socket did not take. */
-    if (transport->flush != NULL)
-        bufferevent_disable(bev, EV_WRITE);
-    bufferevent_enable(bev, EV_READ);
+    conn->may_be_tunnel = server->handler.take_over != NULL;
+    http__conn_attach(conn);
     return conn;
 }
 
@@ -504,6 +512,7 @@ void http__conn_kill(struct http_conn *conn)
     list_push(&server->dead, &conn->link);
     http__server_mark(server, NULL);
     http__conn_drop_pipeline(conn, HTTP_ABORT_GONE);
+    http__tunnel_lose(conn);
 }
 
 void http__conn_free(struct http_conn *conn)

@@ -64,6 +64,7 @@ enum conn_reading {
     CONN_CHUNKS,
     CONN_WHOLE,   /* `reading` is all here and waits for the answers before it */
     CONN_UPLOAD,  /* the handler reads the body of `upload` */
+    CONN_TUNNEL,  /* the handler has taken the connection over */
     CONN_NOTHING, /* no more requests from here */
 };
 
@@ -74,6 +75,11 @@ struct http_upload {
     const struct http_fault *fault; /* why the body cannot be completed */
     bool is_awaited;                /* on_body is due when bytes arrive */
     bool owes_continue;
+};
+
+struct http_tunnel {
+    const struct http_tunnel_ops *ops; /* NULL unless the handler has the connection */
+    void *ctx;
 };
 
 struct http_conn {
@@ -94,6 +100,8 @@ struct http_conn {
     bool has_parked;    /* its newest request is or was parked */
     bool is_old;        /* speaks HTTP/1.0 */
     bool is_paused;     /* nothing is read until what is here has been looked at */
+    bool may_be_tunnel; /* its first bytes have not yet ruled out HTTP/2 */
+    bool was_tunnel;    /* the handler has closed it at linger_since_us */
     uint64_t since_us;  /* when it was accepted */
     uint64_t proved_us; /* when its certificate was looked at last */
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
@@ -102,6 +110,7 @@ struct http_conn {
     uint64_t body_limit, body_got; /* body_got: since body_since_us */
     struct http_chunks chunks;
     struct http_upload upload;
+    struct http_tunnel tunnel;
     struct http_source *source; /* NULL: not counted per address */
     char peer[ADDRESS_TEXT_SIZE];
     char *identity; /* whom the client's certificate names; NULL: nobody */
@@ -110,6 +119,8 @@ struct http_conn {
 /* connection.c */
 struct http_conn *http__conn_new(struct http_server *server, const struct http_transport *transport,
                                  struct bufferevent *bev);
+/* Sets the server's callbacks on the bufferevent, and reads. */
+void http__conn_attach(struct http_conn *conn);
 void http__conn_input(struct http_conn *conn);
 void http__conn_kill(struct http_conn *conn);
 /* The requests still in line will not be answered: they become orphans. */
@@ -128,6 +139,13 @@ void http__upload_begin(struct http_conn *conn, struct exchange *ex);
 /* Calls on_body if the handler waits for it. */
 void http__upload_wake(struct http_conn *conn);
 void http__upload_time_out(struct http_conn *conn);
+
+/* tunnel.c */
+/* Looks at the first bytes, and hands the connection over if they are HTTP/2's preface.  False: they
+ * are for the parser of HTTP/1. */
+bool http__tunnel_detect(struct http_conn *conn);
+/* Tells the handler, if it has the connection, that the server has ended it. */
+void http__tunnel_lose(struct http_conn *conn);
 
 /* admit.c: nothing is under way from now on, or no longer so.  An idle one may be closed for another. */
 void http__conn_idles(struct http_conn *conn);

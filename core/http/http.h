@@ -196,6 +196,33 @@ void http_reply_abort(struct http_request *req);
  * byte, so that no header can be smuggled out. */
 int http_field_add(struct buf *lines, const char *name, struct dkv_slice value);
 
+/* ---- Connections that speak HTTP/2 ---- */
+
+/* A connection that the handler has taken over.  It still counts against connections_max and
+ * connections_per_ip_max, but is never closed as idle and has none of the server's time-outs.
+ * A drain waits until the handler closes it. */
+struct http_tunnel;
+
+struct http_tunnel_ops {
+    /* The server ends the connection: the client's certificate is no longer valid, or the server
+     * is freed.  The tunnel and its bufferevent are gone after this call. */
+    void (*lost)(void *ctx);
+};
+
+/* From take_over, unless that closes the tunnel.  ops is borrowed. */
+void http_tunnel_bind(struct http_tunnel *tunnel, const struct http_tunnel_ops *ops, void *ctx);
+/* As http_request_peer and http_request_identity. */
+const char *http_tunnel_peer(const struct http_tunnel *tunnel);
+const char *http_tunnel_identity(const struct http_tunnel *tunnel);
+/* From the read callback: ends the turn of the loop after it, if turn_max_us has passed. */
+void http_tunnel_pace(struct http_tunnel *tunnel);
+/* Writes the output as far as the socket takes it, and never calls back.  If some is left, the loop
+ * writes it, and the bufferevent's write callback reports progress. */
+void http_tunnel_flush(struct http_tunnel *tunnel);
+/* Gives the tunnel and its bufferevent back; no callback follows.  The client has two seconds to
+ * take what the output holds.  May be called from the bufferevent's callbacks. */
+void http_tunnel_close(struct http_tunnel *tunnel);
+
 /* ---- The server ---- */
 
 #define HTTP_IDENTITY_MAX 256 /* bytes with the NUL */
@@ -236,12 +263,18 @@ struct http_handler {
     /* Appends the body of an error to body and returns its content type.  NULL: RFC 9457
      * problem+json with code and outcome "none". */
     const char *(*error_body)(void *ctx, const struct http_error *error, struct buf *body);
+    /* The status to send in place of error->status, which error_body still sees.  NULL: that one. */
+    int (*error_status)(void *ctx, const struct http_error *error);
     /* The answer to a request was complete config->slow_us or more after it was handed over.
      * status 0: it was not given, for the client had left.  NULL: nobody wants to know. */
     void (*slow)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
     /* Once for every answer, also for the server's own; status as for slow.  elapsed_us is
      * HTTP_NOT_TIMED if the request was parked, lengthy or never handed over.  May be NULL. */
     void (*answered)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
+    /* A connection begins with "PRI * HTTP/2.0".  These bytes are still in the input, and no read
+     * callback follows for them.  The callee sets the bufferevent's callbacks and calls
+     * http_tunnel_bind; it never frees the bufferevent.  NULL: such a request is malformed. */
+    void (*take_over)(void *ctx, struct http_tunnel *tunnel, struct bufferevent *bev);
 };
 
 /* Defaults are those of http_config_init; a size, count or time of 0 means "no limit" only where

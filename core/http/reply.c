@@ -313,10 +313,12 @@ void http_reply_error(struct http_request *req, int status, const char *code, co
     const struct http_handler *handler = &ex->server->handler;
     struct http_error error = {
         .status = status, .code = code, .detail = detail, .request_id = req->id, .path = req->path};
-    struct http_reply_fields fields = {.retry_after_s = status == 429 || status == 503 ? 1 : 0,
-                                       .close = ex->is_last};
+    struct http_reply_fields fields = {.close = ex->is_last};
     struct buf body = {0};
 
+    if (handler->error_status != NULL)
+        status = handler->error_status(handler->ctx, &error);
+    fields.retry_after_s = status == 429 || status == 503 ? 1 : 0;
     fields.content_type = handler->error_body != NULL
                               ? handler->error_body(handler->ctx, &error, &body)
                               : problem_body(&error, &body);

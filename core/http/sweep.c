@@ -121,6 +121,13 @@ static void sweep_one(struct http_conn *conn, uint64_t now_us)
         if (conn->is_dead)
             return;
     }
+    if (conn->state == CONN_TUNNEL)
+        return;
+    if (conn->was_tunnel) {
+        if (is_over(conn->linger_since_us, HTTP_LINGER_MS, now_us))
+            http__conn_kill(conn);
+        return;
+    }
     if (conn->has_parked && conn->reading == NULL) {
         if (server->is_draining && is_over(server->draining_since_us, HTTP_QUIET_MS, now_us)) {
             http__conn_kill(conn);

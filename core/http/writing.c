@@ -91,7 +91,7 @@ void http__conn_settle(struct http_conn *conn)
     if (!conn->is_dead &&
         (conn->state == CONN_WHOLE || evbuffer_get_length(bufferevent_get_input(conn->bev)) > 0))
         http__conn_input(conn);
-    if (conn->is_dead)
+    if (conn->is_dead || conn->state == CONN_TUNNEL)
         return;
     if (conn->is_eof && http__conn_may_take(conn))
         drop_unfinished(conn);

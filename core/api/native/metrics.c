@@ -171,6 +171,45 @@ static void add_clients(struct exposition *to, const struct replica_stats *stats
     exposition_count(to, LABEL("reason", "frames"), stats->frames_refused);
 }
 
+static void add_etcd_codes(struct exposition *to, const char *method,
+                           const struct meter_etcd_method *sum)
+{
+    static const char *const names[METER_GRPC_CODES] = {
+        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+        "DataLoss", "Unauthenticated"};
+
+    for (unsigned code = 0; code < METER_GRPC_CODES; code++) {
+        const struct label labels[] = {{"method", method}, {"code", names[code]}, {NULL, NULL}};
+
+        if (sum->calls[code] > 0)
+            exposition_count(to, labels, sum->calls[code]);
+    }
+}
+
+static void add_etcd_calls(struct exposition *to)
+{
+    struct meter_etcd_method sum;
+
+    exposition_family(to, "dkv_etcd_requests_total", "counter",
+                      "Calls of etcd's API that have ended.");
+    for (unsigned i = 0; i < METER_ETCD_METHODS; i++) {
+        const char *method = meter_sum_etcd_method(i, &sum);
+
+        if (method != NULL)
+            add_etcd_codes(to, method, &sum);
+    }
+    exposition_family(to, "dkv_etcd_request_duration_seconds", "histogram",
+                      "Time from a complete call of etcd's API to its answer.");
+    for (unsigned i = 0; i < METER_ETCD_METHODS; i++) {
+        const char *method = meter_sum_etcd_method(i, &sum);
+
+        if (method != NULL)
+            exposition_histogram(to, LABEL("method", method), &sum.duration);
+    }
+}
+
 static void add_state(struct exposition *to, const struct node_view *view,
                       const struct node_stats *stats)
 {
@@ -247,6 +286,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_disk(&out, &stats);
     add_storage(&out, service, &view, &stats.replica);
     add_clients(&out, &stats.replica);
+    add_etcd_calls(&out);
     add_state(&out, &view, &stats);
     add_backup(&out, &view.backup);
     add_health(&out, call, &stats);
