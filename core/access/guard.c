@@ -151,3 +151,8 @@ uint64_t access_guard_revision_of(const struct access_guard *guard,
 {
     return token == &first_token ? 0 : access_table_revision(guard->state.table);
 }
+
+bool access_guard_is_first(const struct access_token *token)
+{
+    return token == &first_token;
+}

@@ -27,6 +27,7 @@ const struct access_token *access_guard_by_secret(struct access_guard *guard, st
                                                   int64_t now_s);
 const struct access_token *access_guard_by_certificate(struct access_guard *guard, const char *name,
                                                        int64_t now_s);
+bool access_guard_is_first(const struct access_token *token); /* that of access.token_file */
 /* The revision of the table that has this token; 0 for the first token, which is in none. */
 uint64_t access_guard_revision_of(const struct access_guard *guard,
                                   const struct access_token *token);

@@ -111,11 +111,18 @@ void kv_machine_close_history(struct kv_machine *machine)
     machine->is_history_closed = true;
 }
 
+static void report_compacted(const struct kv_machine *m, const struct kv_state *state)
+{
+    if (m->config.history.compacted != NULL)
+        m->config.history.compacted(m->config.history.ctx, state->compacted);
+}
+
 void machine__reset_history(struct kv_machine *m)
 {
     uint64_t revision = kv_state_revision(&m->state);
 
     m->is_history_closed = false;
+    report_compacted(m, &m->state);
     if (feeds_history(m))
         m->config.history.reset(m->config.history.ctx, m->state.is_v2 ? m->state.changed : revision,
                                 revision);
@@ -235,6 +242,7 @@ static void part_stored(struct kv_machine *m)
     if (tokens != NULL && m->config.tokens != NULL)
         m->config.tokens(m->config.tokens_ctx, tokens->changed_by,
                          tokens->exists ? tokens->record.value : (struct dkv_slice){NULL, 0});
+    report_compacted(m, &m->next_state);
     if (feeds_history(m))
         m->config.history.publish(m->config.history.ctx, kv_state_revision(&m->next_state));
     begin_part(m);

@@ -41,6 +41,8 @@ struct kv_history_hooks {
     void (*close)(void *ctx);
     /* Empties and opens the window, after each load.  Nothing has changed in (floor, visible]. */
     void (*reset)(void *ctx, uint64_t floor, uint64_t visible);
+    /* Optional.  The revision of the last COMPACT, before each publish() and reset(). */
+    void (*compacted)(void *ctx, uint64_t revision);
     void *ctx;
 };
 

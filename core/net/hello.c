@@ -32,6 +32,7 @@ void net_hello_encode(struct buf *to, const struct net_hello *hello)
     claim_encode(to, &hello->claim);
     buf_add_string(to, hello->to_name);
     buf_add_string(to, hello->to_address);
+    buf_add_string(to, hello->etcd);
 }
 
 /* Bytes after the known fields are a later version's and are ignored. */
@@ -77,6 +78,8 @@ int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_ou
         (void)decoder_string(&d, h.to_name, sizeof(h.to_name));
         (void)decoder_string(&d, h.to_address, sizeof(h.to_address));
     }
+    if (decoder_left(&d) > 0)
+        (void)decoder_string(&d, h.etcd, sizeof(h.etcd));
     if (d.failed)
         return DKV_EINVAL;
     *hello_out = h;

@@ -15,6 +15,7 @@
 #define NET_NAME_MAX    64 /* bytes with the NUL, as everywhere below */
 #define NET_ADDRESS_MAX 262
 #define NET_STORAGE_MAX 32
+#define NET_URL_MAX     270
 #define NET_WHY_MAX     512
 #define NET_MEMBERS_MAX MEMBERS_TEXT_MAX
 
@@ -45,6 +46,7 @@ struct net_hello {
     struct cluster_claim claim;
     char to_name[NET_NAME_MAX];       /* whom the sender expects at this address */
     char to_address[NET_ADDRESS_MAX]; /* where the sender's log has that member */
+    char etcd[NET_URL_MAX];           /* where the sender serves etcd's API; "": it does not */
 };
 
 enum net_verdict { /* append-only: on the wire */

@@ -17,6 +17,7 @@ struct replica_peer {
     struct replica_member member;
     char logged_address[MEMBER_ADDRESS_MAX]; /* by the log */
     char http[MEMBER_ADDRESS_MAX];
+    char etcd[MEMBER_URL_MAX];
     char storage[MEMBER_STORAGE_MAX];
     uint64_t applied_index;
     struct member_report report;                    /* as it said last */

@@ -90,6 +90,7 @@ static void take_role(struct replica *r, const struct raft_output *out)
     r->role = out->role;
     r->term = out->term;
     r->leader = out->leader;
+    status__publish_header(r);
     lease__role_changed(r);
     if (r->role == RAFT_LEADER) {
         site_pass("election.won");
@@ -492,6 +493,16 @@ void replica_peer_http(struct replica *replica, raft_id peer, const char *http, 
         return;
     snprintf(p->http, sizeof(p->http), "%s", http);
     snprintf(p->storage, sizeof(p->storage), "%s", storage);
+    replica->members_changed = true;
+}
+
+void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url)
+{
+    struct replica_peer *p = replica__peer(replica, peer);
+
+    if (p == NULL)
+        return;
+    (void)snprintf(p->etcd, sizeof(p->etcd), "%s", url);
     replica->members_changed = true;
 }
 

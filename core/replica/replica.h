@@ -91,6 +91,8 @@ struct replica_config {
     bool is_joining; /* no cluster has this node yet: it waits for a leader, and has no vote */
     bool auto_join;  /* who asks to join is let in */
     const char *http_address; /* what this node tells the others */
+    const char *etcd_url;     /* the same for etcd's API; NULL or "": this node does not serve it */
+    struct node_header *header; /* borrowed; the replica keeps it up to date; may be NULL */
     const char *storage_name;
     bool asks_for_tokens; /* access.mode, which this node only reports */
     bool storage_is_durable;
@@ -198,6 +200,7 @@ void replica_remembered(struct replica *replica, const struct replica_acknowledg
 /* What a peer said of itself in its hello. */
 void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
                        const char *storage);
+void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url);
 
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
 /* Whether a node that reads entries up to this version could follow the log. */

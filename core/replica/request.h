@@ -18,6 +18,7 @@ struct blob;
 #define MEMBER_NAME_MAX    64
 #define MEMBER_ADDRESS_MAX 262 /* host name, colon, port, NUL */
 #define MEMBER_STORAGE_MAX 32
+#define MEMBER_URL_MAX     270 /* "https://" and an address */
 #define MEMBER_VERSION_MAX 32
 #define BACKUP_PATH_MAX    512
 
@@ -192,10 +193,12 @@ struct conflict_view {
 };
 
 struct member_view {
+    uint64_t id; /* 0 in the view of a leader before 0.3 */
     char name[MEMBER_NAME_MAX];
     char peer[MEMBER_ADDRESS_MAX];
     char http[MEMBER_ADDRESS_MAX];    /* "" until the member has sent it */
     char storage[MEMBER_STORAGE_MAX]; /* "" until the member has sent it */
+    char etcd[MEMBER_URL_MAX];        /* of etcd's API; "" if it has none, or has not sent it */
     bool is_voter, is_leader, is_reachable, is_sending_snapshot;
     bool is_recovering;  /* it lacks something that it had acknowledged */
     bool has_lost_votes; /* it only learns until it has recovered, even if it is a voter */
@@ -238,6 +241,12 @@ struct node_view {
     uint64_t turn_age_us;   /* since the raft loop last turned */
     /* Since this node last heard the leader; 0 if it leads, UINT64_MAX if it never did. */
     uint64_t contact_age_us;
+};
+
+/* What any thread may read without a lock.  The replica writes each field on its own. */
+struct node_header {
+    _Atomic uint64_t cluster_id; /* the last 8 bytes of the cluster's id, big-endian */
+    _Atomic uint64_t member_id, leader_id, term;
 };
 
 struct cluster_view {

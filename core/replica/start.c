@@ -286,6 +286,7 @@ static int start_raft(struct replica *r, const struct wal_recovery *recovery,
         event.start.configs_count = 0; /* members has the newest */
     }
     r->term = recovery->hard.term; /* Raft tells only when it changes */
+    status__publish_header(r);
     r->raft = raft_new(&config);
     (void)replica__now(r);
     status = replica__step(r, &event);
@@ -408,6 +409,8 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     int status;
 
     r->config = *config;
+    if (config->etcd_url == NULL)
+        r->config.etcd_url = "";
     r->env = config->env;
     lease__open(r);
     apply__open(r);

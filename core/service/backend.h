@@ -28,6 +28,7 @@ struct service_backend {
     const struct service_backend_ops *ops;
     struct kv_reader *reader; /* of this thread */
     struct history *history;
+    const struct node_header *header; /* may be NULL */
     /* Set by the service, and read by any thread: when the history window moves, this thread's loop
      * must run and call service_follow_history. */
     atomic_bool follows_history;

@@ -22,6 +22,11 @@ uint64_t service_oldest_revision(const struct service *service)
     return status.floor;
 }
 
+uint64_t service_compacted_revision(const struct service *service)
+{
+    return history_compacted(service_history(service));
+}
+
 /* --- listeners --- */
 
 void service_listen(struct service *service, struct service_listener *listener)

@@ -21,6 +21,8 @@ enum {
 struct history *service_history(const struct service *service);
 uint64_t service_newest_revision(const struct service *service); /* `visible` */
 uint64_t service_oldest_revision(const struct service *service); /* `floor` */
+/* What the newest COMPACT stored, or 0.  It is never behind service_newest_revision. */
+uint64_t service_compacted_revision(const struct service *service);
 
 /* Caller-owned.  Look at the window after service_listen, because only later moves are reported. */
 struct service_listener {

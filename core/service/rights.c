@@ -134,6 +134,31 @@ int service_admit(struct service_op *op, enum needs needs)
     return refuse_right(op, DENIED_ANY_KEY, rights_of[needs], all_keys);
 }
 
+static bool has_name(const struct access_token *token, struct dkv_slice name)
+{
+    const char *own = access_guard_is_first(token) ? "root" : token->name;
+
+    return name.len > 0 && name.len == strlen(own) && memcmp(name.data, own, name.len) == 0;
+}
+
+int service_authenticate(struct service_op *op, struct dkv_slice name)
+{
+    const struct access_token *token = NULL;
+    char why[200];
+
+    (void)access_guard_refresh(guard_of(op));
+    if (op->front_end->credentials(op).kind != CREDENTIALS_CERTIFICATE)
+        token = find_caller_at(op, clock_wall_s());
+    if (token == NULL)
+        return refuse_caller(op);
+    if (has_name(token, name))
+        return DKV_OK;
+    /* The name stays out of the log, because it may be a password in the wrong field. */
+    (void)snprintf(why, sizeof(why), "its user name is not that of its token %s", token->name);
+    refusals_tell(REFUSED_TOKEN, op->front_end->peer(op), why);
+    return SERVICE_EUNAUTHENTICATED;
+}
+
 /* What the guard gave is gone once it has looked at the board again, which another request may have asked for. */
 static bool has_caller(struct service_op *op)
 {

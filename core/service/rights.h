@@ -28,6 +28,10 @@ enum needs {
 /* Authenticates the caller, and checks that they may make this kind of request at all. */
 int service_admit(struct service_op *op, enum needs needs);
 
+/* Checks a name and a password, which the op's credentials hold as a token's secret: that token must
+ * have this name.  "root" names the token of access.token_file.  It grants the op nothing. */
+int service_authenticate(struct service_op *op, struct dkv_slice name);
+
 /* On one key, or on all that begin with a prefix.  For read and list the bytes are borrowed as long
  * as the op lives, because the check is repeated after a barrier. */
 int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key);

@@ -1,6 +1,7 @@
 #include "service/service.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "replica/stats.h"
@@ -135,6 +136,19 @@ uint32_t service_value_max(const struct service *service)
     return service->backend->value_max;
 }
 
+void service_header(const struct service *service, struct service_header *header_out)
+{
+    const struct node_header *header = service->backend->header;
+
+    *header_out = (struct service_header){0};
+    if (header == NULL)
+        return;
+    header_out->cluster_id = header->cluster_id;
+    header_out->member_id = header->member_id;
+    header_out->leader_id = header->leader_id;
+    header_out->term = header->term;
+}
+
 void service_node_view(const struct service *service, struct node_view *view_out)
 {
     service->backend->ops->node_view(service->backend, view_out);
@@ -164,4 +178,24 @@ void service_storage_stats(const struct service *service,
                            void (*each)(void *ctx, const char *name, uint64_t value), void *ctx)
 {
     kv_reader_stats(service->backend->reader, each, ctx);
+}
+
+static void note_size(void *ctx, const char *name, uint64_t value)
+{
+    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
+        *(uint64_t *)ctx = value;
+}
+
+uint64_t service_storage_size(const struct service *service)
+{
+    enum { GUESSED_BYTES_PER_KEY = 256 };
+    struct node_view view;
+    uint64_t bytes = 0;
+
+    service_storage_stats(service, note_size, &bytes);
+    if (bytes != 0)
+        return bytes;
+    /* A plugin need not report its size.  The machine's own state counts as one key. */
+    service_node_view(service, &view);
+    return (view.keys + 1) * GUESSED_BYTES_PER_KEY;
 }

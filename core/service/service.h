@@ -40,6 +40,15 @@ void service_cancel(struct service *service);
 uint32_t service_key_max(const struct service *service);
 uint32_t service_value_max(const struct service *service);
 
+/* It costs four loads, so that every answer can have it. */
+struct service_header {
+    uint64_t cluster_id; /* the low half of the cluster's id */
+    uint64_t member_id;
+    uint64_t leader_id; /* 0 if none is known */
+    uint64_t term;
+};
+void service_header(const struct service *service, struct service_header *header_out);
+
 void service_node_view(const struct service *service, struct node_view *view_out);
 void service_node_stats(const struct service *service, struct node_stats *stats_out);
 /* The members that this node knows, without their indexes. */
@@ -48,5 +57,7 @@ void service_known_members(const struct service *service, struct cluster_view *v
 int64_t service_certificate_expires(const struct service *service);
 void service_storage_stats(const struct service *service,
                            void (*each)(void *ctx, const char *name, uint64_t value), void *ctx);
+/* An estimate in bytes, never 0. */
+uint64_t service_storage_size(const struct service *service);
 
 #endif

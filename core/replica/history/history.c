@@ -21,7 +21,7 @@ enum {
 
 struct history {
     struct history_config config;
-    _Atomic uint64_t visible, version;
+    _Atomic uint64_t visible, version, compacted;
 
     /* Under the lock, as is config.max_bytes. */
     uint64_t floor, epoch;
@@ -219,12 +219,21 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     unlock(h);
 }
 
+static void on_compacted(void *ctx, uint64_t revision)
+{
+    struct history *h = ctx;
+
+    if (revision != history_compacted(h))
+        atomic_store(&h->compacted, revision);
+}
+
 void history_hooks(struct history *history, struct kv_history_hooks *hooks_out)
 {
     *hooks_out = (struct kv_history_hooks){.append = on_append,
                                            .publish = on_publish,
                                            .close = on_close,
                                            .reset = on_reset,
+                                           .compacted = on_compacted,
                                            .ctx = history};
 }
 
@@ -265,6 +274,11 @@ uint64_t history_visible(const struct history *history)
 uint64_t history_version(const struct history *history)
 {
     return atomic_load(&history->version);
+}
+
+uint64_t history_compacted(const struct history *history)
+{
+    return atomic_load(&history->compacted);
 }
 
 void history_get_status(struct history *history, struct history_status *status_out)

@@ -45,9 +45,10 @@ struct history_status {
 };
 
 void history_get_status(struct history *history, struct history_status *status_out);
-/* These two take no lock.  The version rises when `visible` moves, and with the epoch. */
+/* These take no lock.  The version rises when `visible` moves, and with the epoch. */
 uint64_t history_visible(const struct history *history);
 uint64_t history_version(const struct history *history);
+uint64_t history_compacted(const struct history *history); /* by the last COMPACT; 0: none */
 
 /* --- following the changes --- */
 

@@ -258,6 +258,7 @@ static void meet(const struct replica_config *config, const struct raft_member *
              m->other_address[0] != '\0' ? m->other_address : m->address);
     if (member->id == config->self) {
         snprintf(peer_out->http, sizeof(peer_out->http), "%s", config->http_address);
+        (void)snprintf(peer_out->etcd, sizeof(peer_out->etcd), "%s", config->etcd_url);
         snprintf(peer_out->storage, sizeof(peer_out->storage), "%s", config->storage_name);
     }
 }

@@ -120,6 +120,21 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     replica__name_the_full(r, view_out->full_members, sizeof(view_out->full_members));
 }
 
+void status__publish_header(const struct replica *r)
+{
+    struct node_header *header = r->config.header;
+    uint64_t cluster_id = 0;
+
+    if (header == NULL)
+        return;
+    for (size_t i = sizeof(cluster_id); i < sizeof(r->config.cluster_id); i++)
+        cluster_id = cluster_id << 8 | r->config.cluster_id[i];
+    header->cluster_id = cluster_id;
+    header->member_id = r->config.self;
+    header->term = r->term;
+    header->leader_id = r->leader;
+}
+
 void replica_members(const struct replica *replica, struct cluster_view *view_out)
 {
     const struct replica *r = replica;
@@ -133,9 +148,11 @@ void replica_members(const struct replica *replica, struct cluster_view *view_ou
         const struct replica_peer *peer = &r->peers[i];
         struct member_view *m = &view_out->members[view_out->members_count++];
 
+        m->id = peer->member.id;
         copy_text(m->name, sizeof(m->name), peer->member.name);
         copy_text(m->peer, sizeof(m->peer), peer->member.address);
         copy_text(m->http, sizeof(m->http), peer->http);
+        copy_text(m->etcd, sizeof(m->etcd), peer->etcd);
         copy_text(m->storage, sizeof(m->storage), peer->storage);
         m->is_leader = peer->member.id == r->leader;
         m->is_voter = !peer->member.is_learner;
@@ -183,6 +200,7 @@ static void add_joiners(const struct replica *r, struct cluster_view *view)
            (joiner = members__next_joiner(r, &cursor)) != NULL) {
         struct member_view *m = &view->members[view->members_count++];
 
+        m->id = joiner->id;
         copy_text(m->name, sizeof(m->name), joiner->name);
         copy_text(m->peer, sizeof(m->peer), joiner->address);
         m->is_joining = true;
@@ -226,6 +244,10 @@ static void encode_view(struct buf *to, uint64_t ticket, const struct cluster_vi
     /* Nodes before 0.3 do not read this far. */
     for (uint32_t i = 0; i < view->members_count; i++)
         relay_report_encode(to, &view->members[i].report);
+    for (uint32_t i = 0; i < view->members_count; i++) {
+        buf_add_u64(to, view->members[i].id);
+        buf_add_string(to, view->members[i].etcd);
+    }
 }
 
 static void decode_member(struct decoder *d, struct member_view *m)
@@ -263,6 +285,14 @@ static void decode_reports(const struct replica *r, struct decoder *d, struct cl
     }
 }
 
+static void decode_ids_and_urls(struct decoder *d, struct cluster_view *view)
+{
+    for (struct member_view *m = view->members; m < view->members + view->members_count; m++) {
+        m->id = decoder_u64(d);
+        (void)decoder_string(d, m->etcd, sizeof(m->etcd));
+    }
+}
+
 static bool decode_view(const struct replica *r, struct decoder *d, struct cluster_view *view_out)
 {
     memset(view_out, 0, sizeof(*view_out));
@@ -275,6 +305,8 @@ static bool decode_view(const struct replica *r, struct decoder *d, struct clust
     for (uint32_t i = 0; i < view_out->members_count; i++)
         decode_member(d, &view_out->members[i]);
     decode_reports(r, d, view_out);
+    if (decoder_left(d) > 0)
+        decode_ids_and_urls(d, view_out);
     return !d->failed;
 }
 

@@ -1,0 +1,39 @@
+/* The named checks behind /livez, /readyz and gRPC's health service.
+ *
+ * Liveness never depends on a leader or a quorum, so that an orchestrator does not kill the nodes
+ * that are left.  All calls happen on the thread of the service. */
+#ifndef SERVICE_HEALTH_H
+#define SERVICE_HEALTH_H
+
+#include "service/op.h"
+
+enum { SERVICE_CHECKS_MAX = 10 };
+
+struct service_check {
+    const char *name;
+    bool is_ok;
+    const char *why; /* if not */
+};
+
+/* Caller-owned, and not to be copied: `why` may point into it. */
+struct service_health {
+    struct service_check checks[SERVICE_CHECKS_MAX];
+    size_t count;
+    char full[200];
+    char trouble[320]; /* of the storage */
+    char alone[560];
+};
+
+/* These two do not wait.  The second has the checks of the first, and all others that this node can
+ * answer alone. */
+void service_health_live(const struct service *service, struct service_health *health_out);
+void service_health_ready(const struct service *service, struct service_health *health_out);
+/* Adds the last check of readiness, from the status of service_probe. */
+void service_health_add_probe(const struct service *service, struct service_health *health,
+                              int status);
+
+/* An operation (op.h) that ends with DKV_OK if all checks of readiness pass.  Otherwise it ends with
+ * DKV_EUNAVAIL, or as service_probe does.  It needs no right. */
+void service_check_ready(struct service_op *op, service_done_fn *done);
+
+#endif
