@@ -1,3 +1,4 @@
+nodist_libdkvcore_a_SOURCES =
 libdkvcore_a_SOURCES += \
     core/api/native/snapshot.h core/api/native/restore.c core/api/native/snapshot.c \
     core/api/origins.h core/api/origins.c \
@@ -20,6 +21,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/leases.c \
     core/api/native/txn.c core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/list.c \
+    core/api/embedded.h core/api/embedded.c core/api/native/page.c \
     core/api/native/lock.c core/api/native/long_poll.c core/api/native/watch.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/meter.h core/api/meter.c core/api/native/metrics.c \
@@ -28,3 +30,4 @@ libdkvcore_a_SOURCES += \
     core/api/router.c core/api/routes.h \
     core/api/text.h core/api/text.c \
     core/api/native/tokens.c
+EXTRA_DIST += core/api/embed.sh

@@ -73,10 +73,15 @@ static bool is_name(const char *name, struct dkv_slice text)
 static bool has(const struct names *names, struct dkv_slice text)
 {
     for (size_t i = 0; i < names->count; i++) {
-        if (strcmp(names->items[i], "*") == 0 || is_name(names->items[i], text))
+        if (is_name(names->items[i], text))
             return true;
     }
     return false;
+}
+
+static bool has_wildcard(const struct names *names)
+{
+    return has(names, (struct dkv_slice){"*", 1});
 }
 
 /* Without the port, and without the dot that may end a full name. */
@@ -113,7 +118,7 @@ static bool is_local(struct dkv_slice host)
             strncasecmp((const char *)host.data + host.len - len, suffix, len) == 0);
 }
 
-bool api_access_knows_host(const struct api_access *access, struct dkv_slice field)
+static bool knows_by_name(const struct api_access *access, struct dkv_slice field)
 {
     struct dkv_slice host;
 
@@ -121,6 +126,11 @@ bool api_access_knows_host(const struct api_access *access, struct dkv_slice fie
         return true; /* none, or an IPv6 address: no name that could be rebound */
     host = host_of(field);
     return is_address(host) || is_local(host) || has(&access->hosts, host);
+}
+
+bool api_access_knows_host(const struct api_access *access, struct dkv_slice field)
+{
+    return knows_by_name(access, field) || has_wildcard(&access->hosts);
 }
 
 bool api_access_is_narrow(const struct api_access *access)
@@ -143,5 +153,24 @@ bool api_access_is_browser(const struct api_signs *signs)
 
 bool api_access_allows_origin(const struct api_access *access, struct dkv_slice origin)
 {
-    return has(&access->origins, origin);
+    return has(&access->origins, origin) || has_wildcard(&access->origins);
+}
+
+static bool is_origin_of(struct dkv_slice origin, const char *scheme, struct dkv_slice host)
+{
+    size_t len = strlen(scheme);
+
+    return origin.len == len + host.len && memcmp(origin.data, scheme, len) == 0 &&
+           strncasecmp((const char *)origin.data + len, host.data, host.len) == 0;
+}
+
+/* Either scheme may be the node's, because a proxy may terminate TLS.  Browsers send Sec-Fetch-Site
+ * to every HTTPS address, and it tells the two apart.  The wildcard does not count as a name, since
+ * a rebound name is same-origin too. */
+bool api_access_is_own_origin(const struct api_access *access, struct dkv_slice origin,
+                              struct dkv_slice host, struct dkv_slice fetch_site)
+{
+    return host.len > 0 && knows_by_name(access, host) &&
+           (is_origin_of(origin, "http://", host) || is_origin_of(origin, "https://", host)) &&
+           (fetch_site.data == NULL || is_name("same-origin", fetch_site));
 }

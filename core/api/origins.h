@@ -18,7 +18,7 @@ struct api_signs {
     struct dkv_slice accept_language, user_agent, fetch_mode, fetch_site;
 };
 
-/* Knows IP addresses and localhost as hosts, and allows no origin.  What is added is copied; "*" stands
+/* Knows IP addresses and localhost as hosts, and allows no other origin.  What is added is copied; "*" stands
  * for any, NULL adds nothing. */
 struct api_access *api_access_new(void);
 void api_access_add_host(struct api_access *access, const char *host);
@@ -32,5 +32,8 @@ bool api_access_knows_host(const struct api_access *access, struct dkv_slice hos
 bool api_access_is_narrow(const struct api_access *access);
 bool api_access_is_browser(const struct api_signs *signs);
 bool api_access_allows_origin(const struct api_access *access, struct dkv_slice origin);
+/* Whether the request comes from a page that this node has served. */
+bool api_access_is_own_origin(const struct api_access *access, struct dkv_slice origin,
+                              struct dkv_slice host, struct dkv_slice fetch_site);
 
 #endif

@@ -38,6 +38,8 @@ static void route_root(struct call *call, struct dkv_slice rest)
     (void)rest;
     if (call->request->method == HTTP_OPTIONS)
         reply_empty(call, 204, 0);
+    else if (route_page_is_wanted(call->request))
+        route_page_redirect(call);
     else
         refuse_path(call);
 }
@@ -50,7 +52,7 @@ static void route_keys(struct call *call, struct dkv_slice rest)
         route_list(call, rest);
 }
 
-/* Probes call a node by any name, also from a web page, and learn nothing: they need nothing. */
+/* Probes and static files reveal no data, so they need nothing, whatever the Host and Origin. */
 static const struct route routes[] = {
     {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
     {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
@@ -78,6 +80,7 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS},
     {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
@@ -86,6 +89,7 @@ static const struct route routes[] = {
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
+    {"/ui", ROUTE_PARTS, route_page, .reading = NEEDS_NOTHING},
     /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
      * a value that would be little but escapes, of six bytes each, has to come in another way. */
     {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
@@ -178,12 +182,18 @@ static bool is_host_allowed(const struct api *api, const struct http_request *re
     return !api_access_is_browser(&signs);
 }
 
-bool api_allows_request(const struct api *api, const struct http_request *request)
+static bool is_origin_allowed(const struct api *api, const struct http_request *request)
 {
     struct dkv_slice origin = http_request_field(request, HTTP_ORIGIN);
 
-    return is_host_allowed(api, request) &&
-           (origin.data == NULL || api_access_allows_origin(api->origins, origin));
+    return origin.data == NULL || api_access_allows_origin(api->origins, origin) ||
+           api_access_is_own_origin(api->origins, origin, http_request_field(request, HTTP_HOST),
+                                    http_request_header(request, "Sec-Fetch-Site"));
+}
+
+bool api_allows_request(const struct api *api, const struct http_request *request)
+{
+    return is_host_allowed(api, request) && is_origin_allowed(api, request);
 }
 
 static void refuse_caller(struct call *call)

@@ -55,9 +55,15 @@ void route_livez(struct call *call, struct dkv_slice rest);      /* /livez and /
 void route_readyz(struct call *call, struct dkv_slice rest);     /* /readyz and /readyz/NAME */
 void route_health(struct call *call, struct dkv_slice rest);     /* /health */
 void route_tokens(struct call *call, struct dkv_slice rest);     /* /access/tokens… */
+void route_self(struct call *call, struct dkv_slice rest);       /* /access/self */
 void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
 void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
+
+void route_page(struct call *call, struct dkv_slice rest); /* /ui… */
+/* Whether a request for / comes from a browser's address bar. */
+bool route_page_is_wanted(const struct http_request *request);
+void route_page_redirect(struct call *call);
 
 enum { ROUTE_WAIT_MAX_MS = 10 * 60 * 1000 };
 

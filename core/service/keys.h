@@ -33,16 +33,20 @@ static inline const struct kv_result *service_write_result(const struct service_
  * the struct, which starts zeroed, and calls service_list_fini in release(). */
 struct service_list {
     struct buf prefix;
-    struct buf after;  /* exclusive */
+    struct buf after; /* exclusive */
+    /* If it is not empty, keys that contain it after the prefix are rolled up into common prefixes,
+     * which end with its first occurrence.  Each is sorted and counted as one item. */
+    struct buf separator;
     uint64_t revision; /* in: 0 for the newest; out: that of the page */
     uint64_t limit;
     bool keys_only; /* Values need no right, and must not be shown. */
     /* Key and record are borrowed until it returns.  Items count only if the status is DKV_OK. */
     void (*item)(struct service_list *list, struct dkv_slice key, const struct kv_record *record);
+    void (*common_prefix)(struct service_list *list, struct dkv_slice prefix); /* likewise */
 
     /* Results. */
     bool has_more;
-    struct dkv_slice last; /* the last key of the page */
+    struct dkv_slice last; /* the last key or common prefix of the page */
     /* False if the newest revision was asked for and left the history window meanwhile.  The page
      * then shows at least all changes up to `revision`. */
     bool is_exact;
@@ -53,6 +57,7 @@ struct service_list {
     struct service_range range;
     uint64_t count, bytes;
     unsigned restarts;
+    struct buf skipped; /* a common prefix that the range has still to seek past */
 };
 
 /* May fail with SERVICE_EUNORDERED, and for a given revision as service_await_revision does. */

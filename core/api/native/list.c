@@ -1,4 +1,4 @@
-/* GET /kv/?prefix=&limit=&after=&keys=1&revision=: a page of keys in byte order.
+/* GET /kv/?prefix=&separator=&limit=&after=&keys=1&revision=: a page of keys in byte order.
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
@@ -18,7 +18,7 @@ enum { PAGE_ITEMS = 1000 };
 
 struct list_state {
     struct service_list page;
-    json_t *items;
+    json_t *items, *prefixes;
 };
 
 static void list_state_free(struct call *call)
@@ -26,8 +26,8 @@ static void list_state_free(struct call *call)
     struct list_state *s = call->state;
 
     service_list_fini(&s->page);
-    if (s->items != NULL)
-        json_decref(s->items);
+    json_decref(s->items);
+    json_decref(s->prefixes);
     free(s);
 }
 
@@ -76,6 +76,13 @@ static void add_item(struct service_list *page, struct dkv_slice key,
     json_array_append_new(s->items, s->page.keys_only ? key_item(key) : record_item(key, record));
 }
 
+static void add_prefix(struct service_list *page, struct dkv_slice prefix)
+{
+    struct list_state *s = container_of(page, struct list_state, page);
+
+    json_array_append_new(s->prefixes, key_item(prefix));
+}
+
 static void list_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -89,6 +96,8 @@ static void list_done(struct service_op *op, int status)
     if (!s->page.is_exact)
         json_object_set_new(body, "exact", json_false());
     json_object_set(body, s->page.keys_only ? "keys" : "items", s->items);
+    if (s->prefixes != NULL)
+        json_object_set(body, "prefixes", s->prefixes);
     if (s->page.has_more)
         set_bytes(body, "next", s->page.last);
     reply_json(call, body);
@@ -146,6 +155,23 @@ static bool take_after(struct call *call, struct list_state *s)
     return is_good && !is_bad && s->page.after.len <= KV_KEY_BYTES_MAX;
 }
 
+static bool take_separator(struct call *call, struct list_state *s)
+{
+    struct buf *separator = &s->page.separator;
+    bool is_bad = false;
+
+    if (!call_query_decoded(call, "separator", separator, &is_bad))
+        return true;
+    if (is_bad || separator->len == 0 || separator->len > KV_KEY_BYTES_MAX) {
+        reply_problem(call, &problem_bad_query,
+                      "separator takes 1 to %d percent-encoded bytes, such as /", KV_KEY_BYTES_MAX);
+        return false;
+    }
+    s->page.common_prefix = add_prefix;
+    s->prefixes = json_array();
+    return true;
+}
+
 static bool may_list(struct call *call)
 {
     enum http_method method = call->request->method;
@@ -174,8 +200,9 @@ static bool may_show(struct call *call, const struct list_state *s)
 
 void route_list(struct call *call, struct dkv_slice rest)
 {
-    static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
-                                             "keys",   "consistency", "revision",  NULL};
+    static const char *const parameters[] = {"prefix",   "after",     "after_b64",
+                                             "limit",    "keys",      "consistency",
+                                             "revision", "separator", NULL};
     struct list_state *s;
     struct dkv_slice keys;
     enum service_consistency consistency;
@@ -212,7 +239,7 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;
     }
-    if (route_take_revision(call, &s->page.revision) && may_show(call, s) &&
-        call_take_consistency(call, &consistency))
+    if (take_separator(call, s) && route_take_revision(call, &s->page.revision) &&
+        may_show(call, s) && call_take_consistency(call, &consistency))
         service_list(&call->op, &s->page, consistency, list_done);
 }

@@ -88,6 +88,22 @@ static json_t *token_json(const struct access_token *token)
     return object;
 }
 
+/* There is no caller with access.mode = off. */
+static json_t *self_json(const struct access_token *caller)
+{
+    json_t *rules;
+
+    if (caller == NULL)
+        return json_pack("{s:s,s:n,s:[ssss],s:n}", "access", "off", "name", "rules", "allow read *",
+                         "allow write *", "allow list *", "allow admin *", "expires");
+    rules = json_array();
+    for (size_t i = 0; i < caller->rules_count; i++)
+        json_array_append_new(rules, rule_text(&caller->rules[i]));
+    return json_pack("{s:s,s:s,s:o,s:o}", "access", "token", "name", caller->name, "rules", rules,
+                     "expires",
+                     caller->expires_s == 0 ? json_null() : time_text(caller->expires_s));
+}
+
 static void show_all(struct call *call)
 {
     const struct access_table *table = service_tokens(call->op.service);
@@ -393,4 +409,15 @@ void route_tokens(struct call *call, struct dkv_slice rest)
         show_when_readable(call);
     else if (method == HTTP_DELETE || read_put(call, c))
         service_await_readable(&call->op, SERVICE_LINEARIZABLE, try_change);
+}
+
+void route_self(struct call *call, struct dkv_slice rest)
+{
+    static const char *const parameters[] = {NULL};
+
+    (void)rest;
+    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD)
+        reply_method_not_allowed(call, "GET, HEAD");
+    else if (call_check_query(call, parameters))
+        reply_json(call, self_json(call->op.caller));
 }

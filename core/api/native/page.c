@@ -1,0 +1,59 @@
+/* GET /ui/: the files of the web page. */
+#include "api/routes.h"
+
+#include <string.h>
+
+#include "api/embedded.h"
+#include "api/reply.h"
+
+static bool is_reading(const struct http_request *request)
+{
+    return request->method == HTTP_GET || request->method == HTTP_HEAD;
+}
+
+bool route_page_is_wanted(const struct http_request *request)
+{
+    static const char html[] = "text/html";
+    struct dkv_slice accept = http_request_header(request, "Accept");
+
+    return is_reading(request) && accept.len > 0 &&
+           memmem(accept.data, accept.len, html, sizeof(html) - 1) != NULL;
+}
+
+void route_page_redirect(struct call *call)
+{
+    /* A relative reference also works below a proxy's path prefix. */
+    struct http_reply_fields fields = {.extra = "Location: ui/\r\n"};
+
+    reply_with(call, 307, &fields, NULL, 0);
+}
+
+static const struct embedded_file *find_file(const char *name, size_t len)
+{
+    for (const struct embedded_file *file = embedded_page; file->name != NULL; file++) {
+        if (strlen(file->name) == len && memcmp(file->name, name, len) == 0)
+            return file;
+    }
+    return NULL;
+}
+
+void route_page(struct call *call, struct dkv_slice rest)
+{
+    static const char index[] = "index.html";
+    const struct embedded_file *file;
+
+    if (!is_reading(call->request)) {
+        reply_method_not_allowed(call, "GET, HEAD");
+        return;
+    }
+    if (rest.len == 0) {
+        route_page_redirect(call);
+        return;
+    }
+    file = rest.len == 1 ? find_file(index, sizeof(index) - 1)
+                         : find_file((const char *)rest.data + 1, rest.len - 1);
+    if (file == NULL)
+        reply_problem(call, &problem_no_route, "the web page has no such file; open /ui/");
+    else
+        embedded_reply(call, file);
+}
