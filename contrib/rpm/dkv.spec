@@ -10,9 +10,10 @@ License:        Apache-2.0
 Source0:        %{name}-%{version}.tar.xz
 ExclusiveArch:  x86_64 aarch64 ppc64le riscv64
 
-BuildRequires:  gcc make systemd-rpm-macros
+BuildRequires:  gcc make protobuf-c-compiler systemd-rpm-macros
 BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
 BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb)
+BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c)
 Requires:       openssl
 Requires(post): systemd
 

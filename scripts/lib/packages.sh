@@ -27,6 +27,35 @@ packages_of() {
     done
 }
 
+# packages_apt_install PACKAGE... : the tests start their own servers, so the packages must start none.
+# SYSTEMD_OFFLINE prevents that under systemd, and RUNLEVEL under other init systems.
+packages_apt_install() {
+    $packages__sudo env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 RUNLEVEL=1 \
+        apt-get install -y -q --no-install-recommends "$@"
+}
+
+# packages_install PACKAGE... : also creates no PostgreSQL cluster, and lets no new server start at the next boot.
+packages_install() {
+    packages__rc=0
+    packages__no_cluster=/etc/postgresql-common/createcluster.d/dkv-test.conf
+    case " $* " in
+    *' postgresql '*)
+        echo 'create_main_cluster = false' | $packages__sudo install -D -m 644 /dev/stdin "$packages__no_cluster"
+        packages_apt_install "$@" || packages__rc=1
+        $packages__sudo rm -f "$packages__no_cluster"
+        ;;
+    *) packages_apt_install "$@" || packages__rc=1 ;;
+    esac
+    for packages__name in "$@"; do
+        case $packages__name in
+        etcd-server) $packages__sudo systemctl disable etcd || : ;;
+        nginx*) $packages__sudo systemctl disable nginx || : ;;
+        haproxy | patroni | prometheus | redis-server) $packages__sudo systemctl disable "$packages__name" || : ;;
+        esac
+    done
+    return "$packages__rc"
+}
+
 need_packages() {
     if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
         echo "no apt on this system: these Debian packages, or what your distribution calls them, must be there: $*"
@@ -58,14 +87,12 @@ need_packages() {
         fi
     fi
     packages__log=$(mktemp) || return 1
-    # RUNLEVEL=1 keeps a freshly installed server from being started as a service.
-    packages__install="env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends"
     # shellcheck disable=SC2086
-    if ! $packages__sudo $packages__install $packages__missing >"$packages__log" 2>&1 </dev/null; then
+    if ! packages_install $packages__missing >"$packages__log" 2>&1 </dev/null; then
         $packages__sudo apt-get update -q >>"$packages__log" 2>&1 </dev/null || true
         packages__missing=$(packages_missing "$@" | sort -u | tr '\n' ' ')
         # shellcheck disable=SC2086
-        if ! $packages__sudo $packages__install $packages__missing >>"$packages__log" 2>&1 </dev/null; then
+        if ! packages_install $packages__missing >>"$packages__log" 2>&1 </dev/null; then
             tail -n 20 "$packages__log" >&2
             rm -f "$packages__log"
             return 1
@@ -111,12 +138,18 @@ packages_for() {
             ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs
         ;;
     clients) client_packages ;;
+    etcd) echo etcd-client python3-etcd3 patroni python3-etcd postgresql ;;
+    page) echo chromium chromium-driver python3-selenium ;;
+    kubernetes) echo ca-certificates etcd-server && packages_of go=golang-go ;;
     monitoring) packages_of prometheus=prometheus promtool='promtool|prometheus' ;;
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
     distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     upgrade) echo git ;;
     trixie) echo ca-certificates ;;
+    esac
+    case $1 in
+    main | gcc | asan | tsan) echo etcd-server python3-etcd3 python3-grpcio ;;
     esac
     case $1 in
     gcc | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;

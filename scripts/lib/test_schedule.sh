@@ -68,9 +68,11 @@ run_stages() {
     trap stop_lanes EXIT
     # A second signal must not interrupt stop_lanes.
     trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
-    start_lane 0 main gcc asan tsan fuzz long
+    start_lane 0 main gcc asan tsan fuzz long kubernetes
     # The tests of main and gcc run make in their build directory, so other users of it wait for them.
     start_lane 0 containers after:main after:gcc clients monitoring packages upgrade mutants
+    # These mostly wait, so they have a lane of their own.
+    start_lane 0 after:main after:gcc etcd page
     start_lane 10 build:asan build:tsan build:fuzz trixie
     start_lane 10 after:main after:gcc distcheck tidy distros
     wait

@@ -62,6 +62,24 @@ stage_clients() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script clients tests/integration/clients/clients.sh
 }
 
+stage_etcd() {
+    local rc=0 client
+    built gcc || return
+    for client in etcdctl etcdctl_access python patroni; do
+        DKV_BUILDDIR=$work/gcc run_script etcd "tests/etcd/clients/$client.sh" || rc=1
+    done
+    return "$rc"
+}
+
+stage_page() {
+    built gcc && DKV_BUILDDIR=$work/gcc run_script page tests/page/run.sh
+}
+
+# The Go programs stay in the work directory for the next run.
+stage_kubernetes() {
+    built gcc && DKV_BUILDDIR=$work/gcc run_script kubernetes tests/kubernetes/run.sh "$work/kubernetes"
+}
+
 stage_monitoring() {
     built gcc && DKV_BUILDDIR=$work/gcc run_script monitoring tests/integration/monitoring.sh
 }
@@ -112,7 +130,7 @@ stage_tidy() {
 build_on_trixie() {
     local tree=$work/trixie
     debian_tree trixie "$tree" gcc libc6-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
-        libxxhash-dev libcurl4-openssl-dev make pkgconf &&
+        libxxhash-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler make pkgconf &&
         rm -rf "$tree/src" "$tree/build" && mkdir "$tree/src" "$tree/build" &&
         tar -c --exclude=./.git --exclude=./build --exclude=./build-demo --exclude="./${work##*/}" . |
         tar -x -C "$tree/src" &&

@@ -38,17 +38,17 @@ in_order() { grep -x -E "$1" "$work/ran" | xargs; }
 
 is "the default passes" '0 1 passed, 0 failed' "$(run)"
 is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--full adds up all stages" '0 14 passed, 0 failed' "$(run --full)"
+is "--full adds up all stages" '0 16 passed, 0 failed' "$(run --full)"
 is "and runs each once" \
-    'asan clients containers distcheck distros fuzz gcc monitoring mutants packages tidy trixie tsan upgrade' \
+    'asan clients containers distcheck distros etcd fuzz gcc monitoring mutants packages page tidy trixie tsan upgrade' \
     "$(stages_run)"
 is "each build is made once" 4 "$(grep -c '^build-' "$work/ran")"
 is "distcheck waits for the tests in its directory" 'gcc distcheck' "$(in_order 'gcc|distcheck')"
 is "so do the mutants" 'gcc mutants' "$(in_order 'gcc|mutants')"
 run --quick --distcheck >/dev/null
 is "--quick with --distcheck" 'distcheck gcc' "$(stages_run)"
-run --only long,tsan >/dev/null
-is "--only" 'long tsan' "$(stages_run)"
+run --only long,tsan,kubernetes >/dev/null
+is "--only" 'kubernetes long tsan' "$(stages_run)"
 is "an unknown stage is refused" '64 there is no stage gc; see scripts/test --help' "$(run --only gc)"
 is "a failed test fails the run" '1 1 passed, 1 failed' "$(FAILING=tidy run --only asan,tidy)"
 is "so does a stage that fails without a word" '1 1 passed, 1 failed' "$(SILENT=tidy run --only asan,tidy)"
