@@ -1,0 +1,69 @@
+# shellcheck shell=bash
+# Helpers for the tests with real clients of etcd. Sourced by the scripts beside it.
+
+# shellcheck source=tests/etcd/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+ETCDCTL=${ETCDCTL:-etcdctl}
+# Clients must not send their requests for loopback to a proxy.
+unset http_proxy https_proxy grpc_proxy HTTP_PROXY HTTPS_PROXY
+# Options for each call of etcdctl.
+ctl_options=(--dial-timeout 100s --command-timeout 100s --keepalive-timeout 100s)
+
+# start_three_nodes [LINE...]: etcd's clients do not repeat a write that an election interrupts. So the
+# time-outs are long enough that a busy machine causes none.
+start_three_nodes() {
+    etcd_cluster_new 3 lmdb '[raft]' "election_timeout = ${election_timeout:-3s}" \
+        '[http]' 'request_timeout = 60s' "$@"
+    cluster_start
+    wait_for 60 all_ready || give_up "three nodes are ready"
+}
+
+all_endpoints() {
+    echo "${etcd[1]},${etcd[2]},${etcd[3]}"
+}
+
+# ctl NODE ARGUMENT...: NODE may be `all`. The lines of the output are joined by blanks.
+ctl() {
+    local endpoints output rc=0
+    if [ "$1" = all ]; then endpoints=$(all_endpoints); else endpoints=${etcd[$1]}; fi
+    output=$(timeout 200 "$ETCDCTL" --endpoints "$endpoints" "${ctl_options[@]}" "${@:2}" 2>"$work/etcdctl.log") ||
+        rc=$?
+    [ -z "$output" ] || tr -s '\n' <<<"$output" | paste -s -d ' '
+    return "$rc"
+}
+
+# ctl_start NAME ENDPOINTS ARGUMENT...: in the background, as $ctl_pid, with its output in $work/NAME.log.
+ctl_start() {
+    "$ETCDCTL" --endpoints "$2" "${ctl_options[@]}" "${@:3}" >"$work/$1.log" 2>&1 </dev/null &
+    ctl_pid=$!
+    lib_tests_pids+=("$ctl_pid")
+}
+
+# ctl_stop PID: as Ctrl-C would.
+ctl_stop() {
+    kill -TERM "$1"
+    wait "$1"
+}
+
+# quietly COMMAND...: its output would disturb that of the test.
+quietly() {
+    "$@" >"$work/command.log" 2>&1
+}
+
+# has_printed NAME LINE
+has_printed() {
+    grep -q -x -F -e "$2" "$work/$1.log"
+}
+
+# ctl_fails TEXT NODE ARGUMENT...: etcdctl fails, and its message has the text.
+ctl_fails() {
+    local output
+    if output=$(ctl "${@:2}"); then
+        note "it succeeded: $output"
+        return 1
+    fi
+    grep -q -F -e "$1" "$work/etcdctl.log" - <<<"$output" && return 0
+    note "$output $(tail -n 2 "$work/etcdctl.log" | xargs -d '\n')"
+    return 1
+}
