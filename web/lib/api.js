@@ -1,0 +1,129 @@
+// Requests to the node that served the page.
+import { percentEncode } from './bytes.js';
+import { sentence } from './format.js';
+
+const TOKEN_ITEM = 'dkv.token';
+const TIMEOUT_MS = 30000;
+const UNKNOWN_OUTCOME = ' The change may have taken effect; check before you repeat it.';
+
+export class ApiError extends Error {
+  /** @param {string} message @param {string} code @param {number} status 0 without an answer */
+  constructor(message, code, status) {
+    super(message);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+/** @param {unknown} error */
+export const codeOf = error => error instanceof ApiError ? error.code : '';
+
+/** @type {(error: ApiError) => void} */
+let onRefused = () => {};
+
+/** @param {typeof onRefused} listener called when the node does not accept the token */
+export function whenRefused(listener) {
+  onRefused = listener;
+}
+
+/** @param {string | null} token kept until the tab closes */
+export function setToken(token) {
+  if (token === null) sessionStorage.removeItem(TOKEN_ITEM);
+  else sessionStorage.setItem(TOKEN_ITEM, token);
+}
+
+export const getToken = () => sessionStorage.getItem(TOKEN_ITEM);
+
+/** @param {boolean} isWrite */
+const noAnswer = isWrite =>
+  new ApiError(`The node does not answer.${isWrite ? UNKNOWN_OUTCOME : ''}`, 'no_answer', 0);
+
+/** @param {any} problem a problem document @param {string | null} token that the request had */
+export function errorOf(problem, token = getToken()) {
+  const cause = sentence([problem.title, problem.detail].filter(Boolean).join(': '));
+  const error = new ApiError(cause + (problem.outcome === 'unknown' ? UNKNOWN_OUTCOME : ''),
+    problem.code, problem.status);
+  if (error.status === 401 && token === getToken()) onRefused(error);
+  return error;
+}
+
+/** @param {number} status @param {string} body which a proxy may have written */
+function problemOf(status, body) {
+  try {
+    const problem = JSON.parse(body);
+    if (typeof problem.code === 'string') return problem;
+  } catch (_) {
+    // The status is all that is known.
+  }
+  return { title: `The request failed with HTTP status ${status}`, code: 'http', status };
+}
+
+/**
+ * @typedef {object} Options
+ * @property {string} [method]
+ * @property {Record<string, string | number | undefined>} [query] strings are bytes, as in a Key
+ * @property {unknown} [body] sent as JSON
+ * @property {boolean} [isRead] true for a POST that changes nothing
+ * @property {AbortSignal} [signal]
+ * @property {number} [timeoutMs]
+ */
+
+/** @param {Options} options */
+const isWrite = ({ method, isRead }) => method !== undefined && !isRead;
+
+/**
+ * Resolves when the headers of a successful response have arrived. It has no time-out.
+ * @param {string} path without the first slash @param {Options} options
+ */
+export async function open(path, options) {
+  const { method, query = {}, body, signal } = options;
+  const token = getToken();
+  const search = Object.entries(query).filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name}=${percentEncode(String(value))}`).join('&');
+  const headers = new Headers(token === null ? {} : { Authorization: `Bearer ${token}` });
+  if (body !== undefined) headers.set('Content-Type', 'application/json');
+  const response = await fetch(`../${path}${search && '?'}${search}`,
+    { method, headers, signal, cache: 'no-store', body: JSON.stringify(body) })
+    .catch(() => Promise.reject(noAnswer(isWrite(options))));
+  if (response.ok) return response;
+  throw errorOf(problemOf(response.status, await response.text().catch(() => '')), token);
+}
+
+/** @param {string} path @param {Options} [options] */
+export async function text(path, options = {}) {
+  const control = new AbortController();
+  const abort = () => control.abort();
+  const timer = setTimeout(abort, options.timeoutMs || TIMEOUT_MS);
+  if (options.signal) options.signal.addEventListener('abort', abort);
+  try {
+    const response = await open(path, { ...options, signal: control.signal });
+    return await response.text().catch(() => Promise.reject(noAnswer(isWrite(options))));
+  } finally {
+    clearTimeout(timer);
+    if (options.signal) options.signal.removeEventListener('abort', abort);
+  }
+}
+
+/** @param {string} path @param {Options} [options] @returns {Promise<any>} */
+export const json = async (path, options) => JSON.parse(await text(path, options) || 'null');
+
+/**
+ * Uses XMLHttpRequest, because fetch does not report the progress of an upload.
+ * @param {string} path @param {Blob} file @param {(sent: number) => void} onProgress
+ * @param {AbortSignal} signal
+ * @returns {Promise<any>}
+ */
+export const upload = (path, file, onProgress, signal) => new Promise((resolve, reject) => {
+  const request = new XMLHttpRequest();
+  const token = getToken();
+  request.open('PUT', `../${path}`);
+  if (token !== null) request.setRequestHeader('Authorization', `Bearer ${token}`);
+  request.upload.onprogress = event => onProgress(event.loaded);
+  request.onloadend = () => {
+    if (request.status === 200) resolve(request.responseText);
+    else if (request.status === 0) reject(noAnswer(true));
+    else reject(errorOf(problemOf(request.status, request.responseText), token));
+  };
+  signal.addEventListener('abort', () => request.abort());
+  request.send(file);
+}).then(JSON.parse);

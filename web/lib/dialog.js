@@ -1,0 +1,70 @@
+// Modal questions and brief confirmations.
+import { button, byId, failure, fill, h } from './dom.js';
+
+/**
+ * Asks before an action. If the action fails, the dialog stays open and shows why.
+ * @param {object} question
+ * @param {string} question.title
+ * @param {import('./dom.js').Child[]} question.body
+ * @param {string} question.confirm the label of the button that runs the action
+ * @param {string | null} [question.cancel] null for no such button
+ * @param {boolean} [question.isDangerous]
+ * @param {() => Promise<unknown>} [question.action]
+ * @returns {Promise<boolean>} whether it was confirmed and has succeeded
+ */
+export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, action }) {
+  const dialog = h('dialog', { id: 'dialog', 'aria-labelledby': 'dialog-title' });
+  const problem = h('div', { id: 'dialog-error' });
+  const no = cancel !== null && button(cancel, () => dialog.close(), { id: 'dialog-cancel' });
+  const yes = h('button', { id: 'dialog-confirm', class: isDangerous ? 'danger solid' : 'primary' },
+    confirm);
+  const form = h('form', { onsubmit: submit }, h('h2', { id: 'dialog-title' }, title), body,
+    problem, h('div', { class: 'actions' }, no, yes));
+  let isBusy = false;
+  let isDone = false;
+
+  /** @param {Event} event */
+  async function submit(event) {
+    event.preventDefault();
+    if (isBusy) return;
+    setBusy(true);
+    fill(problem);
+    try {
+      if (action) await action();
+      isDone = true;
+    } catch (error) {
+      fill(problem, failure(error));
+    }
+    setBusy(false);
+    if (isDone) dialog.close();
+  }
+
+  /** @param {boolean} value */
+  function setBusy(value) {
+    isBusy = value;
+    yes.setAttribute('aria-busy', String(value));
+    if (no) no.disabled = value;
+  }
+
+  dialog.append(form);
+  document.body.append(dialog);
+  dialog.showModal();
+  return new Promise(resolve => {
+    // A request that is under way cannot be cancelled, so its result must be seen.
+    dialog.addEventListener('cancel', event => isBusy && event.preventDefault());
+    dialog.addEventListener('close', () => {
+      if (isBusy) return dialog.showModal();
+      dialog.remove();
+      return resolve(isDone);
+    });
+  });
+}
+
+let toastTimer = 0;
+
+/** @param {import('./dom.js').Children} children */
+export function toast(...children) {
+  fill(byId('toast'), h('p', {}, ...children));
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => fill(byId('toast')), 6000);
+}

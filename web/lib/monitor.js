@@ -1,0 +1,127 @@
+// Follows the state of this node and, through it, the leader's view of the members.
+import * as api from './api.js';
+import { every, isActive } from './poll.js';
+
+/**
+ * @typedef {object} Member as in GET /cluster/members; GET /node has only the first four fields
+ * @property {string} name
+ * @property {string} peer
+ * @property {string | null} http
+ * @property {string} role
+ * @property {string} [state]
+ * @property {number | null} [lag]
+ * @property {number} [match_index]
+ * @property {boolean} [only_learns]
+ * @property {boolean} [becomes_voter]
+ * @property {string | null} [version]
+ * @property {string | null} [storage]
+ * @property {string | null} [access]
+ *
+ * @typedef {object} Peer
+ * @property {string} name
+ * @property {boolean} connected
+ * @property {number | null} rtt_us
+ * @property {{sent_bytes: number, total_bytes: number, elapsed_ms: number} | null} snapshot
+ *
+ * @typedef {object} NodeStatus as in GET /node
+ * @property {string} name
+ * @property {string} cluster_name
+ * @property {string} state
+ * @property {string | null} leader
+ * @property {number | null} leader_for_s
+ * @property {number} term
+ * @property {number} revision
+ * @property {number | null} keys
+ * @property {string} version
+ * @property {string} storage
+ * @property {string} access
+ * @property {string} digest_check
+ * @property {boolean} only_learns
+ * @property {{fenced: boolean, detail: string} | null} conflict
+ * @property {{size_bytes: number, available_bytes: number} | null} disk
+ * @property {number | null} storage_bytes
+ * @property {number | null} storage_limit_bytes
+ * @property {{reads: number, writes: number}} rates
+ * @property {Member[]} members
+ * @property {Peer[]} peers
+ * @property {string | null} certificate_expires
+ * @property {boolean} certificate_expires_soon
+ * @property {{interval_s: number, result: string, error: string | null, age_s: number | null,
+ *   file: string | null}} backup
+ */
+
+const NODE_MS = 500;
+const MEMBERS_MS = 900;
+const SILENCE_MS = 1200;
+const MEMBERS_VALID_MS = 3000;
+
+export const monitor = {
+  /** @type {NodeStatus | null} */
+  node: null,
+  /** When the node last answered. */
+  nodeTime: 0,
+  /** Why `node` is out of date, or "". */
+  problem: '',
+  /** @type {Member[] | null} null unless the present leader has answered recently */
+  members: null,
+};
+
+const changes = new EventTarget();
+const notify = () => changes.dispatchEvent(new Event('change'));
+
+/** @type {{control: AbortController, time: number} | null} */
+let pending = null;
+let membersTime = 0;
+
+/** @param {AbortSignal} signal @param {() => void} f called now and after each poll */
+export function observe(signal, f) {
+  changes.addEventListener('change', f, { signal });
+  f();
+}
+
+/** @param {NodeStatus} node */
+export const hasLeader = node => node.leader !== null &&
+  !node.peers.some(peer => peer.name === node.leader && !peer.connected);
+
+async function pollMembers() {
+  const own = pending = { control: new AbortController(), time: Date.now() };
+  const answer = await api.json('cluster/members', { signal: own.control.signal })
+    .catch(() => null);
+  if (pending !== own) return;
+  pending = null;
+  membersTime = own.time;
+  monitor.members = answer && answer.members;
+  notify();
+}
+
+/** @param {NodeStatus} node */
+function accept(node) {
+  const old = monitor.node;
+  if (!hasLeader(node) || !old || old.leader !== node.leader || old.term !== node.term) {
+    if (pending) pending.control.abort();
+    pending = monitor.members = null;
+    membersTime = 0;
+  }
+  if (pending && Date.now() - pending.time > MEMBERS_VALID_MS) monitor.members = null;
+  Object.assign(monitor, { node, nodeTime: Date.now(), problem: '' });
+  if (hasLeader(node) && !pending && Date.now() - membersTime > MEMBERS_MS) pollMembers();
+}
+
+async function pollNode() {
+  // A hung node must show long before the request times out.
+  const watchdog = setInterval(() => {
+    if (!isActive()) return;
+    monitor.problem = 'The node does not answer.';
+    notify();
+  }, SILENCE_MS);
+  try {
+    accept(await api.json('node', { timeoutMs: 10000 }));
+  } catch (error) {
+    monitor.problem = /** @type {Error} */ (error).message;
+  }
+  clearInterval(watchdog);
+  notify();
+}
+
+/** @param {AbortSignal} signal */
+export const startMonitor = signal => every(NODE_MS, signal, pollNode);

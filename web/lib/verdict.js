@@ -1,0 +1,160 @@
+// Judges the cluster by the rules of `dkvctl status`, from what one node knows.
+import { count, date, duration, plural, size } from './format.js';
+import { hasLeader } from './monitor.js';
+
+/**
+ * @typedef {import('./monitor.js').Member} Member
+ * @typedef {import('./monitor.js').NodeStatus} NodeStatus
+ * @typedef {Member & {state: string, votes: boolean, rttUs: number | null, note: string}} Row
+ * @typedef {'healthy' | 'degraded' | 'unavailable' | 'unknown'} Health
+ */
+
+const FULL = 0.8;
+const FAR_BEHIND = 10000;
+
+/** @type {Record<string, (names: string) => string>} */
+const STEPS = {
+  unreachable: n => `Check that dkvd runs on ${n}, and can be reached. ` +
+    'Replace a member that is lost permanently.',
+  full: n => `Free disk space on ${n}, or delete keys; see “A disk is full” in recovery.md.`,
+  storage_away: n => `Bring back the storage of ${n}; the node's log names the cause.`,
+  damaged: n => `Test the disk of ${n}. The storage is rebuilt by itself if the other nodes run.`,
+  no_content: n => `Start the nodes that are down, so that one can send its data to ${n}.`,
+  diverged: n => `The digests differ on ${n}; see “Nodes differ” in recovery.md.`,
+  recovering: n => `Stop no other node until the recovery of ${n} is complete.`,
+  syncing: n => `Wait for the snapshot to reach ${n}.`,
+  restoring: n => `Wait for the snapshot to be restored on ${n}.`,
+  starting: n => `Wait for the start of ${n}.`,
+  stopping: n => `Wait for the stop of ${n}, and start dkvd again.`,
+  not_ready: n => `Run “dkvctl health” against ${n} for the reason.`,
+};
+
+/** @param {Member} member */
+export const isVoter = member => member.role === 'voter' || member.role === 'leader';
+
+/** @param {Member[]} members */
+const names = members => members.map(member => member.name).join(', ');
+
+/** @param {Member} member @param {import('./monitor.js').Peer | undefined} peer */
+function noteOn(member, peer) {
+  if (peer && peer.snapshot && peer.snapshot.sent_bytes > 0) {
+    const { sent_bytes: sent, total_bytes: total, elapsed_ms: ms } = peer.snapshot;
+    return `${Math.round(sent * 100 / total)}%, about ` +
+      `${duration(1 + ms / 1000 * (total - sent) / sent)} left`;
+  }
+  if (member.becomes_voter) return 'will vote';
+  if (isVoter(member) && member.only_learns) return 'does not vote yet';
+  return member.state === 'ok' && Number(member.lag) > FAR_BEHIND ? 'catching up' : '';
+}
+
+/** @param {NodeStatus} node @param {Member} listed @returns {Row} */
+function describe(node, listed) {
+  const peer = node.peers.find(other => other.name === listed.name);
+  const { version, storage, access, only_learns } = node;
+  const isSelf = listed.name === node.name;
+  const member = isSelf ? { version, storage, access, only_learns, ...listed } : listed;
+  const isConnected = isSelf || Boolean(peer && peer.connected);
+  let state = member.state || (isConnected ? 'connected' : 'unreachable');
+  if (isSelf && node.state !== 'ok') state = node.state;
+  const isUp = state !== 'unreachable';
+  return {
+    ...member,
+    state: state === 'snapshot' ? 'syncing' : state,
+    votes: isVoter(member) && isUp && !member.only_learns,
+    // A new leader knows nothing of the log of a member that it has not reached.
+    lag: isUp || member.match_index ? member.lag : null,
+    rttUs: isUp && peer ? peer.rtt_us : null,
+    note: noteOn(member, peer),
+  };
+}
+
+/** @param {number} voters @param {number} voting @param {number} learners */
+function quorumText(voters, voting, learners) {
+  const spare = voting - Math.floor(voters / 2) - 1;
+  return `${voting < voters ? `${voting} of ` : ''}${plural(voters, 'voter')}` +
+    `${learners > 0 ? `, ${plural(learners, 'learner')}` : ''}; ` +
+    (spare > 0 ? `it can lose ${plural(spare, 'more voter')}.` :
+      `it stops if ${voting < voters ? 'another' : 'a'} voter fails.`);
+}
+
+/** @param {Row[]} rows @param {boolean} hasQuorum */
+function stepWithoutLeader(rows, hasQuorum) {
+  const missing = rows.filter(row => row.state === 'unreachable');
+  if (rows.length === 0) return 'This node is not a member yet. Add it on the page of a member.';
+  if (hasQuorum) {
+    return 'A quorum is connected, so an election should end within seconds. If none does, ' +
+      "check that the nodes reach each other's peer ports.";
+  }
+  return missing.length === 0 ?
+    'Too many voters are recovering; see “The log is damaged” in recovery.md.' :
+    `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile. ` +
+    'If only this node is cut off, the others may still serve.';
+}
+
+/** @param {Row[]} rows @param {'version' | 'access'} field @returns {string} "" if all agree */
+function mixed(rows, field) {
+  const values = [...new Set(rows.map(row => row[field]).filter(Boolean))];
+  return values.length < 2 ? '' :
+    values.map(value => `${value} on ${names(rows.filter(r => r[field] === value))}`).join('; ');
+}
+
+/** @param {NodeStatus} node @param {Row[]} rows */
+function warningsOf(node, rows) {
+  const { name, disk, conflict, storage_bytes: used, storage_limit_bytes: limit } = node;
+  const diskUsed = disk ? 1 - disk.available_bytes / disk.size_bytes : 0;
+  const versions = mixed(rows, 'version');
+  const modes = mixed(rows, 'access');
+  return [
+    conflict && `There are two clusters: ${conflict.detail}`,
+    versions && `The versions differ: ${versions}. Finish the rolling upgrade.`,
+    modes && `access.mode differs: ${modes}. A node with off gives everybody access to all keys.`,
+    disk && diskUsed > FULL && `The disk of ${name} is ${Math.round(diskUsed * 100)}% full; ` +
+      `${size(disk.available_bytes)} are left.`,
+    used && limit && used > limit * FULL &&
+      `The storage of ${name} has ${size(used)} of at most ${size(limit)}.`,
+    node.certificate_expires_soon && `The certificate of ${name}, or its CA, expires at ` +
+      `${date(String(node.certificate_expires))}; renew it.`,
+    node.backup.result === 'failed' && `The last backup on ${name} failed: ${node.backup.error}`,
+    ['differs', 'undecided'].includes(node.digest_check) &&
+      `The digest of ${name} differs from that of another node.`,
+    ...rows.map(row => row.state === 'ok' && Number(row.lag) > FAR_BEHIND &&
+      `${row.name} is ${count(Number(row.lag))} entries behind; check its disk and its network.`),
+  ].flatMap(text => text ? [text] : []);
+}
+
+/** @param {Row} row */
+const isFine = row => row.state === 'ok' ||
+  (row.role === 'learner' && ['syncing', 'restoring'].includes(row.state));
+
+/** @param {NodeStatus} node @param {Member[] | null} members the leader's view */
+export function judge(node, members) {
+  const joining = (members || []).filter(member => member.role === 'joining');
+  const rows = (members || node.members).filter(member => member.role !== 'joining')
+    .map(member => describe(node, member))
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const voters = rows.filter(isVoter).length;
+  const voting = rows.filter(row => row.votes).length;
+  const quorum = Math.floor(voters / 2) + 1;
+  const isLed = hasLeader(node);
+  /** @type {Health} */
+  let health = rows.every(isFine) && voting === voters ? 'healthy' : 'degraded';
+  let text = quorumText(voters, voting, rows.length - voters);
+
+  if (node.conflict && node.conflict.fenced) {
+    health = 'unavailable';
+    text = 'It is fenced, and refuses all reads and writes.';
+  } else if (!isLed || voting < quorum) {
+    health = 'unavailable';
+    text = `No ${isLed ? 'quorum' : 'leader'}` + (voters === 0 ? '.' :
+      `: ${node.name} reaches ${voting} of ${plural(voters, 'voter')}, and it takes ${quorum}.`);
+  } else if (!members && voting === voters) {
+    health = 'unknown';
+    text = `Waiting for the leader, ${node.leader}, to report on the members.`;
+  }
+  const steps = Object.entries(STEPS).flatMap(([state, step]) => {
+    const those = rows.filter(row => row.state === state);
+    return those.length > 0 && (isLed || state !== 'unreachable') ? [step(names(those))] : [];
+  });
+  if (!isLed) steps.unshift(stepWithoutLeader(rows, voting >= quorum));
+  return { health, text, rows, joining, voters, voting, steps, warnings: warningsOf(node, rows) };
+}

@@ -1,0 +1,148 @@
+// Starts the page, and shows the view that the URL's fragment names.
+import * as api from './lib/api.js';
+import { ask } from './lib/dialog.js';
+import { byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
+import { startSampling } from './lib/metrics.js';
+import { monitor, observe, startMonitor } from './lib/monitor.js';
+import { every } from './lib/poll.js';
+import { identify, isAdmin, scopes, session } from './lib/session.js';
+import { backups } from './views/backups.js';
+import { drawHeader, startTheme } from './views/header.js';
+import { keys } from './views/keys.js';
+import { members } from './views/members.js';
+import { overview } from './views/overview.js';
+import { signIn } from './views/signin.js';
+import { slow } from './views/slow.js';
+import { tokens } from './views/tokens.js';
+
+/**
+ * @typedef {object} View
+ * @property {HTMLElement} element
+ * @property {(rest: string) => void} [go] takes what follows the view's name in the fragment
+ * @property {() => unknown} [hasUnsaved]
+ *
+ * @typedef {{label: string, make: (signal: AbortSignal) => View, isAllowed: () => boolean}} Route
+ */
+
+/** @type {Map<string, Route>} */
+const ROUTES = new Map([
+  ['overview', { label: 'Overview', make: overview, isAllowed: () => true }],
+  ['keys', { label: 'Keys', make: keys, isAllowed: () =>
+    scopes('list').length + scopes('read').length + scopes('write').length > 0 }],
+  ['members', { label: 'Members', make: members, isAllowed: () => true }],
+  ['backups', { label: 'Backups', make: backups, isAllowed: isAdmin }],
+  ['slow', { label: 'Slow log', make: slow, isAllowed: isAdmin }],
+  ['tokens', { label: 'Tokens', make: tokens, isAllowed: () => scopes('admin').length > 0 }],
+]);
+const IDENTIFY_MS = 15000;
+
+const forever = new AbortController().signal;
+/** @type {{name: string, hash: string, view: View, control: AbortController} | null} */
+let current = null;
+let rights = '';
+
+const hasUnsaved = () => current && current.view.hasUnsaved && current.view.hasUnsaved();
+
+function unmount() {
+  if (current) current.control.abort();
+  current = null;
+  fill(byId('view'));
+}
+
+function route() {
+  const [, asked, rest = ''] = /^#\/([^/]*)(?:\/(.*))?$/.exec(location.hash) || [];
+  const name = ROUTES.has(asked) ? asked : 'overview';
+  const { make, isAllowed } = /** @type {Route} */ (ROUTES.get(name));
+  if (!current || current.name !== name) {
+    unmount();
+    const control = new AbortController();
+    const view = isAllowed() ? make(control.signal) :
+      { element: empty('Not allowed', 'Your token lacks the right for this view.') };
+    current = { name, hash: '', view, control };
+    fill(byId('view'), view.element);
+    scrollTo(0, 0);
+  }
+  current.hash = location.hash;
+  if (current.view.go) current.view.go(rest);
+  draw();
+}
+
+async function onHashChange() {
+  if (!session.isOpen) return;
+  if (current && hasUnsaved()) {
+    const wanted = location.hash;
+    history.replaceState(null, '', current.hash);
+    if (!await ask({
+      title: 'Discard your changes?', body: [h('p', {}, 'The value has not been saved.')],
+      confirm: 'Discard', cancel: 'Keep editing', isDangerous: true,
+    })) return;
+    history.replaceState(null, '', wanted);
+  }
+  route();
+}
+
+function draw() {
+  const name = current && session.isOpen ? current.name : '';
+  patch(byId('nav'), [...ROUTES].map(([id, { label, isAllowed }]) =>
+    session.isOpen && isAllowed() &&
+    h('a', { id: `nav-${id}`, href: `#/${id}`, 'aria-current': id === name && 'page' }, label)));
+  drawHeader(name);
+}
+
+/** Shows the views as the token's rights allow. An unsaved edit survives a new sign-in. */
+function enter() {
+  const before = rights;
+  rights = JSON.stringify([session.needsToken, session.name, session.rules]);
+  fill(byId('gate'));
+  byId('view').hidden = false;
+  if (rights !== before && !hasUnsaved()) unmount();
+  if (current && current.hash === location.hash) draw();
+  else onHashChange();
+}
+
+/** @param {string} reason */
+function lock(reason) {
+  session.isOpen = false;
+  api.setToken(null);
+  byId('view').hidden = true;
+  if (!document.getElementById('token')) signIn(byId('gate'), reason, enter);
+  draw();
+}
+
+/** Picks up a change of the token's rules, or of access.mode. */
+async function refreshRights() {
+  await identify();
+  if (session.isOpen) enter();
+  else lock('');
+}
+
+async function start() {
+  try {
+    await refreshRights();
+  } catch (error) {
+    if (api.codeOf(error) === 'token_needed') return;
+    if (api.getToken() === null) {
+      fill(byId('gate'), empty('Cannot start', messageOf(error), ' Trying again…'));
+      setTimeout(start, 2000);
+    } else {
+      // A node that has just started accepts only the token in its file.
+      lock(messageOf(error));
+    }
+  }
+}
+
+api.whenRefused(error => {
+  const hadToken = api.getToken() !== null;
+  const isExpired = session.expires !== null && Date.parse(session.expires) <= Date.now();
+  lock(isExpired ? 'Your token has expired.' : hadToken ? error.message : '');
+});
+addEventListener('hashchange', onHashChange);
+addEventListener('beforeunload', event => hasUnsaved() && event.preventDefault());
+byId('skip').onclick = () => byId('main').focus();
+startTheme();
+observe(forever, draw);
+every(IDENTIFY_MS, forever, () => monitor.problem || refreshRights().catch(() => {}));
+start().then(() => {
+  startMonitor(forever);
+  startSampling(forever);
+});

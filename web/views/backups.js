@@ -1,0 +1,152 @@
+// Downloads and restores backups. A transfer goes on while another view is shown.
+import * as api from '../lib/api.js';
+import { ask, toast } from '../lib/dialog.js';
+import {
+  badge, button, facts, failure, field, fill, h, heading, notice, patch, saveFile, select,
+} from '../lib/dom.js';
+import { date, duration, exact, plural, size } from '../lib/format.js';
+import { hasLeader, monitor, observe } from '../lib/monitor.js';
+
+/** @typedef {(bytes: number, total?: number) => void} Progress */
+
+/** @param {number} bytes @param {number | undefined} total @param {number} seconds */
+function progressText(bytes, total, seconds) {
+  if (bytes === total) return 'Sent. The cluster verifies the file and switches to it…';
+  const rate = bytes / Math.max(seconds, 0.001);
+  return `${size(bytes)}${total ? ` of ${size(total)}` : ''} at ${size(rate)}/s` +
+    (total && bytes > 0 ? `, about ${duration((total - bytes) / rate)} left` : '');
+}
+
+/**
+ * Shows the progress of a transfer, and then its result.
+ * @param {HTMLButtonElement} trigger @param {HTMLElement} status
+ * @param {(progress: Progress, signal: AbortSignal) => Promise<HTMLElement>} work
+ */
+async function run(trigger, status, work) {
+  const control = new AbortController();
+  const began = Date.now();
+  const guard = (/** @type {Event} */ event) => event.preventDefault();
+  /** @type {Progress} */
+  const progress = (bytes, total) => patch(status, h('div', { class: 'progress' },
+    h('progress', { 'aria-label': 'Progress', max: total, value: bytes < Number(total) && bytes }),
+    h('span', {}, progressText(bytes, total, (Date.now() - began) / 1000)),
+    // Once the last byte has arrived, a restore goes on without the client.
+    bytes !== total && button('Cancel', () => control.abort(), { class: 'small' })));
+
+  trigger.disabled = true;
+  addEventListener('beforeunload', guard);
+  progress(0);
+  const result = await work(progress, control.signal)
+    .catch(error => control.signal.aborted ? notice('info', 'Cancelled.') : failure(error));
+  fill(status, result);
+  if (!status.isConnected) toast(result.textContent);
+  removeEventListener('beforeunload', guard);
+  trigger.disabled = false;
+}
+
+/** @param {Progress} progress @param {AbortSignal} signal */
+async function download(progress, signal) {
+  const { node } = monitor;
+  const isStale = node !== null && !hasLeader(node);
+  const { body, headers } =
+    await api.open('snapshot', { signal, query: { consistency: isStale ? 'stale' : undefined } });
+  let bytes = 0;
+  const counter = new TransformStream({
+    transform(chunk, output) {
+      progress(bytes += chunk.length);
+      output.enqueue(chunk);
+    },
+  });
+  const blob = await new Response(body && body.pipeThrough(counter)).blob().catch(() => {
+    throw new Error(`The download broke off after ${size(bytes)}, so nothing was saved. ` +
+      'If the backup is too large for the browser, use “dkvctl snapshot save”.');
+  });
+  const revision = Number(headers.get('Dkv-Revision'));
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const name = `${node ? node.cluster_name : 'dkv'}-${time}-r${revision}.backup`;
+  saveFile(blob, name);
+  return notice(isStale ? 'warn' : 'good', 'Downloaded ', h('code', {}, name),
+    `: ${plural(Number(headers.get('Dkv-Keys')), 'key')} at revision ${exact(revision)}, `,
+    `${size(bytes)}.`, isStale && ' There is no leader, so it may lack the newest writes.');
+}
+
+function downloadCard() {
+  const status = h('div', { id: 'backup-status' });
+  const start = button('Download backup', () => run(start, status, download),
+    { id: 'backup-download', class: 'primary' });
+  return h('section', { class: 'card padded' }, h('h2', {}, 'Download'),
+    h('p', {}, 'Writes go on meanwhile. The file is not encrypted, and holds every value and the ',
+      'hashes of the tokens. ', h('code', {}, 'dkvctl snapshot verify'), ' checks it.'),
+    h('div', { class: 'actions' }, start), status);
+}
+
+/** @param {any} answer of PUT /snapshot */
+const restored = ({ keys, revision, tokens, backup, replaced }) => notice('good',
+  `Restored ${plural(keys, 'key')} from the backup of ${backup.cluster} at ${date(backup.time)}. `,
+  `The revision is now ${exact(revision)}, and the tokens were ${tokens}.`,
+  replaced && [' To undo this, restore ', h('code', {}, replaced.file), ` from ${replaced.node}.`]);
+
+function restoreCard() {
+  const status = h('div', { id: 'restore-status' });
+  const picker = h('input', { id: 'restore-file', type: 'file', required: true });
+  const tokens = select('restore-tokens', [
+    ['', "Keep the cluster's, if it ever had any"], ['keep', "Keep the cluster's"],
+    ['backup', "Take the backup's"],
+  ]);
+  const start = h('button', { id: 'restore', class: 'danger' }, 'Restore…');
+
+  /** @param {Event} event */
+  async function submit(event) {
+    event.preventDefault();
+    const [file] = picker.files || [];
+    const keys = monitor.node && monitor.node.keys;
+    if (await ask({
+      title: 'Replace all content of the cluster?', confirm: 'Restore', isDangerous: true,
+      body: [
+        h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'} and all leases are `,
+          'replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
+          'Writes are refused for a moment, and watches end.'),
+        h('p', {}, 'The leader first saves the present content, so that you can undo this.'),
+        tokens.value === 'backup' &&
+          notice('warn', 'The tokens are replaced too. Revoked ones may return, and yours may go.'),
+      ],
+    })) {
+      run(start, status, (progress, signal) =>
+        api.upload(`snapshot${tokens.value && '?tokens='}${tokens.value}`, file,
+          sent => progress(sent, file.size), signal).then(restored));
+    }
+  }
+
+  return h('form', { class: 'card padded', onsubmit: submit }, h('h2', {}, 'Restore'),
+    h('p', {}, 'All members switch to the backup at once. A damaged file changes nothing.'),
+    field('Backup file', picker), field('Tokens', tokens), h('div', { class: 'actions' }, start),
+    status);
+}
+
+/** @param {import('../lib/monitor.js').NodeStatus} node */
+const schedule = ({ name, backup }) => [
+  h('h2', {}, `Scheduled backups on ${name}`),
+  backup.interval_s === 0 ?
+    h('p', {}, 'This node has no schedule. Set ', h('code', {}, 'backup.interval'),
+      ' in its dkv.conf; other members may have their own.') :
+    facts([
+      ['Interval', duration(backup.interval_s)],
+      ['Last attempt', badge(backup.result, { ok: 'good', failed: 'bad' }[backup.result] || '')],
+      ['Newest', backup.age_s === null ? 'none yet' : `${duration(backup.age_s)} ago`],
+      ['File', backup.file && h('code', {}, backup.file)],
+    ]),
+  backup.result === 'failed' && notice('bad', backup.error),
+];
+
+/** @type {HTMLElement[]} */
+let cards = [];
+
+/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+export function backups(signal) {
+  const scheduled = h('section', { id: 'schedule', class: 'card padded ages' });
+  if (cards.length === 0) cards = [downloadCard(), restoreCard()];
+  observe(signal, () => patch(scheduled, monitor.node && schedule(monitor.node)));
+  return { element: h('div', { class: 'stack' },
+    heading('Backups', 'One file with all keys, leases and tokens at one revision.'),
+    h('div', { class: 'pair' }, h('div', { class: 'stack' }, cards[0], scheduled), cards[1])) };
+}

@@ -1,0 +1,105 @@
+// The key browser: a tree on one side, and the selected key or folder on the other.
+import { escapeBytes, percentDecode, unescapeBytes } from '../lib/bytes.js';
+import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
+import { mayAll, scopes } from '../lib/session.js';
+import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
+import { folderLink, keyLink, newKeyLink } from './keys/links.js';
+import { keyTree } from './keys/tree.js';
+
+/** @typedef {import('../lib/bytes.js').Key} Key */
+
+const TYPING_MS = 200;
+
+/** @param {Key} key @param {string} kind @param {AbortSignal} signal */
+function panelOf(key, kind, signal) {
+  if (kind === 'new') return newKeyPanel(key);
+  if (kind === 'key') return keyPanel(key, signal);
+  if (key !== '') return folderPanel(key);
+  return { element: empty('Select a key',
+    'The arrow keys move in the tree, and Enter opens a key. Press / to search.') };
+}
+
+/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+export function keys(signal) {
+  const roots = scopes('list');
+  const tree = keyTree(signal);
+  const search = input({ id: 'key-search', type: 'search', placeholder: 'Search by prefix',
+    'aria-label': 'Search by prefix', class: 'mono', oninput: onInput });
+  const prefixTools = h('div', { class: 'actions' });
+  const detail = h('section', { id: 'detail', class: 'card detail ages', tabindex: -1,
+    'aria-label': 'Selection' });
+  let control = new AbortController();
+  /** @type {import('../main.js').View | undefined} */
+  let panel;
+  let folder = '';
+  let root = '';
+  let timer = 0;
+
+  /** @param {Key} prefix */
+  function showRoot(prefix) {
+    root = prefix;
+    tree.setRoot(prefix);
+    patch(prefixTools,
+      roots[0] !== '' && roots.map(scope => button(keyText(scope), () => setSearch(scope),
+        { class: 'small', 'aria-pressed': String(prefix.startsWith(scope)) })),
+      prefix !== '' && mayAll('list', prefix) &&
+        h('a', { id: 'prefix-link', href: folderLink(prefix) }, 'Count or delete these keys'));
+  }
+
+  /** @param {Key} prefix */
+  function setSearch(prefix) {
+    search.value = escapeBytes(prefix);
+    showRoot(prefix);
+  }
+
+  function onInput() {
+    clearTimeout(timer);
+    timer = setTimeout(() => signal.aborted || showRoot(unescapeBytes(search.value)), TYPING_MS);
+  }
+
+  /** @param {Event} event opens the key of that name, which needs no right to list */
+  function onSubmit(event) {
+    event.preventDefault();
+    const key = unescapeBytes(search.value);
+    location.hash = key === '' || key.endsWith('/') ? folderLink(key) : keyLink(key);
+  }
+
+  /** @param {string} rest such as "a/b", "a/", "a/?key", "a?prefix" or "a/?new" */
+  function go(rest) {
+    const [path, option] = rest.split('?');
+    const key = percentDecode(path);
+    const kind = key === '' && option !== 'new' ? 'prefix' :
+      option || (key.endsWith('/') ? 'prefix' : 'key');
+    const hadFocus = detail.contains(document.activeElement);
+    control.abort();
+    control = new AbortController();
+    panel = panelOf(key, kind, control.signal);
+    fill(detail, panel.element);
+    element.dataset.shows = kind !== 'prefix' ? 'key' : key === '' ? 'nothing' : 'folder';
+    folder = key.slice(0, key.lastIndexOf('/') + 1);
+    const scope = roots.find(prefix => key.startsWith(prefix));
+    if (!key.startsWith(root) && scope !== undefined) setSearch(scope);
+    tree.select(key, kind === 'prefix');
+    if (kind === 'new') /** @type {HTMLElement} */ (detail.querySelector('input')).focus();
+    // On a narrow screen the key takes the place of the tree.
+    else if (hadFocus || tree.element.offsetParent === null) detail.focus();
+  }
+
+  const element = h('div', { class: 'browser' }, h('h1', { class: 'unseen' }, 'Keys'),
+    h('section', { class: 'card finder ages', 'aria-label': 'Key tree' },
+      h('form', { class: 'row', role: 'search', onsubmit: onSubmit }, search,
+        scopes('write').length > 0 && button('New key', () => {
+          location.hash = newKeyLink(folder || root);
+        }, { id: 'new-key', class: 'primary' })),
+      prefixTools, tree.element, tree.status),
+    detail);
+
+  document.addEventListener('keydown', event => {
+    if (event.key !== '/' || document.querySelector(':is(input, textarea):focus')) return;
+    event.preventDefault();
+    search.select();
+  }, { signal });
+  signal.addEventListener('abort', () => control.abort());
+  setSearch(roots[0] || '');
+  return { element, go, hasUnsaved: () => panel && panel.hasUnsaved && panel.hasUnsaved() };
+}

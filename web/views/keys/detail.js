@@ -1,0 +1,196 @@
+// The panels beside the tree: a key, a new key, or a prefix.
+import * as api from '../../lib/api.js';
+import { ask, toast } from '../../lib/dialog.js';
+import {
+  button, empty, facts, failure, fill, h, keyText, notice, patch, saveFile,
+} from '../../lib/dom.js';
+import { clock, duration, exact, plural, size } from '../../lib/format.js';
+import { every } from '../../lib/poll.js';
+import { may, mayAll } from '../../lib/session.js';
+import * as store from '../../lib/store.js';
+import { watch } from '../../lib/watch.js';
+import { editForm } from './editor.js';
+import { folderLink, keyLink, newKeyLink } from './links.js';
+import { fileNameOf, valueViewer } from './value.js';
+
+/**
+ * @typedef {import('../../lib/bytes.js').Key} Key
+ * @typedef {import('../../main.js').View} View
+ */
+
+const REFRESH_MS = 300;
+
+/** @param {Key} key */
+const parentOf = key => key.slice(0, key.lastIndexOf('/') + 1);
+
+/** @param {Key} key */
+const backLink = key => h('a', { class: 'back', href: folderLink(parentOf(key)) }, '← Keys');
+
+/** @param {Key} key @param {store.Entry} entry */
+const deleteKey = async (key, entry) => await ask({
+  title: 'Delete this key?', confirm: 'Delete', isDangerous: true,
+  body: [h('p', {}, keyText(key), ` (${size(entry.value.length)}) will be deleted.`)],
+  action: async () => {
+    if (!await store.remove(key, entry.revision))
+      throw new Error('Not deleted: the key has changed meanwhile. Look at it again.');
+  },
+}) && toast('Deleted ', keyText(key), '.');
+
+/** @param {string} lease */
+async function leaseText(lease) {
+  const found = await api.json(`leases/${lease}`);
+  return `in ${duration(found.remaining_ms / 1000)}, of a TTL of ${duration(found.ttl_ms / 1000)}`;
+}
+
+/** @param {Key} key @param {AbortSignal} signal @returns {View} */
+export function keyPanel(key, signal) {
+  const [actions, summary, news, body] =
+    [h('div', { class: 'actions' }), h('div'), h('div', { id: 'key-news' }), h('div')];
+  const viewer = valueViewer('value', 'Value');
+  const element = h('div', { class: 'stack' }, backLink(key),
+    h('div', { class: 'heading' }, h('h2', { id: 'key-title' }, keyText(key)), actions),
+    summary, news, body);
+  /** @type {store.Entry | null | undefined} undefined until it has been read */
+  let entry;
+  /** @type {ReturnType<typeof editForm> | null} */
+  let form = null;
+  let [isOutdated, editedRevision, shownRevision] = [true, 0, -1];
+  let [expires, ownerless] = ['', ''];
+  const revision = () => entry ? entry.revision : 0;
+
+  function edit() {
+    editedRevision = revision();
+    form = editForm(key, entry || null, false, async () => {
+      await read();
+      form = null;
+      shownRevision = -1;
+      draw();
+      /** @type {HTMLElement} */ (actions.firstChild).focus();
+    });
+    fill(body, form.element);
+    draw();
+    form.focus();
+  }
+
+  function draw() {
+    const found = entry;
+    const mayWrite = may('write', key);
+    patch(actions, !form && [
+      mayWrite && button(found ? 'Edit' : 'Create', edit, { id: 'edit', class: 'primary' }),
+      found && button('Download', () => saveFile(new Blob([found.value]), fileNameOf(key))),
+      found && mayWrite &&
+        button('Delete', () => deleteKey(key, found), { id: 'delete', class: 'danger' }),
+    ]);
+    patch(summary, found && facts([
+      ['Revision', h('span', { id: 'key-revision' }, exact(found.revision))],
+      ['Size', size(found.value.length)],
+      ['Expires', h('span', { id: 'key-expires' }, found.lease ? expires || 'by lease' : 'never')],
+      ['Lease', found.lease && h('code', {}, found.lease)],
+    ]));
+    patch(news, form && revision() !== editedRevision && notice('info',
+      `This key has been ${found ? 'changed' : 'deleted'} since you began to edit it.`));
+    if (form || shownRevision === revision()) return;
+    if (found) viewer.show(found.value);
+    if (!found) {
+      fill(body, empty('No such key', shownRevision > 0 ?
+        `It was deleted or expired at ${clock(Date.now())}.` : 'It shows here once written.'));
+    } else if (!viewer.element.isConnected) {
+      fill(body, viewer.element);
+    }
+    shownRevision = revision();
+  }
+
+  /** @returns {Promise<boolean>} */
+  async function read() {
+    isOutdated = false;
+    try {
+      entry = await store.get(key);
+      return true;
+    } catch (error) {
+      patch(news, failure(error));
+      setTimeout(() => { isOutdated = true; }, 2000);
+      return false;
+    }
+  }
+
+  async function readLease() {
+    const lease = entry && entry.lease;
+    if (!lease || lease === ownerless) return;
+    expires = await leaseText(lease).catch(error => {
+      if (api.codeOf(error) === 'lease_not_owned') ownerless = lease;
+      return '';
+    });
+    draw();
+  }
+
+  if (!may('read', key)) {
+    fill(body, empty('No right to read', 'Your token may not see the value of this key.'));
+    return { element };
+  }
+  // A watch of one key refuses control bytes, which only a prefix may have.
+  watch(/[^ -~\x80-\xff]/.test(key) ? { prefix: key } : { key }, signal, {
+    onReset: () => { isOutdated = true; },
+    onChanges: changes => { if (changes.some(change => change.key === key)) isOutdated = true; },
+  });
+  every(REFRESH_MS, signal, async () => isOutdated && await read() && draw());
+  every(1000, signal, readLease);
+  return { element, hasUnsaved: () => form !== null && form.hasUnsaved() };
+}
+
+/** @param {Key} start of the name @returns {View} */
+export function newKeyPanel(start) {
+  const form = editForm(start, null, true, saved => {
+    location.hash = saved === null ? folderLink(parentOf(start)) : keyLink(saved);
+  });
+  return {
+    element: h('div', { class: 'stack' }, backLink(start), h('h2', {}, 'New key'), form.element),
+    hasUnsaved: form.hasUnsaved,
+  };
+}
+
+/** @param {Key} prefix @param {number} count */
+function deletePrefix(prefix, count) {
+  return ask({
+    title: `Delete ${plural(count, 'key')}?`, confirm: `Delete ${plural(count, 'key')}`,
+    isDangerous: true,
+    body: [h('p', {}, 'Every key that begins with ', keyText(prefix), ' will be deleted, also ',
+      'those written since this count. Only a backup can bring them back.')],
+    action: async () => toast(`Deleted ${plural(await store.removePrefix(prefix), 'key')}.`),
+  });
+}
+
+/** @param {Key} prefix @returns {View} */
+export function folderPanel(prefix) {
+  const result = h('div', { id: 'prefix-count', role: 'status' });
+  const mayList = mayAll('list', prefix);
+  let isBusy = false;
+
+  // Some storages count by scanning, so opening a folder does not count its keys.
+  /** @param {boolean} thenDelete */
+  async function count(thenDelete) {
+    if (isBusy) return;
+    isBusy = true;
+    try {
+      fill(result, h('p', {}, 'Counting…'));
+      const found = await store.count(prefix);
+      fill(result, facts([[`Keys at ${clock(Date.now())}`, exact(found)]]));
+      if (thenDelete && found > 0 && result.isConnected && await deletePrefix(prefix, found))
+        location.hash = folderLink(parentOf(prefix.slice(0, -1)));
+    } catch (error) {
+      fill(result, failure(error));
+    }
+    isBusy = false;
+  }
+
+  return { element: h('div', { class: 'stack' },
+    h('div', { class: 'heading' },
+      h('h2', { id: 'key-title' }, keyText(prefix), h('small', {}, ' and all keys that begin so')),
+      h('div', { class: 'actions' },
+        may('write', prefix) && button('New key here', () => {
+          location.hash = newKeyLink(prefix);
+        }),
+        mayList && button('Count', () => count(false), { id: 'count' }),
+        mayList && mayAll('write', prefix) &&
+          button('Delete all…', () => count(true), { id: 'delete-prefix', class: 'danger' }))),
+    result) };
+}

@@ -1,0 +1,173 @@
+// The form that writes a key, but only if nobody else has written it since it was read.
+import { escapeBytes, firstDifference, unescapeBytes } from '../../lib/bytes.js';
+import { ask, toast } from '../../lib/dialog.js';
+import { button, failure, field, fill, h, input, keyText, notice, select } from '../../lib/dom.js';
+import { exact, size } from '../../lib/format.js';
+import { jsonText } from '../../lib/json.js';
+import { may } from '../../lib/session.js';
+import * as store from '../../lib/store.js';
+import { valueEditor, valueViewer } from './value.js';
+
+/** @typedef {import('../../lib/bytes.js').Key} Key */
+
+// No cluster.value_max is higher.
+const FILE_MAX = 64 << 20;
+
+/** @param {string | undefined} lease that the key has */
+function expiryFields(lease) {
+  const kind = select('expiry', [...(lease ? [['keep', 'With its present lease']] : []),
+    ['never', 'Never'], ['ttl', 'After a TTL']]);
+  const ttl = input({ id: 'ttl', placeholder: '30s, 10m, 12h or 7d' });
+  const ttlField = field('TTL', ttl);
+  kind.onchange = () => {
+    ttl.required = kind.value === 'ttl';
+    ttlField.hidden = !ttl.required;
+  };
+  ttlField.hidden = true;
+  return {
+    element: h('div', { class: 'row expiry' }, field('Expires', kind), ttlField),
+    /** @param {string | undefined} present lease, which another writer may have changed */
+    get: present => kind.value === 'ttl' ? { ttl: ttl.value.trim() } :
+      kind.value === 'keep' ? { lease: present } : {},
+  };
+}
+
+/** @param {string} id @param {string} title @param {Uint8Array} value @param {number} at */
+function side(id, title, value, at) {
+  const viewer = valueViewer(id, title);
+  viewer.show(value, Math.max(at, 0));
+  return h('div', {}, h('h3', {}, title, h('small', {}, ` ${size(value.length)}`)), viewer.element);
+}
+
+/** @param {Uint8Array} mine @param {store.Entry | null} theirs @param {boolean} isNew */
+function comparison(mine, theirs, isNew) {
+  const at = theirs ? firstDifference(mine, theirs.value) : 0;
+  return [
+    notice('warn', h('strong', {}, 'Not saved. '), !theirs ?
+      'The key was deleted or has expired while you were editing.' : [
+        isNew ? 'This key exists already. ' : 'Another writer has changed this key meanwhile. ',
+        at < 0 ? 'Both values are the same.' : `The values first differ at byte ${exact(at)}.`]),
+    h('div', { class: 'pair' },
+      theirs && side('conflict-theirs', `Stored, revision ${exact(theirs.revision)}`,
+        theirs.value, at),
+      side('conflict-mine', 'Yours', mine, at)),
+  ];
+}
+
+/**
+ * @param {Key} start the key, or with `isNew` the start of its name
+ * @param {store.Entry | null} entry what the edit is based on
+ * @param {boolean} isNew whether the form asks for the name
+ * @param {(saved: Key | null) => void} onEnd
+ */
+export function editForm(start, entry, isNew, onEnd) {
+  const before = entry ? entry.value : new Uint8Array();
+  const name = input({ id: 'key-name', required: true, class: 'mono', value: escapeBytes(start) });
+  const editor = valueEditor(before);
+  const expiry = expiryFields(entry ? entry.lease : undefined);
+  const picker = h('input', { id: 'value-file', type: 'file', hidden: true, onchange: loadFile });
+  const problem = h('div', { id: 'edit-error' });
+  const conflict = h('div', { id: 'conflict', class: 'stack', tabindex: -1 });
+  const saveButton = h('button', { id: 'save', class: 'primary' }, 'Save');
+  const fields = h('div', { class: 'stack' },
+    isNew && field('Key', name, 'Write \\xNN for a byte that you cannot type.'),
+    editor.element, expiry.element,
+    h('div', { class: 'actions' }, saveButton, button('Cancel', cancel, { id: 'cancel' }),
+      button('Load a file…', () => picker.click(), { class: 'quiet' }), picker));
+  let isOver = false;
+  let isSaving = false;
+
+  function hasUnsaved() {
+    try {
+      return !isOver && firstDifference(before, editor.get()) >= 0;
+    } catch (_) {
+      return true;
+    }
+  }
+
+  /** @param {Key | null} saved */
+  function end(saved) {
+    isOver = true;
+    onEnd(saved);
+  }
+
+  async function cancel() {
+    if (!hasUnsaved() || await ask({ title: 'Discard your changes?', body: [], confirm: 'Discard',
+      cancel: 'Keep editing', isDangerous: true })) end(null);
+  }
+
+  async function loadFile() {
+    const [file] = picker.files || [];
+    try {
+      if (file.size > FILE_MAX) throw new Error(`${size(file.size)} is too large for a value.`);
+      editor.set(new Uint8Array(await file.arrayBuffer()));
+    } catch (error) {
+      fill(problem, failure(error));
+    }
+    picker.value = '';
+  }
+
+  /** @param {Key} key @param {Uint8Array} mine */
+  async function showConflict(key, mine) {
+    if (!may('read', key)) throw new Error('This key exists, and your token may not read it.');
+    const theirs = await store.get(key);
+    const back = () => {
+      fill(conflict);
+      fields.hidden = false;
+      editor.focus();
+    };
+    fields.hidden = true;
+    fill(conflict, comparison(mine, theirs, !entry), h('div', { class: 'actions' },
+      button('Back to editing', back, { id: 'conflict-back' }),
+      button('Discard mine', () => end(null), { id: 'conflict-discard' }),
+      button(theirs ? 'Overwrite with mine' : 'Create it again', () => save(theirs),
+        { id: 'conflict-overwrite', class: 'danger' })));
+    conflict.focus();
+  }
+
+  /** @param {store.Entry | null} base what the key must still be */
+  async function save(base) {
+    if (isSaving) return;
+    saveButton.ariaBusy = String(isSaving = true);
+    fill(problem);
+    try {
+      const key = isNew ? unescapeBytes(name.value) : start;
+      const value = editor.get();
+      if (await store.put(key, base ? base.revision : 0, value,
+        expiry.get(base ? base.lease : undefined))) {
+        toast('Saved ', keyText(key), '.');
+        end(key);
+      } else {
+        await showConflict(key, value);
+      }
+    } catch (error) {
+      fill(problem, failure(error));
+      problem.scrollIntoView({ block: 'nearest' });
+    }
+    saveButton.ariaBusy = String(isSaving = false);
+  }
+
+  function breaksJson() {
+    try {
+      return jsonText(before) !== null && jsonText(editor.get()) === null;
+    } catch (_) {
+      return false;
+    }
+  }
+
+  /** @param {Event} event */
+  async function submit(event) {
+    event.preventDefault();
+    if (!breaksJson() || await ask({
+      title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
+      body: [h('p', {}, 'The value was a JSON object or array, and no longer is.')],
+    })) save(entry);
+  }
+
+  const element = h('form', { class: 'stack', onsubmit: submit }, fields, conflict, problem);
+  fields.onkeydown = event => {
+    if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) element.requestSubmit();
+  };
+  name.setSelectionRange(name.value.length, name.value.length);
+  return { element, hasUnsaved, focus: editor.focus };
+}

@@ -1,0 +1,125 @@
+// The folders that are open in the tree, each listed page by page and kept current by a watch.
+import { messageOf } from '../../lib/dom.js';
+import { every } from '../../lib/poll.js';
+import { mayAll } from '../../lib/session.js';
+import * as store from '../../lib/store.js';
+import { watch } from '../../lib/watch.js';
+
+/**
+ * @typedef {import('../../lib/bytes.js').Key} Key
+ * @typedef {object} Folder
+ * @property {store.Item[] | null} items null until the first page has arrived
+ * @property {Set<Key>} names the keys of the items
+ * @property {Key | undefined} next where the next page begins
+ * @property {number} wanted how many items to list
+ * @property {string} problem
+ * @property {boolean} isOutdated
+ * @property {boolean} isLoading
+ */
+
+const PAGE = 100;
+const PAGE_MAX = 1000;
+const REFRESH_MS = 400;
+const HIGHLIGHT_MS = 1500;
+
+export class Folders {
+  /** @param {Key} root @param {AbortSignal} signal @param {() => void} onChange */
+  constructor(root, signal, onChange) {
+    this.root = root;
+    this.onChange = () => signal.aborted || onChange();
+    /** @type {Map<Key, Folder>} */
+    this.opened = new Map();
+    /** @type {Map<Key, number>} when visible items last changed */
+    this.changed = new Map();
+    this.state = '';
+    this.needsDrawing = false;
+    if (!mayAll('list', root)) return;
+    this.open(root);
+    watch({ prefix: root }, signal, {
+      onReset: () => this.opened.forEach(folder => Object.assign(folder, { isOutdated: true })),
+      onChanges: changes => changes.forEach(change => this.note(change)),
+      onState: state => {
+        if (state !== this.state) this.needsDrawing = true;
+        this.state = state;
+      },
+    });
+    every(REFRESH_MS, signal, () => this.refresh());
+  }
+
+  /** @param {Key} prefix */
+  open(prefix) {
+    if (this.opened.has(prefix)) return;
+    this.opened.set(prefix, { items: null, names: new Set(), next: undefined, wanted: PAGE,
+      problem: '', isOutdated: false, isLoading: false });
+    this.load(prefix);
+  }
+
+  /** @param {Key} prefix */
+  close(prefix) {
+    for (const other of this.opened.keys()) if (other.startsWith(prefix)) this.opened.delete(other);
+  }
+
+  /** @param {Key} prefix */
+  showMore(prefix) {
+    const folder = /** @type {Folder} */ (this.opened.get(prefix));
+    folder.wanted += PAGE;
+    folder.isOutdated = true;
+    this.load(prefix);
+  }
+
+  /** @param {Key} prefix */
+  async load(prefix) {
+    const folder = this.opened.get(prefix);
+    if (!folder || folder.isLoading) return;
+    Object.assign(folder, { isLoading: true, isOutdated: false });
+    try {
+      const items = [];
+      let next;
+      do {
+        const limit = Math.min(PAGE_MAX, folder.wanted - items.length);
+        /** @type {Awaited<ReturnType<typeof store.list>>} */
+        const page = await store.list(prefix, next, limit);
+        items.push(...page.items);
+        next = page.next;
+      } while (next !== undefined && items.length < folder.wanted);
+      Object.assign(folder, { items, next, names: new Set(items.map(i => i.key)), problem: '' });
+      for (const item of this.opened.keys()) {
+        const child = this.childOf(prefix, item);
+        if (item.length > prefix.length && item.startsWith(prefix) && !folder.names.has(child) &&
+            next === undefined) this.opened.delete(item);
+      }
+      folder.isLoading = false;
+    } catch (error) {
+      folder.problem = messageOf(error);
+      setTimeout(() => Object.assign(folder, { isLoading: false, isOutdated: true }), 2000);
+    }
+    this.onChange();
+  }
+
+  /** @param {Key} prefix @param {Key} key @returns {Key} the item of that folder with the key */
+  childOf(prefix, key) {
+    return key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length);
+  }
+
+  /** Lists a folder again only if the change can add or remove a visible item.
+   * @param {import('../../lib/watch.js').Change} change */
+  note({ type, key }) {
+    for (const [prefix, folder] of this.opened) {
+      if (!key.startsWith(prefix)) continue;
+      const child = this.childOf(prefix, key);
+      const isListed = folder.names.has(child);
+      if (!isListed && folder.next !== undefined && child > folder.next) continue;
+      if (type === 'delete' || !isListed || folder.isLoading) folder.isOutdated = true;
+      if (type === 'put' && this.changed.size < PAGE_MAX) this.changed.set(child, Date.now());
+    }
+  }
+
+  async refresh() {
+    if (this.changed.size > 0) this.needsDrawing = true;
+    for (const [key, time] of this.changed)
+      if (Date.now() - time > HIGHLIGHT_MS) this.changed.delete(key);
+    if (this.needsDrawing) this.onChange();
+    this.needsDrawing = false;
+    for (const [prefix, folder] of [...this.opened]) if (folder.isOutdated) await this.load(prefix);
+  }
+}

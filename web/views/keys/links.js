@@ -1,0 +1,14 @@
+// The fragments that name a key or a prefix.
+import { percentEncode } from '../../lib/bytes.js';
+
+/** @typedef {import('../../lib/bytes.js').Key} Key */
+
+/** @param {Key} key */
+export const keyLink = key => `#/keys/${percentEncode(key)}${key.endsWith('/') ? '?key' : ''}`;
+
+/** @param {Key} prefix */
+export const folderLink = prefix =>
+  `#/keys/${percentEncode(prefix)}${prefix === '' || prefix.endsWith('/') ? '' : '?prefix'}`;
+
+/** @param {Key} start of the name */
+export const newKeyLink = start => `#/keys/${percentEncode(start)}?new`;

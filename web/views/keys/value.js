@@ -1,0 +1,169 @@
+// Shows or edits a value as text, JSON or hex. A large value is laid out one part at a time.
+import {
+  concat, encode, escapeBytes, hexLines, parseHex, split, textForm, toKey,
+} from '../../lib/bytes.js';
+import { button, failure, fill, h, mark, markEscapes, patch } from '../../lib/dom.js';
+import { exact } from '../../lib/format.js';
+import { indentJson, jsonText } from '../../lib/json.js';
+
+/** @typedef {'Text' | 'JSON' | 'Hex'} Format */
+
+const PART_BYTES = 32768;
+const JSON_TOKEN = /("[^"\\\n]*(?:\\.[^"\\\n]*)*":?|-?\d[\d.eE+-]*|true|false|null)/;
+
+const hexWidth = () => innerWidth < 720 ? 8 : 16;
+
+/** @param {Uint8Array} bytes */
+function looksBinary(bytes) {
+  const start = bytes.subarray(0, 512);
+  const form = textForm(start);
+  return form.isEscaped && form.text.split('\\x').length - 1 > start.length / 4;
+}
+
+/** @param {Uint8Array} part @param {number} offset */
+function hexDump(part, offset) {
+  const width = hexWidth();
+  return hexLines(part, width).map((digits, i) => {
+    const text = toKey(part.subarray(i * width, (i + 1) * width)).replace(/[^ -~]/g, '·');
+    return `${(offset + i * width).toString(16).padStart(6, '0')}  ` +
+      `${digits.padEnd(width * 3)} ${text}`;
+  }).join('\n');
+}
+
+/** @param {string} token */
+const jsonClass = token =>
+  token.endsWith(':') ? 'json-name' : token.startsWith('"') ? 'json-string' : 'json-literal';
+
+/**
+ * @param {Format[]} formats @param {Format} format @param {number} index @param {number} parts
+ * @param {(format: Format, index: number) => void} show
+ */
+const toolbar = (formats, format, index, parts, show) => [
+  h('div', { class: 'segments', role: 'group', 'aria-label': 'Format' }, formats.map(name =>
+    button(name, () => show(name, index), { 'aria-pressed': String(name === format) }))),
+  parts > 1 && h('div', { class: 'actions' },
+    button('Previous', () => show(format, (index + parts - 1) % parts), { class: 'small' }),
+    h('small', { role: 'status' }, `Part ${exact(index + 1)} of ${exact(parts)}`),
+    button('Next', () => show(format, (index + 1) % parts), { class: 'small' })),
+];
+
+/** @param {string} id @param {string} label */
+export function valueViewer(id, label) {
+  const tools = h('div', { class: 'toolbar' });
+  const text = h('pre', { id, tabindex: 0, role: 'region', 'aria-label': label, dir: 'ltr' });
+  const note = h('small');
+  /** @type {Format | undefined} */
+  let chosen;
+  let index = 0;
+  /** @type {Uint8Array[]} */
+  let parts = [];
+  /** @type {string | null} */
+  let json = null;
+  /** @type {Uint8Array[] | null} */
+  let jsonParts = null;
+
+  function draw() {
+    /** @type {Format[]} */
+    const formats = json === null ? ['Text', 'Hex'] : ['Text', 'JSON', 'Hex'];
+    const format = chosen && formats.includes(chosen) ? chosen :
+      json !== null ? 'JSON' : looksBinary(parts[0]) ? 'Hex' : 'Text';
+    if (format === 'JSON' && !jsonParts)
+      jsonParts = split(encode(indentJson(String(json))), PART_BYTES);
+    const shown = (format === 'JSON' && jsonParts) || parts;
+    index = Math.min(index, shown.length - 1);
+    const form = textForm(shown[index]);
+    const offset = parts.slice(0, index).reduce((sum, part) => sum + part.length, 0);
+    text.className = format.toLowerCase();
+    fill(text, format === 'Hex' ? hexDump(shown[index], offset) :
+      format === 'JSON' ? mark(form.text, JSON_TOKEN, jsonClass) :
+        form.isEscaped ? markEscapes(form.text) : form.text);
+    fill(note, parts[0].length === 0 ? 'The value is empty.' : format !== 'Hex' && form.note);
+    patch(tools, toolbar(formats, format, index, shown.length, (name, at) => {
+      [chosen, index] = [name, at];
+      draw();
+      text.scrollTop = 0;
+    }));
+  }
+
+  return {
+    element: h('div', { class: 'value' }, tools, text, note),
+
+    /** @param {Uint8Array} bytes @param {number} [at] an offset whose part to show as it is */
+    show(bytes, at) {
+      parts = split(bytes, PART_BYTES);
+      json = jsonText(bytes);
+      jsonParts = null;
+      if (at !== undefined) {
+        chosen = looksBinary(bytes) ? 'Hex' : 'Text';
+        for (index = 0; index < parts.length && at >= parts[index].length; index++)
+          at -= parts[index].length;
+      }
+      draw();
+    },
+  };
+}
+
+/** @param {Uint8Array} bytes */
+export function valueEditor(bytes) {
+  const tools = h('div', { class: 'toolbar' });
+  const area = h('textarea', { id: 'editor', 'aria-label': 'Value', dir: 'ltr', spellcheck: 'false',
+    autocapitalize: 'off', 'aria-describedby': 'editor-note' });
+  const note = h('small', { id: 'editor-note' });
+  const problem = h('div');
+  let parts = split(bytes, PART_BYTES);
+  let index = 0;
+  let original = '';
+  let parse = parseHex;
+
+  // A part that was not touched keeps its bytes without any conversion.
+  function commit() {
+    if (area.value === original) return;
+    parts[index] = parse(area.value);
+    original = area.value;
+  }
+
+  /** @param {Format} format @param {number} at */
+  function show(format, at) {
+    index = at;
+    const form = textForm(parts[index]);
+    const isHex = format === 'Hex';
+    parse = isHex ? parseHex : form.parse;
+    area.value = isHex ? hexLines(parts[index], hexWidth()).join('\n') : form.text;
+    original = area.value;
+    fill(note, isHex ? 'Two digits for each byte.' : form.note,
+      parts.length > 1 && ' Saving writes all parts.');
+    patch(tools, toolbar(['Text', 'Hex'], format, index, parts.length, (name, to) => {
+      try {
+        commit();
+        show(name, to);
+        fill(problem);
+      } catch (error) {
+        fill(problem, failure(error));
+      }
+    }));
+  }
+
+  /** @param {Uint8Array} value */
+  function set(value) {
+    parts = split(value, PART_BYTES);
+    show(looksBinary(value) ? 'Hex' : 'Text', 0);
+  }
+
+  set(bytes);
+  return {
+    element: h('div', { class: 'value' }, tools, area, note, problem),
+    set,
+    focus() {
+      area.setSelectionRange(0, 0);
+      area.focus();
+    },
+    /** @throws {Error} if the hex is not valid */
+    get() {
+      commit();
+      return concat(parts);
+    },
+  };
+}
+
+/** @param {import('../../lib/bytes.js').Key} key @returns {string} a name for its download */
+export const fileNameOf = key => escapeBytes(key.slice(key.lastIndexOf('/') + 1)) || 'value';
