@@ -124,8 +124,7 @@ void machine__reset_history(struct kv_machine *m)
     m->is_history_closed = false;
     report_compacted(m, &m->state);
     if (feeds_history(m))
-        m->config.history.reset(m->config.history.ctx, m->state.is_v2 ? m->state.changed : revision,
-                                revision);
+        m->config.history.reset(m->config.history.ctx, kv_state_floor(&m->state), revision);
 }
 
 static int append_changes(const struct kv_machine *m)

@@ -40,6 +40,12 @@ static inline uint64_t kv_state_revision(const struct kv_state *state)
     return state->base + state->index;
 }
 
+/* Nothing has changed after this revision, so a new history window begins there. */
+static inline uint64_t kv_state_floor(const struct kv_state *state)
+{
+    return state->is_v2 ? state->changed : kv_state_revision(state);
+}
+
 /* Where the content belongs. */
 struct kv_home {
     uint8_t cluster_id[16];

@@ -32,6 +32,7 @@ libdkvcore_a_SOURCES += \
     core/replica/backup/state.h \
     core/replica/backup/upload.c \
     core/replica/client/api.h \
+    core/replica/client/empty_txn.c \
     core/replica/client/forward.c \
     core/replica/client/pending.c \
     core/replica/client/pending.h \
@@ -71,6 +72,7 @@ libdkvcore_a_SOURCES += \
     core/replica/members/api.h \
     core/replica/members/change.c \
     core/replica/members/change_forward.c \
+    core/replica/members/hellos.c \
     core/replica/members/joiners.c \
     core/replica/members/members.c \
     core/replica/members/probe.c \

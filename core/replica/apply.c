@@ -25,6 +25,7 @@ struct apply_state {
     struct apply_job entries_job;
     bool is_applying;
     bool is_part; /* The run ends before a RESTORE, which Raft hands out again. */
+    bool is_at_floor;
     uint64_t applying_since_us;
     struct raft_entry *entries; /* of the job, with a reference each */
     struct kv_result *entry_results;
@@ -134,6 +135,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
 {
     r->state = state != NULL ? *state : (struct kv_state){0};
     r->lacks_content = state == NULL;
+    r->apply->is_at_floor = state != NULL && kv_state_floor(state) == kv_state_revision(state);
     if (state != NULL)
         r->storage_is_full = false;
     lease__content_replaced(r);
@@ -149,6 +151,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     status__time_apply(r);
     replica__note_marks(r, &job->batch);
     r->state = job->state;
+    r->apply->is_at_floor = false;
     note_room(r, job);
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);
@@ -243,6 +246,11 @@ void replica__retry_apply(struct replica *r)
         return;
     r->apply->retry_apply_us = 0;
     r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
+}
+
+bool apply__is_at_floor(const struct replica *r)
+{
+    return r->apply->is_at_floor;
 }
 
 bool apply__is_busy(const struct replica *r)

@@ -239,6 +239,7 @@ void replica_turn(struct replica *replica)
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
+    client__propose_empty_txn(r);
     replica__propose(r);
     lease__end_turn(r);
     replica__ask_reads(r);
@@ -483,27 +484,6 @@ void replica_set_limits(struct replica *replica, const struct replica_limits *li
     replica->config.deadlines_max = limits->deadlines_max;
     replica->config.key_max = limits->key_max;
     replica->config.value_max = limits->value_max;
-}
-
-void replica_peer_http(struct replica *replica, raft_id peer, const char *http, const char *storage)
-{
-    struct replica_peer *p = replica__peer(replica, peer);
-
-    if (p == NULL)
-        return;
-    snprintf(p->http, sizeof(p->http), "%s", http);
-    snprintf(p->storage, sizeof(p->storage), "%s", storage);
-    replica->members_changed = true;
-}
-
-void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url)
-{
-    struct replica_peer *p = replica__peer(replica, peer);
-
-    if (p == NULL)
-        return;
-    (void)snprintf(p->etcd, sizeof(p->etcd), "%s", url);
-    replica->members_changed = true;
 }
 
 bool replica_members_changed(struct replica *replica)

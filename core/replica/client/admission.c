@@ -64,11 +64,22 @@ bool client__holds_all_writes(const struct replica *r)
            backup__blocks_writes(r);
 }
 
+/* Members that run send their hellos within a few attempts to connect.  etcd's clients do not repeat
+ * a write that is refused before. */
+static bool waits_for_hellos(const struct replica *r)
+{
+    enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
+
+    return r->config.etcd_url[0] != '\0' && r->now_us < r->leader_since_us + HELLOS_WAIT_US &&
+           !members__has_met_all(r);
+}
+
 /* The state says whether all members read version 3.  A new leader may not have applied the entry
  * that made it so. */
 static bool waits_for_state(const struct replica *r)
 {
-    if (r->state.term == r->term || r->config.entry_version < KV_COMMAND_VERSION_TXN ||
+    if ((r->state.term == r->term && !waits_for_hellos(r)) ||
+        r->config.entry_version < KV_COMMAND_VERSION_TXN ||
         members__read_by_all(r) >= KV_COMMAND_VERSION_TXN || MUTANT(754))
         return false;
     for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;

@@ -28,6 +28,9 @@ void replica__cancel_writes(struct replica *r);
 /* admission.c */
 bool client__holds_all_writes(const struct replica *r); /* if it leads */
 
+/* empty_txn.c */
+void client__propose_empty_txn(struct replica *r); /* in each turn; only if one is needed */
+
 /* forward.c */
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload);
 void replica__on_forward_result(struct replica *r, raft_id from, const struct blob *payload);

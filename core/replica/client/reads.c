@@ -132,7 +132,7 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 
         barrier->index = index;
-        if (index <= (MUTANT(85) ? r->commit_index : r->state.index))
+        if (index <= (MUTANT(85) ? r->commit_index : r->state.index) && !client__holds_reads(r))
             pass(r, barrier);
         else
             wait_for(r, barrier);
@@ -161,7 +161,7 @@ void replica__release_barriers(struct replica *r)
         struct request_barrier *first =
             container_of(r->client->barriers_waiting.next, struct request_barrier, head.link);
 
-        if (first->index > r->state.index + MUTANT(86))
+        if (first->index > r->state.index + MUTANT(86) || client__holds_reads(r))
             return;
         pass(r, first);
     }

@@ -17,6 +17,15 @@ struct tokens_news {
     uint64_t revision, due_us; /* from when on it is the floor */
 };
 
+struct empty_txn {
+    struct request_write write;
+    bool is_pending;
+    uint64_t retry_us; /* none is proposed before */
+    /* While the revision is the floor of the history window. */
+    uint64_t hold_until_us; /* 0: reads have not been held yet */
+    bool has_released_reads;
+};
+
 struct client_state {
     /* Writes, on their way from left to right. */
     struct list writes_new;     /* not proposed yet, or held until there is a leader */
@@ -31,6 +40,7 @@ struct client_state {
     struct raft_payload *payloads; /* scratch of a turn's proposal */
     struct request_write **proposed;
     size_t proposal_cap;
+    struct empty_txn empty_txn;
 
     /* Reads. */
     struct list barriers_new;
@@ -50,6 +60,10 @@ struct client_state {
 /* Refuses new writes, and gives renewals to the lease room.  True if the rest is to be proposed. */
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
 int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
+
+/* empty_txn.c */
+/* Whether confirmed barriers wait for the next revision. */
+bool client__holds_reads(const struct replica *r);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

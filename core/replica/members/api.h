@@ -30,6 +30,7 @@ bool replica__knows_marks(const struct replica_peer *peer); /* FRAME_DIGEST */
 /* False: an entry is of a newer version, and the node stops. */
 bool replica__can_read(struct replica *r, const struct raft_message *m);
 /* The newest version of entries that every member reads. */
+bool members__has_met_all(const struct replica *r); /* each has sent a hello since the start */
 unsigned members__read_by_all(const struct replica *r);
 
 /* acknowledged.c */

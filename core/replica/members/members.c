@@ -302,6 +302,7 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
 
         if (known == NULL) {
             meet(&r->config, &members->member[i], &next[i]);
+            members__recall_hello(r, &next[i]);
             is_same = false;
             continue;
         }

@@ -14,6 +14,7 @@ void members__open(struct replica *r)
 
 void members__close(struct replica *r)
 {
+    free(r->members->hellos);
     free(r->members);
     r->members = NULL;
 }

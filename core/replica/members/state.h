@@ -37,12 +37,22 @@ struct vouched {
 };
 enum { VOUCHED_MAX = 16 };
 
+struct hello {
+    raft_id id;
+    char http[MEMBER_ADDRESS_MAX];
+    char etcd[MEMBER_URL_MAX];
+    char storage[MEMBER_STORAGE_MAX];
+    unsigned entry_version;
+};
+
 struct members_state {
     uint64_t members_version;             /* how often somebody came or went */
     struct replica_member removed_leader; /* the last one that left the list while it led */
     struct joiners joiners;
     struct vouched vouched[VOUCHED_MAX];
     struct probe probe;
+    struct hello *hellos; /* the oldest first */
+    size_t hellos_count;
     struct list changes; /* requests to change members, asked of the leader */
     size_t changes_count;
     uint32_t transfer_failed; /* enum raft_why, of the last leadership transfer; 0: it did not */
@@ -52,6 +62,9 @@ struct members_state {
 /* members.c */
 void replica__encode_member(struct buf *to, const struct replica_member *m); /* as Raft keeps it */
 void replica__forget_peer(struct replica *r, struct replica_peer *peer);
+
+/* hellos.c */
+void members__recall_hello(const struct replica *r, struct replica_peer *peer);
 
 /* versions.c */
 bool replica__all_know_changes(const struct replica *r); /* of members */

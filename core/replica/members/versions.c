@@ -47,6 +47,15 @@ unsigned members__read_by_all(const struct replica *r)
     return least;
 }
 
+bool members__has_met_all(const struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id != r->config.self && r->peers[i].entry_version == 0)
+            return false;
+    }
+    return true;
+}
+
 bool replica_admits_version(const struct replica *replica, unsigned entry_version)
 {
     return !replica->state.is_v2 || entry_version >= KV_COMMAND_VERSION_TXN;
@@ -82,12 +91,4 @@ bool replica__can_read(struct replica *r, const struct raft_message *m)
         return false;
     }
     return true;
-}
-
-void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version)
-{
-    struct replica_peer *p = replica__peer(replica, peer);
-
-    if (p != NULL)
-        p->entry_version = entry_version;
 }

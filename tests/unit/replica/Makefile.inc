@@ -189,3 +189,8 @@ check_PROGRAMS += tests/unit/replica/test_identity_formats
 tests_unit_replica_test_identity_formats_SOURCES = tests/unit/replica/test_identity_formats.c
 tests_unit_replica_test_identity_formats_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_identity_formats_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_etcd
+tests_unit_replica_test_etcd_SOURCES = tests/unit/replica/test_etcd.c $(replica_world)
+tests_unit_replica_test_etcd_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_etcd_LDADD = $(UNIT_LIBS)

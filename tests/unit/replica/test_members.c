@@ -63,11 +63,34 @@ static void test_who_stays_keeps_what_is_known(void **state)
     replicas_free(all);
 }
 
+static void test_a_hello_may_come_before_the_membership(void **state)
+{
+    struct replicas *all = replicas_new(3);
+    struct replica *r = all->nodes[0].replica;
+    struct raft_members *members = xcalloc(1, sizeof(*members));
+
+    (void)state;
+    for (raft_id id = 1000; id < 2000; id++)
+        replica_peer_reads(r, id, 1);
+    replica_peer_http(r, 999, "10.0.0.4:8500", "lmdb");
+    replica_peer_etcd(r, 999, "http://10.0.0.4:2379");
+    replica_peer_reads(r, 999, KV_COMMAND_VERSION);
+    add(members, REPLICA_ID(0), "n1", "a:1");
+    add(members, 999, "n4", "a:4");
+    replica__follow_members(r, members);
+    assert_string_equal(replica__peer(r, 999)->http, "10.0.0.4:8500");
+    assert_string_equal(replica__peer(r, 999)->etcd, "http://10.0.0.4:2379");
+    assert_int_equal(replica__peer(r, 999)->entry_version, KV_COMMAND_VERSION);
+    free(members);
+    replicas_free(all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_list_is_that_of_the_configuration),
         cmocka_unit_test(test_who_stays_keeps_what_is_known),
+        cmocka_unit_test(test_a_hello_may_come_before_the_membership),
     };
 
     return cmocka_run_group_tests_name("replica/members", tests, NULL, NULL);

@@ -1,0 +1,252 @@
+/* What a replica does for etcd's API: the header, the members' URLs, and the empty transaction. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "kv/txn.h"
+#include "replica/history/history.h"
+#include "replica/internal.h"
+#include "replicas.h"
+
+static const char *const urls[REPLICAS_MAX] = {"http://a:2379", "https://b:2379", "http://c:2379"};
+static struct node_header headers[REPLICAS_MAX];
+
+static void serve_etcd(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)all;
+    config->etcd_url = urls[n];
+    config->header = &headers[n];
+}
+
+static void ignore_answer(struct request *request)
+{
+    (void)request;
+}
+
+static void restart(struct replicas *all, uint32_t n)
+{
+    replicas_kill(all, n);
+    replicas_start(all, n);
+}
+
+static uint32_t start_with_etcd(struct replicas *all)
+{
+    all->adapt = serve_etcd;
+    for (uint32_t n = 0; n < all->count; n++) {
+        all->nodes[n].window_bytes = 1 << 20;
+        restart(all, n);
+    }
+    (void)replicas_leader(all);
+    replicas_run(all, 2 * T_US);
+    return replicas_leader(all);
+}
+
+static uint64_t floor_of(const struct replicas *all, uint32_t n)
+{
+    struct history_status status;
+
+    history_get_status(all->nodes[n].history, &status);
+    return status.floor;
+}
+
+static uint64_t put(struct replicas *all, uint32_t n)
+{
+    struct client_write w;
+
+    replicas_write(all, n, &w, "k", "v");
+    replicas_run(all, T_US);
+    assert_answer(&w, DKV_OK);
+    return w.write.result.revision;
+}
+
+static void test_the_header_follows_the_leader(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t old = start_with_etcd(all), n = (old + 1) % 3;
+    uint64_t term = headers[n].term;
+
+    assert_int_equal(headers[n].member_id, REPLICA_ID(n));
+    assert_int_equal(headers[n].leader_id, REPLICA_ID(old));
+    assert_int_equal(term, replicas_view(all, n).term);
+    replicas_kill(all, old);
+    replicas_run(all, 10 * T_US);
+    assert_int_equal(headers[n].leader_id, REPLICA_ID(replicas_leader(all)));
+    assert_true(headers[n].term > term);
+
+    /* Patroni refuses a term that has fallen. */
+    term = headers[n].term;
+    replicas_cut(all, n, true);
+    restart(all, n);
+    assert_int_equal(headers[n].term, term);
+    assert_int_equal(headers[n].leader_id, 0);
+}
+
+static void test_each_node_knows_the_urls(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all), n = (leader + 1) % 3;
+    struct request_cluster *query = xcalloc(1, sizeof(*query));
+
+    replica_peer_etcd(all->nodes[n].replica, REPLICA_ID(leader), urls[leader]);
+    replica_members(all->nodes[n].replica, &query->view);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(query->view.members[i].id, REPLICA_ID(i));
+        assert_string_equal(query->view.members[i].etcd, i == n || i == leader ? urls[i] : "");
+    }
+
+    replica_peer_etcd(all->nodes[leader].replica, REPLICA_ID(n), urls[n]);
+    *query = (struct request_cluster){.head = {.kind = REQUEST_CLUSTER, .done = ignore_answer}};
+    replica_ask(all->nodes[n].replica, &query->head);
+    replicas_run(all, T_US);
+    assert_int_equal(query->view.members_count, 3);
+    assert_int_equal(query->view.members[n].id, REPLICA_ID(n));
+    assert_string_equal(query->view.members[n].etcd, urls[n]);
+    assert_string_equal(query->view.members[leader].etcd, urls[leader]);
+    free(query);
+}
+
+static void test_a_read_after_a_restart_is_above_the_floor(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all), n = (leader + 1) % 3;
+    uint64_t revision = put(all, leader);
+    struct client_read read;
+
+    restart(all, n);
+    assert_int_equal(floor_of(all, n), revision);
+    replicas_read(all, n, &read);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(read.done, 1);
+    assert_int_equal(read.barrier.head.status, DKV_OK);
+    assert_int_equal(read.barrier.revision, revision + 1);
+    assert_int_equal(replicas_view(all, leader).revision, revision + 1);
+
+    /* Nothing has changed at the new revision, so the next start needs no entry. */
+    restart(all, n);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(replicas_view(all, leader).revision, revision + 1);
+}
+
+static void test_the_revision_moves_after_a_snapshot(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n;
+
+    (void)start_with_etcd(all);
+    (void)replicas_leave_one_behind(all, &n);
+    replicas_start(all, n);
+    replicas_run(all, 20 * T_US);
+    assert_equal_states(all);
+    assert_true(floor_of(all, n) > 0);
+    assert_true(replicas_view(all, n).revision > floor_of(all, n));
+}
+
+static void test_a_read_does_not_depend_on_the_entry(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all), n = (leader + 1) % 3;
+    uint64_t revision = put(all, leader);
+    struct client_read read;
+
+    all->drops[FRAME_FORWARD] = true;
+    restart(all, n);
+    replicas_read(all, n, &read);
+    replicas_run(all, 3 * T_US);
+    assert_int_equal(read.done, 1);
+    assert_int_equal(read.barrier.head.status, DKV_OK);
+    assert_int_equal(read.barrier.revision, revision);
+
+    all->drops[FRAME_FORWARD] = false;
+    replicas_run(all, 50 * T_US);
+    assert_int_equal(replicas_view(all, n).revision, revision + 1);
+}
+
+static void test_a_node_without_the_api_proposes_nothing(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    uint64_t revision = put(all, leader);
+
+    restart(all, (leader + 1) % 3);
+    replicas_run(all, 20 * T_US);
+    assert_int_equal(replicas_view(all, leader).revision, revision);
+    assert_false(all->nodes[leader].replica->state.is_v2);
+}
+
+static void test_nothing_is_proposed_beside_an_older_member(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader;
+
+    all->nodes[2].entry_version = KV_COMMAND_VERSION_TXN - 1;
+    leader = start_with_etcd(all);
+    replicas_run(all, 20 * T_US);
+    assert_false(all->nodes[leader].replica->state.is_v2);
+    assert_int_equal(all->sent[FRAME_FORWARD], 0);
+
+    all->nodes[2].entry_version = KV_COMMAND_VERSION;
+    restart(all, 2);
+    replicas_run(all, 20 * T_US);
+    assert_true(all->nodes[replicas_leader(all)].replica->state.is_v2);
+}
+
+static void ask_txn(struct replicas *all, uint32_t n, struct request_write *write)
+{
+    *write = (struct request_write){
+        .head = {.kind = REQUEST_WRITE, .status = DKV_PENDING, .done = ignore_answer}};
+    assert_int_equal(kv_txn_encode(&(struct kv_txn){0}, &write->command), DKV_OK);
+    replica_ask(all->nodes[n].replica, &write->head);
+}
+
+static void test_the_first_transaction_works_with_a_member_down(void **state)
+{
+    struct replicas *all = *state;
+    struct request_write write;
+
+    (void)start_with_etcd(all);
+    replicas_kill(all, 2);
+    restart(all, 0);
+    restart(all, 1);
+    ask_txn(all, replicas_leader(all), &write);
+    replicas_run(all, T_US);
+    assert_int_equal(write.head.status, DKV_OK);
+}
+
+static void test_the_first_transaction_waits_for_a_late_hello(void **state)
+{
+    struct replicas *all = *state;
+    struct request_write write;
+
+    all->adapt = serve_etcd;
+    replicas_kill(all, 2);
+    restart(all, 0);
+    restart(all, 1);
+    ask_txn(all, replicas_leader(all), &write);
+    replicas_run(all, T_US);
+    assert_int_equal(write.head.status, DKV_PENDING);
+    replicas_start(all, 2);
+    replicas_run(all, T_US);
+    assert_int_equal(write.head.status, DKV_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        DURABLE(test_the_header_follows_the_leader),
+        DURABLE(test_each_node_knows_the_urls),
+        DURABLE(test_a_read_after_a_restart_is_above_the_floor),
+        BOTH(test_the_revision_moves_after_a_snapshot),
+        DURABLE(test_a_read_does_not_depend_on_the_entry),
+        DURABLE(test_a_node_without_the_api_proposes_nothing),
+        DURABLE(test_nothing_is_proposed_beside_an_older_member),
+        BOTH(test_the_first_transaction_works_with_a_member_down),
+        DURABLE(test_the_first_transaction_waits_for_a_late_hello),
+    };
+
+    return cmocka_run_group_tests_name("etcd", tests, NULL, NULL);
+}
