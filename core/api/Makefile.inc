@@ -21,7 +21,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/leases.c \
     core/api/native/txn.c core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/list.c \
-    core/api/embedded.h core/api/embedded.c core/api/native/page.c \
+    core/api/embedded.h core/api/embedded.c core/api/native/page.c core/api/native/openapi.c \
     core/api/native/lock.c core/api/native/long_poll.c core/api/native/watch.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/meter.h core/api/meter.c core/api/native/metrics.c \
@@ -31,3 +31,12 @@ libdkvcore_a_SOURCES += \
     core/api/text.h core/api/text.c \
     core/api/native/tokens.c
 EXTRA_DIST += core/api/embed.sh
+
+openapi_parts = core/api/openapi/common.json core/api/openapi/keys.json core/api/openapi/leases.json \
+    core/api/openapi/cluster.json core/api/openapi/access.json core/api/openapi/monitoring.json \
+    core/api/openapi/static.json core/api/openapi/schemas.json core/api/openapi/status_schemas.json
+EXTRA_DIST += $(openapi_parts)
+nodist_libdkvcore_a_SOURCES += openapi_files.c
+CLEANFILES += openapi_files.c
+openapi_files.c: $(openapi_parts) core/api/embed.sh
+	$(AM_V_GEN)$(SHELL) $(srcdir)/core/api/embed.sh embedded_openapi $(srcdir) $(openapi_parts) >$@.tmp && mv $@.tmp $@

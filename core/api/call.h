@@ -14,6 +14,7 @@ struct api {
     struct service *service;
     const struct api_access *origins;
     struct meter *meter;
+    struct embedded_file *openapi; /* made at the first request for it */
     struct list free_calls;
     size_t free_count, live_count;
 };

@@ -14,7 +14,7 @@ struct embedded_file {
     uint32_t checksum;
 };
 
-extern const struct embedded_file embedded_page[];
+extern const struct embedded_file embedded_page[], embedded_openapi[];
 
 /* Answers GET and HEAD with the file or 304, and other methods with 405. */
 void embedded_reply(struct call *call, const struct embedded_file *file);

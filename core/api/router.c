@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth.h"
 #include "api/call.h"
 #include "api/meter.h"
 #include "api/reply.h"
@@ -80,7 +81,7 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS},
     {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
-    {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN},
+    {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
@@ -89,6 +90,7 @@ static const struct route routes[] = {
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
+    {"/openapi.json", ROUTE_EXACT, route_openapi, .reading = NEEDS_NOTHING},
     {"/ui", ROUTE_PARTS, route_page, .reading = NEEDS_NOTHING},
     /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
      * a value that would be little but escapes, of six bytes each, has to come in another way. */
@@ -118,6 +120,8 @@ static bool admit(struct call *call, const struct route *route)
 
     op->is_write = (route->writes >> call->request->method & 1) != 0;
     call->request->label = (uint8_t)(route - routes + 1);
+    if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
+        return call_succeeded(call, service_admit(op, NEEDS_NOTHING));
     return call_succeeded(call, service_admit(op, op->is_write ? route->writing : route->reading));
 }
 
@@ -161,6 +165,7 @@ void api_free(struct api **api)
     while ((node = list_pop(&(*api)->free_calls)) != NULL)
         free(container_of(node, struct call, link));
     meter_release(&(*api)->meter);
+    free((*api)->openapi);
     free(*api);
     *api = NULL;
 }

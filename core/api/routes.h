@@ -21,6 +21,7 @@ struct route {
     unsigned repeatable;  /* likewise for those that take an Idempotency-Key */
     uint32_t body_max;    /* A body may have so many bytes, */
     uint32_t body_values; /* and so many times cluster.value_max more. */
+    bool takes_anonymous; /* A request without any credentials is admitted too. */
     bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
 };
 
@@ -60,7 +61,8 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
 void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
-void route_page(struct call *call, struct dkv_slice rest); /* /ui… */
+void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
+void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */
 /* Whether a request for / comes from a browser's address bar. */
 bool route_page_is_wanted(const struct http_request *request);
 void route_page_redirect(struct call *call);

@@ -345,7 +345,7 @@ method() {
     is "what is, is said: $3" "$3" "$(header allow)"
 }
 method /kv/kept POST 'GET, HEAD, PUT, DELETE'
-method /kv/ POST 'GET, HEAD'
+method /kv/ POST 'GET, HEAD, DELETE'
 method /node PUT 'GET, HEAD'
 method /cluster DELETE 'GET, HEAD'
 method /readyz POST 'GET, HEAD'

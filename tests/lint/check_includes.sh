@@ -11,10 +11,10 @@ core/raft    base/ raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
-core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
+core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/access  base/ access/ conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
 core/replica base/ replica/stats.h kv/machine.h kv/reader.h kv/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/backup.h replica/backup/api.h
-core/replica/client base/ replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h
+core/replica/client base/ replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
 core/replica/backup base/ replica/backup/ kv/backup.h kv/backup_io.h kv/lease.h kv/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
 core/replica/history base/ replica/history/ kv/changes.h kv/machine.h kv/txn.h
 core/replica/identity base/ replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
@@ -29,7 +29,7 @@ core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ kv/lease.h kv/changes.h kv/table.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
 core/api     base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/api.h api/meter.h http/http.h service/ kv/ replica/request.h dkv/ event2/ jansson.h openssl/evp.h build_id.h
-core/api/native base/ service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h
+core/api/native base/ service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
 core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h build_id.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/ build_id.h

@@ -15,10 +15,11 @@ strstr strspn strcspn strtol strtoul strtoll strtoull sscanf snprintf vsnprintf 
 realloc free qsort bsearch abort __errno_location __ctype_b_loc __isoc99_sscanf __isoc23_sscanf
 __isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __stack_chk_fail
 _GLOBAL_OFFSET_TABLE_ __assert_fail'
-# Checked variants of the above, compiler support, libxxhash, sanitizers.
+# Checked variants of the above, compiler support, libxxhash, SHA-256 of libcrypto, sanitizers.
 patterns='^__(mem|str|snprintf|vsnprintf)[a-z]*_chk$
 ^__(popcount|clz|ctz|mul|div|udiv|umod|bswap)[a-z0-9]*$
 ^XXH[0-9A-Z]*_
+^EVP_(MD_CTX_|Digest|sha256)
 ^__(asan|ubsan|tsan|msan|sanitizer|sancov|gcov|llvm)_
 ^__odr_asan'
 

@@ -2,7 +2,7 @@
 # docs/rest.md has every path that is routed and every code that an error can have.
 . "$(dirname "$0")/lib.sh"
 
-sed -n 's/^    {"\(\/[a-z/]*\)", ROUTE_.*/\1/p' core/api/router.c | sort -u >"$scratch/paths"
+sed -n 's/^    {"\(\/[a-z/.]*\)", ROUTE_.*/\1/p' core/api/router.c | sort -u >"$scratch/paths"
 [ -s "$scratch/paths" ] || echo "no routes found in core/api/router.c" >>"$findings"
 while IFS= read -r path; do
     grep -q -F -e "\`$path" docs/rest.md || echo "docs/rest.md lacks $path" >>"$findings"

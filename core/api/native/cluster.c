@@ -229,6 +229,7 @@ static json_t *member(const struct member_view *m)
     json_object_set_new(object, "name", json_string(m->name));
     json_object_set_new(object, "peer", json_string(m->peer));
     json_object_set_new(object, "http", name_or_null(m->http));
+    json_object_set_new(object, "etcd", name_or_null(m->etcd));
     json_object_set_new(object, "role", json_string(member_role(m)));
     if (!m->is_joining && !m->is_voter && !m->is_leader)
         json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));

@@ -179,7 +179,7 @@ static bool may_list(struct call *call)
     if (method == HTTP_PUT || method == HTTP_DELETE)
         reply_problem(call, &problem_bad_key, "the key is empty; write /kv/KEY");
     else if (method != HTTP_GET && method != HTTP_HEAD)
-        reply_method_not_allowed(call, "GET, HEAD");
+        reply_method_not_allowed(call, "GET, HEAD, DELETE");
     else if (call_has_condition(call))
         reply_problem(call, &problem_bad_header,
                       "a list has no ETag; If-Match and If-None-Match are for /kv/KEY");

@@ -88,14 +88,16 @@ static json_t *token_json(const struct access_token *token)
     return object;
 }
 
-/* There is no caller with access.mode = off. */
-static json_t *self_json(const struct access_token *caller)
+static json_t *self_json(const struct service_op *op)
 {
+    const struct access_token *caller = op->caller;
     json_t *rules;
 
-    if (caller == NULL)
+    if (!service_requires_tokens(op->service))
         return json_pack("{s:s,s:n,s:[ssss],s:n}", "access", "off", "name", "rules", "allow read *",
                          "allow write *", "allow list *", "allow admin *", "expires");
+    if (caller == NULL)
+        return json_pack("{s:s,s:n,s:[],s:n}", "access", "token", "name", "rules", "expires");
     rules = json_array();
     for (size_t i = 0; i < caller->rules_count; i++)
         json_array_append_new(rules, rule_text(&caller->rules[i]));
@@ -419,5 +421,5 @@ void route_self(struct call *call, struct dkv_slice rest)
     if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD)
         reply_method_not_allowed(call, "GET, HEAD");
     else if (call_check_query(call, parameters))
-        reply_json(call, self_json(call->op.caller));
+        reply_json(call, self_json(&call->op));
 }

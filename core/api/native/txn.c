@@ -75,6 +75,11 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
     json_bytes_add(&s->answer, "key", key);
     buf_add_u8(&s->answer, ',');
     json_bytes_add(&s->answer, "value", record->value);
+    if (record->lease != 0) {
+        char id[PARAMS_LEASE_TEXT_SIZE];
+
+        buf_addf(&s->answer, ",\"lease\":\"%s\"", params_format_lease(record->lease, id));
+    }
     buf_addf(&s->answer, ",\"revision\":%" PRIu64 "}", record->revision);
     s->last_key = key;
     return true;

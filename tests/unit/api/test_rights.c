@@ -33,6 +33,8 @@ static void check_route(struct world *w, const struct route *route, const char *
         assert_true(status != 401 && status != 403);
         return;
     }
+    if (route->takes_anonymous)
+        status = ask(w, what, "wrong", body);
     if (status != 401)
         fail_msg("%s without a token: %d", what, status);
     assert_says(w, "WWW-Authenticate: Bearer\r\n");

@@ -1,0 +1,221 @@
+"""Real nodes on loopback for tests in Python, and their results in TAP.
+
+run_python in nodes.sh provides the work directory, the ports and the programs.
+"""
+import http.client
+import json
+import os
+import signal
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+import urllib.parse
+
+PATIENCE_S = 120
+WORK = os.environ["TEST_WORK"]
+SRCDIR = os.environ["TEST_SRCDIR"]
+BUILDDIR = os.environ["TEST_BUILDDIR"]
+_ports = iter(range(int(os.environ["TEST_PORTS"]), int(os.environ["TEST_PORTS"]) + 60))
+
+
+def free_port():
+    return next(_ports)
+
+
+def wait_for(condition, what=""):
+    """Returns the first true result of condition()."""
+    deadline = time.monotonic() + float(os.environ.get("TEST_PATIENCE", PATIENCE_S))
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"waited in vain for {what or condition}"
+        time.sleep(0.05)
+    return result
+
+
+def quote(key):
+    return urllib.parse.quote(key, safe="")
+
+
+def equal(got, wanted):
+    assert got == wanted, f"got {got!r:.600}, wanted {wanted!r:.600}"
+
+
+class Answer:
+    def __init__(self, response, body):
+        self.status, self.headers, self.body = response.status, response.headers, body
+
+    def json(self):
+        return json.loads(self.body)
+
+
+class Node:
+    def __init__(self, cluster, name):
+        self.cluster, self.name = cluster, name
+        self.port, self.peer = free_port(), f"127.0.0.1:{free_port()}"
+        self.url = f"{'https' if cluster.certs else 'http'}://127.0.0.1:{self.port}"
+        self.path = f"{cluster.directory}/{name}"
+        self.process = None
+
+    def start(self):
+        os.makedirs(self.path, mode=0o700, exist_ok=True)
+        with open(self.path + ".conf", "w") as conf:
+            conf.write(self.cluster.configuration(self))
+        with open(self.path + ".log", "a") as log:
+            self.process = subprocess.Popen([os.environ["TEST_DKVD"], "--config", self.path + ".conf"],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+        self.process = None
+
+    def pause(self):
+        self.process.send_signal(signal.SIGSTOP)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    def ask(self, method, path, body=None, headers=(), token=True, lines=0):
+        """A dict is sent as JSON.  token=True is the admin's.  Of a stream, `lines` lines are read."""
+        headers = dict(headers)
+        token = self.cluster.token if token is True else token
+        if token:
+            headers["Authorization"] = "Bearer " + token
+        if self.cluster.certs:
+            context = ssl.create_default_context(cafile=self.cluster.certs + "/ca.pem")
+            connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=PATIENCE_S, context=context)
+        else:
+            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
+        try:
+            connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, headers)
+            response = connection.getresponse()
+            return Answer(response, b"".join(response.readline() for _ in range(lines)) if lines else response.read())
+        finally:
+            connection.close()
+
+    def ask_settled(self, *args, **kwargs):
+        """Repeats the request while there is no leader, which can happen at any time on a busy machine."""
+        def attempt():
+            answer = self.ask(*args, **kwargs)
+            return answer.status not in (503, 504) and answer
+        return wait_for(attempt, f"an answer to {args[:2]}")
+
+    def put(self, key, value, query=""):
+        answer = self.ask_settled("PUT", f"/kv/{quote(key)}{query}", value)
+        assert answer.status in (201, 204), answer.body
+
+    def get(self, key):
+        answer = self.ask_settled("GET", "/kv/" + quote(key))
+        return answer.body if answer.status == 200 else None
+
+    def is_ready(self):
+        try:
+            return self.ask("GET", "/readyz").status == 200
+        except OSError:
+            return False
+
+
+class Cluster:
+    """A context manager.  `conf` is appended to each node's configuration."""
+
+    def __init__(self, count, storage="trie", conf="", tokens=False, tls=False):
+        self.directory = tempfile.mkdtemp(dir=WORK)
+        self.storage, self.conf, self.token = storage, conf, None
+        self.certs = tls and self.directory + "/certs"
+        self.nodes = [Node(self, f"n{i + 1}") for i in range(count)]
+        self.peers = ", ".join(f"{node.name}={node.peer}" for node in self.nodes)
+        if tokens:
+            path = self.directory + "/token"
+            subprocess.run([os.environ["TEST_DKVD"], "--make-token", path], check=True, capture_output=True)
+            with open(path) as file:
+                self.token = file.read().strip()
+            self.conf += f"\n[access]\nmode = token\ntoken_file = {path}\n"
+        if tls:
+            subprocess.run([SRCDIR + "/scripts/make-certs", self.certs] +
+                           [node.name + "=127.0.0.1" for node in self.nodes], check=True, capture_output=True)
+
+    def configuration(self, node):
+        text = (f"[node]\nname = {node.name}\ndata_dir = {node.path}\n[cluster]\npeers = {self.peers}\n"
+                f"[peer]\nlisten = {node.peer}\n[http]\nlisten = 127.0.0.1:{node.port}\n"
+                f"[wal]\nsegment_size = 8MiB\n[storage]\nplugin = {self.storage}\n[log]\nformat = text\n")
+        if self.certs:
+            text += (f'[transport]\nplugin = tls\n[transport "tls"]\nca = {self.certs}/ca.pem\n'
+                     f"cert = {self.certs}/{node.name}.pem\nkey = {self.certs}/{node.name}.key\n")
+        return text + self.conf + "\n"
+
+    def __enter__(self):
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+        return self
+
+    def __exit__(self, failure, *_):
+        for node in self.nodes:
+            node.kill()
+            if failure and os.path.exists(node.path + ".log"):
+                with open(node.path + ".log", errors="replace") as log:
+                    note("".join(log.readlines()[-8:]))
+
+    def start(self):
+        """Starts the nodes that do not run, and waits until all are ready."""
+        for node in self.nodes:
+            if not node.process:
+                node.start()
+        wait_for(lambda: all(node.is_ready() for node in self.nodes), "ready nodes")
+
+    def start_joining(self):
+        """Starts a further node, which asks to join."""
+        node = Node(self, f"n{len(self.nodes) + 1}")
+        self.nodes.append(node)
+        node.start()
+        return node
+
+    def leader(self):
+        def find():
+            running = (node for node in self.nodes if node.process)
+            return next((node for node in running if node.ask("GET", "/node").json()["role"] == "leader"), None)
+        return wait_for(find, "a leader")
+
+    def follower(self):
+        leader = self.leader()
+        return next(node for node in self.nodes if node.process and node is not leader)
+
+
+def note(text):
+    for line in text.splitlines():
+        print("#", line, flush=True)
+
+
+class Tap:
+    """Runs test functions, or those whose names contain one of the command line's arguments."""
+
+    def __init__(self):
+        self.count = self.failed = 0
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+
+    def run(self, test, *args, name=None):
+        name = name or test.__name__
+        if sys.argv[1:] and not any(word in name for word in sys.argv[1:]):
+            return
+        self.count += 1
+        name = name.removeprefix("test_").replace("_", " ")
+        try:
+            test(*args)
+            print(f"ok {self.count} - {name}", flush=True)
+        except Exception:
+            self.failed += 1
+            print(f"not ok {self.count} - {name}", flush=True)
+            note(traceback.format_exc())
+
+    def finish(self):
+        print(f"1..{self.count}")
+        sys.exit(self.failed > 0)
+
+
+def tests_of(namespace):
+    return [value for name, value in namespace.items() if name.startswith("test_")]
