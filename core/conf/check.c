@@ -110,16 +110,6 @@ static void find_self(struct conf *conf)
             conf__near(conf, name->text, names));
 }
 
-/* The others cannot find it there. */
-static void check_peer_advertise(struct conf *conf)
-{
-    const struct conf_address *advertise = &conf->settings.peer.advertise;
-
-    if (is_good(conf, "peer", "advertise") && address_is_any(advertise->host))
-        conf_error(conf, &item_of(conf, "peer", "advertise")->origin,
-                   "peer.advertise: nobody can connect to %s", advertise->text);
-}
-
 /* 0.0.0.0 and [::] leave room for each other, but a listener of both families leaves none. */
 static bool covers(const char *host, const char *other)
 {
@@ -138,6 +128,17 @@ static bool is_same_place(const struct conf_address *a, const struct conf_addres
            (covers(a->host, b->host) || covers(b->host, a->host));
 }
 
+/* Whether SECTION.listen, a list, has the place of this address. */
+static bool is_taken(const struct conf *conf, const char *section,
+                     const struct conf_address_list *listen, const struct conf_address *address)
+{
+    for (size_t i = 0; is_good(conf, section, "listen") && i < listen->count; i++) {
+        if (is_same_place(address, &listen->items[i]))
+            return true;
+    }
+    return false;
+}
+
 static void check_metrics_listen(struct conf *conf)
 {
     const struct settings *s = &conf->settings;
@@ -147,46 +148,52 @@ static void check_metrics_listen(struct conf *conf)
         return;
     if (is_good(conf, "peer", "listen") && is_same_place(&s->metrics.listen, &s->peer.listen))
         taken_by = "peer.listen";
-    for (size_t i = 0; is_good(conf, "http", "listen") && i < s->http.listen.count; i++) {
-        if (is_same_place(&s->metrics.listen, &s->http.listen.items[i]))
-            taken_by = "http.listen";
-    }
+    if (is_taken(conf, "etcd", &s->etcd.listen, &s->metrics.listen))
+        taken_by = "etcd.listen";
+    if (is_taken(conf, "http", &s->http.listen, &s->metrics.listen))
+        taken_by = "http.listen";
     if (taken_by != NULL)
         conf_error(conf, &item_of(conf, "metrics", "listen")->origin,
                    "metrics.listen = %s is taken by %s; give it a port of its own",
                    s->metrics.listen.text, taken_by);
 }
 
-static void check_listen(struct conf *conf)
+static void check_listen(struct conf *conf, const char *section,
+                         const struct conf_address_list *listen)
 {
-    const struct conf_address_list *http = &conf->settings.http.listen;
     const struct conf_address *peer = &conf->settings.peer.listen;
-    const struct conf_item *items = conf__value(conf, "http", "listen")->items;
+    const struct conf_address_list *http = &conf->settings.http.listen;
+    const struct conf_item *items = conf__value(conf, section, "listen")->items;
 
-    if (!is_good(conf, "http", "listen"))
+    if (!is_good(conf, section, "listen"))
         return;
-    for (size_t i = 0; i < http->count; i++) {
-        if (is_good(conf, "peer", "listen") && is_same_place(&http->items[i], peer))
-            conf_error(conf, &items[i].origin, "http.listen = %s is taken by peer.listen = %s (%s)",
-                       http->items[i].text, peer->text,
+    for (size_t i = 0; i < listen->count; i++) {
+        const struct conf_address *address = &listen->items[i];
+
+        if (is_good(conf, "peer", "listen") && is_same_place(address, peer))
+            conf_error(conf, &items[i].origin, "%s.listen = %s is taken by peer.listen = %s (%s)",
+                       section, address->text, peer->text,
                        conf__origin_text(conf, &item_of(conf, "peer", "listen")->origin));
+        if (listen != http && is_taken(conf, "http", http, address))
+            conf_error(conf, &items[i].origin,
+                       "%s.listen = %s is taken by http.listen; give it a port of its own", section,
+                       address->text);
         /* Workers listen with SO_REUSEPORT, which permits an overlap. */
         for (size_t k = 0; k < i && conf->settings.threads.workers == 0; k++) {
-            if (is_same_place(&http->items[i], &http->items[k]))
-                conf_error(conf, &items[i].origin,
-                           "http.listen: %s overlaps with %s; leave one out", http->items[i].text,
-                           http->items[k].text);
+            if (is_same_place(address, &listen->items[k]))
+                conf_error(conf, &items[i].origin, "%s.listen: %s overlaps with %s; leave one out",
+                           section, address->text, listen->items[k].text);
         }
     }
 }
 
-static void check_advertise(struct conf *conf)
+/* The others cannot find this node there. */
+static void check_advertise(struct conf *conf, const char *section,
+                            const struct conf_address *advertise)
 {
-    const struct conf_address *advertise = &conf->settings.http.advertise;
-
-    if (is_good(conf, "http", "advertise") && address_is_any(advertise->host))
-        conf_error(conf, &item_of(conf, "http", "advertise")->origin,
-                   "http.advertise: nobody can connect to %s", advertise->text);
+    if (is_good(conf, section, "advertise") && address_is_any(advertise->host))
+        conf_error(conf, &item_of(conf, section, "advertise")->origin,
+                   "%s.advertise: nobody can connect to %s", section, advertise->text);
 }
 
 static const char *find_pattern_typo(const char *text)
@@ -335,6 +342,7 @@ static const char **names_in_use(struct conf *conf, const struct conf_section *s
     static const char *const KEYS[][2] = {{"storage", "plugin"},
                                           {"transport", "plugin"},
                                           {"http", "transport"},
+                                          {"etcd", "transport"},
                                           {"peer", "transport"}};
     const size_t keys_count = sizeof(KEYS) / sizeof(KEYS[0]);
     const char **names =
@@ -401,10 +409,12 @@ void conf__check(struct conf *conf)
         check_proportion(conf, &PROPORTIONS[i]);
     check_segment(conf);
     find_self(conf);
-    check_peer_advertise(conf);
-    check_listen(conf);
+    check_advertise(conf, "peer", &conf->settings.peer.advertise);
+    check_listen(conf, "http", &conf->settings.http.listen);
+    check_listen(conf, "etcd", &conf->settings.etcd.listen);
     check_metrics_listen(conf);
-    check_advertise(conf);
+    check_advertise(conf, "http", &conf->settings.http.advertise);
+    check_advertise(conf, "etcd", &conf->settings.etcd.advertise);
     check_allowed_hosts(conf);
     check_allowed_origins(conf);
     check_data_dir(conf);

@@ -154,30 +154,48 @@ static void derive_peers(struct conf *conf)
     }
 }
 
-/* Nobody can connect to 0.0.0.0, so the host that other nodes use is advertised instead. */
-static void derive_advertise(struct conf *conf)
+/* Nobody can connect to 0.0.0.0, so the host that others use is advertised instead. */
+static void derive_advertise(struct conf *conf, const char *section,
+                             const struct conf_address_list *listen)
 {
-    const struct conf_address_list *listen = &conf->settings.http.listen;
+    const char *http_host = conf->settings.http.advertise.host;
     const struct conf_peer *self = find_self(conf);
     const char *host =
         self != NULL ? self->address.host : conf->settings.peer.advertise.host; /* who joins */
+    const char *source = self != NULL ? "cluster.peers" : "peer.advertise";
 
-    if (is_set(conf, "http", "advertise") || listen->count == 0 || listen->items[0].host == NULL)
+    if (is_set(conf, section, "advertise") || listen->count == 0 || listen->items[0].host == NULL)
         return;
+    if (http_host != NULL && !address_is_any(http_host) && !address_is_local_text(http_host)) {
+        host = http_host;
+        source = "http.advertise";
+    }
     if (!address_is_any(listen->items[0].host))
-        set(conf, "http", "advertise", listen->items[0].text, "from http.listen");
+        set(conf, section, "advertise", listen->items[0].text,
+            conf__printf(conf, "from %s.listen", section));
     else if (host != NULL)
-        set(conf, "http", "advertise",
+        set(conf, section, "advertise",
             conf__printf(conf, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
                          (unsigned)listen->items[0].port),
-            self != NULL ? "from cluster.peers and http.listen"
-                         : "from peer.advertise and http.listen");
+            conf__printf(conf, "from %s and %s.listen", source, section));
 }
 
 static void derive_transport(struct conf *conf, const char *section)
 {
     if (!is_set(conf, section, "transport"))
         set(conf, section, "transport", conf->settings.transport.plugin, "from transport.plugin");
+}
+
+/* A node whose clients need TLS must not get an open port beside that one. */
+static void derive_etcd(struct conf *conf)
+{
+    const struct settings *s = &conf->settings;
+
+    if (s->etcd.listen.count == 0)
+        return;
+    if (!is_set(conf, "etcd", "transport") && s->http.transport != NULL)
+        set(conf, "etcd", "transport", s->http.transport, "from http.transport");
+    derive_advertise(conf, "etcd", &s->etcd.listen);
 }
 
 static void find_history(struct conf *conf)
@@ -198,5 +216,6 @@ void conf__derive(struct conf *conf)
     find_history(conf);
     derive_name(conf);
     derive_peers(conf);
-    derive_advertise(conf);
+    derive_advertise(conf, "http", &conf->settings.http.listen);
+    derive_etcd(conf);
 }

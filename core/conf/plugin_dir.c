@@ -10,7 +10,9 @@ static int is_plugin_file(const struct dirent *entry)
 {
     size_t len = strlen(entry->d_name);
 
-    return len > 3 && strcmp(entry->d_name + len - 3, ".so") == 0;
+    /* The module for etcd's API shares the folder, but is no plugin. */
+    return len > 3 && strcmp(entry->d_name + len - 3, ".so") == 0 &&
+           strcmp(entry->d_name, "etcd.so") != 0;
 }
 
 int conf_scan_plugins(const char *folder, void (*each)(void *ctx, const char *name), void *ctx)
@@ -135,6 +137,8 @@ void conf_check_plugins(struct conf *conf, conf_plugin_kind_fn *kind_of)
     check_key(&c, "storage", "plugin");
     check_key(&c, "transport", "plugin");
     check_key(&c, "http", "transport");
+    if (conf->settings.etcd.listen.count > 0)
+        check_key(&c, "etcd", "transport");
     check_key(&c, "peer", "transport");
     check_wrapped(&c);
     free(c.names);

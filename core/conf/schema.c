@@ -29,6 +29,7 @@ const struct conf_section_help conf_schema_sections[] = {
     {"node", "This node."},
     {"cluster", "The cluster.  The same on every node."},
     {"http", "The REST interface, for clients."},
+    {"etcd", "etcd's v3 API: gRPC and the JSON gateway.  The limits of [http] hold here too."},
     {"access", "Authentication of clients.  The same on every node."},
     {"peer", "Traffic between the nodes."},
     {"storage", "Where the data lives.  A plugin's own options stand in [storage \"NAME\"];\n"
@@ -97,7 +98,7 @@ const struct conf_key conf_schema[] = {
              "browsers."},
     {KEY("http", "allowed_origins", TEXT_LIST), .sample = "https://console.example.org",
      FIELD(http.allowed_origins),
-     .help = "Web pages that may use this node (Origin); * for any. Default: none."},
+     .help = "Other sites' pages that may use this node (Origin); * for any. Default: none."},
     {KEY("http", "transport", NAME), .sample = "tcp", FIELD(http.transport),
      .help = "Transport plugin for clients. Default: transport.plugin."},
     {KEY("http", "max_connections", INT), .fallback = "4096", .min = 1, .max = 1000000,
@@ -133,6 +134,22 @@ const struct conf_key conf_schema[] = {
     {KEY("http", "max_pipelined", INT), .fallback = "16", .min = 1, .max = 1024,
      .flags = RELOADABLE, FIELD(http.max_pipelined),
      .help = "Requests of one connection that wait for an answer."},
+
+    {KEY("etcd", "listen", ADDRESS_LIST), .sample = "127.0.0.1:2379", FIELD(etcd.listen),
+     .help =
+         "Addresses to serve etcd's clients on; a port alone: all of this machine. Default: none."},
+    {KEY("etcd", "advertise", ADDRESS), .sample = "10.0.0.1:2379", FIELD(etcd.advertise),
+     .help =
+         "The address in the member list. Default: etcd.listen, with this node's host for all."},
+    {KEY("etcd", "transport", NAME), .sample = "tcp", FIELD(etcd.transport),
+     .help = "Transport plugin for etcd's clients. Default: http.transport."},
+    {KEY("etcd", "max_watches", INT), .fallback = "250000", .min = 1, .max = 100000000,
+     .flags = RELOADABLE, FIELD(etcd.max_watches), .help = "Open watches; more are refused."},
+    {KEY("etcd", "max_response_bytes", SIZE), .fallback = "512MiB", .min = MIB(1), .max = GIB(64),
+     .flags = RELOADABLE, FIELD(etcd.max_response_bytes),
+     .help =
+         "Memory for answers that are being built or sent; a range that needs more is refused."},
+
     {KEY("access", "mode", CHOICE), .fallback = "off", .choices = ACCESS_MODES, .flags = RELOADABLE,
      FIELD(access.mode),
      .help =

@@ -74,6 +74,13 @@ struct settings_http {
     uint64_t max_requests_in_flight, max_bytes_in_flight, max_pipelined;
 };
 
+struct settings_etcd {
+    struct conf_address_list listen; /* empty: etcd's API is not served, and the rest is unused */
+    struct conf_address advertise;   /* never a wildcard address */
+    const char *transport;
+    uint64_t max_watches, max_response_bytes;
+};
+
 enum settings_access_mode { SETTINGS_ACCESS_OFF, SETTINGS_ACCESS_TOKEN };
 
 struct settings_access {
@@ -167,6 +174,7 @@ struct settings {
     struct settings_node node;
     struct settings_cluster cluster;
     struct settings_http http;
+    struct settings_etcd etcd;
     struct settings_access access;
     struct settings_peer peer;
     struct settings_storage storage;
@@ -180,5 +188,11 @@ struct settings {
     struct settings_metrics metrics;
     struct settings_log log;
 };
+
+/* NULL if etcd's API is not served. */
+static inline const char *settings_etcd_transport(const struct settings *settings)
+{
+    return settings->etcd.listen.count > 0 ? settings->etcd.transport : NULL;
+}
 
 #endif

@@ -161,7 +161,8 @@ struct http_reply_fields {
     uint64_t etag;            /* the N of ETag: "N" */
     uint32_t retry_after_s;   /* 0: none */
     bool has_etag;
-    bool close; /* close the connection after this answer */
+    bool is_cacheable; /* Cache-Control: no-cache instead of no-store, so that clients revalidate */
+    bool close;        /* close the connection after this answer */
 };
 
 #define HTTP_LENGTH_CHUNKED UINT64_MAX

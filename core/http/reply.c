@@ -140,6 +140,10 @@ static size_t write_head(struct exchange *ex, char *room, int status,
 
     put_text(&w, line, strlen(line));
     put_text(&w, ex->server->common, ex->server->common_len);
+    if (fields->is_cacheable)
+        put_literal(&w, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
+    else
+        put_literal(&w, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
     if (length == HTTP_LENGTH_CHUNKED) {
         if (ex->out_chunked)
             put_literal(&w, "Transfer-Encoding: chunked\r\n");

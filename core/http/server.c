@@ -65,10 +65,7 @@ void http__server_set_date(struct http_server *server)
 
     gmtime_r(&now, &tm);
     (void)evutil_date_rfc1123(date, sizeof(date), &tm);
-    len = evutil_snprintf(server->common, sizeof(server->common),
-                          "Date: %s\r\n"
-                          "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
-                          date);
+    len = evutil_snprintf(server->common, sizeof(server->common), "Date: %s\r\n", date);
     dkv_assert(len > 0 && (size_t)len < sizeof(server->common));
     server->common_len = (size_t)len;
 }

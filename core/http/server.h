@@ -60,7 +60,7 @@ struct http_server {
     uint64_t warned_us;
     uint64_t now_us; /* when the present callback began */
 
-    /* Date and what every answer says, made anew by each sweep. */
+    /* The Date field, which each sweep renews. */
     char common[HTTP_DATE_MAX];
     size_t common_len;
 };

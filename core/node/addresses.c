@@ -60,6 +60,8 @@ int addresses_probe(const struct conf *conf, struct dkv_error *err)
 
     for (size_t i = 0; i < s->http.listen.count && status == DKV_OK; i++)
         status = probe("http.listen", s->http.listen.items[i].text, err);
+    for (size_t i = 0; i < s->etcd.listen.count && status == DKV_OK; i++)
+        status = probe("etcd.listen", s->etcd.listen.items[i].text, err);
     if (status == DKV_OK && s->metrics.listen.host != NULL)
         status = probe("metrics.listen", s->metrics.listen.text, err);
     if (status != DKV_OK || s->peer.listen.host == NULL)
@@ -184,6 +186,8 @@ void addresses_check(const struct settings *settings, addresses_say_fn *say_fn, 
 
     for (size_t i = 0; i < settings->http.listen.count; i++)
         check_listen(&check, "http.listen", &settings->http.listen.items[i]);
+    for (size_t i = 0; i < settings->etcd.listen.count; i++)
+        check_listen(&check, "etcd.listen", &settings->etcd.listen.items[i]);
     check_listen(&check, "peer.listen", &settings->peer.listen);
     check_peers(&check);
 }

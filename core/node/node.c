@@ -205,13 +205,13 @@ static uint64_t hold_us(const struct node *n)
     return n->identity.members_count > 1 ? HOLD_US : LISTEN_US;
 }
 
-void node__configure_replica(const struct node *n, struct replica_config *c)
+void node__configure_replica(struct node *n, struct replica_config *c)
 {
     const struct settings *s = n->settings;
 
     *c = (struct replica_config){.env = daemon_env_base(n->env),
                                  .ops = &node__replica_ops,
-                                 .ctx = (void *)(uintptr_t)n,
+                                 .ctx = n,
                                  .self = n->identity.self,
                                  .incarnation = n->identity.dir.incarnation,
                                  .members = n->identity.members,
@@ -227,6 +227,8 @@ void node__configure_replica(const struct node *n, struct replica_config *c)
                                  .hold_us = hold_us(n),
                                  .listen_us = LISTEN_US,
                                  .http_address = s->http.advertise.text,
+                                 .etcd_url = n->etcd_url,
+                                 .header = &n->header,
                                  .storage_name = s->storage.plugin,
                                  .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
                                  .storage_is_durable = n->store->caps & DKV_CAP_DURABLE,
@@ -294,61 +296,6 @@ static int open_replica(struct node *n)
     return fail(n, status, &err);
 }
 
-static int open_workers(struct node *n, struct dkv_error *err)
-{
-    struct worker_config config = {.settings = n->settings,
-                                   .limits = node__rest_limits(n),
-                                   .store = n->store,
-                                   .storage_verdict = &n->verdict,
-                                   .history = n->history,
-                                   .transport = n->plugins.http_transport,
-                                   .peer_transport = n->plugins.peer_transport,
-                                   .to_raft = &n->from_workers,
-                                   .access = n->access,
-                                   .connections_max = n->connections_max,
-                                   .ctx = n,
-                                   .node_view = node__node_view,
-                                   .stats = node__stats,
-                                   .members = node__members};
-    uint64_t wanted = n->settings->threads.workers;
-
-    while (n->workers_count < wanted && n->workers_count < NODE_WORKERS_MAX) {
-        int status;
-
-        config.number = (int)n->workers_count + 1;
-        status = worker_open(&config, &n->workers[n->workers_count], err);
-        if (status != DKV_OK)
-            return status;
-        n->workers_count++;
-        node__publish(n);
-    }
-    return DKV_OK;
-}
-
-static int open_rest(struct node *n, struct dkv_error *err)
-{
-    struct rest_config config = {.settings = n->settings,
-                                 .limits = node__rest_limits(n),
-                                 .base = n->base,
-                                 .store = n->store,
-                                 .storage_verdict = &n->verdict,
-                                 .history = n->history,
-                                 .transport = n->plugins.http_transport,
-                                 .peer_transport = n->plugins.peer_transport,
-                                 .ops = &node__local_ops,
-                                 .access = n->access,
-                                 .has_company = true,
-                                 .serves_metrics = true,
-                                 .connections_max = n->connections_max,
-                                 .ctx = n};
-    int status;
-
-    if (n->settings->threads.workers > 0)
-        return open_workers(n, err);
-    status = rest_open(&config, &n->rest, err);
-    return status == DKV_OK ? rest_listen(n->rest, err) : status;
-}
-
 static int stop_early(struct node *n, const struct dkv_error *err)
 {
     log_info("node", "node.stopping", "asked to stop before the start", LOG_STR("err", err->text),
@@ -382,8 +329,8 @@ static int open_all(struct node *n)
         return fail(n, status, &err);
     notify_status("opening the storage");
     status = node__reserve_descriptors(n, &err);
-    if (status == DKV_OK && n->plugins.http == NULL)
-        status = plugins_open(n->conf, &n->plugins, &err);
+    if (status == DKV_OK)
+        status = node__open_plugins(n, &err);
     if (status == DKV_OK) {
         plain_peers_record(n->settings, n->plugins.peer_transport->caps, n->datadir);
         status = node__find_storage(n, &err);
@@ -412,27 +359,11 @@ static int open_all(struct node *n)
     if (status == DKV_OK)
         status = node__open_peers(n, &err);
     if (status == DKV_OK)
-        status = open_rest(n, &err);
+        status = node__open_rest(n, &err);
     return status == DKV_OK ? DKV_OK : fail(n, status, &err);
 }
 
 /* --- closing, the other way round --- */
-
-/* Whoever waits for an answer gets one: workers ask for nothing more before what they asked for is given
- * back, and who would go on writing sees in the published view that the node stops. */
-static void close_rest(struct node *n)
-{
-    for (size_t i = 0; i < n->workers_count; i++)
-        worker_halt(n->workers[i]);
-    if (n->workers_count > 0)
-        (void)node__take_requests(n);
-    if (n->replica != NULL)
-        replica_cancel(n->replica);
-    node__publish(n);
-    for (size_t i = 0; i < n->workers_count; i++)
-        worker_close(&n->workers[i]);
-    rest_close(&n->rest);
-}
 
 /* The next process may have other settings, or be an older version, and would vote at once. */
 static void outlast_promise(const struct node *n)
@@ -443,7 +374,7 @@ static void outlast_promise(const struct node *n)
 
 static void close_all(struct node *n)
 {
-    close_rest(n);
+    node__close_rest(n);
     links_close(&n->links);
     if (n->replica != NULL)
         replica_seal(n->replica);
@@ -498,7 +429,7 @@ struct life {
     struct plugins
         plugins; /* the transports, with the options and files that reloads have brought */
     bool is_first, is_anew, begins_again, was_gone, forgets_cluster;
-    struct node_keys_trouble keys_trouble[2];
+    struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
     bool wants_reload;     /* a SIGHUP came, and the life ended before the reload did */
     struct opener *opener; /* of a storage that came late, with the loop that it was opened for */
     struct event_base *storage_base;
@@ -535,6 +466,7 @@ static int live(struct conf *conf, const struct node_source *source, struct life
                  LOG_STR("storage", n->settings->storage.plugin), LOG_STR("filesystem", kind.name),
                  LOG_STR("mount", kind.mount),
                  LOG_STR("http", n->settings->http.listen.items[0].text),
+                 LOG_STR("etcd", n->etcd_url[0] == '\0' ? NULL : n->etcd_url),
                  LOG_U64("applied_index", n->state.index), LOG_U64("keys", n->state.keys), LOG_END);
         notify_extend_end();
         notify_ready();

@@ -19,27 +19,43 @@ static bool asks_for_tokens(const struct node *n)
     return conf_settings(conf_in_force(n))->access.mode == SETTINGS_ACCESS_TOKEN;
 }
 
-static bool asks_for_certificates(const struct node *n)
+static bool asks_for_certificates(const struct node *n, const char *transport)
 {
-    const struct conf_section *section =
-        conf_section(conf_in_force(n), "transport", n->settings->http.transport);
+    const struct conf_section *section = conf_section(conf_in_force(n), "transport", transport);
     const struct conf_item *item = conf_section_get(section, "client_certs");
 
     return item != NULL && strcmp(item->text, "required") == 0;
 }
 
-static void tell_open(const struct node *n)
+/* The first address at which other machines get in without a token or a certificate, or NULL. */
+static const char *find_open(const struct node *n, const struct conf_address_list *listen,
+                             const char *transport)
 {
-    const struct conf_address_list *listen = &n->settings->http.listen;
     size_t i = 0;
 
     while (i < listen->count && address_is_local_text(listen->items[i].host))
         i++;
-    if (i < listen->count && !asks_for_tokens(n) && !asks_for_certificates(n))
+    if (i == listen->count || asks_for_tokens(n) || asks_for_certificates(n, transport))
+        return NULL;
+    return listen->items[i].text;
+}
+
+static void tell_open(const struct node *n)
+{
+    const struct settings *s = n->settings;
+    const char *http = find_open(n, &s->http.listen, s->http.transport);
+    const char *etcd = find_open(n, &s->etcd.listen, s->etcd.transport);
+
+    if (http != NULL)
         log_warn("access", "access.open",
                  "everybody who reaches http.listen may read and write everything: set "
                  "access.mode = token (docs/security.md), or let nobody but clients reach it",
-                 LOG_STR("listen", listen->items[i].text), LOG_END);
+                 LOG_STR("listen", http), LOG_END);
+    if (etcd != NULL)
+        log_warn("access", "access.open",
+                 "everybody who reaches etcd.listen may read and write everything: set "
+                 "access.mode = token (docs/security.md), or let nobody but clients reach it",
+                 LOG_STR("listen", etcd), LOG_END);
 }
 
 /* Only a node that is as far as the cluster knows that there are no tokens. */

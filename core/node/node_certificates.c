@@ -33,9 +33,9 @@ static void tell(struct node_keys_trouble *trouble, const struct dkv_error *err,
 
 void node__read_keys(struct node *n, struct conf *conf)
 {
-    struct transport *const transports[] = {n->plugins.http, n->plugins.peer};
+    struct transport *const transports[] = {n->plugins.http, n->plugins.peer, n->plugins.etcd};
 
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < NODE_TRANSPORTS; i++) {
         struct dkv_error err = {0};
 
         if (transports[i] == NULL)
@@ -73,8 +73,8 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 
 void node__watch_keys(struct node *n)
 {
-    if (!transport_reloads(n->plugins.http) &&
-        (n->plugins.peer == NULL || !transport_reloads(n->plugins.peer)))
+    if (!transport_reloads(n->plugins.http) && !transport_reloads(n->plugins.peer) &&
+        !transport_reloads(n->plugins.etcd))
         return;
     n->keys.timer = event_new(n->base, -1, EV_PERSIST, on_time, n);
     dkv_assert(n->keys.timer != NULL);

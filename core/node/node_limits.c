@@ -24,6 +24,9 @@ struct rest_limits node__rest_limits(const struct node *n)
                                 .requests_in_flight_max = s->max_requests_in_flight,
                                 .bytes_in_flight_max = s->max_bytes_in_flight,
                                 .pipelined_max = s->max_pipelined,
+                                .etcd_watches_max = settings->etcd.max_watches,
+                                .etcd_response_bytes_max = settings->etcd.max_response_bytes,
+                                .election_timeout_us = n->settings->raft.election_timeout_us,
                                 .key_max = n->key_max,
                                 .value_max = n->value_max};
 }
@@ -98,11 +101,12 @@ uint64_t node__first_segment_bytes(const struct node *n)
     return bytes;
 }
 
-/* Each worker has a server of its own, and its part of what there is room for. */
+/* Each worker has a server for each kind of client, and its part of what there is room for. */
 int node__reserve_descriptors(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
-    uint64_t servers = s->threads.workers > 0 ? s->threads.workers : 1;
+    uint64_t threads = s->threads.workers > 0 ? s->threads.workers : 1;
+    uint64_t servers = s->etcd.listen.count > 0 ? 2 * threads : threads;
     uint64_t wanted = s->http.max_connections * servers, got;
     uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
     int status = descriptors_reserve(wanted, n->identity.members_count + more, s->threads.workers,

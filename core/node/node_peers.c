@@ -189,6 +189,7 @@ static void welcome(struct node *n, const struct net_hello *hello)
                                         .incarnation = hello->known[i].incarnation});
     }
     replica_peer_http(n->replica, hello->from, hello->http, hello->storage);
+    replica_peer_etcd(n->replica, hello->from, hello->etcd);
     replica_peer_reads(n->replica, hello->from, 1 + hello->features);
     replica_peer_claims(n->replica, hello->from, &hello->claim);
 }
@@ -575,6 +576,7 @@ int node__open_peers(struct node *n, struct dkv_error *err)
     config.hello.incarnation = n->identity.dir.incarnation;
     snprintf(config.hello.name, sizeof(config.hello.name), "%s", n->identity.dir.node_name);
     snprintf(config.hello.http, sizeof(config.hello.http), "%s", s->http.advertise.text);
+    snprintf(config.hello.etcd, sizeof(config.hello.etcd), "%s", n->etcd_url);
     snprintf(config.hello.storage, sizeof(config.hello.storage), "%s", s->storage.plugin);
     config.hello.key_max = (uint32_t)s->cluster.key_max;
     config.hello.value_max = (uint32_t)s->cluster.value_max;

@@ -24,6 +24,7 @@
 #include "node/serve/worker.h"
 
 enum { NODE_MORE_MEMBERS = 8 /* that may join in one life, with descriptors for all */ };
+enum { NODE_TRANSPORTS = 3 /* of http, peer and etcd */ };
 enum { NODE_WORKERS_MAX = 64, NODE_SIGNALS = 4 /* TERM, INT, USR1, HUP */ };
 
 enum node_stop {
@@ -82,6 +83,7 @@ struct node {
     struct mailbox from_workers; /* of struct request */
     bool has_from_workers;
     struct status_board board;
+    struct node_header header;   /* the replica writes it, and any thread reads it */
     struct access_board *access; /* of all lives */
     struct request_barrier access_barrier;
     uint64_t access_ask_us;
@@ -91,7 +93,8 @@ struct node {
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;
-    uint32_t connections_max; /* of clients, for each server */
+    uint32_t connections_max;      /* of clients, for each server */
+    char etcd_url[MEMBER_URL_MAX]; /* "" without etcd.listen */
 
     struct known_peers known;
     uint32_t key_max, value_max; /* of writes; every member that was met holds them */
@@ -121,7 +124,7 @@ struct node {
         struct node_keys_trouble {
             bool is_reported;
             char text[512];
-        } trouble[2]; /* of the transport for clients, and of the one for peers */
+        } trouble[NODE_TRANSPORTS];
     } keys;
 
     /* Where the content of the storage is damaged or gone, or the storage comes late, the node closes
@@ -150,7 +153,7 @@ struct node {
 };
 
 /* node.c */
-void node__configure_replica(const struct node *n, struct replica_config *config_out);
+void node__configure_replica(struct node *n, struct replica_config *config_out);
 
 /* node_loop.c */
 struct event_base *node__new_base(void); /* for one thread; cannot fail */
@@ -163,6 +166,12 @@ void node__hear_signals(struct node *n);
 void node__stop(struct node *n, int exit_code);
 void node__begin_anew(struct node *n);  /* the storage is damaged */
 void node__begin_again(struct node *n); /* it has lost something, or is there at last */
+
+/* node_serve.c */
+/* Opens the transports and etcd's module, unless an earlier life has. */
+int node__open_plugins(struct node *n, struct dkv_error *err);
+int node__open_rest(struct node *n, struct dkv_error *err);
+void node__close_rest(struct node *n);
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);

@@ -68,9 +68,11 @@ static bool is_option_of(const char *key, const char *transport)
 /* A transport that reads its files again takes all its options.  If it could not, nothing is adopted. */
 static bool is_taken_over(const struct node *n, const char *key)
 {
-    return (is_option_of(key, n->settings->http.transport) && transport_reloads(n->plugins.http)) ||
-           (n->plugins.peer != NULL && is_option_of(key, n->settings->peer.transport) &&
-            transport_reloads(n->plugins.peer));
+    const struct settings *s = n->settings;
+
+    return (transport_reloads(n->plugins.http) && is_option_of(key, s->http.transport)) ||
+           (transport_reloads(n->plugins.peer) && is_option_of(key, s->peer.transport)) ||
+           (transport_reloads(n->plugins.etcd) && is_option_of(key, s->etcd.transport));
 }
 
 static void add_name(void *ctx, const char *key, bool is_reloadable)

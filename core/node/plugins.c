@@ -9,6 +9,7 @@
 #include "kv/command.h"
 #include "kv/record.h"
 #include "node/plain_peers.h"
+#include "node/serve/etcd_module.h"
 #include "plugin/loader.h"
 #include "plugin/storage.h"
 #include "plugin/transport.h"
@@ -38,6 +39,28 @@ static int check_storage(struct conf *conf, const char *name, struct dkv_error *
     return status;
 }
 
+static bool is_same(const char *name, const char *other)
+{
+    return other != NULL && strcmp(name, other) == 0;
+}
+
+static void check_etcd(struct conf *conf, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(conf);
+    const char *transport = s->etcd.transport;
+    const struct etcd_module *module;
+    struct dkv_error found = {0};
+    int status = etcd_module_load(conf_plugin_dir(conf), &module, &found);
+    uint32_t caps;
+
+    if (status != DKV_OK)
+        conf_error(conf, conf_origin(conf, "etcd.listen"), "etcd.listen: %s", found.text);
+    keep_first(status, &found, err);
+    if (transport != NULL && !is_same(transport, s->http.transport) &&
+        !is_same(transport, s->peer.transport))
+        keep_first(transport_check(conf, transport, &caps, &found), &found, err);
+}
+
 int plugins_check(struct conf *conf, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
@@ -55,6 +78,8 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
         keep_first(status = transport_check(conf, peer, &caps, &found), &found, err);
     if (peer != NULL && status == DKV_OK)
         keep_first(plain_peers_check(conf, caps, &found), &found, err);
+    if (s->etcd.listen.count > 0)
+        check_etcd(conf, err);
     return err->status;
 }
 
@@ -71,6 +96,25 @@ const char *plugins_kind(const struct conf *conf, const char *name)
     return kind;
 }
 
+static int open_etcd(struct conf *conf, struct plugins *p, struct dkv_error *err)
+{
+    const struct settings *s = conf_settings(conf);
+    int status = etcd_module_load(conf_plugin_dir(conf), &p->etcd_module, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (is_same(s->etcd.transport, s->http.transport)) {
+        p->etcd_transport = p->http_transport;
+    } else if (is_same(s->etcd.transport, s->peer.transport)) {
+        p->etcd_transport = p->peer_transport;
+    } else {
+        status = transport_open(conf, s->etcd.transport, &p->etcd, err);
+        if (status == DKV_OK)
+            p->etcd_transport = transport_instance(p->etcd);
+    }
+    return status;
+}
+
 int plugins_open(struct conf *conf, struct plugins *plugins_out, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
@@ -79,18 +123,23 @@ int plugins_open(struct conf *conf, struct plugins *plugins_out, struct dkv_erro
 
     if (status == DKV_OK && strcmp(s->http.transport, s->peer.transport) != 0)
         status = transport_open(conf, s->peer.transport, &p.peer, err);
+    if (status == DKV_OK) {
+        p.http_transport = transport_instance(p.http);
+        p.peer_transport = p.peer == NULL ? p.http_transport : transport_instance(p.peer);
+    }
+    if (status == DKV_OK && s->etcd.listen.count > 0)
+        status = open_etcd(conf, &p, err);
     if (status != DKV_OK) {
         plugins_close(&p);
         return status;
     }
-    p.http_transport = transport_instance(p.http);
-    p.peer_transport = p.peer == NULL ? p.http_transport : transport_instance(p.peer);
     *plugins_out = p;
     return DKV_OK;
 }
 
 void plugins_close(struct plugins *plugins)
 {
+    transport_close(&plugins->etcd);
     if (plugins->peer != NULL)
         transport_close(&plugins->peer);
     if (plugins->http != NULL)

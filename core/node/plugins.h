@@ -1,5 +1,5 @@
-/* The plugins that the configuration names: all of them checked, and the transports opened, one for clients
- * and one for peers (the same instance if they have the same name).  opener.h opens the storage.  Main
+/* The plugins that the configuration names: all of them checked, and the transports opened, one for each
+ * kind of listener (the same instance if they have the same name).  opener.h opens the storage.  Main
  * thread. */
 #ifndef NODE_PLUGINS_H
 #define NODE_PLUGINS_H
@@ -10,9 +10,13 @@
 #include "dkv/storage.h"
 #include "dkv/transport.h"
 
+struct etcd_module;
+
 struct plugins {
     struct dkv_transport *http_transport, *peer_transport;
-    struct transport *http, *peer; /* what they came from; peer is NULL if it is http's */
+    struct dkv_transport *etcd_transport; /* NULL without etcd.listen, as etcd_module is */
+    struct transport *http, *peer, *etcd; /* what they came from; NULL if it is an earlier one's */
+    const struct etcd_module *etcd_module;
 };
 
 /* Loads each plugin and reads its options, opens none: what is wrong with the configuration of the

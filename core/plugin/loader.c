@@ -100,11 +100,10 @@ static int not_found(const char *folder, const char *name, struct dkv_error *err
 }
 
 /* Gives a descriptor of the checked file. */
-static int open_checked(const char *folder, const char *name, const char *path, int *fd_out,
+static int open_checked(const char *folder, const char *file, const char *path, int *fd_out,
                         struct dkv_error *err)
 {
     struct stat st;
-    char file[NAME_MAX_BYTES + 4];
     int dir, fd, status;
 
     if (getauxval(AT_SECURE) != 0 && strcmp(folder, DKV_PLUGINS_DIR) != 0)
@@ -113,14 +112,11 @@ static int open_checked(const char *folder, const char *name, const char *path, 
     dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return folder_error(folder, errno, err);
-    snprintf(file, sizeof(file), "%s.so", name);
     fd = openat(dir, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     status = fstat(dir, &st) == 0 ? check_owner(folder, &st, err) : DKV_EIO;
     close(dir);
     if (fd < 0)
-        return errno == ENOENT
-                   ? not_found(folder, name, err)
-                   : dkv_error_set(err, status_from_errno(errno), "%s: %s", path, strerror(errno));
+        return dkv_error_set(err, status_from_errno(errno), "%s: %s", path, strerror(errno));
     if (status == DKV_OK && fstat(fd, &st) != 0)
         status = dkv_error_set(err, DKV_EIO, "%s: %s", path, strerror(errno));
     if (status == DKV_OK && !S_ISREG(st.st_mode))
@@ -270,30 +266,60 @@ static const char *without_path(const char *text)
     return colon == NULL ? text : colon + 2;
 }
 
+static int load_checked(const char *folder, const char *file, const char *path, void **handle_out,
+                        struct dkv_error *err)
+{
+    int fd = -1, status = open_checked(folder, file, path, &fd, err);
+
+    if (status != DKV_OK)
+        return status;
+    /* dlopen remembers a library by the name it was opened with: a descriptor that was used again
+     * would give the plugin that was loaded before.  So it stays open, as the library does. */
+    *handle_out = load(fd, path);
+    if (*handle_out != NULL)
+        return DKV_OK;
+    close(fd);
+    return dkv_error_set(err, DKV_EINVAL, "%s: %s", path, without_path(dlerror()));
+}
+
+int plugin_load_module(const char *folder, const char *file, const char *symbol,
+                       const void **address_out, struct dkv_error *err)
+{
+    char path[4096];
+    void *handle = NULL;
+    int status;
+
+    snprintf(path, sizeof(path), "%s/%s", folder, file);
+    status = load_checked(folder, file, path, &handle, err);
+    if (status != DKV_OK)
+        return status;
+    *address_out = dlsym(handle, symbol);
+    if (*address_out == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "%s: not a module of dkv: no symbol %s", path,
+                             symbol);
+    return DKV_OK;
+}
+
 int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin **plugin_out,
                 struct dkv_error *err)
 {
     struct plugin *plugin;
-    char path[4096];
-    void *handle;
-    int fd = -1, status;
+    char file[NAME_MAX_BYTES + 4], path[4096];
+    void *handle = NULL;
+    int status;
 
     if (!is_name(name))
         return dkv_error_set(err, DKV_EINVAL,
                              "\"%.40s\" is not the name of a plugin; write up to 32 of a-z, 0-9, _ "
                              "and -, a letter first",
                              name);
-    snprintf(path, sizeof(path), "%s/%s.so", folder, name);
-    status = open_checked(folder, name, path, &fd, err);
+    snprintf(file, sizeof(file), "%s.so", name);
+    snprintf(path, sizeof(path), "%s/%s", folder, file);
+    status = load_checked(folder, file, path, &handle, err);
+    if (status == DKV_ENOENT)
+        return not_found(folder, name, err);
     if (status != DKV_OK)
         return status;
-    /* dlopen remembers a library by the name it was opened with: a descriptor that was used again
-     * would give the plugin that was loaded before.  So it stays open, as the library does. */
-    handle = load(fd, path);
-    if (handle == NULL) {
-        close(fd);
-        return dkv_error_set(err, DKV_EINVAL, "%s: %s", path, without_path(dlerror()));
-    }
     plugin = xcalloc(1, sizeof(*plugin));
     plugin->descriptor = dlsym(handle, "dkv_plugin");
     if (plugin->descriptor == NULL)

@@ -92,13 +92,21 @@ static int open_instance(struct transport *t, struct dkv_error *err)
     return DKV_OK;
 }
 
+static bool is_named(const char *setting, const char *name)
+{
+    return setting != NULL && strcmp(setting, name) == 0;
+}
+
 /* Where it is named: for clients, for peers, or for both. */
 static const struct conf_origin *origin_of(const struct conf *conf, const char *name)
 {
-    const char *http = conf_settings(conf)->http.transport;
-    const struct conf_origin *origin = conf_origin(
-        conf, http != NULL && strcmp(http, name) == 0 ? "http.transport" : "peer.transport");
+    const struct settings *s = conf_settings(conf);
+    const struct conf_origin *origin = conf_origin(conf, "peer.transport");
 
+    if (is_named(s->http.transport, name))
+        origin = conf_origin(conf, "http.transport");
+    else if (is_named(settings_etcd_transport(s), name))
+        origin = conf_origin(conf, "etcd.transport");
     return origin->layer == CONF_DEFAULT ? conf_origin(conf, "transport.plugin") : origin;
 }
 
@@ -163,15 +171,10 @@ static void say_nothing(void *ctx, int level, const char *fmt, ...)
     (void)fmt;
 }
 
-static bool is_named(const char *setting, const char *name)
-{
-    return setting != NULL && strcmp(setting, name) == 0;
-}
-
 /* transport.plugin names a section for both uses, but a node without a peer port has no peers. */
 static uint32_t uses_of(const struct settings *s, const char *name)
 {
-    if (!is_named(s->http.transport, name))
+    if (!is_named(s->http.transport, name) && !is_named(settings_etcd_transport(s), name))
         return is_named(s->peer.transport, name) ? DKV_USE_PEERS : DKV_USE_HTTP | DKV_USE_PEERS;
     if (is_named(s->peer.transport, name) && s->peer.listen.host != NULL)
         return DKV_USE_HTTP | DKV_USE_PEERS;
@@ -226,7 +229,7 @@ int transport_open(struct conf *conf, const char *name, struct transport **trans
 
 bool transport_reloads(const struct transport *transport)
 {
-    return transport->plugin->transport.reload != NULL;
+    return transport != NULL && transport->plugin->transport.reload != NULL;
 }
 
 int transport_reload(struct transport *transport, struct conf *conf, struct dkv_error *err)

@@ -17,7 +17,7 @@ int transport_check(struct conf *conf, const char *name, uint32_t *caps_out, str
 int transport_open(struct conf *conf, const char *name, struct transport **transport_out,
                    struct dkv_error *err);
 /* Whether it has keys, or anything else, that can be read again. */
-bool transport_reloads(const struct transport *transport);
+bool transport_reloads(const struct transport *transport); /* false for NULL */
 /* Any thread, one at a time.  Takes the options of conf, or, if that is NULL, keeps those it has, and reads its
  * files again.  After a failure the options are as they were, and conf has the error. */
 int transport_reload(struct transport *transport, struct conf *conf, struct dkv_error *err);

@@ -148,6 +148,8 @@ static void check_resources(struct conf *conf)
 
     for (size_t i = 0; i < s->http.listen.count; i++)
         check_port(conf, "http.listen", &s->http.listen.items[i]);
+    for (size_t i = 0; i < s->etcd.listen.count; i++)
+        check_port(conf, "etcd.listen", &s->etcd.listen.items[i]);
     check_port(conf, "peer.listen", &s->peer.listen);
     if (descriptors_reserve(s->http.max_connections, s->cluster.peers.count, s->threads.workers,
                             &connections, &err) != DKV_OK)

@@ -28,7 +28,8 @@
  * `size` before you use a member of *_args or dkv_host that is newer than 1.0.
  *
  * 1.0  dkv 0.2.0.  Plugins built for dkv 0.1 carry the same number, and are refused.
- * 1.1  dkv 0.3.0: dkv_storage_ops.check and .limits, DKV_EINVAL from explain(), dkv_transport_args.uses
+ * 1.1  dkv 0.3.0: dkv_storage_ops.check and .limits, DKV_EINVAL from explain(), dkv_transport_args.uses,
+ *      DKV_ROLE_GRPC_SERVER and DKV_CAP_GRPC
  */
 #define DKV_ABI_MAJOR    1u
 #define DKV_ABI_MINOR    1u

@@ -14,6 +14,7 @@ struct event_base;
 
 #define DKV_CAP_ENCRYPTED (1u << 0) /* nobody on the way can read or change what is sent */
 #define DKV_CAP_PEER_NAME (1u << 1) /* peer() can prove who the peer is */
+#define DKV_CAP_GRPC      (1u << 2) /* wrap() knows DKV_ROLE_GRPC_SERVER; since ABI 1.1 */
 
 /* Which end a connection is, and of what.  A section that serves both kinds of listeners can ask nodes
  * for more than clients of the REST API.  Who speaks plain HTTP to an encrypted REST API is refused by the
@@ -22,7 +23,11 @@ enum dkv_role {
     DKV_ROLE_PEER_CLIENT = 1, /* connects to another node */
     DKV_ROLE_PEER_SERVER = 2, /* accepts another node */
     DKV_ROLE_HTTP_CLIENT = 3, /* connects to the REST API of a node, as `dkvd --health` does */
-    DKV_ROLE_HTTP_SERVER = 4  /* accepts a client of the REST API */
+    DKV_ROLE_HTTP_SERVER = 4, /* accepts a client of the REST API */
+    /* Accepts a client of etcd's API, which speaks HTTP/1.1 or HTTP/2.  It is DKV_ROLE_HTTP_SERVER in
+     * all but ALPN: "http/1.1" if the client offers it, else "h2".  A transport without DKV_CAP_GRPC
+     * gets DKV_ROLE_HTTP_SERVER for these clients. */
+    DKV_ROLE_GRPC_SERVER = 5
 };
 
 #define DKV_PEER_VERIFIED (1u << 0) /* name was proved, not just claimed */
@@ -45,7 +50,7 @@ struct dkv_transport {
 };
 
 /* What an instance is used for.  The daemon asks wrap() for no other roles. */
-#define DKV_USE_HTTP  (1u << 0) /* DKV_ROLE_HTTP_SERVER and DKV_ROLE_HTTP_CLIENT */
+#define DKV_USE_HTTP  (1u << 0) /* DKV_ROLE_HTTP_* and DKV_ROLE_GRPC_SERVER */
 #define DKV_USE_PEERS (1u << 1) /* DKV_ROLE_PEER_SERVER and DKV_ROLE_PEER_CLIENT */
 
 /* Borrowed during open(); what the pointers lead to lives until close() has returned. */

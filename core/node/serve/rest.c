@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/slowlog.h"
 #include "http/http.h"
+#include "node/serve/etcd_listener.h"
 
 struct rest {
     struct rest_config config;
@@ -23,6 +24,10 @@ struct rest {
     struct api_access *access;
     struct http_server *server;
     struct http_server *metrics_server; /* NULL: there is none on this thread */
+    struct etcd_listener etcd;
+    unsigned servers_draining;
+    void (*drained)(void *ctx);
+    void *drained_ctx;
     struct event *turn, *sweep;
     uint64_t turn_us; /* not before */
 };
@@ -107,6 +112,14 @@ static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
     struct dkv_transport *transport = ctx;
 
     return transport->ops->wrap(transport, base, fd, DKV_ROLE_HTTP_SERVER, NULL, bev_out, err);
+}
+
+static int wrap_grpc(void *ctx, struct event_base *base, evutil_socket_t fd,
+                     struct bufferevent **bev_out, struct dkv_error *err)
+{
+    struct dkv_transport *transport = ctx;
+
+    return transport->ops->wrap(transport, base, fd, DKV_ROLE_GRPC_SERVER, NULL, bev_out, err);
 }
 
 static void flush(void *ctx, struct bufferevent *bev)
@@ -195,7 +208,8 @@ static void limit(struct http_config *http, const struct rest_limits *limits)
     http->slow_us = limits->slow_request_us;
 }
 
-static void configure(const struct rest_config *config, struct http_config *http)
+static void configure(const struct rest_config *config, struct dkv_transport *transport,
+                      struct http_config *http)
 {
     const struct settings_http *s = &config->settings->http;
 
@@ -208,14 +222,14 @@ static void configure(const struct rest_config *config, struct http_config *http
     http->reuse_port = config->reuse_port;
     http->turn_max_us = config->has_company ? READ_TURN_US : 0;
     http->warn = warn;
-    http->transport = (struct http_transport){
-        .ctx = config->transport,
-        .wrap = wrap,
-        .flush = config->transport->ops->flush == NULL ? NULL : flush,
-        .end = config->transport->ops->end == NULL ? NULL : end,
-        .identify = config->transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
-        .explain = config->transport->ops->explain == NULL ? NULL : explain,
-        .is_encrypted = (config->transport->caps & DKV_CAP_ENCRYPTED) != 0};
+    http->transport =
+        (struct http_transport){.ctx = transport,
+                                .wrap = wrap,
+                                .flush = transport->ops->flush == NULL ? NULL : flush,
+                                .end = transport->ops->end == NULL ? NULL : end,
+                                .identify = transport->caps & DKV_CAP_PEER_NAME ? identify : NULL,
+                                .explain = transport->ops->explain == NULL ? NULL : explain,
+                                .is_encrypted = (transport->caps & DKV_CAP_ENCRYPTED) != 0};
 }
 
 static int64_t expires(struct dkv_transport *transport)
@@ -225,13 +239,26 @@ static int64_t expires(struct dkv_transport *transport)
                : transport->ops->expires(transport);
 }
 
+static int64_t earlier(int64_t one, int64_t other)
+{
+    return one == 0 || (other != 0 && other < one) ? other : one;
+}
+
 /* Clients and nodes may see different certificates: the first that ends. */
 static int64_t certificate_expires(struct service_backend *backend)
 {
     const struct rest_config *config = &container_of(backend, struct rest, backend)->config;
-    int64_t one = expires(config->transport), other = expires(config->peer_transport);
 
-    return one == 0 || (other != 0 && other < one) ? other : one;
+    return earlier(earlier(expires(config->transport), expires(config->peer_transport)),
+                   expires(config->etcd_transport));
+}
+
+static void add_listen_hosts(struct api_access *access, const struct conf_address_list *listen)
+{
+    for (size_t i = 0; i < listen->count; i++) {
+        if (!address_is_any(listen->items[i].host))
+            api_access_add_host(access, listen->items[i].host);
+    }
 }
 
 static struct api_access *make_access(const struct settings *s)
@@ -244,15 +271,27 @@ static struct api_access *make_access(const struct settings *s)
         api_access_narrow(access);
     for (size_t i = 0; i < s->http.allowed_origins.count; i++)
         api_access_add_origin(access, s->http.allowed_origins.items[i]);
-    for (size_t i = 0; i < s->http.listen.count; i++) {
-        if (!address_is_any(s->http.listen.items[i].host))
-            api_access_add_host(access, s->http.listen.items[i].host);
-    }
+    add_listen_hosts(access, &s->http.listen);
+    add_listen_hosts(access, &s->etcd.listen);
     for (size_t i = 0; i < s->cluster.peers.count; i++)
         api_access_add_host(access, s->cluster.peers.items[i].address.host);
     api_access_add_host(access, s->http.advertise.host);
+    api_access_add_host(access, s->etcd.advertise.host);
     api_access_add_host(access, s->node.name);
     return access;
+}
+
+static void open_etcd(struct rest *rest)
+{
+    const struct rest_config *config = &rest->config;
+    struct http_handler handler = {0};
+    struct http_config http;
+
+    etcd_listener_open(&rest->etcd, config, rest->service, rest->api, &handler);
+    configure(config, config->etcd_transport, &http);
+    if ((config->etcd_transport->caps & DKV_CAP_GRPC) != 0)
+        http.transport.wrap = wrap_grpc;
+    rest->etcd.http = http_server_new(&http, config->base, &handler);
 }
 
 int rest_open(const struct rest_config *config, struct rest **rest_out, struct dkv_error *err)
@@ -270,6 +309,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->config = *config;
     r->backend = (struct service_backend){.ops = config->ops,
                                           .history = config->history,
+                                          .header = config->header,
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
                                           .certificate_expires = certificate_expires,
@@ -293,8 +333,10 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->sweep = evtimer_new(config->base, on_sweep, r);
     dkv_assert(r->turn != NULL && r->sweep != NULL); /* libevent got xmalloc, or memory is out */
     handler.ctx = r->api;
-    configure(config, &http);
+    configure(config, config->transport, &http);
     r->server = http_server_new(&http, config->base, &handler);
+    if (config->etcd_module != NULL)
+        open_etcd(r);
     *rest_out = r;
     return DKV_OK;
 }
@@ -306,6 +348,10 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
     http_config_init(&http);
     limit(&http, limits);
     http_server_set_limits(rest->server, &http);
+    if (rest->etcd.http != NULL) {
+        http_server_set_limits(rest->etcd.http, &http);
+        etcd_listener_set_limits(&rest->etcd, limits);
+    }
     rest->backend.key_max = limits->key_max;
     rest->backend.value_max = limits->value_max;
     rest->backend.request_timeout_us = limits->request_timeout_us;
@@ -334,17 +380,26 @@ static int listen_for_metrics(struct rest *rest, struct dkv_error *err)
     return http_server_listen(rest->metrics_server, listen->text, err);
 }
 
-int rest_listen(struct rest *rest, struct dkv_error *err)
+static int listen_on(struct http_server *server, const struct conf_address_list *listen,
+                     struct dkv_error *err)
 {
-    const struct conf_address_list *listen = &rest->config.settings->http.listen;
-
     for (size_t i = 0; i < listen->count; i++) {
-        int status = http_server_listen(rest->server, listen->items[i].text, err);
+        int status = http_server_listen(server, listen->items[i].text, err);
 
         if (status != DKV_OK)
             return status;
     }
-    return listen_for_metrics(rest, err);
+    return DKV_OK;
+}
+
+int rest_listen(struct rest *rest, struct dkv_error *err)
+{
+    const struct settings *settings = rest->config.settings;
+    int status = listen_on(rest->server, &settings->http.listen, err);
+
+    if (status == DKV_OK && rest->etcd.http != NULL)
+        status = listen_on(rest->etcd.http, &settings->etcd.listen, err);
+    return status == DKV_OK ? listen_for_metrics(rest, err) : status;
 }
 
 bool rest_follows_history(const struct rest *rest)
@@ -354,17 +409,38 @@ bool rest_follows_history(const struct rest *rest)
 
 void rest_flush(struct rest *rest)
 {
+    uint64_t connections = 0;
+
     service_follow_history(rest->service);
+    if (rest->etcd.http != NULL)
+        connections = etcd_listener_flush(&rest->etcd);
     http_server_flush(rest->server);
     if (rest->metrics_server != NULL)
         http_server_flush(rest->metrics_server);
-    api_count_connections(rest->api, http_server_stats(rest->server)->connections);
+    api_count_connections(rest->api, connections + http_server_stats(rest->server)->connections);
+}
+
+static void on_server_drained(void *ctx)
+{
+    struct rest *rest = ctx;
+
+    if (--rest->servers_draining == 0)
+        rest->drained(rest->drained_ctx);
 }
 
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx)
 {
-    http_server_drain(rest->server, done, ctx);
+    bool has_etcd = rest->etcd.http != NULL;
+
+    rest->drained = done;
+    rest->drained_ctx = ctx;
+    rest->servers_draining = has_etcd ? 2 : 1;
+    http_server_drain(rest->server, on_server_drained, rest);
+    if (has_etcd)
+        http_server_drain(rest->etcd.http, on_server_drained, rest);
     service_drain(rest->service);
+    if (has_etcd)
+        etcd_listener_drain(&rest->etcd);
 }
 
 void rest_close(struct rest **rest)
@@ -374,9 +450,14 @@ void rest_close(struct rest **rest)
     if (r == NULL)
         return;
     *rest = NULL;
+    /* The answers to what the replica has cancelled still leave. */
+    if (r->etcd.http != NULL)
+        (void)etcd_listener_flush(&r->etcd);
     service_cancel(r->service);
     /* What the storage has under way ends here, and is answered. */
     kv_reader_close(&r->backend.reader);
+    if (r->etcd.http != NULL)
+        etcd_listener_close(&r->etcd);
     event_free(r->turn);
     event_free(r->sweep);
     http_server_free(&r->server);

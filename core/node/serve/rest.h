@@ -1,4 +1,4 @@
-/* REST on one event loop: the HTTP server, the API, the service and a reader of the storage.  The raft thread
+/* REST on one event loop: the HTTP servers, the APIs, the service and a reader of the storage.  The raft thread
  * has one if threads.workers = 0, else each worker has. */
 #ifndef NODE_SERVE_REST_H
 #define NODE_SERVE_REST_H
@@ -7,6 +7,7 @@
 #include "dkv/transport.h"
 #include "service/backend.h"
 
+struct etcd_module;
 struct event_base;
 struct rest;
 
@@ -15,6 +16,7 @@ struct rest_limits {
     uint64_t header_timeout_us, body_timeout_us, idle_timeout_us, write_timeout_us;
     uint64_t request_timeout_us, slow_request_us;
     uint64_t requests_in_flight_max, bytes_in_flight_max, pipelined_max;
+    uint64_t etcd_watches_max, etcd_response_bytes_max, election_timeout_us;
     uint32_t key_max, value_max;
 };
 
@@ -25,7 +27,10 @@ struct rest_config {
     struct dkv_store *store;
     atomic_int *storage_verdict; /* then nothing of the store is shown any more */
     struct history *history;
+    const struct node_header *header;
     struct dkv_transport *transport, *peer_transport; /* peer_transport: NULL without peers */
+    struct dkv_transport *etcd_transport;
+    const struct etcd_module *etcd_module; /* NULL without etcd.listen */
     const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
     void *ctx;                   /* rest_ctx gives it back */

@@ -13,7 +13,9 @@ struct worker_config {
     struct dkv_store *store;
     atomic_int *storage_verdict;
     struct history *history;
-    struct dkv_transport *transport, *peer_transport;
+    const struct node_header *header;
+    struct dkv_transport *transport, *peer_transport, *etcd_transport;
+    const struct etcd_module *etcd_module;
     struct mailbox *to_raft; /* of struct request */
     struct access_board *access;
     int number; /* from 1 */

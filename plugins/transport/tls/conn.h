@@ -15,7 +15,8 @@ struct conn {
     struct bufferevent *bev;
     SSL *ssl; /* owns this struct */
     struct keyring *keyring;
-    int role;
+    int role; /* DKV_ROLE_GRPC_SERVER is DKV_ROLE_HTTP_SERVER here, with speaks_h2 */
+    bool speaks_h2;
     char *peer_name; /* whom a client expects, or NULL */
     enum conn_state state;
     struct hello hello; /* of who has connected to us */

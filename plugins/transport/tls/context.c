@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 
+#include "conn.h"
 #include "screen.h"
 #include "verify.h"
 
@@ -28,6 +29,8 @@ static const char *const all_groups[] = {"X25519MLKEM768:X25519:P-256:P-384:X448
 /* In ALPN's wire format, by preference. */
 static const unsigned char protocol_of_nodes[] = "\5dkv/1",
                            protocol_of_clients[] = "\10http/1.1\10http/1.0";
+/* gRPC offers only h2.  Clients that offer both want the gateway, which speaks HTTP/1.1. */
+static const unsigned char protocol_with_h2[] = "\10http/1.1\2h2\10http/1.0";
 
 static bool is_server(int role)
 {
@@ -54,9 +57,13 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
 {
     unsigned len;
     const unsigned char *ours = protocol_of((int)(intptr_t)arg, &len);
+    const struct conn *conn = conn_of(ssl); /* NULL in the trial handshake */
     unsigned char *chosen;
 
-    (void)ssl;
+    if (conn != NULL && conn->speaks_h2) {
+        ours = protocol_with_h2;
+        len = sizeof(protocol_with_h2) - 1;
+    }
     if (SSL_select_next_proto(&chosen, out_len, ours, len, in, in_len) != OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     *out = chosen;

@@ -174,7 +174,7 @@ static int tls_open(const struct dkv_transport_args *args, struct dkv_transport 
     t->host = args->host;
     t->options = args->options;
     (void)pthread_mutex_init(&t->lock, NULL);
-    t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME;
+    t->base.caps = DKV_CAP_ENCRYPTED | DKV_CAP_PEER_NAME | DKV_CAP_GRPC;
     look_at_the_date(t, t->keyring);
     *transport_out = &t->base;
     return DKV_OK;
@@ -302,7 +302,10 @@ static int tls_wrap(struct dkv_transport *base, struct event_base *loop, evutil_
     struct tls_transport *t = transport_of(base);
     struct keyring *keyring;
     struct conn *conn;
+    bool speaks_h2 = role == DKV_ROLE_GRPC_SERVER;
 
+    if (speaks_h2)
+        role = DKV_ROLE_HTTP_SERVER;
     if (role < DKV_ROLE_PEER_CLIENT || role > DKV_ROLE_HTTP_SERVER)
         return tls_fail(err, DKV_EINVAL, "role %d is unknown to this plugin", role);
     if (fd >= 0 && evutil_make_socket_nonblocking(fd) != 0)
@@ -318,6 +321,7 @@ static int tls_wrap(struct dkv_transport *base, struct event_base *loop, evutil_
     ERR_clear_error();
     if (conn == NULL)
         return tls_fail(err, DKV_ENOMEM, "no memory for a connection");
+    conn->speaks_h2 = speaks_h2;
     *bev_out = conn->bev;
     return DKV_PENDING;
 }

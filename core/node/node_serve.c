@@ -1,0 +1,107 @@
+/* Opens and closes what serves clients: on the Raft thread, or on workers. */
+#include <stdio.h>
+
+#include "node/node_private.h"
+#include "node/serve/etcd_listener.h"
+
+static void set_etcd_url(struct node *n)
+{
+    const struct conf_address *advertise = &n->settings->etcd.advertise;
+    const struct dkv_transport *transport = n->plugins.etcd_transport;
+
+    if (transport != NULL && advertise->host != NULL)
+        (void)snprintf(n->etcd_url, sizeof(n->etcd_url), "%s://%s",
+                       (transport->caps & DKV_CAP_ENCRYPTED) != 0 ? "https" : "http",
+                       advertise->text);
+}
+
+int node__open_plugins(struct node *n, struct dkv_error *err)
+{
+    if (n->plugins.http == NULL) {
+        int status = plugins_open(n->conf, &n->plugins, err);
+
+        if (status != DKV_OK)
+            return status;
+        if (n->plugins.etcd_module != NULL)
+            etcd_listener_bind(n->plugins.etcd_module);
+    }
+    set_etcd_url(n);
+    return DKV_OK;
+}
+
+static int open_workers(struct node *n, struct dkv_error *err)
+{
+    struct worker_config config = {.settings = n->settings,
+                                   .limits = node__rest_limits(n),
+                                   .store = n->store,
+                                   .storage_verdict = &n->verdict,
+                                   .history = n->history,
+                                   .header = &n->header,
+                                   .transport = n->plugins.http_transport,
+                                   .peer_transport = n->plugins.peer_transport,
+                                   .etcd_transport = n->plugins.etcd_transport,
+                                   .etcd_module = n->plugins.etcd_module,
+                                   .to_raft = &n->from_workers,
+                                   .access = n->access,
+                                   .connections_max = n->connections_max,
+                                   .ctx = n,
+                                   .node_view = node__node_view,
+                                   .stats = node__stats,
+                                   .members = node__members};
+    uint64_t wanted = n->settings->threads.workers;
+
+    while (n->workers_count < wanted && n->workers_count < NODE_WORKERS_MAX) {
+        int status;
+
+        config.number = (int)n->workers_count + 1;
+        status = worker_open(&config, &n->workers[n->workers_count], err);
+        if (status != DKV_OK)
+            return status;
+        n->workers_count++;
+        node__publish(n);
+    }
+    return DKV_OK;
+}
+
+int node__open_rest(struct node *n, struct dkv_error *err)
+{
+    struct rest_config config = {.settings = n->settings,
+                                 .limits = node__rest_limits(n),
+                                 .base = n->base,
+                                 .store = n->store,
+                                 .storage_verdict = &n->verdict,
+                                 .history = n->history,
+                                 .header = &n->header,
+                                 .transport = n->plugins.http_transport,
+                                 .peer_transport = n->plugins.peer_transport,
+                                 .etcd_transport = n->plugins.etcd_transport,
+                                 .etcd_module = n->plugins.etcd_module,
+                                 .ops = &node__local_ops,
+                                 .access = n->access,
+                                 .has_company = true,
+                                 .serves_metrics = true,
+                                 .connections_max = n->connections_max,
+                                 .ctx = n};
+    int status;
+
+    if (n->settings->threads.workers > 0)
+        return open_workers(n, err);
+    status = rest_open(&config, &n->rest, err);
+    return status == DKV_OK ? rest_listen(n->rest, err) : status;
+}
+
+/* Whoever waits for an answer gets one: workers ask for nothing more before what they asked for is given
+ * back, and who would go on writing sees in the published view that the node stops. */
+void node__close_rest(struct node *n)
+{
+    for (size_t i = 0; i < n->workers_count; i++)
+        worker_halt(n->workers[i]);
+    if (n->workers_count > 0)
+        (void)node__take_requests(n);
+    if (n->replica != NULL)
+        replica_cancel(n->replica);
+    node__publish(n);
+    for (size_t i = 0; i < n->workers_count; i++)
+        worker_close(&n->workers[i]);
+    rest_close(&n->rest);
+}
