@@ -12,7 +12,7 @@ usage: tests/bench/commits.sh [--rounds N] [--seconds S] [--warmup S] [--storage
 Builds HEAD and each COMMIT with the default flags, and measures three nodes of each in turn: writes
 and linearizable reads over 64 connections to the leader. Each round starts new clusters, and begins
 with another commit. Prints the median rates, and the median and the quartiles of the ratio
-HEAD / COMMIT within a round.
+HEAD / COMMIT within a round; likewise for the resident memory of the largest node, idle and after the load.
 
   --rounds N        15
   --seconds S       for each measurement (2)
@@ -61,8 +61,10 @@ measure() {
     cluster_new 3 "$storage" '[wal]' 'segment_size = 64MiB'
     cluster_start
     wait_for 60 all_ready || give_up "$commit: three nodes are ready"
+    memory_kib VmRSS "${pids[@]}" >>"$root/$commit.idle"
     rate --warmup "$warmup" --prefill >>"$root/$commit.writes" || give_up "$commit: writes are measured"
     rate -p 0 >>"$root/$commit.reads" || give_up "$commit: reads are measured"
+    memory_kib VmRSS "${pids[@]}" >>"$root/$commit.loaded"
     for i in 1 2 3; do node_kill "$i"; done
     rm -rf "$work"
     work=$root
@@ -89,10 +91,12 @@ for ((round = 0; round < rounds; round++)); do
 done
 
 for commit in "${commits[@]:1}"; do
-    for what in writes reads; do
+    for what in writes reads idle loaded; do
+        unit=/s
+        [[ $what = writes || $what = reads ]] || unit=' KiB'
         paste "$root/${commits[0]}.$what" "$root/$commit.$what" | awk '{ print $1 / $2 }' >"$root/ratios"
-        printf '%s, %-6s  HEAD %6.0f/s  %s %6.0f/s  ratio %s\n' "$storage" "$what" \
-            "$(median "$root/${commits[0]}.$what")" "$commit" "$(median "$root/$commit.$what")" \
+        printf '%s, %-6s  HEAD %6.0f%-4s  %s %6.0f%-4s  ratio %s\n' "$storage" "$what" \
+            "$(median "$root/${commits[0]}.$what")" "$unit" "$commit" "$(median "$root/$commit.$what")" "$unit" \
             "$(quartiles "$root/ratios")"
     done
 done

@@ -11,3 +11,10 @@ median() { # median FILE, which has a number in each line
     sort -g "$1" |
         awk '{ v[NR] = $1 } END { print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'
 }
+
+# memory_kib FIELD PID...: the largest value of this field of /proc/PID/status.
+memory_kib() {
+    local pid
+    for pid in "${@:2}"; do cat "/proc/$pid/status"; done |
+        awk -v field="$1:" '$1 == field && $2 > max { max = $2 } END { print max }'
+}
