@@ -1,0 +1,128 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# Starts dkv or etcd behind the same interface, and runs the gRPC clients on it. Sourced after figures.sh.
+
+grpc_dir=$bench_dir/etcd
+grpc_client='' # empty without a new enough Go
+store=''       # dkv or etcd
+endpoints=()   # HOST:PORT of each node, from 1
+endpoint=''    # that of the leader
+etcd_peers=()
+
+# Builds the client and the etcd of go.mod. An older Go leaves Debian's etcd, and h2load as the only client.
+grpc_tools() {
+    local bin=$lib_builddir/tests/bench/etcd origin=${ETCD:+named by ETCD}
+    local -x CGO_ENABLED=0 GOTOOLCHAIN=local
+    if (cd "$grpc_dir" && go list -m) >/dev/null 2>&1; then
+        say "building the client and etcd in $bin"
+        grpc_client=$bin/client
+        go -C "$grpc_dir" build -o "$grpc_client" . || exit 1
+        if [ -z "${ETCD:-}" ]; then
+            ETCD=$bin/etcd origin='built from its Go module'
+            go -C "$grpc_dir" build -o "$ETCD" go.etcd.io/etcd/server/v3 || exit 1
+        fi
+    else
+        footnote "clientv3 needs Go $(sed -n 's/^go //p' "$grpc_dir/go.mod"), so its figures are left out."
+        if [ -z "${ETCD:-}" ]; then
+            command -v etcd >/dev/null || need_packages etcd-server || exit 1
+            ETCD=etcd origin="the system's package"
+        fi
+    fi
+    peer_name="etcd $("$ETCD" --version | sed -n 's/^etcd Version: //p')"
+    footnote "$peer_name is $origin."
+}
+
+# store_new dkv|etcd NODES [LINE...]: starts an empty cluster. The lines are for dkv.conf.
+store_new() {
+    local base i
+    store=$1 nodes=$2 endpoints=() etcd_peers=()
+    shift 2
+    base=$(free_ports $((2 * nodes))) || return 1
+    [ "$store" = etcd ] || cluster_new "$nodes" lmdb '# segment_size has its default' "$@"
+    for ((i = 1; i <= nodes; i++)); do
+        endpoints[i]=127.0.0.1:$((base + i - 1))
+        etcd_peers[i]=n$i=http://127.0.0.1:$((base + nodes + i - 1))
+        [ "$store" = etcd ] || printf '[etcd]\nlisten = %s\n' "${endpoints[i]}" >>"$work/n$i.conf"
+    done
+    store_start
+}
+
+# Both stores sync each write before they answer. Only etcd's quota differs from its defaults.
+etcd_start() {
+    local client=http://${endpoints[$1]} url=${etcd_peers[$1]#*=} IFS=,
+    "$ETCD" --name "n$1" --data-dir "$work/n$1" --listen-client-urls "$client" \
+        --advertise-client-urls "$client" --listen-peer-urls "$url" --initial-advertise-peer-urls "$url" \
+        --initial-cluster "${etcd_peers[*]}" --quota-backend-bytes $((8 << 30)) \
+        >>"$work/n$1.log" 2>&1 </dev/null &
+    pids[$1]=$!
+}
+
+store_start() {
+    local i
+    for ((i = 1; i <= nodes; i++)); do
+        if [ "$store" = etcd ]; then etcd_start "$i"; else node_start "$i"; fi
+    done
+    wait_for 60 store_has_settled && [ -n "$endpoint" ]
+}
+
+# True when all nodes are healthy and one leads, and also when one has ended; then $endpoint is empty.
+store_has_settled() {
+    local i
+    endpoint=''
+    kill -0 "${pids[@]:1:nodes}" 2>/dev/null || return 0
+    for ((i = 1; i <= nodes; i++)); do
+        [[ $(get "${endpoints[i]}" /health) == *'"health":"true"'* ]] || return 1
+    done
+    for ((i = 1; i <= nodes; i++)); do
+        leads "${endpoints[i]}" || continue
+        endpoint=${endpoints[i]} leader_pid=${pids[i]}
+        return 0
+    done
+    return 1
+}
+
+leads() {
+    curl -s -m 30 -d '{}' "http://$1/v3/maintenance/status" |
+        jq -en 'input | .leader != null and .leader == .header.member_id' >/dev/null 2>&1
+}
+
+# The CPU time in microseconds of all nodes, and the bytes that they have written to the disk.
+store_usage() {
+    local pid
+    for pid in "${pids[@]:1:nodes}"; do cat "/proc/$pid/stat" "/proc/$pid/io"; done |
+        awk -v hz="$(getconf CLK_TCK)" 'NF > 15 { ticks += $14 + $15 } $1 == "write_bytes:" { bytes += $2 }
+            END { printf "%.0f %.0f\n", ticks * 1e6 / hz, bytes }'
+}
+
+# clientv3 COMMAND SECONDS [OPTION...] and h2load_client COMMAND SECONDS VALUE-BYTES IN-FLIGHT print JSON.
+clientv3() {
+    "$grpc_client" -duration "$2s" "${@:3}" "$1" "$endpoint"
+}
+
+h2load_client() {
+    "$grpc_dir/h2load.py" "$1" "$3" "$4" "$2" "$endpoint"
+}
+
+# grpc_load CLIENT COMMAND [ARGUMENT...]: warms up and measures. Leaves the client's JSON in $measured,
+# with cpu_us and disk_bytes of all nodes for each request.
+grpc_load() {
+    local cpu disk cpu_after disk_after
+    "$1" "$2" "$warmup" "${@:3}" >/dev/null || return 1
+    read -r cpu disk < <(store_usage)
+    measured=$("$1" "$2" "$seconds" "${@:3}") || return 1
+    read -r cpu_after disk_after < <(store_usage)
+    leads "$endpoint" || { say "the leader has changed" && return 1; }
+    measured=$(jq -c --argjson cpu $((cpu_after - cpu)) --argjson disk $((disk_after - disk)) \
+        '.cpu_us = $cpu / .requests | .disk_bytes = $disk / .requests' <<<"$measured")
+}
+
+# on_both NODES FUNCTION [ARGUMENT...]: runs it on a new cluster of each store. The order changes each round.
+on_both() {
+    local who
+    for who in $(in_turn dkv etcd); do
+        if ! store_new "$who" "$1" "${dkv_lines[@]}" || ! "${@:2}"; then
+            trouble "$figure on $who"
+        fi
+        cluster_remove
+    done
+}
+dkv_lines=()

@@ -1,0 +1,36 @@
+# Turns the records of figures.sh into the rows of its table, in the order of their first record.
+
+def median: sort | if length == 0 then null else (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2 end;
+
+def commas: if length > 3 then (.[:-3] | commas) + "," + .[-3:] else . end;
+
+# Three significant digits.
+def number:
+  if . == null then ""
+  elif . == 0 then "0"
+  elif . < 0 then "-" + (-. | number)
+  else (log10 | floor - 2) as $e
+    | if $e >= 0 then . / pow(10; $e) | round * pow(10; $e) | tostring | commas
+      else . * pow(10; -$e) | round / pow(10; -$e) | tostring end
+  end;
+
+def ours: map(select(.who == "dkv").value);
+def theirs: map(select(.who != "dkv").value);
+
+def met:
+  (.target | split(" ")) as [$of, $relation, $bound]
+  | if $of == null or .[$of] == null then null
+    elif $relation == ">=" then .[$of] >= ($bound | tonumber)
+    else .[$of] <= ($bound | tonumber) end;
+
+def verdict: if .met == null then "" elif .met then ": met" else ": MISSED" end;
+
+to_entries | group_by(.value.row) | sort_by(.[0].key) | map(
+  map(.value)
+  | {figure: .[0].row, target: .[0].target, dkv: (ours | median), peer: (theirs | median),
+     peer_name: (map(select(.who != "dkv").peer)[0] // ""),
+     ratio: (group_by(.round) | map(ours[0] as $a | theirs[0] | select($a != null and . > 0) | $a / .) | median),
+     dkv_values: ours, peer_values: theirs}
+  | .met = met
+  | .markdown = "| \([.figure, (.dkv | number), .peer_name, (.peer | number), (.ratio | number),
+                      .target + verdict] | join(" | ")) |")

@@ -1,0 +1,104 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# Collects figures over rounds, and prints their medians as a Markdown table. Sourced after lib.sh.
+#
+# A script has a function figure_NAME for each figure, with _ for -, which calls record for each row.
+
+# shellcheck source=scripts/lib/packages.sh
+. "$lib_srcdir/scripts/lib/packages.sh"
+
+begun=$SECONDS
+round=1
+figure=''
+figures=()
+footnotes=()
+missing=''
+measured=''  # JSON, from which record_measured takes values
+peer_name='' # of the peer in the rows that are recorded next
+
+say() {
+    printf '[%4ds] %s\n' "$((SECONDS - begun))" "$*" >&2
+}
+
+footnote() {
+    [[ " ${footnotes[*]} " == *" $* "* ]] || footnotes+=("$*")
+}
+
+# What fails here leaves a figure unmeasured, which the table and the exit code say.
+trouble() {
+    local log
+    say "could not measure: $*"
+    missing="$missing${missing:+; }$* in round $round"
+    for log in "$work"/n?.log; do
+        [ ! -s "$log" ] || tail -n 5 "$log" | sed "s|^|    $(basename "$log"): |" >&2
+    done
+}
+
+# choose_figures NAME,NAME...
+choose_figures() {
+    IFS=, read -r -a figures <<<"$1"
+    for figure in "${figures[@]}"; do
+        declare -F "figure_${figure//-/_}" >/dev/null && continue
+        echo "there is no figure $figure: see --help" >&2
+        exit 64
+    done
+}
+
+run_rounds() {
+    for ((round = 1; round <= rounds; round++)); do
+        for figure in "${figures[@]}"; do "figure_${figure//-/_}"; done
+    done
+}
+
+# in_turn A B: both, with A first in odd rounds.
+in_turn() {
+    if ((round % 2)); then echo "$1 $2"; else echo "$2 $1"; fi
+}
+
+# record ROW WHO NUMBER [TARGET]: WHO is dkv or its peer. A target is "ratio" or "dkv", <= or >=, and a number.
+record() {
+    if ! [[ $3 =~ ^-?[0-9][0-9.e+-]*$ ]]; then
+        trouble "$1 on $2"
+        return 1
+    fi
+    jq -cn --arg row "$1" --arg who "$2" --argjson value "$3" --arg target "${4:-}" --arg peer "$peer_name" \
+        --argjson round "$round" '$ARGS.named' >>"$work/results"
+    say "round $round, $2: $1 = $3"
+}
+
+# record_measured ROW WHO JQ-EXPRESSION [TARGET]
+record_measured() {
+    record "$1" "$2" "$(jq -r "$3" <<<"$measured")" "${4:-}"
+}
+
+cluster_remove() {
+    local i
+    for ((i = 1; i <= nodes; i++)); do
+        [ -z "${pids[i]:-}" ] || node_kill "$i"
+    done
+    rm -rf "$work"/n[0-9] "$work"/n[0-9].conf "$work"/n[0-9].log
+    # The next measurement must not pay for this deletion.
+    sync -f "$work"
+}
+
+# Prints the table and ends the script. $json names a file for all values; with $strict a missed target fails.
+report() {
+    local table
+    touch "$work/results"
+    table=$(jq -s -f "$bench_dir/figures.jq" "$work/results") || exit 1
+    [ -z "$json" ] || printf '%s\n' "$table" >"$json"
+    echo '| figure | dkv | compared with | its figure | ratio | target |'
+    echo '|---|---|---|---|---|---|'
+    jq -r '.[].markdown' <<<"$table"
+    echo
+    echo "Medians of $rounds round(s) on $(nproc) CPUs. A ratio is dkv's figure divided by the other, within a round."
+    [ "${#footnotes[@]}" = 0 ] || printf '%s\n' "${footnotes[@]}"
+    if [ -n "$missing" ]; then
+        echo "Not measured: $missing."
+        exit 1
+    fi
+    if [ -n "$strict" ] && jq -e 'any(.met == false)' <<<"$table" >/dev/null; then
+        echo "targets were missed" >&2
+        exit 1
+    fi
+    exit 0
+}
