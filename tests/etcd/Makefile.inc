@@ -1,2 +1,8 @@
-EXTRA_DIST +=
-EXTRA_DIST += tests/etcd/lib.sh
+if ETCD_MODULE
+dist_check_SCRIPTS += tests/etcd/differential.sh tests/etcd/methods.sh tests/etcd/cluster.sh \
+    tests/etcd/access.sh tests/etcd/limits.sh
+endif
+EXTRA_DIST += tests/etcd/lib.sh tests/etcd/client.py tests/etcd/messages.py tests/etcd/nodes.py \
+    tests/etcd/raw.py tests/etcd/tap.py tests/etcd/differential.py tests/etcd/generator.py \
+    tests/etcd/check_access.py tests/etcd/check_cluster.py tests/etcd/check_gateway.py \
+    tests/etcd/check_keys.py tests/etcd/check_limits.py tests/etcd/check_watches.py

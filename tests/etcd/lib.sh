@@ -57,3 +57,45 @@ need_python() {
             skip_all "missing: the module $module of $PYTHON is not installed"
     done
 }
+
+# python_checks FILE [ARGUMENT...]: runs a program of this folder, and counts the results of tap.py.
+python_checks() {
+    local line rc=0
+    "$PYTHON" -B "$lib_etcd_dir/$1" "${@:2}" >"$work/checks" 2>&1 </dev/null || rc=$?
+    while IFS= read -r line; do
+        case $line in
+        'ok '*) ok "${line#ok }" ;;
+        'not ok '*) not_ok "${line#not ok }" ;;
+        *) note "$line" ;;
+        esac
+    done <"$work/checks"
+    [ "$rc" = 0 ] || give_up "$1 ${2:-} runs to its end"
+}
+
+# node_checks FILE GROUP: runs a group of checks on the nodes, which it gets as nodes.py reads them.
+node_checks() {
+    local i list=()
+    for ((i = 1; i <= nodes; i++)); do list+=("${etcd[i]},${http[i]},${pids[i]:-0}"); done
+    python_checks "$1" "$2" "$work" "${list[@]}"
+}
+
+# nodes_begin NODES STORAGE [LINE...]: stops the nodes that run, and starts new ones without data.
+nodes_begin() {
+    nodes_end
+    rm -rf "$work"/n?
+    etcd_cluster_new "$1" "$2" '[http]' 'request_timeout = 2m' '[raft]' 'disk_stall_timeout = 2m' "${@:3}"
+    cluster_start
+    wait_for 60 all_ready || give_up "the nodes are ready"
+}
+
+# nodes_end: a sanitizer reports leaks when a node exits.
+nodes_end() {
+    local i
+    for ((i = 1; i <= nodes; i++)); do
+        [ -z "${pids[i]}" ] || check "node $i exits with 0" node_stop "$i"
+    done
+}
+
+is_sanitized() {
+    grep -q '^#define DKV_SANITIZED' "$lib_builddir/config.h"
+}

@@ -1,0 +1,324 @@
+"""Tokens, passwords and client certificates, over gRPC and over the gateway."""
+import json
+import ssl
+
+import grpc
+
+import tap
+from client import HTTP_STATUS, Gateway, Grpc, Status, etcd_error, prefix
+from messages import pb
+from nodes import Cluster, created
+from tap import check, equal
+
+DENIED = etcd_error(7, "permission denied")
+INVALID = etcd_error(16, "invalid auth token")
+NOBODY = etcd_error(3, "user name is empty")
+FAILED = etcd_error(3, "authentication failed, invalid user ID or password")
+APP = ["allow read app/", "allow write app/", "allow list app/"]
+KINDS = Grpc, Gateway
+
+
+class Guarded(Cluster):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.root = (self.work / "token").read_text().strip()
+        self.grpc = Grpc(self.address, {"token": self.root})
+
+    def as_root(self, verb, path, body=None):
+        status, answer = self.rest(verb, path, body, {"Authorization": "Bearer " + self.root})
+        assert status < 300, answer
+        return answer
+
+    def token(self, name, rules, **fields):
+        body = json.dumps({"rules": rules, **fields})
+        return json.loads(self.as_root("PUT", "/access/tokens/" + name, body)).get("token")
+
+    def client(self, kind, secret):
+        return kind(self.address, {"authorization": secret})
+
+    def tls_client(self, kind, name, headers=None):
+        """A client with the certificate of that name, or with none."""
+        ca, cert, key = (self.work / "certs" / file for file in ("ca.pem", f"{name}.pem", f"{name}.key"))
+        if kind is Grpc:
+            files = (ca, key, cert) if name else (ca,)
+            return Grpc(self.address, headers, grpc.ssl_channel_credentials(*(file.read_bytes() for file in files)))
+        context = ssl.create_default_context(cafile=ca)
+        # curl offers both protocols, and must get the gateway.
+        context.set_alpn_protocols(["h2", "http/1.1"])
+        if name:
+            context.load_cert_chain(cert, key)
+        return Gateway(self.address, headers, context)
+
+
+def refusal(client, name, **fields):
+    """The Status of a call, or None if it is answered."""
+    try:
+        if name in ("RangeStream", "Snapshot"):
+            client.pieces(name, **fields)
+        else:
+            client.call(name, **fields)
+    except Status as status:
+        if isinstance(client, Gateway) and name != "LeaseKeepAlive":
+            equal(client.http_status, HTTP_STATUS[status.code], name)
+        return status
+    return None
+
+
+def txn(**operation):
+    """The operation is in the branch that does not run, in an inner transaction."""
+    return {"failure": [{"request_txn": {"success": [operation]}}]}
+
+
+@check("tokens")
+def without_token(node):
+    """without a valid token only health, the version and AuthStatus answer"""
+    calls = [(name, {"key": b"a"}) for name in ("Range", "Put", "DeleteRange")] + [
+        (name, {}) for name in ("Txn", "Compact", "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive",
+                                "LeaseLeases", "MemberList", "Status", "Alarm")]
+    only_grpc = [("RangeStream", {"key": b"a"}), ("Snapshot", {}), ("MoveLeader", {}), ("Defragment", {})]
+    for kind in KINDS:
+        for headers, wanted in ({}, NOBODY), ({"authorization": node.root + "x"}, INVALID):
+            with kind(node.address, headers) as client:
+                for name, fields in calls + (only_grpc if kind is Grpc else []):
+                    equal(refusal(client, name, **fields), wanted, name)
+                assert client.call("AuthStatus").enabled
+    with Grpc(node.address) as client, Gateway(node.address) as gateway:
+        equal([client.call("Check").status] + [gateway.http("GET", path)[0] for path in ("/version", "/health")],
+              [1, 200, 200])
+
+
+@check("tokens")
+def token_forms(node):
+    """the token is in token or authorization, with or without Bearer"""
+    for kind, name in (Grpc, "token"), (Grpc, "authorization"), (Gateway, "Authorization"):
+        for value in node.root, "Bearer " + node.root:
+            with kind(node.address, {name: value}) as client:
+                client.call("Put", key=b"forms")
+
+
+@check("tokens")
+def passwords(node):
+    """Authenticate takes the name of a token with its own secret, and root for the first token"""
+    secret = node.token("app", APP)
+    for kind in KINDS:
+        # clientv3 sends its old token when it asks for a new one.
+        with node.client(kind, "outdated") as client:
+            for name, password in ("app", secret), ("root", node.root):
+                equal(client.call("Authenticate", name=name, password=password).token, password)
+            for name, password in (("app", "wrong"), ("app", ""), ("app", node.root), ("root", secret), ("", secret),
+                                   ("ap", secret), ("app\0", secret), ("app", secret + "\0"), ("app", "x" * 10_000)):
+                equal(refusal(client, "Authenticate", name=name, password=password), FAILED, name)
+
+
+# The rights on app/ that a call needs; it is refused if any one is missing.
+NEEDS = [
+    ("read", "Range", {"key": b"app/a"}),
+    ("read list", "Range", prefix(b"app/")),
+    ("read list", "RangeStream", prefix(b"app/")),
+    ("read list", "Range", {"key": b"app/a", "range_end": b"app/c"}),
+    ("list", "Range", {**prefix(b"app/"), "keys_only": True}),
+    ("list", "Range", {**prefix(b"app/"), "count_only": True}),
+    # The order would tell of the values.
+    ("read list", "Range", {**prefix(b"app/"), "keys_only": True, "sort_target": "VALUE"}),
+    ("write", "Put", {"key": b"app/a"}),
+    ("write read", "Put", {"key": b"app/a", "prev_kv": True}),
+    ("write", "DeleteRange", {"key": b"app/b"}),
+    ("write read", "DeleteRange", {"key": b"app/b", "prev_kv": True}),
+    ("write list", "DeleteRange", prefix(b"app/b")),
+    ("read", "Txn", {"compare": [{"key": b"app/a", "target": "VALUE", "value": b"x"}]}),
+    ("read", "Txn", txn(request_range={"key": b"app/a"})),
+    ("read list", "Txn", txn(request_range=prefix(b"app/"))),
+    ("write", "Txn", txn(request_put={"key": b"app/a"})),
+    ("write read", "Txn", txn(request_put={"key": b"app/a", "prev_kv": True})),
+    ("write list read", "Txn", txn(request_delete_range={**prefix(b"app/"), "prev_kv": True})),
+    ("write", "LeaseGrant", {"TTL": 3600}),
+]
+
+
+@check("tokens")
+def rights(node):
+    """each call needs its rights, and no others"""
+    wrong = []
+    for held in "", "read", "write", "list", "read write", "read list", "write list", "read write list":
+        secret = node.token("some", [f"allow {right} app/" for right in held.split()])
+        for kind in KINDS:
+            with node.client(kind, secret) as client:
+                for needed, name, fields in NEEDS:
+                    wanted = None if set(needed.split()) <= set(held.split()) else DENIED
+                    if (kind is Grpc or name != "RangeStream") and (got := refusal(client, name, **fields)) != wanted:
+                        wrong.append(f"{kind.kind}, with [{held}]: {name} {fields}: {got}")
+    assert not wrong, "\n".join(wrong)
+
+
+@check("tokens")
+def bounds(node):
+    """a range is refused if any of it lies outside the rules, or under a deny"""
+    secret = node.token("bounded", APP + ["deny read app/secret/", "deny write app/secret/"])
+    spans = [{"key": b"other"}, {"key": b"app"}, {"key": b"app/secret/a"}, prefix(b"app/"), prefix(b"app"),
+             {"key": b"app/t", "range_end": b"app0\0"}, {"key": b"app/t", "range_end": b"\0"},
+             {"key": b"app/a", "range_end": b"app/secret/\0"}, {"key": b"\0", "range_end": b"app/b"}]
+    for kind in KINDS:
+        with node.client(kind, secret) as client:
+            for span in spans:
+                for name, fields in (("Range", span), ("DeleteRange", span), ("Txn", {"compare": [span]}),
+                                     ("Txn", {"success": [{"request_txn": {"compare": [span]}}]})):
+                    equal(refusal(client, name, **fields), DENIED, (name, fields))
+            client.call("Range", **prefix(b"app/public/"))
+            # This is the second page of a list of app/t.
+            client.call("Range", key=b"app/t1\0", range_end=b"app/u")
+
+
+@check("tokens")
+def maintenance(node):
+    """Compact needs write on all keys, maintenance needs admin, and Status any token"""
+    revision = node.grpc.call("Put", key=b"a").header.revision
+    leader = node.grpc.call("Status").leader
+    with node.client(Grpc, node.token("none", [])) as none, \
+            node.client(Grpc, node.token("app", APP + ["allow admin app/"])) as app, \
+            node.client(Grpc, node.token("writer", ["allow write *", "allow read *", "allow list *"])) as writer, \
+            node.client(Grpc, node.token("admin", ["allow admin *"])) as admin:
+        equal([refusal(none, name) for name in ("Status", "Alarm", "MemberList")], [None] * 3)
+        equal([refusal(client, "Compact", revision=revision) for client in (app, writer)], [DENIED, None])
+        for name, fields in ("Snapshot", {}), ("Defragment", {}), ("MoveLeader", {"targetID": leader}):
+            equal([refusal(client, name, **fields) for client in (app, writer, admin)], [DENIED, DENIED, None], name)
+        equal(writer.call("Range", key=b"\0", range_end=b"\1").count, 0, "the tokens are not keys")
+
+
+@check("tokens")
+def lease_owners(node):
+    """only its owner and an admin may use a lease"""
+    for kind in KINDS:
+        with node.client(kind, node.token("owner", APP)) as owner, node.client(kind, node.token("other", APP)) as other:
+            lease = owner.call("LeaseGrant", TTL=3600).ID
+            owner.call("Put", key=b"app/leased", lease=lease)
+            node.grpc.call("Put", key=b"hidden", lease=lease)
+            equal(list(owner.call("LeaseTimeToLive", ID=lease, keys=True).keys), [b"app/leased"])
+            for name in "LeaseKeepAlive", "LeaseTimeToLive", "LeaseRevoke":
+                equal(refusal(other, name, ID=lease), DENIED, name)
+            equal(refusal(other, "Put", key=b"app/x", lease=lease), DENIED)
+            equal([lease in [item.ID for item in client.call("LeaseLeases").leases]
+                   for client in (owner, other, node.grpc)], [True, False, True])
+            node.grpc.call("LeaseRevoke", ID=lease)
+
+
+@check("tokens")
+def refused_watch(node):
+    """a refused watch gets one answer with the reason, and its stream stays open"""
+    reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+    secret = node.token("reader", ["allow read app/", "allow list names/"])
+    for kind in KINDS:
+        with node.client(kind, secret) as client:
+            for span in {"key": b"other"}, prefix(b"app/"), prefix(b"names/"), {"key": b"\0", "range_end": b"\0"}:
+                answer = (stream := client.watch(**span)).receive()
+                equal((answer.created, answer.canceled, answer.watch_id), (True, True, -1))
+                equal(answer.cancel_reason, reason)
+                if kind is Grpc:
+                    stream.send(pb.WatchRequest(create_request={"key": b"app/a"}))
+                    created(stream)
+                stream.close()
+
+
+def end_of(stream):
+    """The status or the reason with which a watch ends; it must show no event."""
+    while not isinstance(answer := stream.receive(), Status) and not answer.canceled:
+        assert not answer.events, answer
+    stream.close()
+    return answer.text if isinstance(answer, Status) else answer.cancel_reason.split("desc = ")[-1]
+
+
+@check("tokens")
+def watch_without_token(node):
+    """a watch without a valid token shows nothing"""
+    for kind in KINDS:
+        for headers, wanted in ({}, NOBODY), ({"authorization": "wrong"}, INVALID):
+            with kind(node.address, headers) as client:
+                equal(end_of(client.watch(key=b"forms", start_revision=1)), wanted.text)
+
+
+@check("tokens")
+def revocation(node):
+    """open streams end when their token is revoked or loses its right, and show nothing newer"""
+    secret, narrowed = node.token("revoked", APP), node.token("narrowed", APP)
+    busy, idle = ([created(node.client(kind, secret).watch(key=key)) for kind in KINDS] for key in (b"app/a", b"app/i"))
+    losing = [created(node.client(kind, narrowed).watch(key=b"app/a")) for kind in KINDS]
+    with node.client(Grpc, secret) as client:
+        renewal = pb.LeaseKeepAliveRequest(ID=client.call("LeaseGrant", TTL=3600).ID)
+        renewals = client.stream("LeaseKeepAlive", renewal)
+        equal(renewals.receive().TTL, 3600)
+        node.as_root("DELETE", "/access/tokens/revoked")
+        node.token("narrowed", ["allow read elsewhere/"], keep_secret=True)
+        renewals.send(renewal)
+        node.grpc.call("Put", key=b"app/a")
+        equal(renewals.rest(), ([], INVALID))
+        equal(refusal(client, "Range", key=b"app/a"), INVALID)
+    equal([end_of(stream) for stream in busy + idle + losing], [INVALID.text] * 4 + [DENIED.text] * 2)
+
+
+@check("tokens")
+def secrets_in_log(node):
+    """the log has no secret"""
+    assert "dkv_" not in (node.work / "n1.log").read_text(errors="replace")
+
+
+@check("certificates")
+def certificates(node):
+    """over TLS a certificate selects its token, and a token in the request counts before it"""
+    node.token("anna", APP, certificate="anna")
+    for kind in KINDS:
+        with node.tls_client(kind, "anna") as anna, node.tls_client(kind, "bert") as bert:
+            equal([refusal(anna, "Put", key=key) for key in (b"app/a", b"other")], [None, DENIED])
+            assert refusal(bert, "Range", key=b"app/a") in (INVALID, NOBODY, DENIED)
+            equal(refusal(anna, "Authenticate", name="anna", password=""), FAILED)
+        for secret, wanted in (node.root, None), ("wrong", INVALID):
+            with node.tls_client(kind, "anna", {"authorization": secret}) as client:
+                equal(refusal(client, "Put", key=b"other"), wanted)
+
+
+@check("certificates")
+def certificate_required(node):
+    """with client_certs = required, a token does not replace the certificate"""
+    with node.tls_client(Grpc, None, {"token": node.root}) as client:
+        equal(refusal(client, "Put", key=b"uncertified").code, 14)
+    with node.tls_client(Gateway, None, {"authorization": node.root}) as client:
+        try:
+            client.call("Put", key=b"uncertified")
+        except OSError:
+            pass
+    equal(node.rest("GET", "/kv/uncertified", headers={"Authorization": "Bearer " + node.root})[0], 404)
+
+
+@check("certificates")
+def large_over_tls(node):
+    """large values pass through TLS both ways"""
+    node.token("anna", APP, certificate="anna")
+    value = bytes(range(256)) * 6000
+    for kind in KINDS:
+        with node.tls_client(kind, "anna") as anna:
+            anna.call("Put", key=b"app/large", value=value)
+            assert anna.call("Range", key=b"app/large").kvs[0].value == value
+
+
+@check("certificates")
+def certificate_loses_token(node):
+    """a watch ends when the token of its certificate is revoked"""
+    node.token("anna", APP, certificate="anna")
+    watches = [created(node.tls_client(kind, "anna").watch(key=b"app/a")) for kind in KINDS]
+    node.as_root("DELETE", "/access/tokens/anna")
+    node.as_root("PUT", "/kv/app/a", b"new")
+    for watch in watches:
+        assert end_of(watch) in (INVALID.text, NOBODY.text, DENIED.text)
+
+
+@check("open")
+def not_enabled(node):
+    """with access.mode = off, Authenticate says so, and any token is ignored"""
+    for kind in KINDS:
+        with node.client(kind, "wrong") as client:
+            equal(refusal(client, "Authenticate", name="root", password=node.root),
+                  etcd_error(9, "authentication is not enabled"))
+            assert not client.call("AuthStatus").enabled
+            client.call("Put", key=b"open")
+
+
+if __name__ == "__main__":
+    tap.main(Guarded)

@@ -1,0 +1,191 @@
+"""Maintenance, members and health, with and without a leader."""
+import hashlib
+import json
+import signal
+
+import tap
+from client import Gateway, Grpc, Status, etcd_error, prefix
+from messages import pb
+from nodes import Cluster, created, numbered
+from tap import check, equal, wait_for
+
+SERVING, NOT_SERVING = 1, 2
+NO_LEADER = etcd_error(14, "no leader")
+
+
+def settled(node, name, **fields):
+    """Repeats a call after status 14, because a busy machine may cause an election at any time."""
+    def answer():
+        outcome = node.grpc.outcome(name, **fields)
+        return None if isinstance(outcome, Status) and outcome.code == 14 else [outcome]
+    (outcome,) = wait_for(answer)
+    if isinstance(outcome, Status):
+        raise outcome
+    return outcome
+
+
+def member_id(node):
+    return node.grpc.call("Status").header.member_id
+
+
+def members_of(node):
+    return sorted((member.name, member.ID, list(member.clientURLs), len(member.peerURLs), member.isLearner)
+                  for member in node.grpc.call("MemberList").members)
+
+
+@check("cluster")
+def status(cluster):
+    """Status and the header say what GET /node says"""
+    def agrees(node):
+        state, answer = node.state(), node.grpc.call("Status")
+        equal((answer.version, answer.isLearner), ("3.7.0", False))
+        assert 0 < answer.dbSizeInUse <= answer.dbSize, answer
+        assert f"{answer.header.cluster_id:016x}" in state["cluster_id"], (answer, state)
+        return (answer.leader, answer.raftTerm, answer.header.raft_term, answer.raftIndex, answer.raftAppliedIndex) == (
+            ids.get(state["leader"]), state["term"], state["term"], state["commit_index"], state["applied_index"])
+    ids = {node.name: member_id(node) for node in cluster.nodes}
+    wait_for(lambda: all(map(agrees, cluster.nodes)))
+
+
+@check("cluster")
+def members(cluster):
+    """each node lists all members with their client URLs"""
+    wanted = [(node.name, member_id(node), ["http://" + node.address], 1, False) for node in cluster.nodes]
+    for node in cluster.nodes:
+        wait_for(lambda: all(member[2] for member in members_of(node)))
+        equal(members_of(node), wanted)
+
+
+@check("cluster")
+def healthy(cluster):
+    """a healthy node is serving and has no alarm; Defragment succeeds"""
+    wait_for(lambda: cluster.grpc.call("Check").status == SERVING)
+    equal(list(cluster.grpc.call("Alarm").alarms), [])
+    cluster.grpc.call("Defragment")
+
+
+@check("cluster")
+def reads_own_writes(cluster):
+    """a serializable read sees the write before it, on every node"""
+    for node in cluster.nodes:
+        for _ in range(20):
+            revision = settled(node, "Put", key=b"mine").header.revision
+            assert node.grpc.call("Range", key=b"mine", serializable=True).kvs[0].mod_revision >= revision
+
+
+@check("cluster")
+def shared_compaction(cluster):
+    """a compaction and a lease of one node hold on all"""
+    old = settled(cluster, "Put", key=b"shared").header.revision
+    cluster.grpc.outcome("Compact", revision=settled(cluster, "Put", key=b"shared").header.revision)
+    lease = settled(cluster, "LeaseGrant", TTL=3600).ID
+    for node in cluster.nodes:
+        equal(settled(node, "LeaseKeepAlive", ID=lease).TTL, 3600)
+        equal(settled(node, "LeaseTimeToLive", ID=lease).grantedTTL, 3600)
+        equal(node.grpc.outcome("Range", key=b"shared", revision=old, serializable=True),
+              etcd_error(11, "mvcc: required revision has been compacted"))
+
+
+@check("cluster")
+def move_leader(cluster):
+    """MoveLeader transfers leadership while a watch goes on, and refuses an unknown member"""
+    watch = created(cluster.grpc.watch(key=b"moved"))
+    target = next(node for node in cluster.nodes if node.state()["role"] != "leader")
+    wait_for(lambda: not isinstance(cluster.grpc.outcome("MoveLeader", targetID=member_id(target)), Status)
+             and target.state()["role"] == "leader")
+    settled(cluster, "Put", key=b"moved")
+    equal(watch.receive().events[0].kv.key, b"moved")
+    watch.close()
+    wait_for(lambda: cluster.grpc.outcome("MoveLeader", targetID=12345) == etcd_error(9, "bad leader transferee"))
+
+
+@check("cluster")
+def unimplemented(cluster):
+    """other methods get status 12, with dkv's way where there is one"""
+    for path, way in (("etcdserverpb.Cluster/MemberAdd", "dkvctl"), ("etcdserverpb.Cluster/MemberRemove", "dkvctl"),
+                      ("etcdserverpb.Cluster/MemberUpdate", "dkv"), ("etcdserverpb.Cluster/MemberPromote", "dkvctl"),
+                      ("etcdserverpb.Auth/AuthEnable", "access.mode"), ("etcdserverpb.Auth/UserAdd", "token"),
+                      ("etcdserverpb.Auth/RoleAdd", "token"), ("etcdserverpb.Maintenance/Hash", "digest"),
+                      ("etcdserverpb.Maintenance/HashKV", "digest"), ("etcdserverpb.Maintenance/Downgrade", "dkv"),
+                      ("v3lockpb.Lock/Lock", "lock"), ("v3electionpb.Election/Campaign", "lect"),
+                      ("no.Such/Thing", "")):
+        try:
+            outcome = Status(0, cluster.grpc.send_bytes("/" + path, b""))
+        except Status as status:
+            outcome = status
+        assert outcome.code == 12 and outcome.text and way in outcome.text, f"{path}: {outcome}"
+    equal(cluster.grpc.outcome("Alarm", action="ACTIVATE", alarm="NOSPACE").code, 12)
+
+
+@check("cluster")
+def snapshot(cluster):
+    """Snapshot has the form that etcdctl checks, and restores keys, revisions and leases"""
+    lease = settled(cluster, "LeaseGrant", TTL=3600).ID
+    for key in numbered(b"saved/", 10):
+        settled(cluster, "Put", key=key, value=b"x" * 100_001, lease=lease)
+    saved = settled(cluster, "Range", **prefix(b"saved/"))
+    file = b"".join(piece.blob for piece in cluster.grpc.pieces("Snapshot"))
+    equal((len(file) % 512, file[-32:]), (32, hashlib.sha256(file[:-32]).digest()))
+    lost = settled(cluster, "DeleteRange", **prefix(b"saved/")).header.revision
+    watch = created(cluster.grpc.watch(**prefix(b"saved/")))
+    wait_for(lambda: cluster.rest("PUT", "/snapshot", file)[0] == 200)
+    end = watch.receive()
+    assert end.code == 14 if isinstance(end, Status) else end.compact_revision, f"a watch misses the restore: {end}"
+    for node in cluster.nodes:
+        restored = settled(node, "Range", **prefix(b"saved/"))
+        equal(list(restored.kvs), list(saved.kvs))
+        assert restored.header.revision > lost
+    revision = settled(cluster, "Range", key=b"-").header.revision
+    watch = created(cluster.grpc.watch(key=b"after", start_revision=revision))
+    settled(cluster, "Put", key=b"after")
+    equal([event.kv.key for event in watch.receive().events][:1], [b"after"])
+    watch.close()
+
+
+@check("cluster")
+def without_leader(cluster):
+    """without a leader only streams with hasleader end; members, Status and stale reads answer"""
+    before = members_of(cluster)
+    settled(cluster, "Put", key=b"alone")
+    with Grpc(cluster.address, {"hasleader": "true"}) as strict, Gateway(cluster.address) as gateway:
+        ending, patient = created(strict.watch(key=b"back")), created(cluster.grpc.watch(key=b"back"))
+        try:
+            for node in cluster.nodes[1:]:
+                node.signal(signal.SIGSTOP)
+            equal(ending.rest(), ([], NO_LEADER))
+            equal(strict.outcome("Range", key=b"alone", serializable=True), NO_LEADER)
+            equal(strict.watch(key=b"back").rest(), ([], NO_LEADER))
+            equal(members_of(cluster), before)
+            equal(cluster.grpc.call("Status").leader, 0)
+            equal(cluster.grpc.call("Range", key=b"alone", serializable=True).count, 1)
+            equal(cluster.grpc.call("Check").status, NOT_SERVING)
+            status, body = gateway.http("GET", "/health")
+            equal((status, json.loads(body)["health"]), (503, "false"))
+            equal((gateway.outcome("Put", key=b"alone"), gateway.http_status), (NO_LEADER, 503))
+            # A client gives up its locks when it hears that its lease is unknown.
+            calls = [cluster.grpc.stream(name, request) for name, request in (
+                ("Range", pb.RangeRequest(key=b"alone")), ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=404)),
+                ("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=404)))]
+            equal([call.finish() for call in calls], [([], NO_LEADER)] * len(calls))
+        finally:
+            for node in cluster.nodes[1:]:
+                node.signal(signal.SIGCONT)
+    settled(cluster.nodes[1], "Put", key=b"back")
+    equal(patient.receive().events[0].kv.key, b"back")
+
+
+@check("full")
+def full(node):
+    """a full node refuses puts as etcd does, shows NOSPACE, and still reads and deletes"""
+    keys = iter(numbered(b"fill/", 10_000))
+    no_space = etcd_error(8, "mvcc: database space exceeded")
+    wait_for(lambda: node.grpc.outcome("Put", key=next(keys), value=b"x" * 200_000) == no_space)
+    (alarm,) = wait_for(lambda: node.grpc.call("Alarm").alarms)
+    equal(alarm, pb.AlarmMember(memberID=member_id(node), alarm="NOSPACE"))
+    equal(node.grpc.call("Range", key=b"fill/00000").count, 1)
+    assert node.grpc.call("DeleteRange", **prefix(b"fill/")).deleted > 0
+    wait_for(lambda: not node.grpc.call("Alarm").alarms)
+
+
+if __name__ == "__main__":
+    tap.main(Cluster)

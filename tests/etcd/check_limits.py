@@ -1,0 +1,307 @@
+"""Limits and bad input. After each case the node still serves, and its memory has stayed small."""
+import functools
+import gzip
+import os
+import socket
+import struct
+
+import tap
+from client import METHODS, PATIENCE, Gateway, Status, etcd_error, prefix
+from messages import pb
+from nodes import Cluster, created, numbered
+from raw import (DATA, END_HEADERS, END_STREAM, HEADERS, MAX_CONCURRENT_STREAMS, PING, PREFACE, RST_STREAM, SETTINGS,
+                 WINDOW_LARGE, WINDOW_UPDATE, Connection, frame, framed)
+from tap import equal, wait_for
+
+MIB = 2**20
+OK = Status(0, "")
+GET = framed(pb.RangeRequest(key=b"probe"))
+CANCEL = struct.pack(">I", 8)
+NESTING_MAX = 16
+# These two are set in limits.sh.
+MAX_WATCHES = 1000
+MAX_RESPONSE_BYTES = 16 * MIB
+# A sanitizer takes memory of its own, so limits.sh gives no bound then.
+PEAK_MAX = int(os.environ.get("TEST_PEAK_MIB", 0)) * MIB
+
+
+def check(function):
+    @functools.wraps(function)
+    def checked(node):
+        before = node.peak_memory()
+        function(node)
+        wait_for(lambda: not isinstance(node.grpc.outcome("Put", key=b"probe"), Status))
+        peak = node.peak_memory()
+        assert not PEAK_MAX or peak <= max(before, PEAK_MAX), f"the node has taken {peak // MIB} MiB"
+    return tap.check("limits")(checked)
+
+
+def field(number, payload):
+    """A field of protobuf that holds bytes or a message."""
+    length, head = len(payload), bytearray([number << 3 | 2])
+    while length > 127:
+        head.append(length & 127 | 128)
+        length >>= 7
+    return bytes(head) + bytes([length]) + payload
+
+
+def nested(depth):
+    """A TxnRequest with that many levels, of which the innermost has a put."""
+    txn = pb.TxnRequest(success=[{"request_put": {"key": b"nested"}}]).SerializeToString()
+    for _ in range(depth - 1):
+        txn = field(2, field(4, txn))
+    return txn
+
+
+def refused(connection, stream, *codes):
+    status = connection.finish(stream).status()
+    assert status and status.code in codes and status.text and not stream.data, (status, stream.headers, stream.reset)
+
+
+def serves(connection):
+    equal(connection.call("Range", GET).status(), OK)
+
+
+@check
+def nesting(node):
+    """transactions nest 16 deep; deeper ones are refused, also on the gateway"""
+    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+        for depth in NESTING_MAX + 2, 100, 20_000:
+            refused(connection, connection.open("Txn", framed(nested(depth))), 3)
+            body = '{"success":[{"request_txn":' * depth + "{}" + "}]}" * depth
+            equal(gateway.http("POST", "/v3/kv/txn", body)[0], 400, depth)
+        equal(node.grpc.call("Range", key=b"nested").count, 0)
+        equal(connection.call("Txn", framed(nested(NESTING_MAX))).status(), OK)
+        equal(node.grpc.call("Range", key=b"nested").count, 1)
+
+
+@check
+def empty_messages(node):
+    """a million empty messages, which would each become a struct, are refused"""
+    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+        for txn in field(1, b"") * 10**6, field(2, b"") * 10**6, field(2, field(4, field(1, b"") * 8000)) * 120:
+            refused(connection, connection.open("Txn", framed(txn)), 3, 8)
+        assert gateway.http("POST", "/v3/kv/txn", '{"compare":[' + "{}," * 10**6 + "{}]}")[0] in (400, 413, 429)
+        # Unknown fields are skipped or kept, but within the same limit.
+        assert connection.call("Range", framed(GET[5:] + b"\xf8\x07\x00" * 600_000)).status().code in (0, 3, 8)
+        serves(connection)
+
+
+@check
+def oversized(node):
+    """a message that is too long is refused by its length, before it has arrived"""
+    with Connection(node.address) as connection:
+        for length in 64 * MIB, 2**31, 2**32 - 1:
+            for name in "Put", "Watch", "LeaseKeepAlive":
+                refused(connection, connection.open(name, struct.pack(">BI", 0, length), end=False), 3, 8)
+        serves(connection)
+    with Gateway(node.address) as gateway:
+        assert gateway.http("POST", "/v3/kv/put", None, {"Content-Length": str(2**30)})[0] in (400, 413, 429)
+
+
+@check
+def compressed(node):
+    """a compressed message gets status 12"""
+    with Connection(node.address) as connection:
+        message = framed(gzip.compress(GET[5:]), compressed=1)
+        refused(connection, connection.open("Range", message, headers={"grpc-encoding": "gzip"}), 12)
+        refused(connection, connection.open("Range", message), 12, 13)
+        serves(connection)
+
+
+@check
+def bad_messages(node):
+    """missing, cut, doubled and malformed messages get a status, and write nothing"""
+    put = framed(pb.PutRequest(key=b"malformed", value=b"value"))
+    with Connection(node.address) as connection:
+        for data in (b"", put[:3], put[:-1], b"\2" + put[1:], framed(put[5:-1]), framed(b"\xff" * 20),
+                     framed(put[5:] + b"\x12\xff\xff\xff\xff\x0f"), framed(put[5:] + b"\x0f")):
+            refused(connection, connection.open("Put", data), 3, 12, 13)
+        refused(connection, connection.open("Txn", framed(field(2, field(4, b"\xff\xff")))), 3, 13)
+        refused(connection, connection.open("Watch", framed(b"\xff\xff"), end=False), 3, 13)
+        equal(node.grpc.call("Range", key=b"malformed").count, 0)
+        assert len(connection.call("Range", GET + GET).messages()) <= 1
+        serves(connection)
+
+
+@check
+def split_messages(node):
+    """a message may come byte by byte, and several may come in one frame"""
+    with Connection(node.address) as connection:
+        stream = connection.open("Range", end=False)
+        for byte in GET:
+            connection.send(stream, bytes([byte]))
+            connection.ping()
+        connection.send(stream, b"", end=True)
+        equal(connection.finish(stream).status(), OK)
+        equal(len(connection.call("LeaseKeepAlive", framed(pb.LeaseKeepAliveRequest(ID=1)) * 50).messages()), 50)
+
+
+@check
+def authority(node):
+    """any :authority is served, as etcdctl sends odd ones"""
+    with Connection(node.address) as connection:
+        for value in ("#initially=[127.0.0.1:2379]", "etcd-endpoints://0xc000/127.0.0.1:2379", "a b", "", None):
+            equal(connection.call("Range", GET, headers={":authority": value}).status(), OK, value)
+
+
+@check
+def bad_headers(node):
+    """a request that is not gRPC is refused, and writes nothing"""
+    put = framed(pb.PutRequest(key=b"not-grpc"))
+    for headers in ({":method": "GET"}, {":method": None}, {":path": None}, {":path": "/"}, {":path": "/" * 5000},
+                    {":path": METHODS["Put"].path + "x"}, {":path": b"/\xff\r\n%"}, {"content-type": "text/plain"},
+                    {"content-type": None}, {"token": "x" * 200_000}):
+        with Connection(node.address) as connection:
+            stream = connection.call("Put", put, headers=headers)
+            assert stream.status() != OK, headers
+            assert all(" " <= char <= "~" for char in stream.headers.get("grpc-message", "")), stream.headers
+    equal(node.grpc.call("Range", key=b"not-grpc").count, 0)
+
+
+@check
+def bad_frames(node):
+    """a violation of HTTP/2 ends its connection"""
+    for data in (frame(DATA, 0, 0, b"x"), frame(HEADERS, END_HEADERS, 1, b"\xff" * 10), frame(SETTINGS, 0, 0, b"x"),
+                 frame(HEADERS, END_HEADERS, 2, b"\x83"), frame(WINDOW_UPDATE, 0, 0, bytes(4)), b"\xff" * 100,
+                 frame(HEADERS, 0, 1, b"\x83") + frame(PING, 0, 0, bytes(8))):
+        with Connection(node.address) as connection:
+            connection.write(data)
+            connection.read_until(lambda: False)
+            assert connection.goaway, data
+    host, port = node.address.split(":")
+    with socket.create_connection((host, int(port)), PATIENCE) as plain:
+        plain.sendall(PREFACE[:16] + b"\r\nnot a preface\r\n\r\n")
+        while plain.recv(4096):
+            pass
+
+
+@check
+def too_many_streams(node):
+    """streams beyond the announced limit are refused"""
+    with Connection(node.address) as connection:
+        streams, frames = zip(*(connection.opening("Watch")
+                                for _ in range(connection.settings[MAX_CONCURRENT_STREAMS] + 1)))
+        connection.write(b"".join(frames))
+        connection.finish(streams[-1])
+        assert streams[-1].reset or connection.goaway or streams[-1].status().code == 8
+
+
+@check
+def rapid_resets(node):
+    """calls that are reset at once leave nothing behind"""
+    node.put_all(numbered(b"reset/", 200), b"x" * 1000)
+    requests = [("Range", framed(pb.RangeRequest(**prefix(b"reset/")))), ("Put", framed(pb.PutRequest(key=b"reset"))),
+                ("Watch", framed(pb.WatchRequest(create_request={"key": b"reset"})))]
+    for _ in range(4):
+        with Connection(node.address) as connection:
+            frames = []
+            for name, data in requests * 300:
+                stream, opening = connection.opening(name)
+                frames += [opening, frame(DATA, END_STREAM, stream.number, data),
+                           frame(RST_STREAM, 0, stream.number, CANCEL)]
+            connection.write(b"".join(frames))
+            connection.ping()
+
+
+def create_watches(connection, count):
+    """The stream, and its answers."""
+    stream = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"many"})) * count, end=False)
+    connection.read_until(lambda: stream.ended or len(stream.messages()) >= count)
+    return stream, stream.messages()
+
+
+def all_watches_are_free(node):
+    with Connection(node.address) as connection:
+        answers = create_watches(connection, MAX_WATCHES)[1]
+    return sum(not answer.canceled for answer in answers) == MAX_WATCHES
+
+
+@check
+def too_many_watches(node):
+    """watches beyond etcd.max_watches are refused; a cancellation, a reset and a close free them"""
+    wait_for(lambda: all_watches_are_free(node))
+    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+        connection.ping()
+        stream, answers = create_watches(connection, MAX_WATCHES + 1)
+        equal([answer.canceled for answer in answers], [False] * MAX_WATCHES + [True])
+        assert "max_watches" in answers[-1].cancel_reason, answers[-1]
+        assert gateway.watch(key=b"many").receive().canceled
+        connection.send(stream, framed(pb.WatchRequest(cancel_request={"watch_id": 0})))
+        connection.read_until(lambda: len(stream.messages()) > len(answers))
+        created(gateway.watch(key=b"many")).close()
+        connection.write(frame(RST_STREAM, 0, stream.number, CANCEL))
+        wait_for(lambda: all_watches_are_free(node))
+    wait_for(lambda: all_watches_are_free(node))
+
+
+@check
+def response_bytes(node):
+    """answers beyond etcd.max_response_bytes get status 8, alone and together; RangeStream does not"""
+    keys = numbered(b"large/", MAX_RESPONSE_BYTES // MIB + 4)
+    node.put_all(keys, b"x" * MIB)
+    half = {"key": keys[0], "range_end": keys[10]}
+    with Gateway(node.address) as gateway:
+        for client in node.grpc, gateway:
+            equal(client.outcome("Range", **prefix(b"large/")).code, 8)
+            equal(client.outcome("Range", **prefix(b"large/"), sort_order="DESCEND").code, 8)
+            equal(client.outcome("Txn", success=[{"request_range": half}] * 128).code, 8)
+    pieces = node.grpc.pieces("RangeStream", **prefix(b"large/"))
+    equal(sum(len(piece.range_response.kvs) for piece in pieces), len(keys))
+    with Connection(node.address, window=1000) as connection:
+        unread = connection.open("Range", framed(pb.RangeRequest(**half)))
+        connection.read_until(lambda: unread.data or unread.ended)
+        equal(node.grpc.outcome("Range", **half).code, 8)
+    wait_for(lambda: not isinstance(node.grpc.outcome("Range", **half), Status))
+
+
+@check
+def does_not_read(node):
+    """a client that reads none of its lists and watches delays no other"""
+    start = node.grpc.revision() + 1
+    node.put_all(numbered(b"unread/", 100), b"x" * 100_000)
+    watch = pb.WatchRequest(create_request={**prefix(b"unread/"), "start_revision": start})
+    with Connection(node.address) as connection:
+        connection.open("Watch", framed(watch) * 100, end=False)
+        for _ in range(100):
+            connection.open("Watch", framed(watch), end=False)
+        for _ in range(4):
+            connection.open("RangeStream", framed(pb.RangeRequest(**prefix(b"unread/"))))
+        other = created(node.grpc.watch(**prefix(b"unread/")))
+        for key in numbered(b"unread/", 50):
+            node.grpc.call("Put", key=key, value=b"y" * 100_000)
+            equal(other.receive().events[0].kv.key, key)
+            equal(node.grpc.call("Range", key=key).count, 1)
+        other.close()
+
+
+@check
+def blocked_stream(node):
+    """a watch goes on while a list on its connection is not read"""
+    node.put_all(numbered(b"blocked/", 30), b"x" * 100_000)
+    with Connection(node.address, window=1000) as connection:
+        listing = connection.open("Range", framed(pb.RangeRequest(**prefix(b"blocked/"))))
+        watch = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"beside"})), end=False)
+        connection.read_until(lambda: listing.data and watch.messages())
+        node.grpc.call("Put", key=b"beside")
+        connection.read_until(lambda: len(watch.messages()) > 1)
+        equal(len(watch.messages()), 2)
+        connection.grant(listing.number, WINDOW_LARGE)
+        equal(connection.finish(listing).messages()[0].count, 30)
+
+
+@check
+def unfinished_requests(node):
+    """requests that never end count against http.max_bytes_in_flight"""
+    almost = framed(pb.PutRequest(key=b"unfinished", value=bytes(MIB // 2)))[:-1]
+    with Connection(node.address) as connection:
+        for _ in range(100):
+            stream = connection.open("Put", almost, end=False)
+            if stream.ended:
+                break
+        connection.ping()
+        assert etcd_error(8, "too many requests") in [stream.status() for stream in connection.streams.values()]
+
+
+if __name__ == "__main__":
+    tap.main(Cluster)

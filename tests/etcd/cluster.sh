@@ -1,0 +1,16 @@
+#!/bin/bash
+# etcd's API on three nodes with serving threads: maintenance, members, and the loss of the leader.
+set -u
+# shellcheck source=tests/etcd/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_tool curl
+need_python grpc etcd3
+[ -e "$DKV_PLUGIN_PATH/lmdb.so" ] || skip_all "missing: the storage plugin lmdb is not built"
+
+nodes_begin 3 lmdb '[threads]' 'workers = 2' '[http]' 'request_timeout = 5s'
+node_checks check_cluster.py cluster
+
+nodes_begin 1 lmdb '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB'
+node_checks check_cluster.py full
+nodes_end
+finish
