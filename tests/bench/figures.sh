@@ -70,6 +70,24 @@ record_measured() {
     record "$1" "$2" "$(jq -r "$3" <<<"$measured")" "${4:-}"
 }
 
+# The CPU time in microseconds of all nodes, and the bytes that they have written to the disk.
+cluster_usage() {
+    local pid
+    for pid in "${pids[@]:1:nodes}"; do cat "/proc/$pid/stat" "/proc/$pid/io"; done |
+        awk -v hz="$(getconf CLK_TCK)" 'NF > 15 { ticks += $14 + $15 } $1 == "write_bytes:" { bytes += $2 }
+            END { printf "%.0f %.0f\n", ticks * 1e6 / hz, bytes }'
+}
+
+# with_usage COMMAND...: leaves its JSON in $measured, with cpu_us and disk_bytes of all nodes for each request.
+with_usage() {
+    local cpu disk cpu_after disk_after
+    read -r cpu disk < <(cluster_usage)
+    measured=$("$@") || return 1
+    read -r cpu_after disk_after < <(cluster_usage)
+    measured=$(jq -c --argjson cpu $((cpu_after - cpu)) --argjson disk $((disk_after - disk)) \
+        '.cpu_us = $cpu / .requests | .disk_bytes = $disk / .requests' <<<"$measured")
+}
+
 cluster_remove() {
     local i
     for ((i = 1; i <= nodes; i++)); do

@@ -85,14 +85,6 @@ leads() {
         jq -en 'input | .leader != null and .leader == .header.member_id' >/dev/null 2>&1
 }
 
-# The CPU time in microseconds of all nodes, and the bytes that they have written to the disk.
-store_usage() {
-    local pid
-    for pid in "${pids[@]:1:nodes}"; do cat "/proc/$pid/stat" "/proc/$pid/io"; done |
-        awk -v hz="$(getconf CLK_TCK)" 'NF > 15 { ticks += $14 + $15 } $1 == "write_bytes:" { bytes += $2 }
-            END { printf "%.0f %.0f\n", ticks * 1e6 / hz, bytes }'
-}
-
 # clientv3 COMMAND SECONDS [OPTION...] and h2load_client COMMAND SECONDS VALUE-BYTES IN-FLIGHT print JSON.
 clientv3() {
     "$grpc_client" -duration "$2s" "${@:3}" "$1" "$endpoint"
@@ -102,17 +94,10 @@ h2load_client() {
     "$grpc_dir/h2load.py" "$1" "$3" "$4" "$2" "$endpoint"
 }
 
-# grpc_load CLIENT COMMAND [ARGUMENT...]: warms up and measures. Leaves the client's JSON in $measured,
-# with cpu_us and disk_bytes of all nodes for each request.
+# grpc_load CLIENT COMMAND [ARGUMENT...]: warms up, and measures as with_usage does.
 grpc_load() {
-    local cpu disk cpu_after disk_after
-    "$1" "$2" "$warmup" "${@:3}" >/dev/null || return 1
-    read -r cpu disk < <(store_usage)
-    measured=$("$1" "$2" "$seconds" "${@:3}") || return 1
-    read -r cpu_after disk_after < <(store_usage)
+    "$1" "$2" "$warmup" "${@:3}" >/dev/null && with_usage "$1" "$2" "$seconds" "${@:3}" || return 1
     leads "$endpoint" || { say "the leader has changed" && return 1; }
-    measured=$(jq -c --argjson cpu $((cpu_after - cpu)) --argjson disk $((disk_after - disk)) \
-        '.cpu_us = $cpu / .requests | .disk_bytes = $disk / .requests' <<<"$measured")
 }
 
 # on_both NODES FUNCTION [ARGUMENT...]: runs it on a new cluster of each store. The order changes each round.
