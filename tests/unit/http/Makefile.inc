@@ -29,3 +29,7 @@ check_PROGRAMS += tests/unit/http/test_parked
 tests_unit_http_test_parked_SOURCES = tests/unit/http/test_parked.c \
     tests/unit/http/fixture.h tests/unit/http/fixture.c
 tests_unit_http_test_parked_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/http/test_tunnel
+tests_unit_http_test_tunnel_SOURCES = tests/unit/http/test_tunnel.c \
+    tests/unit/http/fixture.h tests/unit/http/fixture.c
+tests_unit_http_test_tunnel_LDADD = $(UNIT_LIBS)
