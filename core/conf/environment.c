@@ -66,11 +66,13 @@ const char *conf__expand(struct conf *conf, const struct conf_origin *origin, co
                         found + sizeof(REFERENCE) - 1);
 }
 
-static bool is_list(const struct conf_scope *scope, const char *key)
+static bool is_list(const struct conf_scope *scope, const char *key, const char *text)
 {
     const struct conf_key *found = scope->name == NULL ? conf_schema_find(scope->kind, key) : NULL;
 
-    return found != NULL && conf_type_is_list(found->type);
+    if (found == NULL || (text[0] == '\0' && (found->flags & CONF_KEY_CLEARABLE) != 0))
+        return false;
+    return conf_type_is_list(found->type);
 }
 
 static void put_item(struct conf *conf, const struct conf_scope *scope, const char *key,
@@ -92,7 +94,7 @@ static void put_item(struct conf *conf, const struct conf_scope *scope, const ch
         conf_error(conf, origin, "no plugin has such an option; check its name");
         return;
     }
-    if (is_list(scope, key)) {
+    if (is_list(scope, key, text)) {
         if (!conf__split(conf, text, origin, &entry))
             return;
     } else {

@@ -26,6 +26,7 @@ enum conf_type {                         /* field in struct settings */
 
 #define CONF_KEY_LIVE       (1u << 0) /* not commented out in the sample */
 #define CONF_KEY_RELOADABLE (1u << 1) /* may change without a restart */
+#define CONF_KEY_CLEARABLE  (1u << 2) /* a list without a default, which an empty value unsets */
 
 struct conf_key {
     const char *section, *name;

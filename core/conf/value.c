@@ -378,6 +378,9 @@ void conf__convert(struct conf *conf, const struct conf_key *key)
 
     if (entry->count == 0 && key->fallback != NULL)
         set_default(conf, key, entry);
+    if ((key->flags & CONF_KEY_CLEARABLE) != 0 && entry->count == 1 &&
+        entry->items[0].text[0] == '\0')
+        entry->count = 0;
     if (entry->count == 0)
         return;
     if (!has_one_value(conf, key, entry) || !convert(conf, key, entry))
