@@ -5,7 +5,7 @@ set -u
 # shellcheck source=tests/etcd/clients/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq "$ETCDCTL"
-start_three_nodes
+start_three_nodes 3s
 note "$("$ETCDCTL" version | head -n 1)"
 
 # --- keys ---

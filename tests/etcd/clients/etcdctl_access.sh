@@ -12,7 +12,7 @@ certs=$work/certs
 "$DKVD" --make-token "$work/token" >"$work/make-token.log" 2>&1 || give_up "a token is made"
 
 # Only the listener for etcd's clients has TLS, so that the helpers of lib.sh reach the other.
-start_three_nodes '[access]' 'mode = token' "token_file = $work/token" '[etcd]' 'transport = clients' \
+start_three_nodes 3s '[access]' 'mode = token' "token_file = $work/token" '[etcd]' 'transport = clients' \
     '[transport "clients"]' 'plugin = tls' "cert = $certs/n1.pem" "key = $certs/n1.key" "ca = $certs/ca.pem" \
     'client_certs = optional'
 for i in 1 2 3; do etcd[i]=https://${etcd[i]}; done

@@ -10,11 +10,11 @@ unset http_proxy https_proxy grpc_proxy HTTP_PROXY HTTPS_PROXY
 # Options for each call of etcdctl.
 ctl_options=(--dial-timeout 100s --command-timeout 100s --keepalive-timeout 100s)
 
-# start_three_nodes [LINE...]: etcd's clients do not repeat a write that an election interrupts. So the
-# time-outs are long enough that a busy machine causes none.
+# start_three_nodes ELECTION-TIMEOUT [LINE...]: etcd's clients do not repeat a write that an election
+# interrupts. So tests that expect each write to succeed need a time-out that a busy machine does not reach.
 start_three_nodes() {
-    etcd_cluster_new 3 lmdb '[raft]' "election_timeout = ${election_timeout:-3s}" \
-        '[http]' 'request_timeout = 60s' "$@"
+    etcd_cluster_new 3 lmdb '[raft]' "election_timeout = $1" \
+        '[http]' 'request_timeout = 60s' "${@:2}"
     cluster_start
     wait_for 60 all_ready || give_up "three nodes are ready"
 }

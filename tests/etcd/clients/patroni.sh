@@ -23,7 +23,7 @@ end_members() {
     lib_cleanup
 }
 
-election_timeout=1s start_three_nodes
+start_three_nodes 1s
 # PostgreSQL does not run as root, and its user cannot enter $work.
 home=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-patroni.XXXXXX") || give_up "a directory is made"
 trap end_members EXIT

@@ -6,7 +6,7 @@ here=$(dirname "$0")
 . "$here/lib.sh"
 need_tool curl
 need_python etcd3
-start_three_nodes
+start_three_nodes 3s
 
 timeout 900 "$PYTHON" -B "$here/python_client.py" "${etcd[@]}" >"$work/results" 2>"$work/python.log"
 rc=$?
