@@ -149,7 +149,7 @@ packages_for() {
     trixie) echo ca-certificates ;;
     esac
     case $1 in
-    main | gcc | asan | tsan) echo etcd-server python3-etcd3 python3-grpcio ;;
+    main | gcc | asan | tsan) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;
     esac
     case $1 in
     gcc | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;

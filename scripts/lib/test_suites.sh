@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Which tests of `make check` each stage of scripts/test runs, and how their results are read. Sourced.
 
-# The stage main has every test program, the simulator and the conformance suite. Of the other scripts it has these.
+# The stage main has every test program, the comparison with etcd, and these scripts.
 main_scripts='/(sim|conformance)/|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
 main_scripts+='|/integration/(txn|watch|backup)\.sh'
 main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages|replica)\.sh'
@@ -14,6 +14,7 @@ not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
 not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis))\.sh'
 
 has_threads='/(integration|conformance)/.*\.sh|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
+has_threads+='|/etcd/(methods|cluster)\.sh'
 # These start no node, or send requests one by one to one thread; rest_workers.sh repeats rest.sh with more threads.
 not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
 # These vary the files that a node finds at its start, and use its threads as recovery.sh and upgrade.sh do.
@@ -34,18 +35,19 @@ all_tests() {
     variable "$1" TESTS | tr ' ' '\n'
 }
 
-# These integration scripts leave out some checks under a sanitizer.
-need_plain_build='/(members|recovery|secrets|threads)\.sh'
+# These scripts leave out some checks under a sanitizer.
+need_plain_build='/(members|recovery|secrets|threads|etcd/limits)\.sh'
 
-# Beside the stage asan, the other integration scripts run only there, unless the stage main has them.
+# Beside the stage asan, the other scripts of tests/integration and tests/etcd run only there, but for main_scripts.
 without_those_of_asan() {
-    KEPT="$main_scripts|$need_plain_build|$not_for_sanitizers" awk '!/\/integration\/.*\.sh$/ || $0 ~ ENVIRON["KEPT"]'
+    KEPT="$main_scripts|$need_plain_build|$not_for_sanitizers" \
+        awk '!/\/(integration|etcd)\/.*\.sh$/ || $0 ~ ENVIRON["KEPT"]'
 }
 
 # tests_of STAGE: one in each line.
 tests_of() {
     case $1 in
-    main) all_tests gcc | grep -E "$main_scripts|/[^/.]*$" ;;
+    main) all_tests gcc | grep -E "$main_scripts|/etcd/differential\.sh|/[^/.]*$" ;;
     gcc) if is_selected asan; then all_tests gcc | without_those_of_asan; else all_tests gcc; fi ;;
     asan) all_tests asan | grep -v -E "$not_for_sanitizers" ;;
     tsan) all_tests tsan | grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
