@@ -1,13 +1,13 @@
 // Starts the page, and shows the view that the URL's fragment names.
 import * as api from './lib/api.js';
-import { ask } from './lib/dialog.js';
+import { askToDiscard } from './lib/dialog.js';
 import { byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
 import { startSampling } from './lib/metrics.js';
 import { monitor, observe, startMonitor } from './lib/monitor.js';
 import { every } from './lib/poll.js';
 import { identify, isAdmin, scopes, session } from './lib/session.js';
 import { backups } from './views/backups.js';
-import { drawHeader, startTheme } from './views/header.js';
+import { drawHeader } from './views/header.js';
 import { keys } from './views/keys.js';
 import { members } from './views/members.js';
 import { overview } from './views/overview.js';
@@ -15,14 +15,7 @@ import { signIn } from './views/signin.js';
 import { slow } from './views/slow.js';
 import { tokens } from './views/tokens.js';
 
-/**
- * @typedef {object} View
- * @property {HTMLElement} element
- * @property {(rest: string) => void} [go] takes what follows the view's name in the fragment
- * @property {() => unknown} [hasUnsaved]
- *
- * @typedef {{label: string, make: (signal: AbortSignal) => View, isAllowed: () => boolean}} Route
- */
+/** @typedef {{label: string, make(signal: AbortSignal): View, isAllowed(): boolean}} Route */
 
 /** @type {Map<string, Route>} */
 const ROUTES = new Map([
@@ -72,10 +65,7 @@ async function onHashChange() {
   if (current && hasUnsaved()) {
     const wanted = location.hash;
     history.replaceState(null, '', current.hash);
-    if (!await ask({
-      title: 'Discard your changes?', body: [h('p', {}, 'The value has not been saved.')],
-      confirm: 'Discard', cancel: 'Keep editing', isDangerous: true,
-    })) return;
+    if (!await askToDiscard()) return;
     history.replaceState(null, '', wanted);
   }
   route();
@@ -91,11 +81,13 @@ function draw() {
 
 /** Shows the views as the token's rights allow. An unsaved edit survives a new sign-in. */
 function enter() {
-  const before = rights;
-  rights = JSON.stringify([session.needsToken, session.name, session.rules]);
+  const now = JSON.stringify([session.needsToken, session.name, session.rules]);
   fill(byId('gate'));
   byId('view').hidden = false;
-  if (rights !== before && !hasUnsaved()) unmount();
+  if (now !== rights && !hasUnsaved()) {
+    rights = now;
+    unmount();
+  }
   if (current && current.hash === location.hash) draw();
   else onHashChange();
 }
@@ -105,7 +97,7 @@ function lock(reason) {
   session.isOpen = false;
   api.setToken(null);
   byId('view').hidden = true;
-  if (!document.getElementById('token')) signIn(byId('gate'), reason, enter);
+  if (!document.querySelector('#gate form')) signIn(byId('gate'), reason, enter);
   draw();
 }
 
@@ -139,7 +131,6 @@ api.whenRefused(error => {
 addEventListener('hashchange', onHashChange);
 addEventListener('beforeunload', event => hasUnsaved() && event.preventDefault());
 byId('skip').onclick = () => byId('main').focus();
-startTheme();
 observe(forever, draw);
 every(IDENTIFY_MS, forever, () => monitor.problem || refreshRights().catch(() => {}));
 start().then(() => {

@@ -39,7 +39,7 @@ const noAnswer = isWrite =>
   new ApiError(`The node does not answer.${isWrite ? UNKNOWN_OUTCOME : ''}`, 'no_answer', 0);
 
 /** @param {any} problem a problem document @param {string | null} token that the request had */
-export function errorOf(problem, token = getToken()) {
+function errorOf(problem, token) {
   const cause = sentence([problem.title, problem.detail].filter(Boolean).join(': '));
   const error = new ApiError(cause + (problem.outcome === 'unknown' ? UNKNOWN_OUTCOME : ''),
     problem.code, problem.status);
@@ -58,22 +58,12 @@ function problemOf(status, body) {
   return { title: `The request failed with HTTP status ${status}`, code: 'http', status };
 }
 
-/**
- * @typedef {object} Options
- * @property {string} [method]
- * @property {Record<string, string | number | undefined>} [query] strings are bytes, as in a Key
- * @property {unknown} [body] sent as JSON
- * @property {boolean} [isRead] true for a POST that changes nothing
- * @property {AbortSignal} [signal]
- * @property {number} [timeoutMs]
- */
-
-/** @param {Options} options */
+/** @param {ApiOptions} options */
 const isWrite = ({ method, isRead }) => method !== undefined && !isRead;
 
 /**
  * Resolves when the headers of a successful response have arrived. It has no time-out.
- * @param {string} path without the first slash @param {Options} options
+ * @param {string} path without the first slash @param {ApiOptions} options
  */
 export async function open(path, options) {
   const { method, query = {}, body, signal } = options;
@@ -89,7 +79,7 @@ export async function open(path, options) {
   throw errorOf(problemOf(response.status, await response.text().catch(() => '')), token);
 }
 
-/** @param {string} path @param {Options} [options] */
+/** @param {string} path @param {ApiOptions} [options] */
 export async function text(path, options = {}) {
   const control = new AbortController();
   const abort = () => control.abort();
@@ -104,7 +94,7 @@ export async function text(path, options = {}) {
   }
 }
 
-/** @param {string} path @param {Options} [options] @returns {Promise<any>} */
+/** @param {string} path @param {ApiOptions} [options] @returns {Promise<any>} */
 export const json = async (path, options) => JSON.parse(await text(path, options) || 'null');
 
 /**

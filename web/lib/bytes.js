@@ -1,10 +1,5 @@
 // Conversions between bytes and text that lose nothing.
 
-/**
- * A string with one character for each byte, so that keys compare and sort as in the store.
- * @typedef {string} Key
- */
-
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

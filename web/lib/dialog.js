@@ -3,13 +3,7 @@ import { button, byId, failure, fill, h } from './dom.js';
 
 /**
  * Asks before an action. If the action fails, the dialog stays open and shows why.
- * @param {object} question
- * @param {string} question.title
- * @param {import('./dom.js').Child[]} question.body
- * @param {string} question.confirm the label of the button that runs the action
- * @param {string | null} [question.cancel] null for no such button
- * @param {boolean} [question.isDangerous]
- * @param {() => Promise<unknown>} [question.action]
+ * @param {Question} question
  * @returns {Promise<boolean>} whether it was confirmed and has succeeded
  */
 export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, action }) {
@@ -60,9 +54,12 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
   });
 }
 
+export const askToDiscard = () => ask({ title: 'Discard your changes?', body: [],
+  confirm: 'Discard', cancel: 'Keep editing', isDangerous: true });
+
 let toastTimer = 0;
 
-/** @param {import('./dom.js').Children} children */
+/** @param {Children} children */
 export function toast(...children) {
   fill(byId('toast'), h('p', {}, ...children));
   clearTimeout(toastTimer);

@@ -1,12 +1,6 @@
 // Builds and updates elements. Strings only ever become text nodes.
 import { escapeBytes, reveal } from './bytes.js';
 
-/**
- * @typedef {Node | string | false | null | undefined} Child
- * @typedef {(Child | Child[])[]} Children
- * @typedef {Record<string, string | number | boolean | undefined | Function>} Attrs
- */
-
 const MARKS_MAX = 4000;
 const ICONS = {
   chevron: 'm6 4 4 4-4 4',
@@ -16,7 +10,6 @@ const ICONS = {
   degraded: 'M8 3.5v5.5M8 12.2v.1',
   unavailable: 'm4.5 4.5 7 7m0-7-7 7',
   unknown: 'M5.5 5.8a2.5 2.5 0 1 1 3.6 2.2c-.7.4-1.1.8-1.1 1.6M8 12.5v.1',
-  theme: 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2v12M8 5l3-2M8 8.5 13 5M8 12l6-4',
 };
 
 /** @param {Children} children @returns {Node[]} */
@@ -105,7 +98,7 @@ export const markEscapes = text => mark(text, /((?:\\x[0-9a-f]{2})+)/, () => 'es
 
 /**
  * Each segment is isolated, so that right-to-left text cannot reorder the path.
- * @param {import('./bytes.js').Key} key
+ * @param {Key} key
  */
 export const keyText = key => h('span', { class: 'key', dir: 'ltr' },
   escapeBytes(key).split(/(\/)/).map(part =>
@@ -159,7 +152,7 @@ export const facts = pairs => h('dl', { class: 'facts' }, pairs.map(([name, valu
  * On a narrow screen each row becomes a block, whose cells repeat their column's title.
  * @template T
  * @param {string} id @param {string} label @param {T[]} rows @param {(row: T) => string} keyOf
- * @param {[title: string, cell: (row: T) => Child | Child[], className?: string][]} columns
+ * @param {Column<T>[]} columns
  */
 export const table = (id, label, rows, keyOf, columns) => h('table', { id, 'aria-label': label },
   h('thead', {}, h('tr', {}, columns.map(([title, , className]) =>

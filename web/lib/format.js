@@ -34,7 +34,7 @@ export function duration(seconds) {
   if (s < 60) return `${s} s`;
   if (s < 3600) return pair(s / 60, 'min', s < 600 ? s % 60 : 0, 's');
   if (s < 86400) return pair(s / 3600, 'h', s % 3600 / 60, 'min');
-  return pair(s / 86400, 'd', s < 864000 ? s % 86400 / 3600 : 0, 'h');
+  return s < 864000 ? pair(s / 86400, 'd', s % 86400 / 3600, 'h') : `${Math.round(s / 86400)} d`;
 }
 
 /** @param {number} n @param {string} noun */

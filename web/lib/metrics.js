@@ -10,13 +10,6 @@ const WINDOW_MS = 11000;
 // The page's own polls, probes and backups would distort the latency of keys.
 const KEY_ROUTES = /route="\/(kv|key|txn|v3\/kv|etcdserverpb\.KV)/;
 
-/**
- * @typedef {Map<number, number>} Histogram cumulative counts by upper bound
- * @typedef {{time: number, gauges: Map<string, number>, requests: Histogram,
- *   syncs: Histogram}} Scrape
- * @typedef {Record<string, number>} Sample with `time`; NaN stands for an unknown value
- */
-
 /** @type {Sample[]} */
 export const samples = [];
 /** @type {Scrape[]} */

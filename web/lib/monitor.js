@@ -2,54 +2,6 @@
 import * as api from './api.js';
 import { every, isActive } from './poll.js';
 
-/**
- * @typedef {object} Member as in GET /cluster/members; GET /node has only the first four fields
- * @property {string} name
- * @property {string} peer
- * @property {string | null} http
- * @property {string} role
- * @property {string} [state]
- * @property {number | null} [lag]
- * @property {number} [match_index]
- * @property {boolean} [only_learns]
- * @property {boolean} [becomes_voter]
- * @property {string | null} [version]
- * @property {string | null} [storage]
- * @property {string | null} [access]
- *
- * @typedef {object} Peer
- * @property {string} name
- * @property {boolean} connected
- * @property {number | null} rtt_us
- * @property {{sent_bytes: number, total_bytes: number, elapsed_ms: number} | null} snapshot
- *
- * @typedef {object} NodeStatus as in GET /node
- * @property {string} name
- * @property {string} cluster_name
- * @property {string} state
- * @property {string | null} leader
- * @property {number | null} leader_for_s
- * @property {number} term
- * @property {number} revision
- * @property {number | null} keys
- * @property {string} version
- * @property {string} storage
- * @property {string} access
- * @property {string} digest_check
- * @property {boolean} only_learns
- * @property {{fenced: boolean, detail: string} | null} conflict
- * @property {{size_bytes: number, available_bytes: number} | null} disk
- * @property {number | null} storage_bytes
- * @property {number | null} storage_limit_bytes
- * @property {{reads: number, writes: number}} rates
- * @property {Member[]} members
- * @property {Peer[]} peers
- * @property {string | null} certificate_expires
- * @property {boolean} certificate_expires_soon
- * @property {{interval_s: number, result: string, error: string | null, age_s: number | null,
- *   file: string | null}} backup
- */
-
 const NODE_MS = 500;
 const MEMBERS_MS = 900;
 const SILENCE_MS = 1200;

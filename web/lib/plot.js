@@ -3,8 +3,6 @@ import { h, patch, svg } from './dom.js';
 import { NONE, clock, duration } from './format.js';
 import { HISTORY_MS, SAMPLE_MS, samples } from './metrics.js';
 
-/** @typedef {import('./metrics.js').Sample} Sample */
-
 const GAP_MS = 3 * SAMPLE_MS;
 const SPAN_MIN_MS = 30000;
 
@@ -35,16 +33,7 @@ function runsOf(name, x, top) {
   return runs;
 }
 
-/**
- * @param {object} spec
- * @param {string} spec.id
- * @param {string} spec.title
- * @param {string} spec.subtitle
- * @param {[name: string, label: string][]} spec.series
- * @param {(value: number) => string} spec.format
- * @param {number} spec.floor the least top of the axis
- * @param {number} [spec.base]
- */
+/** @param {PlotSpec} spec */
 export function plot({ id, title, subtitle, series, format, floor, base = 1000 }) {
   const legend = h('dl', { class: 'legend' });
   const axis = h('div', { class: 'axis', 'aria-hidden': 'true' });

@@ -3,12 +3,6 @@
 import * as api from './api.js';
 import { keyOfText } from './bytes.js';
 
-/**
- * @typedef {import('./bytes.js').Key} Key
- * @typedef {'read' | 'write' | 'list' | 'admin'} Right
- * @typedef {string | {literal: string}} Rule
- */
-
 export const session = {
   isOpen: false,
   /** False with access.mode = off. */

@@ -3,12 +3,6 @@ import * as api from './api.js';
 import { encode, keyOfText, toBytes, toKey } from './bytes.js';
 import { hasLeader, monitor } from './monitor.js';
 
-/**
- * @typedef {import('./bytes.js').Key} Key
- * @typedef {{value: Uint8Array, revision: number, lease: string | undefined}} Entry
- * @typedef {{key: Key, isFolder: boolean}} Item
- */
-
 /** @param {string | {key?: string, key_b64?: string}} item @returns {Key} */
 export function keyOf(item) {
   if (typeof item === 'string') return keyOfText(item);

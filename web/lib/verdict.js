@@ -2,13 +2,6 @@
 import { count, date, duration, plural, size } from './format.js';
 import { hasLeader } from './monitor.js';
 
-/**
- * @typedef {import('./monitor.js').Member} Member
- * @typedef {import('./monitor.js').NodeStatus} NodeStatus
- * @typedef {Member & {state: string, votes: boolean, rttUs: number | null, note: string}} Row
- * @typedef {'healthy' | 'degraded' | 'unavailable' | 'unknown'} Health
- */
-
 const FULL = 0.8;
 const FAR_BEHIND = 10000;
 
@@ -35,7 +28,7 @@ export const isVoter = member => member.role === 'voter' || member.role === 'lea
 /** @param {Member[]} members */
 const names = members => members.map(member => member.name).join(', ');
 
-/** @param {Member} member @param {import('./monitor.js').Peer | undefined} peer */
+/** @param {Member} member @param {Peer | undefined} peer */
 function noteOn(member, peer) {
   if (peer && peer.snapshot && peer.snapshot.sent_bytes > 0) {
     const { sent_bytes: sent, total_bytes: total, elapsed_ms: ms } = peer.snapshot;
@@ -47,7 +40,7 @@ function noteOn(member, peer) {
   return member.state === 'ok' && Number(member.lag) > FAR_BEHIND ? 'catching up' : '';
 }
 
-/** @param {NodeStatus} node @param {Member} listed @returns {Row} */
+/** @param {NodeStatus} node @param {Member} listed @returns {MemberRow} */
 function describe(node, listed) {
   const peer = node.peers.find(other => other.name === listed.name);
   const { version, storage, access, only_learns } = node;
@@ -77,7 +70,7 @@ function quorumText(voters, voting, learners) {
       `it stops if ${voting < voters ? 'another' : 'a'} voter fails.`);
 }
 
-/** @param {Row[]} rows @param {boolean} hasQuorum */
+/** @param {MemberRow[]} rows @param {boolean} hasQuorum */
 function stepWithoutLeader(rows, hasQuorum) {
   const missing = rows.filter(row => row.state === 'unreachable');
   if (rows.length === 0) return 'This node is not a member yet. Add it on the page of a member.';
@@ -91,14 +84,14 @@ function stepWithoutLeader(rows, hasQuorum) {
     'If only this node is cut off, the others may still serve.';
 }
 
-/** @param {Row[]} rows @param {'version' | 'access'} field @returns {string} "" if all agree */
+/** @param {MemberRow[]} rows @param {'version' | 'access'} field */
 function mixed(rows, field) {
   const values = [...new Set(rows.map(row => row[field]).filter(Boolean))];
   return values.length < 2 ? '' :
     values.map(value => `${value} on ${names(rows.filter(r => r[field] === value))}`).join('; ');
 }
 
-/** @param {NodeStatus} node @param {Row[]} rows */
+/** @param {NodeStatus} node @param {MemberRow[]} rows */
 function warningsOf(node, rows) {
   const { name, disk, conflict, storage_bytes: used, storage_limit_bytes: limit } = node;
   const diskUsed = disk ? 1 - disk.available_bytes / disk.size_bytes : 0;
@@ -122,7 +115,7 @@ function warningsOf(node, rows) {
   ].flatMap(text => text ? [text] : []);
 }
 
-/** @param {Row} row */
+/** @param {MemberRow} row */
 const isFine = row => row.state === 'ok' ||
   (row.role === 'learner' && ['syncing', 'restoring'].includes(row.state));
 
@@ -136,7 +129,7 @@ export function judge(node, members) {
   const voting = rows.filter(row => row.votes).length;
   const quorum = Math.floor(voters / 2) + 1;
   const isLed = hasLeader(node);
-  /** @type {Health} */
+  /** @type {'healthy' | 'degraded' | 'unavailable' | 'unknown'} */
   let health = rows.every(isFine) && voting === voters ? 'healthy' : 'degraded';
   let text = quorumText(voters, voting, rows.length - voters);
 

@@ -9,16 +9,8 @@ const SILENCE_MS = 12000;
 const FLOOD = 2000;
 
 /**
- * @typedef {{type: 'put' | 'delete', key: import('./bytes.js').Key}} Change
- * @typedef {object} Watcher
- * @property {() => void} onReset changes may have been missed, so read again
- * @property {(changes: Change[]) => void} onChanges
- * @property {(state: 'live' | 'busy' | 'broken') => void} [onState]
- */
-
-/**
  * Reads the lines of a stream until it ends, or `onLine` returns false.
- * @param {api.Options['query']} query @param {AbortSignal} signal
+ * @param {ApiOptions['query']} query @param {AbortSignal} signal
  * @param {(line: any) => boolean} onLine
  */
 async function stream(query, signal, onLine) {
@@ -58,7 +50,8 @@ export function watch(range, signal, { onReset, onChanges, onState = () => {} })
 
   /** @param {any} line */
   function onLine(line) {
-    if (line.code) throw api.errorOf(line);
+    // The next attempt finds out about a refused token, which may have been replaced by then.
+    if (line.code) throw new api.ApiError(line.detail, line.code, line.status);
     if (since === undefined) onReset();
     since = line.revision;
     if (Date.now() - second > 1000) [second, seen] = [Date.now(), 0];

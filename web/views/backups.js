@@ -123,7 +123,7 @@ function restoreCard() {
     status);
 }
 
-/** @param {import('../lib/monitor.js').NodeStatus} node */
+/** @param {NodeStatus} node */
 const schedule = ({ name, backup }) => [
   h('h2', {}, `Scheduled backups on ${name}`),
   backup.interval_s === 0 ?
@@ -141,7 +141,7 @@ const schedule = ({ name, backup }) => [
 /** @type {HTMLElement[]} */
 let cards = [];
 
-/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+/** @param {AbortSignal} signal @returns {View} */
 export function backups(signal) {
   const scheduled = h('section', { id: 'schedule', class: 'card padded ages' });
   if (cards.length === 0) cards = [downloadCard(), restoreCard()];

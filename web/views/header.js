@@ -1,33 +1,14 @@
 // What every view has above it: the cluster's health, the token, and a banner for trouble.
 import * as api from '../lib/api.js';
 import { reveal } from '../lib/bytes.js';
-import { badge, button, byId, fill, h, icon, patch } from '../lib/dom.js';
+import { badge, button, byId, h, patch } from '../lib/dom.js';
 import { clock, duration } from '../lib/format.js';
 import { hasLeader, monitor } from '../lib/monitor.js';
 import { session } from '../lib/session.js';
 import { judge } from '../lib/verdict.js';
 
-const THEME_ITEM = 'dkv.theme';
 const EXPIRES_SOON_S = 3600;
 const TONES = { healthy: 'good', degraded: 'warn', unavailable: 'bad', unknown: '' };
-
-export function startTheme() {
-  const root = document.documentElement;
-  const system = matchMedia('(prefers-color-scheme: dark)');
-  const apply = () => {
-    root.dataset.theme = localStorage.getItem(THEME_ITEM) || (system.matches ? 'dark' : 'light');
-    byId('theme').title = `Switch to the ${root.dataset.theme === 'dark' ? 'light' : 'dark'} theme`;
-  };
-  fill(byId('theme'), icon('theme'));
-  byId('theme').onclick = () => {
-    const wantsDark = root.dataset.theme !== 'dark';
-    if (wantsDark === system.matches) localStorage.removeItem(THEME_ITEM);
-    else localStorage.setItem(THEME_ITEM, wantsDark ? 'dark' : 'light');
-    apply();
-  };
-  system.onchange = apply;
-  apply();
-}
 
 function signOut() {
   api.setToken(null);
@@ -44,7 +25,7 @@ function account() {
   ];
 }
 
-/** @param {import('../lib/monitor.js').Member} member @returns {import('../lib/dom.js').Child[]} */
+/** @param {Member} member @returns {Child[]} */
 const pageLink = ({ name, http }) => http && /^[\w.:[\]-]+$/.test(http) ?
   [' ', h('a', { href: `${location.protocol}//${http}/ui/` }, name)] : [];
 

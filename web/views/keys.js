@@ -6,8 +6,6 @@ import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
 import { keyTree } from './keys/tree.js';
 
-/** @typedef {import('../lib/bytes.js').Key} Key */
-
 const TYPING_MS = 200;
 
 /** @param {Key} key @param {string} kind @param {AbortSignal} signal */
@@ -19,7 +17,7 @@ function panelOf(key, kind, signal) {
     'The arrow keys move in the tree, and Enter opens a key. Press / to search.') };
 }
 
-/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+/** @param {AbortSignal} signal @returns {View} */
 export function keys(signal) {
   const roots = scopes('list');
   const tree = keyTree(signal);
@@ -29,7 +27,7 @@ export function keys(signal) {
   const detail = h('section', { id: 'detail', class: 'card detail ages', tabindex: -1,
     'aria-label': 'Selection' });
   let control = new AbortController();
-  /** @type {import('../main.js').View | undefined} */
+  /** @type {View | undefined} */
   let panel;
   let folder = '';
   let root = '';

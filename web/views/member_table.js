@@ -2,8 +2,6 @@
 import { badge, h, table } from '../lib/dom.js';
 import { NONE, exact, latency } from '../lib/format.js';
 
-/** @typedef {import('../lib/verdict.js').Row} Row */
-
 const PASSING = ['syncing', 'restoring', 'starting', 'stopping', 'recovering'];
 
 /** @param {string} state */
@@ -11,11 +9,11 @@ const toneOf = state =>
   state === 'ok' ? 'good' : state === 'connected' ? '' : PASSING.includes(state) ? 'warn' : 'bad';
 
 /**
- * @param {Row[]} rows @param {string} self the name of this node
- * @param {(row: Row) => import('../lib/dom.js').Child} [actions]
+ * @param {MemberRow[]} rows @param {string} self the name of this node
+ * @param {(row: MemberRow) => Child} [actions]
  */
 export function memberTable(rows, self, actions) {
-  /** @type {Parameters<typeof table<Row>>[4]} */
+  /** @type {Column<MemberRow>[]} */
   const columns = [
     ['Member', row => [h('bdi', {}, row.name), row.name === self && h('small', {}, ' this node')],
       'title'],

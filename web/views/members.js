@@ -8,10 +8,7 @@ import { isAdmin } from '../lib/session.js';
 import { isVoter, judge } from '../lib/verdict.js';
 import { memberTable } from './member_table.js';
 
-/**
- * @typedef {import('../lib/verdict.js').Row} Row
- * @typedef {ReturnType<typeof judge> & {self: string}} Report
- */
+/** @typedef {ReturnType<typeof judge> & {self: string}} Report */
 
 /** @param {string} name */
 const pathOf = name => `cluster/members/${encodeURIComponent(name)}`;
@@ -19,7 +16,7 @@ const pathOf = name => `cluster/members/${encodeURIComponent(name)}`;
 /** @param {string} path @param {object} [body] */
 const post = (path, body) => api.json(path, { method: 'POST', body });
 
-/** @param {Parameters<typeof ask>[0]} question @param {string} done */
+/** @param {Question} question @param {string} done */
 const change = async (question, done) => await ask(question) && toast(done);
 
 /** @param {Report} report @param {number} more voters @param {number} moreUp of them running */
@@ -49,14 +46,14 @@ function add(report, joiner) {
   }, 'The member has been added.');
 }
 
-/** @param {Row} row */
+/** @param {MemberRow} row */
 const transfer = ({ name }) => change({
   title: `Make ${name} the leader?`, confirm: 'Transfer leadership',
   body: [h('p', {}, `Writes pause for a moment while ${name} catches up and is elected.`)],
   action: () => post('cluster/leader', { name }),
 }, `Leadership has been transferred to ${name}.`);
 
-/** @param {Row} row @param {Report} report */
+/** @param {MemberRow} row @param {Report} report */
 const promote = ({ name, state }, report) => change({
   title: `Promote ${name}?`, confirm: 'Promote',
   body: [h('p', {}, `${name} will vote and count towards the quorum.`),
@@ -64,7 +61,7 @@ const promote = ({ name, state }, report) => change({
   action: () => post(`${pathOf(name)}/promote`),
 }, `${name} has been promoted.`);
 
-/** @param {Row} row @param {Report} report */
+/** @param {MemberRow} row @param {Report} report */
 const demote = ({ name, role, votes }, report) => change({
   title: `Demote ${name}?`, confirm: 'Demote', isDangerous: true,
   body: [h('p', {}, `${name} becomes a learner: it keeps all keys, but no longer votes.`,
@@ -73,11 +70,11 @@ const demote = ({ name, role, votes }, report) => change({
   action: () => post(`${pathOf(name)}/demote`),
 }, `${name} is a learner now.`);
 
-/** @param {Row} row @param {Report} report */
+/** @param {MemberRow} row @param {Report} report */
 const servesPage = (row, report) => row.name === report.self &&
   notice('warn', `${row.name} serves this page, so continue on the page of another member.`);
 
-/** @param {Row} row @param {Report} report */
+/** @param {MemberRow} row @param {Report} report */
 const remove = (row, report) => change({
   title: `Remove ${row.name}?`, confirm: 'Remove', isDangerous: true,
   body: [h('p', {}, `${row.name} leaves the cluster, and its process exits. To come back, it must `,
@@ -87,7 +84,7 @@ const remove = (row, report) => change({
   action: () => api.json(pathOf(row.name), { method: 'DELETE' }),
 }, `${row.name} has been removed.`);
 
-/** @param {Row} row @param {Report} report @param {string} [joiner] */
+/** @param {MemberRow} row @param {Report} report @param {string} [joiner] */
 function replace(row, report, joiner) {
   const first = report.joining.length === 1 ? report.joining[0].name : '';
   const name = input({ id: 'member-name', required: true, value: joiner || first });
@@ -103,9 +100,9 @@ function replace(row, report, joiner) {
   }, `The replacement of ${row.name} has been accepted.`);
 }
 
-/** @param {Row} row @param {Report} report */
+/** @param {MemberRow} row @param {Report} report */
 function actions(row, report) {
-  /** @type {(label: string, run: (row: Row, report: Report) => unknown) => HTMLElement} */
+  /** @type {(label: string, run: (row: MemberRow, report: Report) => unknown) => HTMLElement} */
   const action = (label, run) => button(label, () => run(row, report), {
     class: run === remove ? 'small danger' : 'small', 'aria-label': `${label} ${row.name}`,
     'data-key': label,
@@ -128,7 +125,7 @@ const joiners = report => table('joining', 'Nodes that ask to join', report.join
     }, 'buttons'],
   ]);
 
-/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+/** @param {AbortSignal} signal @returns {View} */
 export function members(signal) {
   const element = h('div', { class: 'stack' });
   observe(signal, () => {
@@ -142,7 +139,8 @@ export function members(signal) {
         memberTable(report.rows, node.name, isAdmin() ? row => actions(row, report) : undefined)),
       report.joining.length > 0 && h('section', { class: 'card ages' }, joiners(report)),
       report.steps.map(step => notice('warn', step)),
-      h('small', {}, `Lag is in log entries behind the leader. Round trips are from ${node.name}. `,
+      h('small', {}, `Lag is in log entries behind the leader. Round trips are from ${node.name}, `,
+        'and between followers they are rarely measured. ',
         isAdmin() ? 'Make one change at a time, and wait until every member is ok.' :
           'Changes need a token with “allow admin *”.'));
   });

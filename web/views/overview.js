@@ -6,8 +6,6 @@ import { plot } from '../lib/plot.js';
 import { judge } from '../lib/verdict.js';
 import { memberTable } from './member_table.js';
 
-/** @typedef {import('../lib/monitor.js').NodeStatus} NodeStatus */
-
 const makePlots = () => [
   plot({
     id: 'plot-rates', title: 'Requests a second', format: count, floor: 10,
@@ -51,7 +49,7 @@ function tiles(node) {
   ];
 }
 
-/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+/** @param {AbortSignal} signal @returns {View} */
 export function overview(signal) {
   const verdict = h('div', { id: 'verdict', role: 'status' });
   const advice = h('ul', { id: 'advice' });

@@ -9,17 +9,6 @@ import { every } from '../lib/poll.js';
 import { ruleText, session } from '../lib/session.js';
 import { signIn } from './signin.js';
 
-/**
- * @typedef {object} Token as in GET /access/tokens
- * @property {string} name
- * @property {import('../lib/session.js').Rule[]} rules
- * @property {string} created
- * @property {string | null} expires
- * @property {string} [certificate]
- * @property {string[]} [warnings]
- * @property {string} [token] the secret, only in the answer to PUT
- */
-
 /** @param {string} name */
 const pathOf = name => `access/tokens/${encodeURIComponent(name)}`;
 
@@ -105,7 +94,7 @@ const tokenTable = (all, refresh) => table('tokens', 'Tokens', all, token => tok
     { class: 'small danger', 'aria-label': `Revoke ${token.name}` }), 'buttons'],
 ]);
 
-/** @param {AbortSignal} signal @returns {import('../main.js').View} */
+/** @param {AbortSignal} signal @returns {View} */
 export function tokens(signal) {
   const problem = h('div');
   const list = h('section', { class: 'card ages' });
@@ -115,7 +104,7 @@ export function tokens(signal) {
 
   async function refresh() {
     try {
-      const all = await listTokens();
+      const all = (await listTokens()).sort((a, b) => a.name.localeCompare(b.name));
       patch(list, all.length > 0 ? tokenTable(all, refresh) :
         empty('No tokens', 'The one in access.token_file is not listed here.'));
       patch(problem);

@@ -1,22 +1,18 @@
 // The panels beside the tree: a key, a new key, or a prefix.
 import * as api from '../../lib/api.js';
+import { escapeBytes } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import {
   button, empty, facts, failure, fill, h, keyText, notice, patch, saveFile,
 } from '../../lib/dom.js';
 import { clock, duration, exact, plural, size } from '../../lib/format.js';
 import { every } from '../../lib/poll.js';
-import { may, mayAll } from '../../lib/session.js';
+import { may, mayAll, scopes } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { watch } from '../../lib/watch.js';
 import { editForm } from './editor.js';
 import { folderLink, keyLink, newKeyLink } from './links.js';
-import { fileNameOf, valueViewer } from './value.js';
-
-/**
- * @typedef {import('../../lib/bytes.js').Key} Key
- * @typedef {import('../../main.js').View} View
- */
+import { valueViewer } from './value.js';
 
 const REFRESH_MS = 300;
 
@@ -26,7 +22,7 @@ const parentOf = key => key.slice(0, key.lastIndexOf('/') + 1);
 /** @param {Key} key */
 const backLink = key => h('a', { class: 'back', href: folderLink(parentOf(key)) }, '← Keys');
 
-/** @param {Key} key @param {store.Entry} entry */
+/** @param {Key} key @param {Entry} entry */
 const deleteKey = async (key, entry) => await ask({
   title: 'Delete this key?', confirm: 'Delete', isDangerous: true,
   body: [h('p', {}, keyText(key), ` (${size(entry.value.length)}) will be deleted.`)],
@@ -36,10 +32,20 @@ const deleteKey = async (key, entry) => await ask({
   },
 }) && toast('Deleted ', keyText(key), '.');
 
-/** @param {string} lease */
-async function leaseText(lease) {
-  const found = await api.json(`leases/${lease}`);
-  return `in ${duration(found.remaining_ms / 1000)}, of a TTL of ${duration(found.ttl_ms / 1000)}`;
+/** @param {string} id @returns {() => Promise<string>} tells when the lease ends, or "" */
+function leaseClock(id) {
+  let [deadline, ttl] = [0, 0];
+  let isReadable = scopes('write').length > 0;
+  return async () => {
+    // Near the deadline, the request would race with the end of the lease.
+    if (isReadable && Math.abs(deadline - Date.now()) > 1000) {
+      await api.json(`leases/${id}`).then(lease => {
+        [deadline, ttl] = [Date.now() + lease.remaining_ms, lease.ttl_ms];
+      }, error => { isReadable = error.status !== 403; });
+    }
+    return ttl ?
+      `in ${duration((deadline - Date.now()) / 1000)} (TTL ${duration(ttl / 1000)})` : '';
+  };
 }
 
 /** @param {Key} key @param {AbortSignal} signal @returns {View} */
@@ -50,12 +56,13 @@ export function keyPanel(key, signal) {
   const element = h('div', { class: 'stack' }, backLink(key),
     h('div', { class: 'heading' }, h('h2', { id: 'key-title' }, keyText(key)), actions),
     summary, news, body);
-  /** @type {store.Entry | null | undefined} undefined until it has been read */
+  /** @type {Entry | null | undefined} undefined until it has been read */
   let entry;
   /** @type {ReturnType<typeof editForm> | null} */
   let form = null;
   let [isOutdated, editedRevision, shownRevision] = [true, 0, -1];
-  let [expires, ownerless] = ['', ''];
+  let [expires, leaseId, reads] = ['', '', 0];
+  let tellExpiry = async () => '';
   const revision = () => entry ? entry.revision : 0;
 
   function edit() {
@@ -77,7 +84,8 @@ export function keyPanel(key, signal) {
     const mayWrite = may('write', key);
     patch(actions, !form && [
       mayWrite && button(found ? 'Edit' : 'Create', edit, { id: 'edit', class: 'primary' }),
-      found && button('Download', () => saveFile(new Blob([found.value]), fileNameOf(key))),
+      found && button('Download',
+        () => saveFile(new Blob([found.value]), escapeBytes(key.slice(parentOf(key).length)))),
       found && mayWrite &&
         button('Delete', () => deleteKey(key, found), { id: 'delete', class: 'danger' }),
     ]);
@@ -104,7 +112,9 @@ export function keyPanel(key, signal) {
   async function read() {
     isOutdated = false;
     try {
-      entry = await store.get(key);
+      const own = ++reads;
+      const found = await store.get(key);
+      if (own === reads) entry = found;
       return true;
     } catch (error) {
       patch(news, failure(error));
@@ -114,12 +124,9 @@ export function keyPanel(key, signal) {
   }
 
   async function readLease() {
-    const lease = entry && entry.lease;
-    if (!lease || lease === ownerless) return;
-    expires = await leaseText(lease).catch(error => {
-      if (api.codeOf(error) === 'lease_not_owned') ownerless = lease;
-      return '';
-    });
+    if (!entry || !entry.lease) return;
+    if (entry.lease !== leaseId) tellExpiry = leaseClock(leaseId = entry.lease);
+    expires = await tellExpiry();
     draw();
   }
 
@@ -184,9 +191,9 @@ export function folderPanel(prefix) {
 
   return { element: h('div', { class: 'stack' },
     h('div', { class: 'heading' },
-      h('h2', { id: 'key-title' }, keyText(prefix), h('small', {}, ' and all keys that begin so')),
+      h('h2', { id: 'key-title' }, keyText(prefix), h('small', {}, ' prefix')),
       h('div', { class: 'actions' },
-        may('write', prefix) && button('New key here', () => {
+        may('write', prefix) && button('Add key', () => {
           location.hash = newKeyLink(prefix);
         }),
         mayList && button('Count', () => count(false), { id: 'count' }),

@@ -1,17 +1,12 @@
 // The form that writes a key, but only if nobody else has written it since it was read.
 import { escapeBytes, firstDifference, unescapeBytes } from '../../lib/bytes.js';
-import { ask, toast } from '../../lib/dialog.js';
+import { ask, askToDiscard, toast } from '../../lib/dialog.js';
 import { button, failure, field, fill, h, input, keyText, notice, select } from '../../lib/dom.js';
 import { exact, size } from '../../lib/format.js';
 import { jsonText } from '../../lib/json.js';
 import { may } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { valueEditor, valueViewer } from './value.js';
-
-/** @typedef {import('../../lib/bytes.js').Key} Key */
-
-// No cluster.value_max is higher.
-const FILE_MAX = 64 << 20;
 
 /** @param {string | undefined} lease that the key has */
 function expiryFields(lease) {
@@ -32,14 +27,14 @@ function expiryFields(lease) {
   };
 }
 
-/** @param {string} id @param {string} title @param {Uint8Array} value @param {number} at */
-function side(id, title, value, at) {
+/** @param {string} id @param {string} title @param {Uint8Array} value @param {Uint8Array} other */
+function side(id, title, value, other) {
   const viewer = valueViewer(id, title);
-  viewer.show(value, Math.max(at, 0));
+  viewer.show(value, other);
   return h('div', {}, h('h3', {}, title, h('small', {}, ` ${size(value.length)}`)), viewer.element);
 }
 
-/** @param {Uint8Array} mine @param {store.Entry | null} theirs @param {boolean} isNew */
+/** @param {Uint8Array} mine @param {Entry | null} theirs @param {boolean} isNew */
 function comparison(mine, theirs, isNew) {
   const at = theirs ? firstDifference(mine, theirs.value) : 0;
   return [
@@ -49,14 +44,14 @@ function comparison(mine, theirs, isNew) {
         at < 0 ? 'Both values are the same.' : `The values first differ at byte ${exact(at)}.`]),
     h('div', { class: 'pair' },
       theirs && side('conflict-theirs', `Stored, revision ${exact(theirs.revision)}`,
-        theirs.value, at),
-      side('conflict-mine', 'Yours', mine, at)),
+        theirs.value, mine),
+      side('conflict-mine', 'Yours', mine, theirs ? theirs.value : mine)),
   ];
 }
 
 /**
  * @param {Key} start the key, or with `isNew` the start of its name
- * @param {store.Entry | null} entry what the edit is based on
+ * @param {Entry | null} entry what the edit is based on
  * @param {boolean} isNew whether the form asks for the name
  * @param {(saved: Key | null) => void} onEnd
  */
@@ -65,24 +60,27 @@ export function editForm(start, entry, isNew, onEnd) {
   const name = input({ id: 'key-name', required: true, class: 'mono', value: escapeBytes(start) });
   const editor = valueEditor(before);
   const expiry = expiryFields(entry ? entry.lease : undefined);
-  const picker = h('input', { id: 'value-file', type: 'file', hidden: true, onchange: loadFile });
   const problem = h('div', { id: 'edit-error' });
   const conflict = h('div', { id: 'conflict', class: 'stack', tabindex: -1 });
   const saveButton = h('button', { id: 'save', class: 'primary' }, 'Save');
   const fields = h('div', { class: 'stack' },
     isNew && field('Key', name, 'Write \\xNN for a byte that you cannot type.'),
     editor.element, expiry.element,
-    h('div', { class: 'actions' }, saveButton, button('Cancel', cancel, { id: 'cancel' }),
-      button('Load a file…', () => picker.click(), { class: 'quiet' }), picker));
+    h('div', { class: 'actions' }, saveButton, button('Cancel', cancel, { id: 'cancel' })));
   let isOver = false;
   let isSaving = false;
 
-  function hasUnsaved() {
+  function draft() {
     try {
-      return !isOver && firstDifference(before, editor.get()) >= 0;
+      return editor.get();
     } catch (_) {
-      return true;
+      return null;
     }
+  }
+
+  function hasUnsaved() {
+    const value = draft();
+    return !isOver && (value === null || firstDifference(before, value) >= 0);
   }
 
   /** @param {Key | null} saved */
@@ -92,19 +90,7 @@ export function editForm(start, entry, isNew, onEnd) {
   }
 
   async function cancel() {
-    if (!hasUnsaved() || await ask({ title: 'Discard your changes?', body: [], confirm: 'Discard',
-      cancel: 'Keep editing', isDangerous: true })) end(null);
-  }
-
-  async function loadFile() {
-    const [file] = picker.files || [];
-    try {
-      if (file.size > FILE_MAX) throw new Error(`${size(file.size)} is too large for a value.`);
-      editor.set(new Uint8Array(await file.arrayBuffer()));
-    } catch (error) {
-      fill(problem, failure(error));
-    }
-    picker.value = '';
+    if (!hasUnsaved() || await askToDiscard()) end(null);
   }
 
   /** @param {Key} key @param {Uint8Array} mine */
@@ -125,7 +111,7 @@ export function editForm(start, entry, isNew, onEnd) {
     conflict.focus();
   }
 
-  /** @param {store.Entry | null} base what the key must still be */
+  /** @param {Entry | null} base what the key must still be */
   async function save(base) {
     if (isSaving) return;
     saveButton.ariaBusy = String(isSaving = true);
@@ -147,18 +133,11 @@ export function editForm(start, entry, isNew, onEnd) {
     saveButton.ariaBusy = String(isSaving = false);
   }
 
-  function breaksJson() {
-    try {
-      return jsonText(before) !== null && jsonText(editor.get()) === null;
-    } catch (_) {
-      return false;
-    }
-  }
-
   /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
-    if (!breaksJson() || await ask({
+    const value = draft();
+    if (!value || !jsonText(before) || jsonText(value) || await ask({
       title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
       body: [h('p', {}, 'The value was a JSON object or array, and no longer is.')],
     })) save(entry);

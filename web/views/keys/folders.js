@@ -5,22 +5,13 @@ import { mayAll } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { watch } from '../../lib/watch.js';
 
-/**
- * @typedef {import('../../lib/bytes.js').Key} Key
- * @typedef {object} Folder
- * @property {store.Item[] | null} items null until the first page has arrived
- * @property {Set<Key>} names the keys of the items
- * @property {Key | undefined} next where the next page begins
- * @property {number} wanted how many items to list
- * @property {string} problem
- * @property {boolean} isOutdated
- * @property {boolean} isLoading
- */
-
 const PAGE = 100;
 const PAGE_MAX = 1000;
 const REFRESH_MS = 400;
 const HIGHLIGHT_MS = 1500;
+
+/** @param {Key} prefix @param {Key} key @returns {Key} the folder's item that has the key */
+const childOf = (prefix, key) => key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length);
 
 export class Folders {
   /** @param {Key} root @param {AbortSignal} signal @param {() => void} onChange */
@@ -49,7 +40,7 @@ export class Folders {
   /** @param {Key} prefix */
   open(prefix) {
     if (this.opened.has(prefix)) return;
-    this.opened.set(prefix, { items: null, names: new Set(), next: undefined, wanted: PAGE,
+    this.opened.set(prefix, { items: null, names: new Set(), wanted: PAGE,
       problem: '', isOutdated: false, isLoading: false });
     this.load(prefix);
   }
@@ -77,16 +68,15 @@ export class Folders {
       let next;
       do {
         const limit = Math.min(PAGE_MAX, folder.wanted - items.length);
-        /** @type {Awaited<ReturnType<typeof store.list>>} */
+        /** @type {{items: Item[], next?: Key}} */
         const page = await store.list(prefix, next, limit);
         items.push(...page.items);
         next = page.next;
       } while (next !== undefined && items.length < folder.wanted);
       Object.assign(folder, { items, next, names: new Set(items.map(i => i.key)), problem: '' });
-      for (const item of this.opened.keys()) {
-        const child = this.childOf(prefix, item);
-        if (item.length > prefix.length && item.startsWith(prefix) && !folder.names.has(child) &&
-            next === undefined) this.opened.delete(item);
+      for (const other of this.opened.keys()) {
+        if (next === undefined && other !== prefix && other.startsWith(prefix) &&
+            !folder.names.has(childOf(prefix, other))) this.close(other);
       }
       folder.isLoading = false;
     } catch (error) {
@@ -96,17 +86,11 @@ export class Folders {
     this.onChange();
   }
 
-  /** @param {Key} prefix @param {Key} key @returns {Key} the item of that folder with the key */
-  childOf(prefix, key) {
-    return key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length);
-  }
-
-  /** Lists a folder again only if the change can add or remove a visible item.
-   * @param {import('../../lib/watch.js').Change} change */
+  /** @param {Change} change outdates a folder only if it can add or remove a visible item */
   note({ type, key }) {
     for (const [prefix, folder] of this.opened) {
       if (!key.startsWith(prefix)) continue;
-      const child = this.childOf(prefix, key);
+      const child = childOf(prefix, key);
       const isListed = folder.names.has(child);
       if (!isListed && folder.next !== undefined && child > folder.next) continue;
       if (type === 'delete' || !isListed || folder.isLoading) folder.isOutdated = true;

@@ -1,8 +1,6 @@
 // The fragments that name a key or a prefix.
 import { percentEncode } from '../../lib/bytes.js';
 
-/** @typedef {import('../../lib/bytes.js').Key} Key */
-
 /** @param {Key} key */
 export const keyLink = key => `#/keys/${percentEncode(key)}${key.endsWith('/') ? '?key' : ''}`;
 

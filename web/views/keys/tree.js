@@ -5,7 +5,6 @@ import { Folders } from './folders.js';
 import { folderLink, keyLink } from './links.js';
 
 /**
- * @typedef {import('../../lib/bytes.js').Key} Key
  * @typedef {'folder' | 'key' | 'more' | 'note'} Kind
  * @typedef {{id: string, kind: Kind, key: Key, parent: Key, level: number, text?: string}} Row
  */
@@ -96,10 +95,8 @@ export function keyTree(signal) {
     const state = STATES[folders.state];
     patch(status, state && badge(state[0], `dot ${state[1]}`));
     const target = drawn.get(scrollTarget);
-    if (target) {
-      target.scrollIntoView({ block: 'nearest' });
-      scrollTarget = '';
-    }
+    if (target) target.scrollIntoView({ block: 'nearest' });
+    if ([...folders.opened.values()].every(folder => folder.items)) scrollTarget = '';
   }
 
   /** @param {Row} row */

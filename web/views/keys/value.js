@@ -1,6 +1,6 @@
 // Shows or edits a value as text, JSON or hex. A large value is laid out one part at a time.
 import {
-  concat, encode, escapeBytes, hexLines, parseHex, split, textForm, toKey,
+  concat, encode, firstDifference, hexLines, parseHex, split, textForm, toKey,
 } from '../../lib/bytes.js';
 import { button, failure, fill, h, mark, markEscapes, patch } from '../../lib/dom.js';
 import { exact } from '../../lib/format.js';
@@ -17,7 +17,7 @@ const hexWidth = () => innerWidth < 720 ? 8 : 16;
 function looksBinary(bytes) {
   const start = bytes.subarray(0, 512);
   const form = textForm(start);
-  return form.isEscaped && form.text.split('\\x').length - 1 > start.length / 4;
+  return form.isEscaped && form.text.split('\\x').length - 1 > 4 + start.length / 4;
 }
 
 /** @param {Uint8Array} part @param {number} offset */
@@ -28,6 +28,16 @@ function hexDump(part, offset) {
     return `${(offset + i * width).toString(16).padStart(6, '0')}  ` +
       `${digits.padEnd(width * 3)} ${text}`;
   }).join('\n');
+}
+
+/** @param {string} text @param {string} other */
+function markDifference(text, other) {
+  const [a, b] = [[...text], [...other]];
+  let [start, end] = [0, a.length];
+  while (start < end && a[start] === b[start]) start++;
+  while (end > start && b.length > start && a[end - 1] === b.pop()) end--;
+  return [a.slice(0, start).join(''), h('mark', {}, a.slice(start, end).join('')),
+    a.slice(end).join('')];
 }
 
 /** @param {string} token */
@@ -57,6 +67,7 @@ export function valueViewer(id, label) {
   let index = 0;
   /** @type {Uint8Array[]} */
   let parts = [];
+  let otherParts = parts;
   /** @type {string | null} */
   let json = null;
   /** @type {Uint8Array[] | null} */
@@ -66,7 +77,7 @@ export function valueViewer(id, label) {
     /** @type {Format[]} */
     const formats = json === null ? ['Text', 'Hex'] : ['Text', 'JSON', 'Hex'];
     const format = chosen && formats.includes(chosen) ? chosen :
-      json !== null ? 'JSON' : looksBinary(parts[0]) ? 'Hex' : 'Text';
+      json !== null && parts.length <= 8 ? 'JSON' : looksBinary(parts[0]) ? 'Hex' : 'Text';
     if (format === 'JSON' && !jsonParts)
       jsonParts = split(encode(indentJson(String(json))), PART_BYTES);
     const shown = (format === 'JSON' && jsonParts) || parts;
@@ -76,7 +87,8 @@ export function valueViewer(id, label) {
     text.className = format.toLowerCase();
     fill(text, format === 'Hex' ? hexDump(shown[index], offset) :
       format === 'JSON' ? mark(form.text, JSON_TOKEN, jsonClass) :
-        form.isEscaped ? markEscapes(form.text) : form.text);
+        otherParts[index] ? markDifference(form.text, textForm(otherParts[index]).text) :
+          form.isEscaped ? markEscapes(form.text) : form.text);
     fill(note, parts[0].length === 0 ? 'The value is empty.' : format !== 'Hex' && form.note);
     patch(tools, toolbar(formats, format, index, shown.length, (name, at) => {
       [chosen, index] = [name, at];
@@ -88,13 +100,14 @@ export function valueViewer(id, label) {
   return {
     element: h('div', { class: 'value' }, tools, text, note),
 
-    /** @param {Uint8Array} bytes @param {number} [at] an offset whose part to show as it is */
-    show(bytes, at) {
+    /** @param {Uint8Array} bytes @param {Uint8Array} [other] a value to compare it with */
+    show(bytes, other) {
       parts = split(bytes, PART_BYTES);
-      json = jsonText(bytes);
+      json = other ? null : jsonText(bytes);
       jsonParts = null;
-      if (at !== undefined) {
-        chosen = looksBinary(bytes) ? 'Hex' : 'Text';
+      if (other) {
+        let at = firstDifference(bytes, other);
+        otherParts = split(other, PART_BYTES);
         for (index = 0; index < parts.length && at >= parts[index].length; index++)
           at -= parts[index].length;
       }
@@ -110,7 +123,7 @@ export function valueEditor(bytes) {
     autocapitalize: 'off', 'aria-describedby': 'editor-note' });
   const note = h('small', { id: 'editor-note' });
   const problem = h('div');
-  let parts = split(bytes, PART_BYTES);
+  const parts = split(bytes, PART_BYTES);
   let index = 0;
   let original = '';
   let parse = parseHex;
@@ -143,16 +156,9 @@ export function valueEditor(bytes) {
     }));
   }
 
-  /** @param {Uint8Array} value */
-  function set(value) {
-    parts = split(value, PART_BYTES);
-    show(looksBinary(value) ? 'Hex' : 'Text', 0);
-  }
-
-  set(bytes);
+  show(looksBinary(bytes) ? 'Hex' : 'Text', 0);
   return {
     element: h('div', { class: 'value' }, tools, area, note, problem),
-    set,
     focus() {
       area.setSelectionRange(0, 0);
       area.focus();
@@ -164,6 +170,3 @@ export function valueEditor(bytes) {
     },
   };
 }
-
-/** @param {import('../../lib/bytes.js').Key} key @returns {string} a name for its download */
-export const fileNameOf = key => escapeBytes(key.slice(key.lastIndexOf('/') + 1)) || 'value';

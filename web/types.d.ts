@@ -1,0 +1,118 @@
+// The types that the JSDoc comments share. Only tsc reads this file; dkvd does not serve it.
+
+/** A string with one character for each byte, so that keys compare and sort as in the store. */
+type Key = string;
+type Entry = { value: Uint8Array, revision: number, lease?: string };
+type Item = { key: Key, isFolder: boolean };
+type Change = { type: 'put' | 'delete', key: Key };
+type Right = 'read' | 'write' | 'list' | 'admin';
+type Rule = string | { literal: string };
+
+type Child = Node | string | false | null | undefined;
+type Children = (Child | Child[])[];
+type Attrs = Record<string, string | number | boolean | undefined | Function>;
+type Column<T> = [title: string, cell: (row: T) => Child | Child[], className?: string];
+
+interface View {
+  element: HTMLElement;
+  /** Takes what follows the view's name in the URL's fragment. */
+  go?(rest: string): void;
+  hasUnsaved?(): unknown;
+}
+
+interface Question {
+  title: string;
+  body: Child[];
+  /** The labels of the buttons; null for none. */
+  confirm: string;
+  cancel?: string | null;
+  isDangerous?: boolean;
+  action?(): Promise<unknown>;
+}
+
+interface ApiOptions {
+  method?: string;
+  /** Strings are bytes, as in a Key. */
+  query?: Record<string, string | number | undefined>;
+  body?: unknown;
+  /** True for a POST that changes nothing. */
+  isRead?: boolean;
+  signal?: AbortSignal;
+  timeoutMs?: number;
+}
+
+interface Watcher {
+  /** Changes may have been missed, so read again. */
+  onReset(): void;
+  onChanges(changes: Change[]): void;
+  onState?(state: 'live' | 'busy' | 'broken'): void;
+}
+
+interface Folder {
+  /** Null until the first page has arrived. */
+  items: Item[] | null;
+  names: Set<Key>;
+  next?: Key;
+  wanted: number;
+  problem: string;
+  isOutdated: boolean;
+  isLoading: boolean;
+}
+
+/** Has `time`; NaN stands for an unknown value. */
+type Sample = Record<string, number>;
+/** Cumulative counts by upper bound. */
+type Histogram = Map<number, number>;
+type Scrape = { time: number, gauges: Map<string, number>, requests: Histogram, syncs: Histogram };
+
+interface PlotSpec {
+  id: string; title: string; subtitle: string;
+  series: [name: string, label: string][];
+  format(value: number): string;
+  /** The least top of the axis. */
+  floor: number;
+  base?: number;
+}
+
+type MemberRow = Member & { state: string, votes: boolean, rttUs: number | null, note: string };
+
+// The rest are answers of the API, as in docs/rest.md.
+
+interface Member {
+  name: string; peer: string; http: string | null; role: string;
+  state?: string; lag?: number | null; match_index?: number;
+  only_learns?: boolean; becomes_voter?: boolean;
+  version?: string | null; storage?: string | null; access?: string | null;
+}
+
+interface Peer {
+  name: string; connected: boolean; rtt_us: number | null;
+  snapshot: { sent_bytes: number, total_bytes: number, elapsed_ms: number } | null;
+}
+
+interface NodeStatus {
+  name: string; cluster_name: string; state: string; version: string; access: string;
+  leader: string | null; leader_for_s: number | null; term: number; revision: number;
+  keys: number | null; digest_check: string; only_learns: boolean;
+  storage: string; storage_bytes: number | null; storage_limit_bytes: number | null;
+  certificate_expires: string | null; certificate_expires_soon: boolean;
+  members: Member[]; peers: Peer[];
+  conflict: { fenced: boolean, detail: string } | null;
+  disk: { size_bytes: number, available_bytes: number } | null;
+  rates: { reads: number, writes: number };
+  backup: {
+    interval_s: number, result: string, error: string | null, age_s: number | null,
+    file: string | null,
+  };
+}
+
+interface SlowEntry {
+  id: number; time: string; duration_ms: number; bytes: number; kind: string;
+  method: string; path?: string; path_b64?: string; status: number; request_id: string;
+  index: number; waited_for: string; slowest_peer: string | null; phases?: Record<string, number>;
+}
+
+interface Token {
+  name: string; rules: Rule[]; created: string; expires: string | null;
+  certificate?: string; warnings?: string[]; token?: string;
+}
