@@ -302,6 +302,9 @@ class Run:
     def compact(self):
         # etcd reads prev_kv when it sends an event, which it cannot after a compaction.
         self.compare_events()
+        # etcd may not yet have caught up with a watch that has no event, and would cancel it.
+        for entry in [entry for entry in self.watches if not entry[1].events]:
+            self.end_watch(entry)
         request = self.generator.compaction()
         if self.both("Compact", request):
             self.generator.compacted = request.revision
