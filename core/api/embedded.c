@@ -35,7 +35,8 @@ void embedded_reply(struct call *call, const struct embedded_file *file)
 {
     struct http_reply_fields fields = {.extra = security_lines,
                                        .etag = (uint64_t)file->len << 32 | file->checksum,
-                                       .has_etag = true};
+                                       .has_etag = true,
+                                       .is_cacheable = true};
 
     if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD) {
         reply_method_not_allowed(call, "GET, HEAD");

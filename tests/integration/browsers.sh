@@ -29,8 +29,8 @@ check "/ui/ is index.html" cmp "$work/body" "$lib_srcdir/web/index.html"
 policy=$(header content-security-policy)
 check "its policy allows nothing by default" test "${policy%%;*}" = "default-src 'none'"
 check "and no framing" test "${policy##*; }" = "frame-ancestors 'none'"
-is "the other headers" "DENY nosniff same-origin" \
-    "$(header x-frame-options) $(header x-content-type-options) $(header referrer-policy)"
+is "the other headers" "DENY nosniff same-origin no-cache" \
+    "$(header x-frame-options) $(header x-content-type-options) $(header referrer-policy) $(header cache-control)"
 etag=$(header etag)
 ask 1 GET /ui/ -H "If-None-Match: $etag"
 check "an unchanged file gets 304" answers 304
