@@ -8,6 +8,7 @@ command -v shellcheck >"$scratch/which" || lint_skip "shellcheck is not installe
         [ ! -d "$dir" ] || find "$dir" -type f
     done
     echo autogen.sh
+    find core -name '*.sh' -type f
 } | sort | while IFS= read -r file; do
     # Scripts that are only sourced have no #! line, and shellcheck reports nothing in them unless they are named.
     [ "${file%.sh}" != "$file" ] || head -n 1 "$file" 2>"$scratch/err" | grep -qE '^#!.*[/ ](ba|da)?sh( |$)' || continue
