@@ -198,9 +198,12 @@ class Tap:
         self.count = self.failed = 0
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
+    def selects(self, name):
+        return not sys.argv[1:] or any(word in name for word in sys.argv[1:])
+
     def run(self, test, *args, name=None):
         name = name or test.__name__
-        if sys.argv[1:] and not any(word in name for word in sys.argv[1:]):
+        if not self.selects(name):
             return
         self.count += 1
         name = name.removeprefix("test_").replace("_", " ")

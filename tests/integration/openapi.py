@@ -154,7 +154,8 @@ def test_query_parameters_are_those_that_the_handlers_name(api):
     for template, method, operation in api.operations():
         if method == "HEAD" or operation["tags"] == ["static"]:
             continue
-        detail = api.ask(400, method, example_of(template) + "?unknown=1" + "&prefix=a" * (template == "/kv/")).json()["detail"]
+        query = "?unknown=1&prefix=a" if template == "/kv/" else "?unknown=1"
+        detail = api.ask(400, method, example_of(template) + query).json()["detail"]
         assert " takes " in detail, (method, template, detail)
         named = set(detail.split(" takes ")[1].split(", ")) - {"no parameter"}
         # A count has parameters of its own, and a single check has no use for those of all checks.

@@ -1,0 +1,119 @@
+"""One headless Chromium that talks only to loopback.  Elements are named by CSS selectors, and awaited."""
+import os
+import re
+import shutil
+
+from selenium import webdriver
+from selenium.common import exceptions
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+from nodes import WORK, free_port, quote, wait_for
+
+ARGUMENTS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server",
+             "--disable-background-networking", "--disable-component-update", "--force-prefers-reduced-motion",
+             "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+REDRAWN = (exceptions.NoSuchElementException, exceptions.StaleElementReferenceException,
+           exceptions.ElementNotInteractableException, exceptions.ElementClickInterceptedException)
+
+
+class Browser:
+    def __enter__(self):
+        self.downloads = WORK + "/downloads"
+        os.mkdir(self.downloads)
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        for argument in ARGUMENTS + [f"--user-data-dir={WORK}/profile"]:
+            options.add_argument(argument)
+        options.accept_insecure_certs = True
+        options.ignore_local_proxy_environment_variables()
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        options.add_experimental_option("prefs", {"download.default_directory": self.downloads})
+        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver"), port=free_port()),
+                                       options=options)
+        return self
+
+    def __exit__(self, *_):
+        self.driver.quit()
+
+    def reset(self):
+        """Continues in a new tab, without the old one's token, edits and console."""
+        old = self.driver.current_window_handle
+        self.driver.switch_to.new_window("tab")
+        new = self.driver.current_window_handle
+        self.driver.switch_to.window(old)
+        self.driver.close()
+        self.driver.switch_to.window(new)
+        self.resize(1440)
+        self.console()
+
+    def resize(self, width, theme="light"):
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                    {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia",
+                                    {"features": [{"name": "prefers-color-scheme", "value": theme}]})
+
+    def open(self, node, view="overview"):
+        self.driver.get(f"{node.url}/ui/#/{view}")
+
+    def open_key(self, node, key):
+        self.open(node, f"keys/{quote(key)}?key")
+
+    def sign_in(self, token):
+        self.type("#token", token + Keys.ENTER)
+
+    def script(self, source, *arguments):
+        return self.driver.execute_script(source, *arguments)
+
+    def texts(self, selector):
+        """Of the matching elements that are visible now."""
+        return self.script("return [...document.querySelectorAll(arguments[0])].filter(e => e.checkVisibility())"
+                           ".map(e => e.matches('input, textarea') ? e.value : e.textContent)", selector)
+
+    def expect(self, selector, text=""):
+        """Waits for a visible element that contains the text, and returns all its text."""
+        try:
+            return wait_for(lambda: [found for found in self.texts(selector) if text in found])[0]
+        except AssertionError:
+            raise AssertionError(f"{selector} lacks {text!r}: {self.texts(selector)!r:.500}") from None
+
+    def expect_gone(self, selector):
+        wait_for(lambda: not self.texts(selector), f"the end of {selector}")
+
+    def act(self, selector, action, by=By.CSS_SELECTOR):
+        def attempt():
+            try:
+                action(self.driver.find_element(by, selector))
+                return True
+            except REDRAWN:
+                return False
+        wait_for(attempt, selector)
+
+    def click(self, selector):
+        self.act(selector, lambda element: element.click())
+
+    def click_button(self, label):
+        self.act(f"//button[normalize-space()='{label}']", lambda element: element.click(), By.XPATH)
+
+    def type(self, selector, text):
+        self.act(selector, lambda element: element.send_keys(text))
+
+    def replace(self, selector, text):
+        self.type(selector, Keys.CONTROL + "a" + Keys.NULL + Keys.DELETE + text)
+
+    def press(self, *keys):
+        webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    def confirm(self, question):
+        self.expect("#dialog", question)
+        self.click("#dialog-confirm")
+
+    def console(self):
+        """The warnings and errors since the last call."""
+        return [entry["message"] for entry in self.driver.get_log("browser")
+                if entry["level"] in ("WARNING", "SEVERE")]
+
+    def check_console(self, allowed=None):
+        errors = [message for message in self.console() if not (allowed and re.search(allowed, message))]
+        assert not errors, f"on the console: {errors}"

@@ -1,0 +1,94 @@
+"""The page over HTTPS, with access.mode = token."""
+from selenium.webdriver.common.keys import Keys
+
+from nodes import equal, wait_for
+from test_keys import edit, save
+from test_layout import check_layout
+
+
+def make_token(node, name, *rules, **fields):
+    return node.ask_settled("PUT", "/access/tokens/" + name, {"rules": list(rules), **fields}).json()["token"]
+
+
+def test_signing_in_and_out(browser, cluster):
+    node = cluster.nodes[0]
+    browser.open(node)
+    browser.expect("#token")
+    check_layout(browser, "sign-in")
+    browser.check_console()
+    browser.sign_in("dkv_wrong")
+    browser.expect("#sign-in-error", "not valid")
+    browser.replace("#token", cluster.token + Keys.ENTER)
+    browser.expect("#verdict", "is healthy")
+    assert cluster.token not in browser.script("return location.href + document.cookie + JSON.stringify(localStorage)")
+    browser.driver.refresh()
+    browser.click("#sign-out")
+    browser.expect("#token")
+    equal(browser.script("return sessionStorage.length"), 0)
+    return "status of 401"
+
+
+def test_a_token_is_created_and_revoked(browser, cluster):
+    node = cluster.nodes[0]
+    browser.open(node, "tokens")
+    browser.sign_in(cluster.token)
+    browser.click("#create-token")
+    browser.type("#token-name", "made")
+    browser.type("#token-rules", "allow read <i>shop/\n<b>nonsense")
+    browser.click("#dialog-confirm")
+    browser.expect("#dialog-error", "<b>nonsense")
+    browser.replace("#token-rules", "allow read <i>shop/")
+    browser.click("#dialog-confirm")
+    secret = browser.expect("#token-secret", "dkv_")
+    browser.confirm("not shown again")
+    browser.expect("#tokens", "allow read <i>shop/")
+    check_layout(browser, "tokens")
+    assert secret not in browser.driver.page_source
+    wait_for(lambda: node.ask("GET", "/access/self", token=secret).json().get("name") == "made")
+    browser.click('[aria-label="Revoke made"]')
+    browser.confirm("Revoke made?")
+    browser.expect_gone('[aria-label="Revoke made"]')
+    equal(node.ask_settled("GET", "/node", token=secret).status, 401)
+    return "status of 400"
+
+
+def test_a_restricted_token_sees_only_its_keys(browser, cluster):
+    node = cluster.nodes[0]
+    for key in "shop/open", "shop/prices/tea", "hidden/key":
+        node.put(key, "value of " + key)
+    secret = make_token(node, "shop", "allow list shop/", "allow read shop/", "allow write shop/",
+                        "deny write shop/prices/")
+    browser.open(node, "keys")
+    browser.sign_in(secret)
+    browser.click('[id="key:shop/open"]')
+    equal(browser.texts("#nav a"), ["Overview", "Keys", "Members"])
+    assert "hidden" not in browser.expect("body")
+    edit(browser, "new ")
+    save(browser)
+    assert b"new " in node.get("shop/open")
+    browser.open_key(node, "shop/prices/tea")
+    browser.expect("#value", "value of shop/prices/tea")
+    equal(browser.texts("#edit, #delete"), [])
+    browser.open_key(node, "hidden/key")
+    browser.expect("#detail", "No right to read")
+    browser.open(node, "members")
+    browser.expect("#members", "n3")
+    equal(browser.texts("#view button"), [])
+    browser.open(node, "backups")
+    browser.expect("#view", "Not allowed")
+
+
+def test_an_edit_survives_an_expired_token(browser, cluster):
+    node = cluster.nodes[0]
+    rules = ["allow list *", "allow read *", "allow write *"]
+    node.put("draft", "old")
+    browser.open_key(node, "draft")
+    browser.sign_in(make_token(node, "brief", *rules))
+    edit(browser, Keys.END + " unsaved")
+    node.ask_settled("PUT", "/access/tokens/brief", {"rules": rules, "ttl": "2s", "keep_secret": True})
+    browser.expect("#sign-in-error", "expired")
+    equal(browser.texts("#view, #nav a"), [])
+    browser.sign_in(cluster.token)
+    save(browser)
+    equal(node.get("draft"), b"old unsaved")
+    return "status of 401"

@@ -1,0 +1,150 @@
+"""Overview, slow log, backups and members, also while nodes fail."""
+import glob
+
+from nodes import equal, wait_for
+
+UNREACHABLE = "ERR_CONNECTION_|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_SOCKET_NOT_CONNECTED"
+
+
+def row(node):
+    return f'#members tr[data-key="{node.name}"]'
+
+
+def change(browser, label, question):
+    browser.click(f'[aria-label="{label}"]')
+    confirm_change(browser, question)
+
+
+def confirm_change(browser, question):
+    """An election or the previous change can make the cluster refuse this one for a moment."""
+    browser.confirm(question)
+
+    def is_done():
+        if any(browser.texts("#dialog-error")):
+            browser.click("#dialog-confirm")
+        return not browser.texts("#dialog")
+    wait_for(is_done, question)
+
+
+def test_the_overview_has_a_verdict_members_and_plots(browser, cluster):
+    node = cluster.follower()
+    browser.open(node)
+    browser.expect("#verdict", "is healthy.3 voters; it can lose 1 more voter")
+    wait_for(lambda: browser.texts("#leader") == [cluster.leader().name], "the leader's name")
+    for member in cluster.nodes:
+        browser.expect(row(member), member.peer)
+
+    def are_drawn():
+        node.put("plotted", "x")
+        return browser.script("""return ['rates', 'latency', 'sync', 'disk'].every(name =>
+            [...document.querySelectorAll(`#plot-${name} path`)].some(path => path.getTotalLength() > 0))""")
+    wait_for(are_drawn, "lines in all plots")
+
+
+def test_the_slow_log_shows_paths_as_text(browser, cluster):
+    node = cluster.leader()
+    browser.open(node, "slow")
+
+    def is_listed():
+        node.put("<b>slow", "x" * 200000)
+        return any("/kv/<b>slow" in text for text in browser.texts("#slowlog td"))
+    wait_for(is_listed, "the request")
+
+
+def test_a_backup_is_downloaded_and_restored(browser, cluster):
+    node = cluster.follower()
+    node.put("saved", "before")
+    browser.open(node, "backups")
+    browser.click("#backup-download")
+    browser.expect("#backup-status", "Downloaded")
+    path, = wait_for(lambda: glob.glob(browser.downloads + "/*.backup"), "the download")
+    node.put("saved", "after")
+    node.put("unsaved", "after")
+    with open(path, "rb") as whole, open(path + ".cut", "wb") as cut:
+        cut.write(whole.read()[:-10])
+    for file, result, values in (path + ".cut", "truncated", (b"after", b"after")), \
+            (path, "Restored", (b"before", None)):
+        browser.type("#restore-file", file)
+        browser.click("#restore")
+        browser.confirm("Replace all content")
+        browser.expect("#restore-status", result)
+        equal((node.get("saved"), node.get("unsaved")), values)
+    return "status of 400"
+
+
+def test_a_killed_leader_and_then_no_leader(browser, cluster):
+    node, leader = cluster.follower(), cluster.leader()
+    third, = set(cluster.nodes) - {node, leader}
+    node.put("kept", "readable")
+    browser.open(node)
+    browser.expect("#verdict", "is healthy")
+    leader.kill()
+    browser.expect(row(leader), "unreachable")
+    browser.expect("#verdict", "is degraded.2 of 3 voters")
+    browser.expect("#advice", leader.name)
+    wait_for(lambda: browser.texts("#leader") == [cluster.leader().name], "the new leader's name")
+    third.kill()
+    browser.expect("#verdict", f"is unavailable.No leader: {node.name} reaches 1 of 3")
+    browser.expect("#leader", "none")
+    browser.open_key(node, "kept")
+    browser.expect("#banner", "No leader")
+    browser.expect("#value", "readable")
+    cluster.start()
+    browser.expect("#health", "healthy")
+    browser.expect_gone("#banner p")
+
+
+def test_a_node_that_stops_answering(browser, cluster):
+    node = cluster.follower()
+    browser.open(node)
+    browser.expect("#verdict", "is healthy")
+    node.pause()
+    try:
+        browser.expect("#banner", "does not answer")
+        browser.expect("#verdict", "is unknown")
+        equal(len(browser.texts("#banner a")), 2)
+    finally:
+        node.resume()
+    browser.expect("#verdict", "is healthy")
+    node.put("watched", "before")
+    browser.open_key(node, "watched")
+    browser.expect("#value", "before")
+    node.kill()
+    browser.expect("#banner", "does not answer")
+    browser.expect("#live", "Not live")
+    cluster.leader().put("watched", "meanwhile")
+    node.start()
+    browser.expect("#value", "meanwhile")
+    browser.expect_gone("#banner p")
+    return UNREACHABLE
+
+
+def test_members_are_added_promoted_replaced_and_removed(browser, cluster):
+    def roles():
+        members = node.ask_settled("GET", "/cluster").json()["members"]
+        return {member["name"]: member["role"] for member in members}
+
+    node, successor = cluster.nodes[0], cluster.follower()
+    browser.open(node, "members")
+    change(browser, f"Make leader {successor.name}", f"Make {successor.name} the leader?")
+    browser.expect("#toast", f"transferred to {successor.name}")
+    fourth = cluster.start_joining()
+    browser.click_button("Add n4")
+    browser.click("#member-role option[value=learner]")
+    confirm_change(browser, "Add a member?")
+    browser.expect(row(fourth), "learnerok")
+    change(browser, "Promote n4", "will have 4 voters")
+    wait_for(lambda: roles()["n4"] != "learner")
+    fifth = cluster.start_joining()
+    browser.expect("#joining", "n5")
+    change(browser, "Replace n4", "n4 is removed once the new node votes")
+    browser.expect_gone(row(fourth))
+    change(browser, "Demote n5", "will have 3 voters")
+    browser.expect(row(fifth), "learner")
+    change(browser, "Remove n5", "leaves the cluster")
+    browser.expect_gone(row(fifth))
+    equal(set(roles()), {"n1", "n2", "n3"})
+    for removed in fourth, fifth:
+        removed.kill()
+        cluster.nodes.remove(removed)
+    return "status of 409"

@@ -1,0 +1,214 @@
+"""The key browser and its editor."""
+import base64
+import json
+
+from selenium.webdriver.common.keys import Keys
+
+from nodes import equal, wait_for
+
+MARKUP = b'<img src=x onerror="window.ran=1"><script>window.ran=1</script>&amp;'
+HOSTILE = [MARKUP, b"\x01\x1b[31m\x7f\r\ttab\x00", "abc\u202egnp.exe \u05e9\u05dc\u05d5\u05dd".encode(),
+           b"\xff\xfe\xc3(\xed\xa0\x80", b"\xef\xbb\xbfa\r\nb\r\n", b"a\r\nb\nc\\x41 %41+?#", b".."]
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
+
+
+def transact(node, *operations):
+    answer = node.ask_settled("POST", "/txn", {"then": list(operations)})
+    equal(answer.status, 200)
+    return answer.json()["results"]
+
+
+def stored(node, key):
+    item, = transact(node, {"get": {"key_b64": b64(key)}})[0]["items"]
+    return item["value"].encode() if "value" in item else base64.b64decode(item["value_b64"])
+
+
+def edit(browser, keys):
+    browser.click("#edit")
+    browser.click_button("Text")
+    browser.type("#editor", keys)
+
+
+def save(browser):
+    browser.click("#save")
+    browser.expect("#edit")
+
+
+def requests(browser):
+    return browser.script("return performance.getEntriesByType('resource').map(entry => entry.name)")
+
+
+def test_the_tree_loads_one_level_at_a_time(browser, cluster):
+    node = cluster.nodes[0]
+    for start in range(0, 640, 128):
+        transact(node, *({"put": {"key": f"tree/many/{i:04}", "value": ""}} for i in range(start, start + 128)))
+    node.put("tree/config", '{"replicas":[1,2]}')
+    browser.open(node, "keys")
+    browser.click('[id="folder:tree/"]')
+    browser.click('[id="key:tree/config"]')
+    assert "\n" in browser.expect("#value", '"replicas"')
+    browser.click_button("Text")
+    browser.expect("#value", '{"replicas":[1,2]}')
+    browser.click_button("Hex")
+    browser.expect("#value", "7b 22 72 65")
+    assert not browser.texts('[id^="key:tree/many/"]')
+    browser.click('[id="folder:tree/many/"]')
+    browser.expect('[id="key:tree/many/0000"]')
+    first = len(browser.texts('[id^="key:tree/many/"]'))
+    assert first < 640
+    browser.click('[id="more:tree/many/"]')
+    browser.expect(f'[id="key:tree/many/{first:04}"]')
+    browser.type("#key-search", "tree/many/063")
+    wait_for(lambda: browser.texts("[role=treeitem]") == [f"063{i}" for i in range(10)], "the search")
+    lists = [url for url in requests(browser) if "/kv/" in url]
+    assert lists and all("separator=" in url and "keys=1" in url for url in lists), lists
+
+
+def test_changes_appear_live(browser, cluster):
+    node, other = cluster.nodes[:2]
+    node.put("live/a", "first")
+    browser.open_key(node, "live/a")
+    browser.expect("#value", "first")
+    browser.expect("#live", "Live")
+    other.put("live/a", "second")
+    other.put("live/folder/b", "")
+    browser.expect("#value", "second")
+    browser.expect('[id="folder:live/folder/"]')
+    transact(other, {"delete": {"key": "live/folder/b"}}, {"delete": {"key": "live/a"}},
+             {"put": {"key": "live/c", "value": ""}})
+    browser.expect("#detail", "No such key")
+    wait_for(lambda: browser.texts('[id*=":live/"][aria-level="2"]') == ["c"], "the deletions in the tree")
+
+
+def test_a_key_is_created_with_a_ttl_edited_and_deleted(browser, cluster):
+    node = cluster.follower()
+    browser.open(node, "keys")
+    browser.click("#new-key")
+    browser.replace("#key-name", "made/käse")
+    browser.type("#editor", "one")
+    browser.click("#expiry option[value=ttl]")
+    browser.type("#ttl", "soon")
+    browser.click("#save")
+    browser.expect("#edit-error", "soon")
+    browser.replace("#ttl", "1h")
+    save(browser)
+    browser.expect("#key-expires", "TTL")
+    lease = node.ask_settled("GET", "/kv/made/k%C3%A4se").headers["Dkv-Lease"]
+    edit(browser, Keys.END + " two")
+    save(browser)
+    answer = node.ask_settled("GET", "/kv/made/k%C3%A4se")
+    equal((answer.body, answer.headers["Dkv-Lease"]), (b"one two", lease))
+    browser.click("#delete")
+    browser.confirm("made/käse")
+    browser.expect("#detail", "No such key")
+    equal(node.get("made/käse"), None)
+    return "status of 400|/leases/.* status of 404"
+
+
+def test_a_prefix_is_deleted_after_a_count(browser, cluster):
+    node = cluster.nodes[0]
+    for key in "old/1", "old/2", "old/deep/3", "older":
+        node.put(key, "x")
+    browser.open(node, "keys/old/")
+    browser.click("#delete-prefix")
+    browser.expect("#dialog", "Delete 3 keys?")
+    browser.click("#dialog-cancel")
+    equal(node.get("old/1"), b"x")
+    browser.click("#delete-prefix")
+    browser.confirm("Delete 3 keys?")
+    browser.expect("#toast", "Deleted 3 keys")
+    equal(node.ask_settled("GET", "/kv/?prefix=old&keys=1").json()["keys"], ["older"])
+
+
+def test_a_lost_edit_shows_both_values(browser, cluster):
+    node, other = cluster.nodes[:2]
+    node.put("contested", "base")
+    browser.open_key(node, "contested")
+    edit(browser, Keys.END + " mine")
+    other.put("contested", "theirs")
+    browser.expect("#key-news", "changed")
+    browser.click("#save")
+    equal((browser.expect("#conflict-theirs"), browser.expect("#conflict-mine")), ("theirs", "base mine"))
+    equal(node.get("contested"), b"theirs")
+    # Overwriting replaces only the value that was shown.
+    other.put("contested", "theirs again")
+    browser.click("#conflict-overwrite")
+    browser.expect("#conflict-theirs", "theirs again")
+    browser.click("#conflict-overwrite")
+    browser.expect("#value", "base mine")
+    equal(node.get("contested"), b"base mine")
+
+
+def test_hostile_keys_and_values_stay_text_and_survive_an_edit(browser, cluster):
+    node = cluster.nodes[0]
+    pairs = [(b"hostile/" + text.replace(b"/", b"|"), text) for text in HOSTILE]
+    transact(node, *({"put": {"key_b64": b64(key), "value_b64": b64(value)}} for key, value in pairs))
+    for key, value in pairs:
+        browser.open_key(node, key)
+        browser.expect("#value")
+        if value == MARKUP:
+            equal(browser.expect("#value"), MARKUP.decode())
+            equal(browser.expect("#key-title"), key.decode())
+        shown = browser.expect("body")
+        assert not set(shown) & set("\x00\x01\x1b\x7f\r\u202e\ufffd"), shown
+        assert not browser.script("return window.ran || document.querySelector('main img, main script')")
+        edit(browser, Keys.CONTROL + Keys.END + Keys.NULL + "!")
+        save(browser)
+        equal(stored(node, key), value + b"!")
+    equal(node.ask_settled("GET", "/kv/?prefix=hostile/&count=1").json()["count"], len(pairs))
+    equal(len(browser.texts('[id^="key:hostile/"]')), len(pairs))
+
+
+def test_a_value_of_2_MiB_is_laid_out_in_parts_and_survives_an_edit(browser, cluster):
+    node = cluster.nodes[0]
+    document = json.dumps(list(range(1000000, 1240000))).encode()
+    for key, value, typed in ("large/json", document, " "), ("large/bytes", bytes(range(256)) * 8192, "!"):
+        assert len(value) >= 2 << 20
+        node.put(key, value)
+        browser.open_key(node, key)
+        # It is the layout of megabytes of text that freezes a page.
+        assert len(browser.expect("#value")) < 200000
+        edit(browser, Keys.CONTROL + Keys.HOME + Keys.NULL + typed)
+        assert len(browser.expect("#editor")) < 200000
+        save(browser)
+        assert node.get(key) == typed.encode() + value
+    transact(node, {"delete": {"prefix": "large/"}})
+
+
+def test_a_key_is_found_and_edited_by_keyboard(browser, cluster):
+    def tab_to(name):
+        for _ in range(40):
+            if browser.script("return document.activeElement.id") == name:
+                assert browser.script("return document.activeElement.matches(':focus-visible')")
+                return
+            browser.press(Keys.TAB)
+        raise AssertionError(f"Tab does not reach #{name}")
+
+    node = cluster.nodes[0]
+    node.put("typed/folder/key", "old")
+    browser.open(node)
+    browser.expect("#nav-keys")
+    tab_to("nav-keys")
+    browser.press(Keys.ENTER)
+    browser.expect("#tree")
+    browser.press("/", "typed/")
+    wait_for(lambda: browser.texts("[role=treeitem]") == ["folder/"], "the search")
+    tab_to("tree")
+    browser.press(Keys.ARROW_RIGHT)
+    browser.expect('[id="key:typed/folder/key"]')
+    browser.press(Keys.ARROW_DOWN, Keys.ENTER)
+    browser.expect("#value", "old")
+    tab_to("edit")
+    browser.press(Keys.ENTER, "not ")
+    tab_to("save")
+    browser.press(Keys.ENTER)
+    browser.expect("#value", "not old")
+    tab_to("delete")
+    browser.press(Keys.ENTER)
+    browser.expect("#dialog")
+    browser.press(Keys.ESCAPE)
+    browser.expect_gone("#dialog")
+    equal((browser.script("return document.activeElement.id"), node.get("typed/folder/key")), ("delete", b"not old"))
