@@ -243,6 +243,7 @@ static void test_clients_show_certificates_if_they_are_asked(void **state)
     struct dkv_transport *transport = open_transport(&options);
     const struct stranger nobody = {.cert = NULL}, alice = {.cert = "alice"}, bob = {.cert = "bob"},
                           ourselves = {.cert = "n1"}, node = {.cert = "n2"},
+                          grpc_bob = {.cert = "bob", .protocol = "h2"},
                           old = {.version_max = TLS1_1_VERSION},
                           cbc = {.version_max = TLS1_2_VERSION,
                                  .ciphers = "ECDHE-ECDSA-AES128-SHA:AES128-SHA"},
@@ -278,6 +279,12 @@ static void test_clients_show_certificates_if_they_are_asked(void **state)
     expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &node, "not signed by a CA");
     expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &bob, "", "bob");
     expect_stranger_welcome(transport, DKV_ROLE_HTTP_SERVER, &ourselves, "", "localhost");
+
+    /* The role for gRPC differs only in ALPN. */
+    expect_stranger_refused(transport, DKV_ROLE_HTTP_SERVER, &grpc_bob, "wants another protocol");
+    expect_stranger_welcome(transport, DKV_ROLE_GRPC_SERVER, &grpc_bob, "", "bob");
+    expect_stranger_refused(transport, DKV_ROLE_GRPC_SERVER, &nobody, "showed no certificate");
+    expect_stranger_refused(transport, DKV_ROLE_GRPC_SERVER, &node, "not signed by a CA");
     transport->ops->close(transport);
 }
 

@@ -31,7 +31,8 @@ static const struct {
      "the peer offers no signature that fits the certificate of this node"},
     {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "the peer showed no certificate, and must have one"},
     {SSL_R_NO_APPLICATION_PROTOCOL, "the peer wants another protocol: nodes connect to "
-                                    "peer.listen, clients to http.listen with HTTP/1.1 or 1.0"},
+                                    "peer.listen, clients to http.listen with HTTP/1.1 or 1.0, and "
+                                    "gRPC to etcd.listen"},
     {SSL_R_WRONG_CURVE, "the peer's key is on an unsupported curve; use P-256, P-384 or P-521"},
     {SSL_R_EXCESSIVE_MESSAGE_SIZE,
      "the peer sends too much; its certificates may have 16 KiB together"},

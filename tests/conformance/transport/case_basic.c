@@ -21,12 +21,12 @@ static void end_writing(const struct end *end)
         CHECK_INT(shutdown(bufferevent_getfd(end->bev), SHUT_WR), 0);
 }
 
-static void bytes_go_both_ways(void)
+static void exchange_bytes(enum dkv_role server_role)
 {
     struct net *net = net_of_case();
     struct end server, client;
 
-    pair_open(net, &server, &client, net->base);
+    pair_open_as(net, &server, server_role, &client, net->base);
     end_add(&client, 1000);
     expect_bytes(&server, net->base, 1000);
     end_add(&server, 100000);
@@ -35,6 +35,16 @@ static void bytes_go_both_ways(void)
     CHECK(wait_until(net->base, has_ended, &server));
     CHECK_EQ(server.failed, 0);
     end_close(&server);
+}
+
+static void bytes_go_both_ways(void)
+{
+    exchange_bytes(DKV_ROLE_PEER_SERVER);
+}
+
+static void the_grpc_role_serves_http_clients(void)
+{
+    exchange_bytes(DKV_ROLE_GRPC_SERVER);
 }
 
 static void a_new_bufferevent_is_as_libevent_makes_them(void)
@@ -247,5 +257,7 @@ const struct suite_case transport_basic_cases[] = {
     {7, "200 connections at once", many_connections_at_once, 0},
     {8, "two instances do not know each other", two_instances_do_not_know_each_other, 0},
     {9, "one transport serves several threads", one_transport_serves_several_threads, 0},
+    {31, "the role for gRPC serves clients of HTTP", the_grpc_role_serves_http_clients,
+     DKV_CAP_GRPC},
     {0, NULL, NULL, 0},
 };

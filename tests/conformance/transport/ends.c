@@ -173,13 +173,21 @@ static bool turn_until_connected(const struct end *server, bool server_waits,
 void pair_open(struct net *net, struct end *server, struct end *client,
                struct event_base *client_base)
 {
+    pair_open_as(net, server, DKV_ROLE_PEER_SERVER, client, client_base);
+}
+
+void pair_open_as(struct net *net, struct end *server, enum dkv_role server_role,
+                  struct end *client, struct event_base *client_base)
+{
+    enum dkv_role client_role =
+        server_role == DKV_ROLE_PEER_SERVER ? DKV_ROLE_PEER_CLIENT : DKV_ROLE_HTTP_CLIENT;
     struct sockaddr_in address;
     int listener = listen_somewhere(16, &address);
-    int status = end_wrap(client, net, client_base, -1, DKV_ROLE_PEER_CLIENT);
+    int status = end_wrap_as(client, net, client_base, -1, client_role, "localhost");
 
     CHECK(status == DKV_OK || status == DKV_PENDING);
     end_connect(client, &address);
-    status = end_wrap(server, net, net->base, accept_one(listener), DKV_ROLE_PEER_SERVER);
+    status = end_wrap(server, net, net->base, accept_one(listener), server_role);
     CHECK(status == DKV_OK || status == DKV_PENDING);
     (void)bufferevent_enable(server->bev, EV_READ);
     (void)close(listener);

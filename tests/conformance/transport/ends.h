@@ -65,6 +65,9 @@ void end_connect(struct end *end, const struct sockaddr_in *address);
 /* Both ends are ready when it returns; the client lives on client_base. */
 void pair_open(struct net *net, struct end *server, struct end *client,
                struct event_base *client_base);
+/* The same with another role of the server, and the role of a client that matches it. */
+void pair_open_as(struct net *net, struct end *server, enum dkv_role server_role,
+                  struct end *client, struct event_base *client_base);
 void end_close(struct end *end);
 
 /* Adds the next len bytes of the sequence to the output. */

@@ -20,6 +20,8 @@ static void probe(void)
 
 static const char *capability(uint32_t caps)
 {
+    if ((caps & DKV_CAP_GRPC) != 0)
+        return "GRPC";
     return (caps & DKV_CAP_PEER_NAME) != 0 ? "PEER_NAME" : "ENCRYPTED";
 }
 
