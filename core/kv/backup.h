@@ -9,8 +9,7 @@
  *            | u16 len | node name
  *   CHNK:    { u16 key_len | u32 value_len | key | value }*
  *   END:     u64 records | u64 keys
- *   padding: zeros up to a multiple of 512 bytes | 32 bytes.  etcdctl expects a SHA-256 there, which
- *            the reader skips, because the checksums above cover the whole content.
+ *   padding: zeros up to a multiple of 512 bytes | the SHA-256 of all before, as etcdctl expects
  *
  * Keys and values are those of the storage (kv/record.h), without the machine's state. Nothing here
  * does I/O, and any thread may use an object that it has to itself. */

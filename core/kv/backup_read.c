@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <openssl/evp.h>
+
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
@@ -29,6 +31,7 @@ struct kv_backup_reader {
     bool has_head, has_failed;
     uint64_t records;
     struct kv_backup_info info;
+    EVP_MD_CTX *sha256; /* of the parts before this one; only the end says if it is needed */
 };
 
 static int damaged(const struct kv_backup_reader *r, const char *what, struct dkv_error *err)
@@ -37,8 +40,16 @@ static int damaged(const struct kv_backup_reader *r, const char *what, struct dk
                          (unsigned long long)r->offset);
 }
 
+static void add_to_sha256(const struct kv_backup_reader *r, size_t len)
+{
+    int is_added = EVP_DigestUpdate(r->sha256, r->bytes.data, len);
+
+    dkv_assert(is_added == 1);
+}
+
 static void expect(struct kv_backup_reader *r, enum part part, size_t len)
 {
+    add_to_sha256(r, r->bytes.len);
     r->offset += r->bytes.len;
     buf_reset(&r->bytes);
     r->part = part;
@@ -237,6 +248,21 @@ static bool is_padding(const struct kv_backup_reader *r)
     return true;
 }
 
+static int take_padding(const struct kv_backup_reader *r, struct dkv_error *err)
+{
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    size_t zeros;
+
+    if (!is_padding(r))
+        return damaged(r, "bytes behind its end", err);
+    zeros = r->bytes.len - PADDING_HASH;
+    add_to_sha256(r, zeros);
+    if (EVP_DigestFinal_ex(r->sha256, hash, NULL) != 1 ||
+        memcmp(hash, r->bytes.data + zeros, PADDING_HASH) != 0)
+        return damaged(r, "a wrong SHA-256 behind its end", err);
+    return DKV_OK;
+}
+
 static int take_part(struct kv_backup_reader *r, struct dkv_error *err)
 {
     dkv_assert(r->bytes.len == r->needed);
@@ -256,7 +282,11 @@ static int take_part(struct kv_backup_reader *r, struct dkv_error *err)
 struct kv_backup_reader *kv_backup_reader_new(kv_backup_record_fn *each, void *ctx)
 {
     struct kv_backup_reader *r = xcalloc(1, sizeof(*r));
+    bool has_begun;
 
+    r->sha256 = EVP_MD_CTX_new();
+    has_begun = r->sha256 != NULL && EVP_DigestInit_ex(r->sha256, EVP_sha256(), NULL) == 1;
+    dkv_assert(has_begun); /* It fails only where xmalloc would. */
     r->each = each;
     r->ctx = ctx;
     expect(r, PART_MAGIC, BACKUP__MAGIC_BYTES);
@@ -267,6 +297,7 @@ void kv_backup_reader_free(struct kv_backup_reader **reader)
 {
     if (*reader == NULL)
         return;
+    EVP_MD_CTX_free((*reader)->sha256);
     buf_fini(&(*reader)->bytes);
     free(*reader);
     *reader = NULL;
@@ -308,8 +339,8 @@ int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *inf
                              "the backup is truncated: it ends after %llu bytes, before its last "
                              "block is complete",
                              (unsigned long long)bytes);
-    if (r->bytes.len > 0 && !is_padding(r))
-        return damaged(r, "bytes behind its end", err);
+    if (r->bytes.len > 0 && take_padding(r, err) != DKV_OK)
+        return KV_BACKUP_EDAMAGED;
     *info_out = r->info;
     info_out->bytes = bytes;
     return DKV_OK;

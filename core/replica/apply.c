@@ -138,6 +138,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
     r->apply->is_at_floor = state != NULL && kv_state_floor(state) == kv_state_revision(state);
     if (state != NULL)
         r->storage_is_full = false;
+    status__publish_header(r);
     lease__content_replaced(r);
     if (r->state.is_v2)
         r->apply->look_us = 0;

@@ -246,7 +246,8 @@ struct node_view {
 /* What any thread may read without a lock.  The replica writes each field on its own. */
 struct node_header {
     _Atomic uint64_t cluster_id; /* the last 8 bytes of the cluster's id, big-endian */
-    _Atomic uint64_t member_id, leader_id, term;
+    _Atomic uint64_t member_id, leader_id;
+    _Atomic uint64_t term; /* Raft's, plus what restores have added to the revision */
 };
 
 struct cluster_view {

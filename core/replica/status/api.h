@@ -54,7 +54,7 @@ void replica__cancel_queries(struct replica *r);
 void replica__tell_no_leader(struct replica *r);
 void replica__tell_what_recovery_needs(struct replica *r);
 /* Returns a new number by which an answer of the leader finds its request. */
-/* Call it when the term or the leader has changed. */
+/* Call it when the term, the leader or the content has changed. */
 void status__publish_header(const struct replica *r);
 uint64_t status__take_ticket(struct replica *r);
 /* The leader has changed, or a connection was lost. */

@@ -131,7 +131,9 @@ void status__publish_header(const struct replica *r)
         cluster_id = cluster_id << 8 | r->config.cluster_id[i];
     header->cluster_id = cluster_id;
     header->member_id = r->config.self;
-    header->term = r->term;
+    /* A new cluster of the same members has the same id, and its terms begin at 1.  Patroni refuses
+     * a term that has fallen, so a restore must raise this one above that of the old cluster. */
+    header->term = r->term + r->state.base;
     header->leader_id = r->leader;
 }
 

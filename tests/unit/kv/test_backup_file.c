@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <openssl/sha.h>
 
 #include "base/codec.h"
 #include "kv/backup_format.h"
@@ -108,8 +109,14 @@ static void test_only_the_padding_of_etcdctl_may_follow(void **state)
     while (file.len % 512 != 0)
         buf_add_u8(&file, 0);
     assert_int_equal(verify(file.data, file.len, 100), KV_BACKUP_EDAMAGED);
-    buf_add_text(&file, "thirty-two bytes of a SHA-256 ..");
-    assert_int_equal(verify(file.data, file.len, 100), DKV_OK);
+    (void)buf_reserve(&file, SHA256_DIGEST_LENGTH);
+    assert_non_null(SHA256(file.data, file.len, file.data + file.len));
+    file.len += SHA256_DIGEST_LENGTH;
+    for (size_t piece = 1; piece <= file.len; piece += 99)
+        assert_int_equal(verify(file.data, file.len, piece), DKV_OK);
+    file.data[file.len - 1] ^= 1;
+    assert_int_equal(verify(file.data, file.len, 100), KV_BACKUP_EDAMAGED);
+    assert_non_null(strstr(err.text, "SHA-256"));
     file.data[end] = 1;
     assert_int_equal(verify(file.data, file.len, 100), KV_BACKUP_EDAMAGED);
     memset(buf_reserve(&file, 1024), 0, 1024);
