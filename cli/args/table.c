@@ -81,6 +81,13 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Skip the check that a quorum remains reachable. This can stop the cluster."},
     [FLAG_WITH_TOKENS] = {"with-tokens", TYPE_SWITCH,
         .help = "Replace the cluster's tokens with those of the backup."},
+    [FLAG_USER] = {"user", TYPE_TEXT, "NAME", .help = "The user, if etcd has authentication on."},
+    [FLAG_PASSWORD_FILE] = {"password-file", TYPE_FILE, "FILE",
+        .help = "A file with that user's password; - is standard input."},
+    [FLAG_KEY_MAX] = {"key-max", TYPE_SIZE, "SIZE", "cluster.key_max of the new cluster.",
+        .fallback = "500B", .min = 1, .max = 1024},
+    [FLAG_VALUE_MAX] = {"value-max", TYPE_SIZE, "SIZE", "cluster.value_max of the new cluster.",
+        .fallback = "2MiB", .min = 1, .max = 8 << 20},
     [FLAG_TOKEN_TTL] = {"ttl", TYPE_DURATION, "DURATION", "The token expires after this time.",
         .min = MS(1000)},
     [FLAG_EXPIRES] = {"expires", TYPE_TEXT, "TIME",
@@ -219,6 +226,15 @@ const struct command commands[] = {
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
                 "unless it never had any. The leader first saves the content that is replaced."},
+    {.name = "snapshot from-etcd", .operands = "URL FILE", .run = run_snapshot_from_etcd,
+     .is_offline = true,
+     .flags = FLAG(USER) | FLAG(PASSWORD_FILE) | FLAG(KEY_MAX) | FLAG(VALUE_MAX),
+     .summary = "Make a backup of a running etcd, to restore into dkv",
+     .details = "It copies all keys with their revisions, and all leases, from etcd 3.4 or later. "
+                "--cacert, --cert and --key are those for etcd. Stop the programs that write "
+                "first: the exit code is 4 if a key without a lease changes meanwhile, and 9 if "
+                "keys do not fit dkv.",
+     .example = "dkvctl snapshot from-etcd http://127.0.0.1:2379 etcd.backup"},
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,

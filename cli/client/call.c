@@ -52,7 +52,7 @@ int call_report(struct call *call)
 {
     int exit = call->verdict.exit;
     const char *lines = text_of_buf(&call->failures);
-    const char *hint = exit == CTL_UNHEALTHY || call->verdict.is_silent
+    const char *hint = (exit == CTL_UNHEALTHY || call->verdict.is_silent) && !call->is_to_etcd
                            ? "\n\"dkvctl status\" shows what is wrong."
                            : "";
 

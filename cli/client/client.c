@@ -47,6 +47,7 @@ void client_start(struct client *client, struct call *call)
     if (call->repeat == REPEAT_WITH_KEY)
         client_random_id(attempts->key);
     call->started_us = clock_now_us();
+    call->is_to_etcd = client->is_etcd;
     attempts->deadline_us = call->started_us + timeout_of(client, call) + call->wait_us;
     attempts->index = client->current;
     attempts->next = client->calls;

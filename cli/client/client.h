@@ -44,9 +44,11 @@ struct call {
     const struct endpoint *only; /* one attempt, and at this node */
     bool is_patient;             /* go on even if no endpoint can be reached */
     bool is_text;                /* a 2xx need not be JSON */
-    uint64_t timeout_us;         /* 0 for --timeout */
-    uint64_t wait_us;            /* how long the node may rightly stay silent */
-    struct progress *progress;   /* of the upload */
+    bool has_secret_body;        /* --debug does not print it */
+    size_t answer_max;   /* beyond it the verdict's code is "answer_too_long"; 0 for the default */
+    uint64_t timeout_us; /* 0 for --timeout */
+    uint64_t wait_us;    /* how long the node may rightly stay silent */
+    struct progress *progress; /* of the upload */
     /* Gets the body of a 2xx in pieces; false ends the call with CTL_FAILED.  Once it has been
      * called, the request is not repeated. */
     bool (*on_data)(struct call *call, struct dkv_slice piece);
@@ -60,6 +62,7 @@ struct call {
     uint64_t keys;     /* Dkv-Keys, or 0 */
     char lease[LEASE_ID_SIZE];
     const struct endpoint *endpoint; /* of the last attempt */
+    bool is_to_etcd;
     uint64_t started_us;
 
     struct attempts *attempts; /* private; NULL unless in flight */
@@ -72,12 +75,17 @@ struct client {
     size_t count, current;
     const struct args *args;
     char *authorization; /* the header line, or NULL */
+    bool is_etcd;        /* the only endpoint is etcd's gateway */
     CURLM *multi;
     struct call *calls; /* in flight */
 };
 
 /* Borrows `args`.  Returns the exit code, and has said what is wrong.  Close it in any case. */
 int client_open(struct client *client, const struct args *args);
+/* The same for etcd at `url`, which never gets dkv's token. */
+int client_open_etcd(struct client *client, const struct args *args, const char *url);
+/* NULL removes it.  False if the text is no token. */
+bool client_set_etcd_token(struct client *client, const char *token);
 void client_close(struct client *client);
 
 void client_start(struct client *client, struct call *call);

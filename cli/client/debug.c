@@ -25,6 +25,8 @@ static void add_headers(struct buf *to, const struct client *client, const struc
     for (const struct curl_slist *line = call->attempts->headers; line != NULL; line = line->next) {
         if (strncmp(line->data, "Authorization:", 14) != 0) {
             add_option(to, "-H", strcmp(line->data, "Expect:") == 0 ? NULL : line->data);
+        } else if (client->is_etcd) {
+            buf_add_text(to, " -H \"Authorization: $TOKEN\"");
         } else if (file == NULL) {
             buf_add_text(to, " -H \"Authorization: Bearer $DKVCTL_TOKEN\"");
         } else {
@@ -46,7 +48,7 @@ void debug_request(const struct client *client, struct call *call)
     add_option(&line, "--cert", text[FLAG_CERT]);
     add_option(&line, "--key", text[FLAG_KEY]);
     add_headers(&line, client, call);
-    if (call->upload != NULL || call->body.len > BODY_SHOWN_MAX ||
+    if (call->upload != NULL || call->has_secret_body || call->body.len > BODY_SHOWN_MAX ||
         (call->body.len > 0 && memchr(call->body.data, '\0', call->body.len) != NULL)) {
         buf_add_text(&line, " --data-binary @FILE");
     } else if (call->body.len > 0) {

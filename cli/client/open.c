@@ -48,24 +48,49 @@ static int check_files(const struct args *args)
     return CTL_OK;
 }
 
+static bool is_token(struct dkv_slice token)
+{
+    const uint8_t *bytes = token.data;
+
+    for (size_t i = 0; i < token.len; i++) {
+        if (bytes[i] <= ' ' || bytes[i] >= 0x7f)
+            return false;
+    }
+    return token.len > 0;
+}
+
+static void forget_token(struct client *client)
+{
+    if (client->authorization != NULL)
+        mem_free_secret(client->authorization, strlen(client->authorization));
+    client->authorization = NULL;
+}
+
 static int set_token(struct client *client, struct dkv_slice text, const char *origin)
 {
     struct buf room = {0}, header = {0};
     struct dkv_slice token = typed_trim(typed_decode(text, &room));
-    bool is_token = token.len > 0 && text.len < TOKEN_FILE_MAX;
+    bool is_good = is_token(token) && text.len < TOKEN_FILE_MAX;
 
-    for (size_t i = 0; i < token.len; i++) {
-        uint8_t c = ((const uint8_t *)token.data)[i];
-
-        is_token = is_token && c > ' ' && c < 0x7f;
-    }
-    if (is_token) {
+    if (is_good) {
         buf_addf(&header, "Authorization: Bearer %.*s", (int)token.len, (const char *)token.data);
         client->authorization = (char *)header.data;
     }
     mem_free_secret(room.data, room.cap);
-    return is_token ? CTL_OK
-                    : say_error(CTL_USAGE, "%s must hold a token and nothing else", origin);
+    return is_good ? CTL_OK : say_error(CTL_USAGE, "%s must hold a token and nothing else", origin);
+}
+
+/* etcd 3.4 takes "Bearer " for a part of the token. */
+bool client_set_etcd_token(struct client *client, const char *token)
+{
+    struct buf header = {0};
+
+    forget_token(client);
+    if (token == NULL || !is_token(slice_of_text(token)))
+        return false;
+    buf_addf(&header, "Authorization: %s", token);
+    client->authorization = (char *)header.data;
+    return true;
 }
 
 static int read_token(struct client *client)
@@ -87,6 +112,13 @@ static int read_token(struct client *client)
     return set_token(client, (struct dkv_slice){text, len}, path);
 }
 
+static int start_curl(struct client *client)
+{
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
+        client->multi = curl_multi_init();
+    return client->multi != NULL ? CTL_OK : say_error(CTL_FAILED, "libcurl cannot be initialized");
+}
+
 int client_open(struct client *client, const struct args *args)
 {
     int exit;
@@ -97,18 +129,38 @@ int client_open(struct client *client, const struct args *args)
         exit = check_files(args);
     if (exit == CTL_OK)
         exit = read_token(client);
-    if (exit == CTL_OK && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
-        client->multi = curl_multi_init();
-    if (exit == CTL_OK && client->multi == NULL)
-        exit = say_error(CTL_FAILED, "libcurl cannot be initialized");
-    return exit;
+    return exit == CTL_OK ? start_curl(client) : exit;
+}
+
+int client_open_etcd(struct client *client, const struct args *args, const char *url)
+{
+    bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
+    bool is_host = url[0] != '\0' &&
+                   (strpbrk(url, ":/") == NULL || (url[0] == '[' && url[strlen(url) - 1] == ']'));
+    struct buf whole = {0};
+    const char *wrong;
+    int exit;
+
+    client->args = args;
+    client->is_etcd = true;
+    client->count = 1;
+    if (strchr(url, '@') != NULL)
+        return say_error(CTL_USAGE, "etcd's URL has a user name; use --user");
+    if (strchr(url, ',') != NULL)
+        return say_error(CTL_USAGE, "give the URL of only one member of etcd");
+    buf_addf(&whole, "%s%s", url, is_host ? ":2379" : "");
+    wrong = endpoint_parse(slice_of_buf(&whole), is_secure, &client->endpoints[0]);
+    buf_fini(&whole);
+    if (wrong != NULL)
+        return say_error(CTL_USAGE, "etcd's URL \"%s\" %s", url, wrong);
+    exit = check_files(args);
+    return exit == CTL_OK ? start_curl(client) : exit;
 }
 
 void client_close(struct client *client)
 {
     dkv_assert(client->calls == NULL);
-    if (client->authorization != NULL)
-        mem_free_secret(client->authorization, strlen(client->authorization));
+    forget_token(client);
     if (client->multi != NULL) {
         curl_multi_cleanup(client->multi);
         curl_global_cleanup();

@@ -86,7 +86,8 @@ static size_t on_receive(char *data, size_t size, size_t count, void *context)
         call->attempts->has_streamed = true;
         is_taken = call->on_data(call, piece);
     } else {
-        is_taken = call->answer.len + piece.len <= ANSWER_MAX;
+        is_taken =
+            call->answer.len + piece.len <= (call->answer_max != 0 ? call->answer_max : ANSWER_MAX);
         call->attempts->is_too_long = !is_taken;
         buf_add(&call->answer, piece.data, is_taken ? piece.len : 0);
     }
@@ -176,6 +177,7 @@ void transfer_prepare(const struct client *client, struct call *call)
     CURL *curl = call->curl;
 
     attempts->sent = 0;
+    attempts->is_too_long = false;
     attempts->error[0] = call->lease[0] = '\0';
     call->status = 0;
     call->revision = call->keys = 0;
@@ -212,6 +214,8 @@ void transfer_finish(const struct client *client, struct call *call, CURLcode re
         .has_ca = client->args->has[FLAG_CACERT],
         .has_certificate = client->args->has[FLAG_CERT],
         .has_token = client->authorization != NULL,
+        .is_etcd = client->is_etcd,
+        .body = slice_of_buf(&call->answer),
         .needs_json = !call->is_text && call->on_data == NULL && call->status != 204,
         .seconds = (double)(clock_now_us() - attempts->began_us) / 1e6,
         .status = call->status};
@@ -221,7 +225,8 @@ void transfer_finish(const struct client *client, struct call *call, CURLcode re
     curl_easy_getinfo(call->curl, CURLINFO_OS_ERRNO, &os_error);
     evidence.was_sent = request_size > 0 || attempts->sent > 0;
     evidence.os_error = (int)os_error;
-    if (call->answer.len > 0 && (!call->is_text || call->status / 100 != 2))
+    if (call->answer.len > 0 && !attempts->is_too_long &&
+        (!call->is_text || call->status / 100 != 2))
         call->json = json_loadb((char *)call->answer.data, call->answer.len, JSON_ALLOW_NUL, NULL);
     evidence.json = call->json;
     verdict_judge(&evidence, &call->verdict);
@@ -230,6 +235,8 @@ void transfer_finish(const struct client *client, struct call *call, CURLcode re
         call->verdict.is_uncertain = false;
     if (result == CURLE_WRITE_ERROR || result == CURLE_ABORTED_BY_CALLBACK) {
         call->verdict = (struct verdict){.exit = CTL_FAILED};
+        if (attempts->is_too_long)
+            (void)snprintf(call->verdict.code, sizeof(call->verdict.code), "answer_too_long");
         snprintf(call->verdict.text, sizeof(call->verdict.text), "%s",
                  attempts->is_too_long         ? "the answer is too long"
                  : result == CURLE_WRITE_ERROR ? "the answer cannot be used"

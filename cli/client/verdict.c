@@ -60,6 +60,8 @@ static bool judge_certificates(const struct evidence *evidence, struct verdict *
 static void judge_transport(const struct evidence *evidence, struct verdict *verdict)
 {
     CURLcode result = evidence->result;
+    const char *server = evidence->is_etcd ? "etcd" : "dkvd";
+    const char *port = evidence->is_etcd ? "--listen-client-urls" : "http.listen";
 
     *verdict = (struct verdict){
         .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = evidence->was_sent};
@@ -69,7 +71,7 @@ static void judge_transport(const struct evidence *evidence, struct verdict *ver
     if (result == CURLE_COULDNT_RESOLVE_HOST)
         explain(verdict, "unknown host; check the endpoint");
     else if (result == CURLE_COULDNT_CONNECT && evidence->os_error == ECONNREFUSED)
-        explain(verdict, "connection refused; check the endpoint, and that dkvd runs there");
+        explain(verdict, "connection refused; check the endpoint, and that %s runs there", server);
     else if (result == CURLE_COULDNT_CONNECT)
         explain(verdict, "cannot connect: %s; check the endpoint", strerror(evidence->os_error));
     else if (result == CURLE_OPERATION_TIMEDOUT)
@@ -79,14 +81,15 @@ static void judge_transport(const struct evidence *evidence, struct verdict *ver
         explain(verdict, "the TLS handshake failed; if the endpoint has no TLS, use http:// (%s)",
                 evidence->error);
     else if (result == CURLE_UNSUPPORTED_PROTOCOL || result == CURLE_WEIRD_SERVER_REPLY)
-        explain(verdict, "the endpoint does not speak HTTP; use the port of http.listen");
+        explain(verdict, "the endpoint does not speak HTTP; use the port of %s", port);
     else if (evidence->status != 0)
         explain(verdict, "the connection broke during the answer");
     else if (result == CURLE_GOT_NOTHING || result == CURLE_RECV_ERROR ||
              result == CURLE_SEND_ERROR || result == CURLE_SEND_FAIL_REWIND)
-        explain(verdict, "the connection ended without an answer: the node has stopped, %s",
-                evidence->is_secure ? "or refuses the client certificate (--cert)"
-                                    : "or the endpoint is not the port of http.listen");
+        explain(verdict, "the connection ended without an answer: the node has stopped, or %s%s",
+                evidence->is_secure ? "refuses the client certificate (--cert)"
+                                    : "the endpoint is not the port of ",
+                evidence->is_secure ? "" : port);
     else
         explain(verdict, "%s", evidence->error);
 }
@@ -171,13 +174,68 @@ static void judge_problem(const struct evidence *evidence, struct verdict *verdi
         verdict->text[0] = (char)tolower((unsigned char)verdict->text[0]);
 }
 
+/* An answer without a message is that of the HTTP server in front of the gateway. */
+static void judge_etcd_server(const struct evidence *evidence, struct verdict *verdict)
+{
+    enum { SHOWN_MAX = 200 };
+    char text[SHOWN_MAX + 1] = "";
+
+    if (evidence->body.len > 0)
+        memcpy(text, evidence->body.data,
+               evidence->body.len < SHOWN_MAX ? evidence->body.len : SHOWN_MAX);
+    text[strcspn(text, "\r\n")] = '\0';
+    *verdict = (struct verdict){.exit = CTL_UNREACHABLE, .is_transient = true};
+    if (strstr(text, "CommonName") != NULL)
+        explain(verdict, "with authentication on, etcd's gateway refuses a client certificate that "
+                         "has a common name; use one without, and --user");
+    else if (strstr(text, "HTTPS") != NULL)
+        explain(verdict, "the endpoint speaks TLS; use https:// and --cacert");
+    else
+        explain(verdict,
+                "the endpoint does not answer like etcd 3.4 or later with --enable-grpc-gateway "
+                "(HTTP %ld)",
+                evidence->status);
+}
+
+static void judge_etcd(const struct evidence *evidence, struct verdict *verdict)
+{
+    static const struct {
+        const char *words, *advice;
+        int exit;
+    } known[] = {
+        {"user name is empty", "; name a user with --user", CTL_DENIED},
+        {"authentication failed", "", CTL_DENIED},
+        {"invalid auth token", "", CTL_DENIED},
+        {"revision of auth store is old", "", CTL_DENIED},
+        {"permission denied", "; the user must be able to read all keys", CTL_DENIED},
+        {"has been compacted", "; stop the programs that write to it, and try again", CTL_FAILED}};
+    const char *message = field_text(evidence->json, "message");
+
+    if (message[0] == '\0' || evidence->status == 404 || evidence->status / 100 == 2) {
+        judge_etcd_server(evidence, verdict);
+        return;
+    }
+    verdict->is_transient = evidence->status == 429 || evidence->status >= 503;
+    verdict->exit = verdict->is_transient ? CTL_UNHEALTHY : CTL_FAILED;
+    explain(verdict, "%s", message);
+    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+        if (strstr(message, known[i].words) != NULL) {
+            verdict->exit = known[i].exit;
+            explain(verdict, "%s%s", message, known[i].advice);
+        }
+    }
+}
+
 void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
 {
     long status = evidence->status;
+    bool is_good = status / 100 == 2 && (!evidence->needs_json || json_is_object(evidence->json));
 
     *verdict_out = (struct verdict){.exit = CTL_OK};
-    if (status >= 400 && field_exists(evidence->json, "code") &&
-        field_exists(evidence->json, "outcome")) {
+    if (evidence->is_etcd && evidence->result == CURLE_OK && !is_good) {
+        judge_etcd(evidence, verdict_out);
+    } else if (status >= 400 && field_exists(evidence->json, "code") &&
+               field_exists(evidence->json, "outcome")) {
         judge_problem(evidence, verdict_out);
     } else if (evidence->result != CURLE_OK) {
         judge_transport(evidence, verdict_out);
@@ -187,7 +245,7 @@ void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
             (struct verdict){.exit = CTL_UNHEALTHY, .is_transient = true, .is_uncertain = true};
         explain(verdict_out, "HTTP %ld from a proxy, or from a node with too many connections",
                 status);
-    } else if (status / 100 != 2 || (evidence->needs_json && !json_is_object(evidence->json))) {
+    } else if (!is_good) {
         *verdict_out = (struct verdict){
             .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = status / 100 == 2};
         explain(verdict_out, "the endpoint does not answer like dkv (HTTP %ld)", status);

@@ -12,8 +12,10 @@ struct evidence {
     bool was_sent; /* a byte of the request has left */
     bool is_secure, has_ca, has_certificate, has_token;
     bool needs_json;
+    bool is_etcd;
     double seconds;
     long status;
+    struct dkv_slice body;
     const json_t *json; /* the body, if it is JSON */
 };
 

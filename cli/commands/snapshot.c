@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
+#include "cli/etcd/copy.h"
 #include "kv/backup.h"
 
 enum { READ_BYTES = 256 * 1024 };
@@ -76,17 +77,24 @@ static int count_key(void *context, struct dkv_slice key, struct dkv_slice store
     return DKV_OK;
 }
 
+static bool store(void *context, struct dkv_slice piece)
+{
+    struct download *download = context;
+
+    return kv_backup_read(download->reader, piece.data, piece.len, &download->error) == DKV_OK &&
+           new_file_write(&download->file, piece);
+}
+
 static bool on_data(struct call *call, struct dkv_slice piece)
 {
     struct download *download = call->context;
 
     download->progress.total = call->keys;
     progress_update(&download->progress, download->keys);
-    return kv_backup_read(download->reader, piece.data, piece.len, &download->error) == DKV_OK &&
-           new_file_write(&download->file, piece);
+    return store(download, piece);
 }
 
-static int fetch(struct ctl *ctl, struct download *download, struct backup *backup_out)
+static int fetch_from_dkv(struct ctl *ctl, struct download *download, struct backup *backup_out)
 {
     struct call call = {.on_data = on_data, .context = download};
     int exit;
@@ -110,9 +118,33 @@ static int fetch(struct ctl *ctl, struct download *download, struct backup *back
     return exit;
 }
 
-int run_snapshot_save(struct ctl *ctl)
+static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct backup *backup_out)
 {
-    const char *path = ctl->args.operands[0];
+    const struct copy_config config = {.key_max = ctl->args.number[FLAG_KEY_MAX],
+                                       .value_max = ctl->args.number[FLAG_VALUE_MAX],
+                                       .write = store,
+                                       .context = download};
+    struct gateway gateway = {0};
+    int exit = gateway_open(&gateway, &ctl->args, ctl->args.operands[0]);
+
+    download->reader = kv_backup_reader_new(NULL, NULL);
+    if (exit == CTL_OK)
+        exit = copy_etcd(&gateway, &config);
+    if (exit == CTL_OK)
+        (void)kv_backup_finish(download->reader, &backup_out->info, &download->error);
+    backup_out->size = download->file.size;
+    if (download->error.status != DKV_OK)
+        exit =
+            say_error(CTL_FAILED, "etcd's content gives no valid backup: %s", download->error.text);
+    kv_backup_reader_free(&download->reader);
+    gateway_close(&gateway);
+    return exit;
+}
+
+typedef int fetch_fn(struct ctl *ctl, struct download *download, struct backup *backup_out);
+
+static int save(struct ctl *ctl, const char *path, fetch_fn *fetch)
+{
     uint64_t start_us = clock_now_us();
     struct download download = {0};
     struct backup backup = {0};
@@ -128,6 +160,16 @@ int run_snapshot_save(struct ctl *ctl)
         say("Saved and verified %s in %s.", path,
             human_duration((double)(clock_now_us() - start_us) / 1e6).text);
     return CTL_OK;
+}
+
+int run_snapshot_save(struct ctl *ctl)
+{
+    return save(ctl, ctl->args.operands[0], fetch_from_dkv);
+}
+
+int run_snapshot_from_etcd(struct ctl *ctl)
+{
+    return save(ctl, ctl->args.operands[1], fetch_from_etcd);
 }
 
 /* --- verify --- */

@@ -62,3 +62,7 @@ EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/p
     tests/plugins/outside/Makefile
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
+if ETCD_MODULE
+dist_check_SCRIPTS += tests/integration/from_etcd.sh
+endif
+EXTRA_DIST += tests/integration/from_etcd.py
