@@ -135,7 +135,7 @@ packages_for() {
     case $1 in
     gcc | asan | tsan | distcheck)
         echo git abigail-tools musl-tools lmdb-utils python3 flake8 'clang-format-14|clang-format' shellcheck mandoc \
-            ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs
+            ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs python3-jsonschema
         ;;
     clients) client_packages ;;
     etcd) echo etcd-client python3-etcd3 patroni python3-etcd postgresql ;;
@@ -147,6 +147,9 @@ packages_for() {
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     upgrade) echo git ;;
     trixie) echo ca-certificates ;;
+    esac
+    case $1 in
+    gcc) echo eslint node-typescript tidy node-css-tree && packages_of gofmt=golang-go ;;
     esac
     case $1 in
     main | gcc | asan | tsan) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;

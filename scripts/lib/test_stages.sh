@@ -77,7 +77,8 @@ stage_page() {
 
 # The Go programs stay in the work directory for the next run.
 stage_kubernetes() {
-    built gcc && DKV_BUILDDIR=$work/gcc run_script kubernetes tests/kubernetes/run.sh "$work/kubernetes"
+    built gcc && DKV_BUILDDIR=$work/gcc run_script kubernetes tests/kubernetes/run.sh "$work/kubernetes" &&
+        run_script kubernetes tests/lint/check_go.sh --vet
 }
 
 stage_monitoring() {

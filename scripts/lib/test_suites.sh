@@ -25,7 +25,7 @@ not_for_tsan+='|/test_lmdb_(damage|flips)'
 # make distcheck runs the tests that read files of the tree, or install.
 in_tarball='/lint/|/fuzz/|/(plugin_outside|demo|cmdline|recovery)\.sh'
 # These are slow, and would find the same in the same files. The stage distcheck checks that no file is missing.
-same_in_tarball='/lint/(check_(shell|build|musl)|selftest_runner)\.sh'
+same_in_tarball='/lint/(check_(shell|build|musl|web|go)|selftest_runner)\.sh'
 
 # The slowest tests start first, so that none of them runs alone at the end.
 slowest='/(blackbox/quick|sim/simulate|lint/check_shell|conformance/storage_((delay|cache)_)?lmdb)\.sh'
