@@ -155,7 +155,8 @@ for i in $(seq "$nodes"); do node_kill "$i"; done
 # --- a full map ---
 
 rm -rf "$work"/n?
-cluster_new 3 lmdb '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB'
+cluster_new 3 lmdb '[cluster]' 'value_max = 1MiB' \
+    '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB'
 cluster_start
 wait_for 60 all_ready || give_up "three nodes with small maps are ready"
 head -c 50000 /dev/zero >"$work/value"
