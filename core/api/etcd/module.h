@@ -17,7 +17,7 @@ struct event_base;
 struct http_handler;
 struct service;
 
-/* What a reload may change.  Counts and sizes are this thread's share. */
+/* What a reload may change.  The first two hold for each thread, the next two for the node. */
 struct etcd_limits {
     uint64_t calls_max;          /* http.max_requests_in_flight */
     uint64_t request_bytes_max;  /* http.max_bytes_in_flight */
@@ -32,7 +32,8 @@ struct etcd_limits {
 struct etcd_config {
     struct event_base *base;
     struct service *service;
-    struct api *api; /* the native one of this thread, for its checks of browsers and its counters */
+    struct api
+        *api; /* the native one of this thread, for its checks of browsers and its counters */
     struct etcd_limits limits;
 };
 

@@ -19,7 +19,7 @@ static struct etcd_limits limits_of(const struct rest_limits *limits)
 
 void etcd_listener_bind(const struct etcd_module *module)
 {
-    module->bind(NULL);
+    module->bind(etcd_host_functions());
 }
 
 void etcd_listener_open(struct etcd_listener *listener, const struct rest_config *config,

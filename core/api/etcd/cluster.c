@@ -1,0 +1,194 @@
+/* The methods about the node and its cluster: members, status, alarms, leadership and health. */
+#include <event2/buffer.h>
+#include <stdio.h>
+
+#include "api/etcd/methods.h"
+
+/* --- Cluster/MemberList --- */
+
+static void add_member(struct evbuffer *to, const struct member_view *view)
+{
+    Pb__MemberListResponse response = PB__MEMBER_LIST_RESPONSE__INIT;
+    Pb__Member member = PB__MEMBER__INIT, *one = &member;
+    char peer[MEMBER_URL_MAX], *peer_url = peer, *client_url = message_borrow(view->etcd);
+
+    /* Clients parse it as a URL, although only nodes can use it. */
+    (void)snprintf(peer, sizeof(peer), "dkv://%s", view->peer);
+    member.id = view->id;
+    member.name = message_borrow(view->name);
+    member.n_peerurls = view->peer[0] != '\0';
+    member.peerurls = &peer_url;
+    member.n_clienturls = view->etcd[0] != '\0';
+    member.clienturls = &client_url;
+    member.islearner = !view->is_voter;
+    response.n_members = 1;
+    response.members = &one;
+    message_add(to, &response);
+}
+
+static void list_members(struct service_op *op, int status)
+{
+    Pb__MemberListResponse response = PB__MEMBER_LIST_RESPONSE__INIT;
+    struct evbuffer *members;
+    struct cluster_view view;
+    Pb__Header header;
+
+    if (!rpc_goes_on(rpc_of(op), status))
+        return;
+    members = message_buffer_new();
+    host.service_known_members(op->service, &view);
+    for (uint32_t i = 0; i < view.members_count; i++) {
+        if (!view.members[i].is_joining)
+            add_member(members, &view.members[i]);
+    }
+    response.header = rpc_header(rpc_of(op), 0, &header);
+    rpc_send(rpc_of(op), &response, members);
+    evbuffer_free(members);
+}
+
+void etcd_member_list(struct rpc *rpc)
+{
+    const Pb__MemberListRequest *request = rpc->request;
+
+    if (request->linearizable)
+        host.service_await_readable(&rpc->op, SERVICE_LINEARIZABLE, list_members);
+    else
+        list_members(&rpc->op, DKV_OK);
+}
+
+/* --- Maintenance --- */
+
+static bool is_full(const struct node_view *view)
+{
+    return view->is_disk_full || view->full[0] != '\0';
+}
+
+void etcd_status(struct rpc *rpc)
+{
+    Pb__StatusResponse response = PB__STATUS_RESPONSE__INIT;
+    struct service_header known;
+    struct node_view view;
+    Pb__Header header;
+    char alarm[64], *errors[2];
+
+    host.service_header(rpc->op.service, &known);
+    host.service_node_view(rpc->op.service, &view);
+    response.header = rpc_header(rpc, 0, &header);
+    response.version = response.storageversion = message_borrow(ETCD_VERSION);
+    response.dbsize = response.dbsizeinuse = (int64_t)host.service_storage_size(rpc->op.service);
+    response.leader = known.leader_id;
+    response.raftindex = view.commit_index;
+    response.raftterm = known.term;
+    response.raftappliedindex = view.applied_index;
+    response.islearner = view.only_learns;
+    response.errors = errors;
+    (void)snprintf(alarm, sizeof(alarm), "memberID:%llu alarm:NOSPACE",
+                   (unsigned long long)known.member_id);
+    if (known.leader_id == 0)
+        errors[response.n_errors++] = message_borrow(etcd_error_of(DKV_EUNAVAIL).text);
+    if (is_full(&view))
+        errors[response.n_errors++] = alarm;
+    rpc_send(rpc, &response, NULL);
+}
+
+void etcd_alarm(struct rpc *rpc)
+{
+    const Pb__AlarmRequest *request = rpc->request;
+    Pb__AlarmResponse response = PB__ALARM_RESPONSE__INIT;
+    Pb__Alarm alarm = PB__ALARM__INIT, *one = &alarm;
+    struct node_view view;
+    Pb__Header header;
+
+    if (request->action != PB__ALARM_REQUEST__ACTION__GET) {
+        rpc_fail(rpc, GRPC_UNIMPLEMENTED,
+                 "dkv: NOSPACE begins and ends by itself; free space to end it");
+        return;
+    }
+    host.service_node_view(rpc->op.service, &view);
+    response.header = rpc_header(rpc, 0, &header);
+    alarm.memberid = header.member_id;
+    alarm.alarm = PB__ALARM__TYPE__NOSPACE;
+    response.n_alarms = is_full(&view) && request->alarm != PB__ALARM__TYPE__CORRUPT;
+    response.alarms = &one;
+    rpc_send(rpc, &response, NULL);
+}
+
+static void on_moved(struct service_op *op, int status)
+{
+    if (status == DKV_ENOENT || status == DKV_EINVAL || status == DKV_EPERM)
+        status = ETCD_EBAD_TRANSFEREE;
+    if (rpc_goes_on(rpc_of(op), status))
+        rpc_send_header(rpc_of(op), 0);
+}
+
+void etcd_move_leader(struct rpc *rpc)
+{
+    const Pb__MoveLeaderRequest *request = rpc->request;
+    struct service_change *change = rpc_add_state(rpc, sizeof(*change), NULL);
+    struct cluster_view view;
+    int status = host.service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL);
+
+    host.service_known_members(rpc->op.service, &view);
+    for (uint32_t i = 0; i < view.members_count; i++) {
+        if (view.members[i].id == request->targetid)
+            memcpy(change->request.name, view.members[i].name, MEMBER_NAME_MAX);
+    }
+    if (status == DKV_OK && change->request.name[0] == '\0')
+        status = ETCD_EBAD_TRANSFEREE;
+    change->request.action = MEMBER_LEAD;
+    rpc->op.is_write = true;
+    if (rpc_goes_on(rpc, status))
+        host.service_change_members(&rpc->op, change, on_moved);
+}
+
+/* No storage of dkv needs it, and the cron jobs that call it keep working. */
+void etcd_defragment(struct rpc *rpc)
+{
+    rpc_send_header(rpc, 0);
+}
+
+/* --- health and version --- */
+
+static void on_checked(struct service_op *op, int status)
+{
+    Pb__HealthResponse response = PB__HEALTH_RESPONSE__INIT;
+
+    response.status = status == DKV_OK ? PB__HEALTH_RESPONSE__STATUS__SERVING
+                                       : PB__HEALTH_RESPONSE__STATUS__NOT_SERVING;
+    rpc_send(rpc_of(op), &response, NULL);
+}
+
+void etcd_health_check(struct rpc *rpc)
+{
+    const Pb__HealthRequest *request = rpc->request;
+
+    if (request->service[0] != '\0')
+        rpc_fail(rpc, GRPC_NOT_FOUND, "unknown service");
+    else
+        host.service_check_ready(&rpc->op, on_checked);
+}
+
+static void on_page_checked(struct service_op *op, int status)
+{
+    Pb__HealthPage page = PB__HEALTH_PAGE__INIT;
+
+    page.health = message_borrow(status == DKV_OK ? "true" : "false");
+    if (status != DKV_OK) {
+        page.reason = message_borrow("the node is not ready; /readyz of dkv's own API says why");
+        rpc_of(op)->http_status = 503;
+    }
+    rpc_send(rpc_of(op), &page, NULL);
+}
+
+void etcd_health_page(struct rpc *rpc)
+{
+    host.service_check_ready(&rpc->op, on_page_checked);
+}
+
+void etcd_version_page(struct rpc *rpc)
+{
+    Pb__VersionPage page = PB__VERSION_PAGE__INIT;
+
+    page.etcdserver = page.etcdcluster = page.storage = message_borrow(ETCD_VERSION);
+    rpc_send(rpc, &page, NULL);
+}

@@ -1,0 +1,114 @@
+#include "api/etcd/errors.h"
+
+#include "base/assert.h"
+#include "service/backup.h"
+#include "service/revisions.h"
+#include "service/txn.h"
+
+/* Clients compare status and text byte for byte.  Texts without this prefix are dkv's own. */
+#define ETCD "etcdserver: "
+
+static const char too_large[] = ETCD "request is too large";
+static const char too_many[] = ETCD "too many requests";
+static const char too_many_ops[] = ETCD "too many operations in txn request";
+static const char denied[] = ETCD "permission denied";
+
+static const struct {
+    int status;
+    struct etcd_error error;
+} errors[] = {
+    {SERVICE_EKEY_EMPTY, {GRPC_INVALID_ARGUMENT, ETCD "key is not provided"}},
+    {SERVICE_EKEY_RESERVED,
+     {GRPC_INVALID_ARGUMENT, "dkv: keys that begin with a zero byte are reserved"}},
+    {ETCD_EDUPLICATE_KEY, {GRPC_INVALID_ARGUMENT, ETCD "duplicate key given in txn request"}},
+    {ETCD_ESORT, {GRPC_INVALID_ARGUMENT, ETCD "invalid sort option"}},
+    {SERVICE_ETOO_MANY_OPS, {GRPC_INVALID_ARGUMENT, too_many_ops}},
+    {SERVICE_ETOO_DEEP, {GRPC_INVALID_ARGUMENT, too_many_ops}},
+    {DKV_ETOOBIG, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_EKEY_TOO_LONG, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_EVALUE_TOO_LONG, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_ETXN_TOO_LARGE, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_ETOO_MANY_CHANGES, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_ELEASE_FULL, {GRPC_INVALID_ARGUMENT, too_large}},
+    {SERVICE_ENO_KEY, {GRPC_INVALID_ARGUMENT, ETCD "key not found"}},
+    {SERVICE_EVALUE_GIVEN, {GRPC_INVALID_ARGUMENT, ETCD "value is provided"}},
+    {SERVICE_ELEASE_GIVEN, {GRPC_INVALID_ARGUMENT, ETCD "lease is provided"}},
+    {ETCD_EAUTH_FAILED,
+     {GRPC_INVALID_ARGUMENT, ETCD "authentication failed, invalid user ID or password"}},
+    {ETCD_ENO_USER, {GRPC_INVALID_ARGUMENT, ETCD "user name is empty"}},
+    {SERVICE_ENO_LEASE, {GRPC_NOT_FOUND, ETCD "requested lease not found"}},
+    {SERVICE_EFORBIDDEN, {GRPC_PERMISSION_DENIED, denied}},
+    {SERVICE_ENOT_OWNER, {GRPC_PERMISSION_DENIED, denied}},
+    {DKV_ENOSPC, {GRPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
+    {DKV_ENOMEM, {GRPC_RESOURCE_EXHAUSTED, too_many}},
+    {REQUEST_EDEADLINES, {GRPC_RESOURCE_EXHAUSTED, too_many}},
+    {SERVICE_EANSWER_TOO_LARGE,
+     {GRPC_RESOURCE_EXHAUSTED, "dkv: the transaction reads too much; use Range or RangeStream"}},
+    {SERVICE_ELEASE_EXISTS, {GRPC_FAILED_PRECONDITION, ETCD "lease already exists"}},
+    {DKV_ENOTSUP, {GRPC_FAILED_PRECONDITION, ETCD "not capable"}},
+    {ETCD_EAUTH_OFF, {GRPC_FAILED_PRECONDITION, ETCD "authentication is not enabled"}},
+    {ETCD_EBAD_TRANSFEREE, {GRPC_FAILED_PRECONDITION, ETCD "bad leader transferee"}},
+    {SERVICE_ECOMPACTED, {GRPC_OUT_OF_RANGE, ETCD "mvcc: required revision has been compacted"}},
+    {SERVICE_EFUTURE, {GRPC_OUT_OF_RANGE, ETCD "mvcc: required revision is a future revision"}},
+    {SERVICE_ETTL, {GRPC_OUT_OF_RANGE, ETCD "too large lease TTL"}},
+    {ETCD_ECOMPRESSED, {GRPC_UNIMPLEMENTED, "dkv: compressed messages are not supported"}},
+    {ETCD_EPAST_IN_WRITE,
+     {GRPC_UNIMPLEMENTED,
+      "dkv: a transaction that writes cannot read at a revision; send that Range by itself"}},
+    {ETCD_ESTREAM_ORDER, {GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders"}},
+    {ETCD_ESTREAM_FILTER, {GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters"}},
+    {SERVICE_EUNORDERED,
+     {GRPC_UNIMPLEMENTED, "dkv: this node's storage plugin cannot list keys in order"}},
+    {BACKUP_EIMPOSSIBLE,
+     {GRPC_UNIMPLEMENTED, "dkv: this node's storage plugin cannot make a backup"}},
+    {ETCD_EMALFORMED, {GRPC_INTERNAL, "dkv: the request is not a valid message of its type"}},
+    {ETCD_EINCOMPLETE, {GRPC_INTERNAL, "dkv: the request has ended before its message"}},
+    {ETCD_ESLOW_REQUEST,
+     {GRPC_INTERNAL, "dkv: the request did not arrive within http.body_timeout"}},
+    {DKV_EIO, {GRPC_INTERNAL, "dkv: the storage has failed; see the log of the node"}},
+    {BACKUP_EFAILED, {GRPC_INTERNAL, "dkv: the backup has failed; see the log of the node"}},
+    {DKV_EUNAVAIL, {GRPC_UNAVAILABLE, ETCD "no leader"}},
+    {ETCD_ETIMED_OUT, {GRPC_UNAVAILABLE, ETCD "request timed out"}},
+    {SERVICE_EUNAUTHENTICATED, {GRPC_UNAUTHENTICATED, ETCD "invalid auth token"}},
+    {SERVICE_EGONE, {GRPC_CANCELED, "context canceled"}},
+};
+
+struct etcd_error etcd_error_of(int status)
+{
+    dkv_assert(status != DKV_OK);
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        if (errors[i].status == status)
+            return errors[i].error;
+    }
+    /* The rest says that this node cannot serve now, and clients then try another. */
+    return (struct etcd_error){GRPC_UNAVAILABLE, ETCD "server stopped"};
+}
+
+static const struct {
+    const char *name;
+    int http_status;
+} codes[] = {
+    [GRPC_OK] = {"OK", 200},
+    [GRPC_CANCELED] = {"Canceled", 499},
+    [GRPC_UNKNOWN] = {"Unknown", 500},
+    [GRPC_INVALID_ARGUMENT] = {"InvalidArgument", 400},
+    [GRPC_NOT_FOUND] = {"NotFound", 404},
+    [GRPC_PERMISSION_DENIED] = {"PermissionDenied", 403},
+    [GRPC_RESOURCE_EXHAUSTED] = {"ResourceExhausted", 429},
+    [GRPC_FAILED_PRECONDITION] = {"FailedPrecondition", 412},
+    [GRPC_OUT_OF_RANGE] = {"OutOfRange", 400},
+    [GRPC_UNIMPLEMENTED] = {"Unimplemented", 501},
+    [GRPC_INTERNAL] = {"Internal", 500},
+    [GRPC_UNAVAILABLE] = {"Unavailable", 503},
+    [GRPC_UNAUTHENTICATED] = {"Unauthenticated", 401},
+};
+
+const char *etcd_code_name(enum grpc_code code)
+{
+    return codes[code].name;
+}
+
+int etcd_code_http_status(enum grpc_code code)
+{
+    return codes[code].http_status;
+}

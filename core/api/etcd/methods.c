@@ -1,0 +1,125 @@
+#include "api/etcd/methods.h"
+
+#include <string.h>
+
+#define METHOD(service, name)    #name, "/etcdserverpb." #service "/" #name
+#define TYPES(request, response) &pb__##request##__descriptor, &pb__##response##__descriptor
+
+/* The rights on keys follow from each request.  A watch is refused by a message, not by a status. */
+static const struct rpc_method methods[] = {
+    {METHOD(KV, Range), "/kv/range", TYPES(range_request, range_response), etcd_range, NEEDS_TOKEN,
+     .is_data = true},
+    {METHOD(KV, Txn), "/kv/txn", TYPES(txn_request, txn_response), etcd_txn, NEEDS_TOKEN,
+     .has_values = true, .is_data = true},
+    {METHOD(KV, Put), "/kv/put", TYPES(put_request, put_response), etcd_put, NEEDS_WRITE,
+     .has_values = true, .is_data = true},
+    {METHOD(KV, DeleteRange), "/kv/deleterange", TYPES(delete_request, delete_response),
+     etcd_delete_range, NEEDS_WRITE, .is_data = true},
+    {METHOD(KV, RangeStream), NULL, TYPES(range_request, range_stream_response), etcd_range_stream,
+     NEEDS_TOKEN, .kind = RPC_SERVER_STREAM, .is_data = true},
+    {METHOD(KV, Compact), "/kv/compaction", TYPES(compact_request, header_response), etcd_compact,
+     .needs = NEEDS_WRITE},
+    {METHOD(Watch, Watch), "/watch", TYPES(watch_request, watch_response), etcd_watch,
+     NEEDS_NOTHING, .kind = RPC_BIDIRECTIONAL, .outlives_input = true},
+    {METHOD(Lease, LeaseGrant), "/lease/grant", TYPES(grant_request, lease_response),
+     etcd_lease_grant, .needs = NEEDS_LEASES},
+    {METHOD(Lease, LeaseRevoke), "/lease/revoke", TYPES(lease, header_response), etcd_lease_revoke,
+     .needs = NEEDS_LEASES},
+    {METHOD(Lease, LeaseKeepAlive), "/lease/keepalive", TYPES(lease, lease_response),
+     etcd_lease_keep_alive, NEEDS_LEASES, .kind = RPC_BIDIRECTIONAL},
+    {METHOD(Lease, LeaseTimeToLive), "/lease/timetolive",
+     TYPES(time_to_live_request, lease_response), etcd_lease_time_to_live, .needs = NEEDS_LEASES},
+    {METHOD(Lease, LeaseLeases), "/lease/leases", TYPES(empty, leases_response), etcd_lease_list,
+     .needs = NEEDS_LEASES},
+    {METHOD(Cluster, MemberList), "/cluster/member/list",
+     TYPES(member_list_request, member_list_response), etcd_member_list, .needs = NEEDS_TOKEN},
+    {METHOD(Maintenance, Status), "/maintenance/status", TYPES(empty, status_response), etcd_status,
+     .needs = NEEDS_TOKEN},
+    {METHOD(Maintenance, Alarm), "/maintenance/alarm", TYPES(alarm_request, alarm_response),
+     etcd_alarm, .needs = NEEDS_TOKEN},
+    {METHOD(Maintenance, Snapshot), "/maintenance/snapshot", TYPES(empty, snapshot_response),
+     etcd_snapshot, NEEDS_ADMIN_OF_ALL, .kind = RPC_SERVER_STREAM},
+    {METHOD(Maintenance, MoveLeader), "/maintenance/transfer-leadership",
+     TYPES(move_leader_request, header_response), etcd_move_leader, .needs = NEEDS_ADMIN_OF_ALL},
+    {METHOD(Maintenance, Defragment), "/maintenance/defragment", TYPES(empty, header_response),
+     etcd_defragment, .needs = NEEDS_ADMIN_OF_ALL},
+    {METHOD(Auth, Authenticate), "/auth/authenticate",
+     TYPES(authenticate_request, authenticate_response), etcd_authenticate, .needs = NEEDS_NOTHING},
+    {METHOD(Auth, AuthStatus), "/auth/status", TYPES(empty, auth_status_response), etcd_auth_status,
+     .needs = NEEDS_NOTHING},
+    {"Check", "/grpc.health.v1.Health/Check", NULL, TYPES(health_request, health_response),
+     etcd_health_check, .needs = NEEDS_NOTHING},
+    {"health", NULL, "/health", TYPES(empty, health_page), etcd_health_page,
+     .needs = NEEDS_NOTHING},
+    {"version", NULL, "/version", TYPES(empty, version_page), etcd_version_page,
+     .needs = NEEDS_NOTHING},
+};
+enum { METHODS = sizeof(methods) / sizeof(methods[0]) };
+
+/* The first row whose path or URL begins that of the request counts. */
+static const struct {
+    const char *path, *url, *text;
+} advice[] = {
+    {"/etcdserverpb.Cluster/Member", "/cluster/member/",
+     "members are changed with `dkvctl members`, or under /cluster/members of dkv's own API"},
+    {"/etcdserverpb.Auth/Auth", "/auth/enable",
+     "authentication is turned on and off by access.mode in dkv.conf"},
+    {"/etcdserverpb.Auth/Auth", "/auth/disable",
+     "authentication is turned on and off by access.mode in dkv.conf"},
+    {"/etcdserverpb.Auth/", "/auth/",
+     "there are tokens in place of users and roles; see `dkvctl token`"},
+    {"/etcdserverpb.Maintenance/Hash", "/maintenance/hash",
+     "nodes compare digests by themselves; `dkvctl status` says if they differ"},
+    {"/etcdserverpb.Maintenance/Downgrade", "/maintenance/downgrade",
+     "there is no downgrade; restore a backup instead (docs/backup.md)"},
+    {"/v3lockpb.Lock/", "/lock/",
+     "use the locks of your etcd client library, `etcdctl lock`, or /lock/ of dkv's own API"},
+    {"/v3electionpb.Election/", "/election/",
+     "use the elections of your etcd client library, or `etcdctl elect`"},
+    {"/grpc.health.v1.Health/", "/health/", "only Health/Check and GET /health are served"},
+};
+
+const struct rpc_method *etcd_method_of_path(struct dkv_slice path)
+{
+    for (size_t i = 0; i < METHODS; i++) {
+        if (methods[i].path != NULL && slice_is(path, methods[i].path))
+            return &methods[i];
+    }
+    return NULL;
+}
+
+const struct rpc_method *etcd_method_of_url(struct dkv_slice url)
+{
+    const size_t alias_len = strlen("/kv");
+
+    if (slice_begins_with(url, "/kv/lease/"))
+        url = (struct dkv_slice){(const char *)url.data + alias_len, url.len - alias_len};
+    for (size_t i = 0; i < METHODS; i++) {
+        if (methods[i].url != NULL && slice_is(url, methods[i].url))
+            return &methods[i];
+    }
+    return NULL;
+}
+
+const char *etcd_advice_for(struct dkv_slice path)
+{
+    for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++) {
+        if (slice_begins_with(path, advice[i].path) || slice_begins_with(path, advice[i].url))
+            return advice[i].text;
+    }
+    return NULL;
+}
+
+unsigned etcd_method_index(const struct rpc_method *method)
+{
+    return (unsigned)(method - methods);
+}
+
+void etcd_name_methods(void)
+{
+    static const char *names[METHODS];
+
+    for (size_t i = 0; i < METHODS; i++)
+        names[i] = methods[i].name;
+    host.meter_name_etcd_methods(names, METHODS);
+}

@@ -1,0 +1,51 @@
+/* The table of methods, and their handlers (struct rpc_method). */
+#ifndef API_ETCD_METHODS_H
+#define API_ETCD_METHODS_H
+
+#include "api/etcd/rpc.h"
+
+/* NULL if there is none.  A URL of the gateway comes without /v3, /v3beta or /v3alpha. */
+const struct rpc_method *etcd_method_of_path(struct dkv_slice path);
+const struct rpc_method *etcd_method_of_url(struct dkv_slice url);
+/* For the path or URL of a method that only etcd has: what to do instead.  Otherwise NULL. */
+const char *etcd_advice_for(struct dkv_slice path);
+
+unsigned etcd_method_index(const struct rpc_method *method);
+/* Gives the names to the metrics. */
+void etcd_name_methods(void);
+
+/* range.c */
+void etcd_range(struct rpc *rpc);
+void etcd_range_stream(struct rpc *rpc);
+/* write.c */
+void etcd_put(struct rpc *rpc);
+void etcd_delete_range(struct rpc *rpc);
+void etcd_compact(struct rpc *rpc);
+/* txn.c */
+void etcd_txn(struct rpc *rpc);
+/* watch.c */
+void etcd_watch(struct rpc *rpc);
+/* Answers the progress requests of streams that have caught up; before each flush. */
+void etcd_watch_answer_progress(struct etcd_server *server);
+/* lease.c */
+void etcd_lease_grant(struct rpc *rpc);
+void etcd_lease_revoke(struct rpc *rpc);
+void etcd_lease_keep_alive(struct rpc *rpc);
+void etcd_lease_time_to_live(struct rpc *rpc);
+void etcd_lease_list(struct rpc *rpc);
+/* cluster.c */
+void etcd_member_list(struct rpc *rpc);
+void etcd_status(struct rpc *rpc);
+void etcd_alarm(struct rpc *rpc);
+void etcd_move_leader(struct rpc *rpc);
+void etcd_defragment(struct rpc *rpc);
+void etcd_health_check(struct rpc *rpc);
+void etcd_health_page(struct rpc *rpc);
+void etcd_version_page(struct rpc *rpc);
+/* snapshot.c */
+void etcd_snapshot(struct rpc *rpc);
+/* auth.c */
+void etcd_authenticate(struct rpc *rpc);
+void etcd_auth_status(struct rpc *rpc);
+
+#endif

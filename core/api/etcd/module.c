@@ -1,0 +1,155 @@
+/* The entry points of the module, and the timers of each thread. */
+#include <event2/event.h>
+#include <stdlib.h>
+
+#include "api/etcd/counts.h"
+#include "api/etcd/gateway.h"
+#include "api/etcd/grpc.h"
+#include "api/etcd/methods.h"
+#include "base/mem.h"
+#include "build_id.h"
+
+enum {
+    SWEEP_US = 250 * 1000,
+    /* etcd's clients drop their caches after `no leader`, which etcd says after this time. */
+    LEADERLESS_MIN_US = 3 * 1000 * 1000
+};
+
+struct etcd_host host;
+
+void etcd_server_want_turn(struct etcd_server *server)
+{
+    const struct timeval at_once = {0, 0};
+
+    if (!evtimer_pending(server->turn, NULL))
+        (void)evtimer_add(server->turn, &at_once);
+}
+
+static void on_turn(evutil_socket_t fd, short what, void *arg)
+{
+    struct etcd_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    server->now_us = host.clock_now_us();
+    rpc_run_due(server);
+}
+
+static void arm_sweep(struct etcd_server *server)
+{
+    const struct timeval pause = {0, SWEEP_US};
+
+    (void)evtimer_add(server->sweep, &pause);
+}
+
+void etcd_server_want_sweep(struct etcd_server *server)
+{
+    server->now_us = host.clock_now_us();
+    if (evtimer_pending(server->sweep, NULL))
+        return;
+    server->leader_us = server->now_us;
+    arm_sweep(server);
+}
+
+bool etcd_server_is_leaderless(const struct etcd_server *server)
+{
+    uint64_t max_us = server->limits.leaderless_max_us;
+    struct service_header header;
+
+    if (server->now_us - server->leader_us <
+        (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US))
+        return false;
+    host.service_header(server->service, &header);
+    return header.leader_id == 0;
+}
+
+static void on_sweep(evutil_socket_t fd, short what, void *arg)
+{
+    struct etcd_server *server = arg;
+    struct service_header header;
+
+    (void)fd;
+    (void)what;
+    server->now_us = host.clock_now_us();
+    host.service_header(server->service, &header);
+    if (header.leader_id != 0)
+        server->leader_us = server->now_us;
+    rpc_sweep(server);
+    grpc_sweep(server);
+    if (!list_is_empty(&server->rpcs) || !list_is_empty(&server->connections))
+        arm_sweep(server);
+}
+
+static void bind_host(const struct etcd_host *functions)
+{
+    host = *functions;
+    etcd_name_methods();
+}
+
+static struct etcd_server *open_server(const struct etcd_config *config,
+                                       struct http_handler *handler_out)
+{
+    struct etcd_server *server = xcalloc(1, sizeof(*server));
+
+    server->base = config->base;
+    server->service = config->service;
+    server->api = config->api;
+    server->limits = config->limits;
+    server->turn = evtimer_new(config->base, on_turn, server);
+    server->sweep = evtimer_new(config->base, on_sweep, server);
+    dkv_assert(server->turn != NULL && server->sweep != NULL);
+    list_init(&server->rpcs);
+    list_init(&server->due);
+    list_init(&server->over);
+    list_init(&server->spare);
+    list_init(&server->awaiting_progress);
+    grpc_open(server);
+    *handler_out = (struct http_handler){.ctx = server,
+                                         .request = gateway_request,
+                                         .body_limit = gateway_body_limit,
+                                         .is_urgent = gateway_is_probe,
+                                         .error_body = gateway_error_body,
+                                         .error_status = gateway_error_status,
+                                         .take_over = grpc_take_over};
+    return server;
+}
+
+static void set_limits(struct etcd_server *server, const struct etcd_limits *limits)
+{
+    server->limits = *limits;
+}
+
+static void flush(struct etcd_server *server)
+{
+    etcd_watch_answer_progress(server);
+    grpc_flush(server);
+    rpc_recycle(server);
+}
+
+static void drain(struct etcd_server *server)
+{
+    etcd_server_want_sweep(server);
+    server->draining_us = server->now_us;
+    grpc_drain(server);
+    rpc_sweep(server);
+    etcd_server_want_turn(server);
+}
+
+static void close_server(struct etcd_server *server)
+{
+    grpc_close(server);
+    rpc_close_all(server);
+    rest_counts_free(&server->counts);
+    event_free(server->turn);
+    event_free(server->sweep);
+    free(server);
+}
+
+__attribute__((visibility("default")))
+const struct etcd_module dkv_etcd_module = {.build_id = DKV_BUILD_ID,
+                                            .bind = bind_host,
+                                            .open = open_server,
+                                            .set_limits = set_limits,
+                                            .flush = flush,
+                                            .drain = drain,
+                                            .close = close_server};

@@ -1,0 +1,47 @@
+/* The module's state on one serving thread.  Its files share it; all run on that thread. */
+#ifndef API_ETCD_SERVER_H
+#define API_ETCD_SERVER_H
+
+#include "api/etcd/host.h"
+#include "api/etcd/module.h"
+
+#define ETCD_VERSION "3.7.0"
+
+struct event;
+
+struct etcd_server {
+    struct event_base *base;
+    struct service *service;
+    struct api *api;
+    struct etcd_limits limits;
+    struct event *turn, *sweep;
+    uint64_t now_us;      /* when the newest input or sweep began */
+    uint64_t leader_us;   /* when a sweep last found a leader */
+    uint64_t draining_us; /* since when the node stops; 0: it does not */
+
+    /* rpc.c */
+    struct list rpcs;  /* all that are not over */
+    struct list due;   /* those that have work for the next turn */
+    struct list over;  /* to be reused after the flush, when no caller can know them any more */
+    struct list spare; /* to be reused now */
+    size_t spare_count;
+    size_t calls;         /* in flight */
+    size_t request_bytes; /* on the heap */
+
+    /* grpc.c */
+    struct list connections, dirty;
+    struct nghttp2_session_callbacks *callbacks;
+    struct nghttp2_option *options;
+
+    struct list awaiting_progress; /* watch.c */
+    struct rest_counts *counts;    /* counts.c; NULL until a page is read */
+};
+
+/* Asks for a turn after the loop has looked at its sockets. */
+void etcd_server_want_turn(struct etcd_server *server);
+/* Keeps the sweeps going until there are no connections and no calls. */
+void etcd_server_want_sweep(struct etcd_server *server);
+/* Whether calls with the metadata `hasleader` have waited long enough. */
+bool etcd_server_is_leaderless(const struct etcd_server *server);
+
+#endif
