@@ -31,7 +31,7 @@ static struct api_world *make_world(void)
 /* --- what the query says --- */
 
 struct wish {
-    struct buf prefix, after;
+    struct buf prefix, after, separator;
     uint64_t limit;
     bool has_keys_only, is_count;
 };
@@ -55,6 +55,7 @@ static void read_wish(struct dkv_slice query, struct wish *wish)
 
     *wish = (struct wish){.limit = PAGE_MAX};
     (void)take(query, "prefix", &wish->prefix);
+    (void)take(query, "separator", &wish->separator);
     if (take(query, "after_b64", &text)) {
         for (size_t i = 0; i < text.len; i++)
             text.data[i] = text.data[i] == ' ' ? '+' : text.data[i];
@@ -86,7 +87,7 @@ static void take_bytes(const json_t *object, const char *name, const char *name_
         dkv_assert(text_decode_base64(to, json_string_value(b64), json_string_length(b64)));
 }
 
-static void check_key(const json_t *item, const struct fake_pair *pair)
+static void check_key(const json_t *item, struct dkv_slice wanted)
 {
     struct buf key = {0};
 
@@ -94,20 +95,29 @@ static void check_key(const json_t *item, const struct fake_pair *pair)
         buf_add(&key, json_string_value(item), json_string_length(item));
     else
         take_bytes(item, "key", "key_b64", &key);
-    dkv_assert(key.len + 1 == pair->key_len && memcmp(key.data, pair->key + 1, key.len) == 0);
+    dkv_assert(key.len == wanted.len && memcmp(key.data, wanted.data, key.len) == 0);
     buf_fini(&key);
 }
 
-static bool is_wanted(const struct wish *wish, const struct fake_pair *pair)
+static bool has_prefix(const struct wish *wish, const struct fake_pair *pair)
 {
-    const uint8_t *key = pair->key + 1;
-    size_t len = pair->key_len - 1, least = len < wish->after.len ? len : wish->after.len;
-    int order = least == 0 ? 0 : memcmp(key, wish->after.data, least);
+    return pair->key[0] == KV_SPACE_USER && pair->key_len - 1 >= wish->prefix.len &&
+           (wish->prefix.len == 0 ||
+            memcmp(pair->key + 1, wish->prefix.data, wish->prefix.len) == 0);
+}
 
-    if (pair->key[0] != KV_SPACE_USER || len < wish->prefix.len ||
-        (wish->prefix.len > 0 && memcmp(key, wish->prefix.data, wish->prefix.len) != 0))
-        return false;
-    return wish->is_count || order > 0 || (order == 0 && len > wish->after.len);
+/* If the key has the separator, it is cut to its common prefix. */
+static bool roll_up(const struct wish *wish, struct dkv_slice *key)
+{
+    size_t len = wish->separator.len;
+
+    for (size_t at = wish->prefix.len; len > 0 && at + len <= key->len; at++) {
+        if (memcmp((const uint8_t *)key->data + at, wish->separator.data, len) == 0) {
+            key->len = at + len;
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The storage of the test keeps its pairs in order. */
@@ -116,18 +126,24 @@ static void check_list(struct api_world *w, struct dkv_slice query)
     const struct fake_store *store = w->ask.store;
     json_t *body = api_world_json(w);
     struct wish wish;
-    const json_t *items;
-    size_t count = 0, shown;
+    const json_t *lists[2]; /* of keys, and of common prefixes */
+    struct dkv_slice last;
+    size_t count = 0, counts[2] = {0}, shown;
 
     read_wish(query, &wish);
-    items = json_object_get(body, wish.has_keys_only ? "keys" : "items");
-    shown = json_array_size(items);
+    lists[0] = json_object_get(body, wish.has_keys_only ? "keys" : "items");
+    lists[1] = json_object_get(body, "prefixes");
+    shown = json_array_size(lists[0]) + json_array_size(lists[1]);
+    last = (struct dkv_slice){wish.after.data, wish.after.len};
     for (size_t i = 0; i < store->count; i++) {
-        if (!is_wanted(&wish, &store->pairs[i]))
+        struct dkv_slice key = {store->pairs[i].key + 1, store->pairs[i].key_len - 1};
+        bool is_common = roll_up(&wish, &key);
+
+        if (!has_prefix(&wish, &store->pairs[i]) || kv_key_compare(key, last) <= 0)
             continue;
-        if (!wish.is_count && count < shown)
-            check_key(json_array_get(items, count), &store->pairs[i]);
-        count++;
+        if (count++ < shown)
+            check_key(json_array_get(lists[is_common], counts[is_common]++), key);
+        last = key;
     }
     if (wish.is_count) {
         dkv_assert(json_integer_value(json_object_get(body, "count")) == (json_int_t)count);
@@ -140,6 +156,7 @@ static void check_list(struct api_world *w, struct dkv_slice query)
     json_decref(body);
     buf_fini(&wish.prefix);
     buf_fini(&wish.after);
+    buf_fini(&wish.separator);
 }
 
 /* --- the same in other words --- */

@@ -329,6 +329,52 @@ static void test_a_page_ends_where_a_restore_begins(void **state)
     service_op_close(&client.op);
 }
 
+static void on_common_prefix(struct service_list *list, struct dkv_slice prefix)
+{
+    (void)list;
+    assert_int_equal(prefix.len, 3);
+    client.items++;
+}
+
+static void count_step(void)
+{
+    steps++;
+}
+
+static int list_folders(void (*between)(void))
+{
+    begin();
+    steps = 0;
+    client.list = (struct service_list){
+        .limit = 100, .item = on_list_item, .common_prefix = on_common_prefix};
+    buf_add_text(&client.list.separator, "/");
+    service_list(&client.op, &client.list, SERVICE_STALE, done);
+    return finish(between);
+}
+
+static void test_a_common_prefix_costs_one_seek(void **state)
+{
+    char key[16];
+
+    (void)state;
+    history_set_max_bytes(world.backend.history, 8 << 20);
+    for (unsigned i = 0; i < 7500; i++) {
+        int len = snprintf(key, sizeof(key), "f%u/%04u", i / 2500, i);
+
+        add_write(KV_OP_PUT, (struct dkv_slice){key, (size_t)len}, (struct dkv_slice){"", 0});
+        apply(DKV_OK);
+    }
+    assert_int_equal(list_folders(count_step), DKV_OK);
+    assert_true(client.items == 3 && !client.list.has_more);
+    assert_in_range(steps, 3, 5);
+    service_op_close(&client.op);
+
+    assert_int_equal(list_folders(replace_content_later), DKV_OK);
+    assert_true(client.list.has_more && client.list.is_exact && client.list.last.len == 3);
+    assert_in_range(client.items, 1, 2);
+    service_op_close(&client.op);
+}
+
 static void test_waiting_for_a_revision(void **state)
 {
     (void)state;
@@ -365,6 +411,7 @@ int main(void)
         WITH(test_a_list_of_the_present_outlives_its_revision),
         WITH(test_a_count_does_not_span_a_restore),
         WITH(test_a_page_ends_where_a_restore_begins),
+        WITH(test_a_common_prefix_costs_one_seek),
         WITH(test_waiting_for_a_revision),
     };
 
