@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What browsers get from a node: the page's files with their headers, and writes only from its own origin.
+# shellcheck disable=SC2317 # functions are run through check
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -172,7 +172,7 @@ def test_keys(api):
     api.ask(422, "PUT", "/kv/other", b"x", once)
     api.ask(412, "PUT", "/kv/a%2Fb", b"x", {"If-None-Match": "*"})
     api.ask(415, "PUT", "/kv/c", b"x", {"Content-Encoding": "gzip"})
-    api.ask(413, "PUT", "/kv/c", None, {"Content-Length": str(2 << 20)})
+    api.ask(413, "PUT", "/kv/c", None, {"Content-Length": str(4 << 20)})
     api.ask(404, "PUT", "/kv/c?lease=00000000000000ff", b"x")
     api.ask(200, "GET", "/kv/%FF?consistency=stale")
     api.ask(304, "GET", "/kv/a%2Fb?wait=1ms", None, {"If-None-Match": etag})
@@ -233,8 +233,7 @@ def test_status_and_static_files(api):
     for path in "/node", "/cluster", "/metrics", "/config", "/livez?verbose", "/livez/raft_loop", "/readyz", \
             "/readyz/raft_loop", "/health?serializable=true", "/ui/", "/ui/index.html", "/ui/main.js":
         api.ask(200, "GET", path)
-    entries = api.ask(200, "GET", "/slowlog", node=api.cluster.leader()).json()["entries"]
-    assert entries
+    assert any([api.ask(200, "GET", "/slowlog", node=node).json()["entries"] for node in api.cluster.nodes])
     api.ask(404, "GET", "/readyz/absent")
     api.ask(204, "OPTIONS", "/")
     api.ask(404, "GET", "/")

@@ -49,6 +49,7 @@
       <enumerator name='DKV_ROLE_PEER_SERVER' value='2'/>
       <enumerator name='DKV_ROLE_HTTP_CLIENT' value='3'/>
       <enumerator name='DKV_ROLE_HTTP_SERVER' value='4'/>
+      <enumerator name='DKV_ROLE_GRPC_SERVER' value='5'/>
     </enum-decl>
     <enum-decl name='dkv_status_code' id='type-id-17'>
       <underlying-type type-id='type-id-11'/>

@@ -27,6 +27,6 @@ done
         -Werror=incompatible-pointer-types -include "$builddir/config.h" -DLMDB_FAULTS \
         -DDKV_PLUGINS_DIR='"."' -DDKV_SYSCONF_DIR='"."' -I. -Iinclude -Icore -Iplugins -Itests -Itests/lib \
         -Itests/conformance/suite -Itests/conformance/storage -Iplugins/storage/cache \
-        -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
+        -I"$builddir" -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
 lint_result "the daemon, the plugins and the tools compile with musl"
 lint_done
