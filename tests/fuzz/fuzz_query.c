@@ -8,6 +8,7 @@
 #include "api_world.h"
 #include "base/assert.h"
 #include "http/http.h"
+#include "kv/txn.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
