@@ -6,6 +6,7 @@
 
 faults=$work/faults # what the disk of node N does: $faults/N, see tests/integration/bad_disk.c
 has_bad_disk=0 # 1: the disks can be spoilt
+has_grpc=0     # 1: the nodes serve etcd's API, and some clients use it
 
 # run_in NODE COMMAND...: in its network, in place of this shell or behind &.
 run_in() {
@@ -98,6 +99,8 @@ cluster_up() {
     for ((i = 1; i <= nodes; i++)); do
         sed -i "s/${http[i]}/198.18.0.$i:8500/; s/${peer[i]}/198.18.0.$i:8300/" "$work"/n?.conf
         http[i]=198.18.0.$i:8500
+        etcd[i]=198.18.0.$i:2379
+        [ "$has_grpc" = 0 ] || printf '[etcd]\nlisten = %s\n' "${etcd[i]}" >>"$work/n$i.conf"
     done
     network_up || give_up "no network of our own: $(tail -n 3 "$work"/network.log "$work"/switch.log 2>&1)"
     for ((i = 1; i <= nodes; i++)); do node_start "$i"; done

@@ -1,8 +1,8 @@
 /* Three formats, told apart by the first line.
  *
  * dkv:     CLIENT START END KEY WHAT, where WHAT is one of
- *            get VALUE | put VALUE created|replaced|unknown | cas OLD NEW done|failed|unknown |
- *            delete found|missing|unknown | refused CODE
+ *            get VALUE | put VALUE created|replaced|done|unknown |
+ *            cas OLD NEW done|failed|unknown | delete found|missing|unknown | refused CODE
  *          times are nanoseconds of one clock; the value `-` is none; # begins a comment
  * Jepsen:  one register, `INFO jepsen.util - CLIENT :invoke :write 3` and the like
  * maps:    `{:process 0, :type :invoke, :f :append, :key "0", :value "x"}` */
@@ -38,9 +38,9 @@ static bool read_put(struct history *h, char *const *words, struct operation *op
     op->value = value_of(h, words[0]);
     op->wanted = VALUE_ABSENT;
     op->condition = strcmp(words[1], "created") == 0 ? IS : IS_NOT;
-    if (strcmp(words[1], "unknown") == 0) {
+    op->answered = strcmp(words[1], "unknown") != 0;
+    if (!op->answered || strcmp(words[1], "done") == 0) {
         op->condition = ALWAYS;
-        op->answered = false;
         return true;
     }
     return op->condition == IS || strcmp(words[1], "replaced") == 0;

@@ -80,9 +80,9 @@ start_again() {
 # A start copies the last segment only if little was written since the start before. So the clients wait.
 crash_at_start() {
     local rc=0
-    kill -STOP "$clients"
+    kill -STOP "$clients" ${grpc_clients:+"$grpc_clients"}
     crash "$1" 1 start_again || rc=1
-    kill -CONT "$clients"
+    kill -CONT "$clients" ${grpc_clients:+"$grpc_clients"}
     return "$rc"
 }
 
