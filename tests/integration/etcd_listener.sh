@@ -31,7 +31,7 @@ fails() {
 # refuses_module CODE TEXT: with the module in $plugins, at the start and in --check-config.
 refuses_module() {
     DKV_PLUGIN_PATH=$plugins fails "$@" --set etcd.listen=127.0.0.1:0 &&
-        DKV_PLUGIN_PATH=$plugins fails "$@" --set etcd.listen=127.0.0.1:0 --check-config
+        DKV_PLUGIN_PATH=$plugins fails 78 "$2" --set etcd.listen=127.0.0.1:0 --check-config
 }
 
 # build NAME [FLAG...]: compiles standard input into $plugins.
