@@ -76,11 +76,13 @@ bool text_decode_base64(struct buf *to, const char *text, size_t len)
 {
     uint32_t bits = 0;
     unsigned bits_count = 0;
+    uint8_t *out;
 
     while (len > 0 && text[len - 1] == '=')
         len--;
     if (len % 4 == 1)
         return false;
+    out = buf_reserve(to, len / 4 * 3 + 2);
     for (size_t i = 0; i < len; i++) {
         int value = base64_value(text[i]);
 
@@ -90,9 +92,10 @@ bool text_decode_base64(struct buf *to, const char *text, size_t len)
         bits_count += 6;
         if (bits_count >= 8) {
             bits_count -= 8;
-            buf_add_u8(to, (uint8_t)(bits >> bits_count));
+            *out++ = (uint8_t)(bits >> bits_count);
         }
     }
+    to->len = (size_t)(out - to->data);
     return true;
 }
 

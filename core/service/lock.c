@@ -182,7 +182,7 @@ static int watch_after(struct service_lock *lock, uint64_t revision)
     }
     raise_to(&lock->queue->taken, revision);
     if (!service_watch_is_active(&lock->watch))
-        status = service_watch_start(&lock->watch, revision);
+        status = service_watch_start(&lock->watch, &lock->scope, revision);
     if (status != SERVICE_ECOMPACTED)
         return status;
     lock->must_try = true;
@@ -195,7 +195,7 @@ static void wait_or_give_up(struct service_lock *lock)
     int status = lock->end_status;
 
     lock->is_trying = false;
-    if (status == SERVICE_EGONE || (status == DKV_OK && clock_now_us() >= lock->watch.deadline_us))
+    if (status == SERVICE_EGONE || (status == DKV_OK && clock_now_us() >= lock->scope.deadline_us))
         status = SERVICE_ELOCKED;
     if (status == DKV_OK)
         status = watch_after(lock, lock->txn.result.revision);
@@ -212,7 +212,7 @@ static void on_turn(struct service_op *op, int status)
     if (status == DKV_OK)
         status = lock->end_status;
     if (status == DKV_OK)
-        status = service_watch_authorize(&lock->watch);
+        status = service_watch_authorize(&lock->watch, &lock->scope.keys);
     if (status == DKV_OK)
         attempt(lock);
     else
@@ -371,10 +371,8 @@ static void begin(struct service_op *op, struct service_lock *lock, service_done
     dkv_assert(done != NULL && lock->done == NULL);
     lock->done = done;
     lock->txn.idempotency_key = lock->idempotency_key;
-    lock->watch = (struct service_watch){.op = op,
-                                         .ops = &watch_ops,
-                                         .keys = {.kind = KV_RANGE_KEY, .key = lock->key},
-                                         .kind = SERVICE_WATCH_LOCK};
+    lock->watch = (struct service_watch){.op = op, .ops = &watch_ops, .kind = SERVICE_WATCH_LOCK};
+    lock->scope = (struct service_watch_scope){.keys = {.kind = KV_RANGE_KEY, .key = lock->key}};
 }
 
 void service_lock(struct service_op *op, struct service_lock *lock, service_done_fn *done)
@@ -382,7 +380,7 @@ void service_lock(struct service_op *op, struct service_lock *lock, service_done
     dkv_assert((lock->lease == 0) != (lock->ttl_ms == 0));
     dkv_assert(lock->wait_ms == 0 || (lock->park != NULL && lock->idempotency_key.len == 0));
     begin(op, lock, done);
-    lock->watch.deadline_us = clock_now_us() + lock->wait_ms * 1000;
+    lock->scope.deadline_us = clock_now_us() + lock->wait_ms * 1000;
     if (lock->ttl_ms != 0)
         lock->lease = service_txn_new_lease(op, &lock->txn);
     attempt(lock);

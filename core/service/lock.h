@@ -35,6 +35,7 @@ struct service_lock {
     struct kv_condition conditions[2];
     struct kv_txn_op ops[3];
     struct service_watch watch;
+    struct service_watch_scope scope;
     struct lock_queue *queue; /* NULL until it waits */
     struct list in_queue;
     int end_status; /* why it will not wait any longer */

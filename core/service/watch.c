@@ -9,28 +9,30 @@
 
 /* --- rights --- */
 
-static unsigned rights_of(const struct service_watch *watch)
+static unsigned rights_of(const struct service_watch *watch, const struct kv_range *keys)
 {
     if (watch->kind == SERVICE_WATCH_LOCK)
         return ACCESS_WRITE;
-    if (watch->keys.kind == KV_RANGE_KEY)
+    if (keys->kind == KV_RANGE_KEY)
         return ACCESS_READ;
     return watch->kind == SERVICE_WATCH_KEYS || MUTANT(790) ? ACCESS_LIST
                                                             : ACCESS_LIST | ACCESS_READ;
 }
 
 /* A new admission also notices that the token has expired, or that access.mode has changed. */
-int service_watch_authorize(struct service_watch *watch)
+int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys)
 {
     struct service_op *op = watch->op;
     int status = service_admit(op, NEEDS_TOKEN);
+    int64_t expires_s;
 
     if (status == DKV_OK)
-        status = service_check_range(op, rights_of(watch), &watch->keys);
+        status = service_check_range(op, rights_of(watch, keys), keys);
     if (status != DKV_OK)
         return status;
-    watch->checked_version = op->caller_version;
-    watch->expires_s = op->is_free || MUTANT(791) ? 0 : op->caller->expires_s;
+    watch->checked_version = (uint32_t)op->caller_version;
+    expires_s = op->is_free || MUTANT(791) ? 0 : op->caller->expires_s;
+    watch->expires_s = expires_s < UINT32_MAX ? (uint32_t)expires_s : UINT32_MAX;
     return DKV_OK;
 }
 
@@ -42,13 +44,15 @@ void watch__refresh_rights(struct watchers *w)
 
 bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
 {
+    struct kv_range keys;
     int status;
 
-    if (watch->checked_version == access_guard_version(w->service->backend->guard) &&
+    if (watch->checked_version == (uint32_t)access_guard_version(w->service->backend->guard) &&
         (watch->expires_s == 0 || w->now_s < watch->expires_s))
         return true;
     w->spent += WATCH_CALLBACK_COST;
-    status = service_watch_authorize(watch);
+    keys = watch__keys(watch->group);
+    status = service_watch_authorize(watch, &keys);
     if (status != DKV_OK)
         watch__end(w, watch, status);
     return status == DKV_OK;
@@ -140,10 +144,18 @@ static void begin_to_listen(struct watchers *w)
     service->backend->sweep_wanted(service->backend);
 }
 
-int service_watch_start(struct service_watch *watch, uint64_t after)
+static void start_timer(struct watchers *w, struct service_watch *watch, uint64_t deadline_us)
+{
+    watch->timer = xmalloc(sizeof(*watch->timer));
+    *watch->timer = (struct watch_timer){.watch = watch, .deadline_us = deadline_us};
+    list_push(&w->timed, &watch->timer->link);
+}
+
+int service_watch_start(struct service_watch *watch, const struct service_watch_scope *scope,
+                        uint64_t after)
 {
     struct service *service = watch->op->service;
-    int status = service_watch_authorize(watch);
+    int status = service_watch_authorize(watch, &scope->keys);
     struct watchers *w;
 
     dkv_assert(watch->state == WATCH_INACTIVE);
@@ -158,14 +170,14 @@ int service_watch_start(struct service_watch *watch, uint64_t after)
     w = service->watchers;
     if (w->count++ == 0)
         begin_to_listen(w);
-    watch->group = watch__group_join(&w->index, &watch->keys);
+    watch->group = watch__group_join(&w->index, &scope->keys);
     watch->position = after;
-    watch->started_us = watch->progress_us = clock_now_us();
+    watch->failed_probes = w->failed_probes;
+    watch->progress_ms = (uint32_t)(clock_now_us() / 1000);
     list_init(&watch->link);
-    list_init(&watch->in_timed);
     list_push(&w->all, &watch->in_all);
-    if (watch->deadline_us != 0)
-        list_push(&w->timed, &watch->in_timed);
+    if (scope->deadline_us != 0)
+        start_timer(w, watch, scope->deadline_us);
     watch__place(w, watch);
     return DKV_OK;
 }
@@ -187,7 +199,10 @@ void service_watch_cancel(struct service_watch *watch)
     watch->state = WATCH_INACTIVE;
     list_remove(&watch->link);
     list_remove(&watch->in_all);
-    list_remove(&watch->in_timed);
+    if (watch->timer != NULL)
+        list_remove(&watch->timer->link);
+    free(watch->timer);
+    watch->timer = NULL;
     if (w->current == watch)
         w->current = NULL;
     if (watch->group->members == 1 && w->changes_group == watch->group)

@@ -1,7 +1,7 @@
 /* Watches: the changes of a range of keys, in order, one whole revision at a time.
  *
  * A watch has a position in the history window and no queue.  The front end owns the struct, which
- * starts zeroed, and keeps it, its op and its keys until it has ended or was cancelled.  A watch is
+ * starts zeroed, and keeps it and its op until it has ended or was cancelled.  A watch is
  * no operation in the sense of op.h: many may share one op, which only says who asks.  All calls
  * happen on the thread of the service.  A callback may start and cancel any watch, and none comes
  * from inside one of the functions for front ends. */
@@ -30,7 +30,7 @@ struct service_changes {
 
     /* The service's own. */
     const struct blob *blob;
-    const struct kv_range *keys;
+    struct kv_range keys;
     size_t begin, end;
 };
 
@@ -64,30 +64,39 @@ enum service_watch_kind {
     SERVICE_WATCH_LOCK  /* for lock.h, which shows nothing */
 };
 
+/* What a watch covers.  The service copies it, and keeps one copy of the keys for all its watches. */
+struct service_watch_scope {
+    struct kv_range keys;
+    uint64_t deadline_us; /* of clock_now_us, kept to a quarter of a second; 0: none */
+};
+
+/* It is kept small, because a node may have hundreds of thousands. */
 struct service_watch {
     struct service_op *op;
     const struct service_watch_ops *ops;
-    struct kv_range keys;
-    uint64_t deadline_us; /* of clock_now_us, kept to a quarter of a second; 0: none */
-    enum service_watch_kind kind;
+    uint8_t kind;    /* enum service_watch_kind */
+    uint8_t options; /* the front end's own */
 
     /* The service's own. */
     uint8_t state;
+    uint8_t failed_probes;    /* the low byte of the thread's count when it started */
+    uint32_t progress_ms;     /* the low half of the clock at its last notice */
+    uint32_t checked_version; /* the low half of that of the tokens that have allowed it */
+    uint32_t expires_s;       /* of its token; 0: never */
     struct watch_group *group;
-    struct list link, in_all, in_timed;
+    struct watch_timer *timer; /* NULL without a deadline */
+    struct list link, in_all;
     uint64_t position;
-    uint64_t started_us, progress_us;
-    uint64_t checked_version; /* of the tokens that have allowed it */
-    int64_t expires_s;        /* of its token; 0: never */
 };
 
 /* Admits the op again, by the newest tokens, and checks the rights of the watch. */
-int service_watch_authorize(struct service_watch *watch);
+int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys);
 
 /* Begins with the changes after a revision, which may be in the future.  The caller has passed a
  * barrier, so that the node is known to be current.  Fails as service_watch_authorize does, or with
  * SERVICE_ECOMPACTED or DKV_ECANCELED. */
-int service_watch_start(struct service_watch *watch, uint64_t after);
+int service_watch_start(struct service_watch *watch, const struct service_watch_scope *scope,
+                        uint64_t after);
 /* Both do nothing if there is nothing to do.  No callback follows a cancel. */
 void service_watch_resume(struct service_watch *watch);
 void service_watch_cancel(struct service_watch *watch);

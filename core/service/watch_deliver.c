@@ -27,7 +27,7 @@ bool service_changes_next(const struct service_changes *changes, size_t *cursor,
         *cursor = changes->begin;
     while (*cursor < changes->end && kv_changes_next(changes->blob, cursor, change_out)) {
         dkv_assert(change_out->revision == changes->revision);
-        if (is_in(changes->keys, change_out))
+        if (is_in(&changes->keys, change_out))
             return true;
     }
     return false;
@@ -75,7 +75,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
     if (!MUTANT(794) && !watch__keeps_rights(w, watch))
         return false;
     w->spent += WATCH_CALLBACK_COST + w->changes.bytes;
-    w->changes.keys = &watch->keys;
+    w->changes.keys = watch__keys(watch->group);
     w->current = watch;
     delivery = watch->ops->changes(watch, &w->changes);
     if (w->current == NULL)
@@ -109,11 +109,12 @@ static void mark(struct watch_group *group, void *ctx)
             return;
         list_push(&change->w->due, &group->in_due);
         list_splice(&group->pending, &group->synced);
-        group->begin = change->begin;
+        group->begin = (uint32_t)change->begin;
         group->bytes = 0;
     }
-    group->end = change->end;
-    group->bytes += change->bytes;
+    dkv_assert(change->end <= UINT32_MAX);
+    group->end = (uint32_t)change->end;
+    group->bytes += (uint32_t)change->bytes;
 }
 
 /* Marks the groups of the next revision in the blob, and moves on to it.  False: there is none. */
@@ -151,7 +152,7 @@ static void set_up_changes(struct watchers *w, const struct watch_group *group)
     w->changes.begin = group->begin;
     w->changes.end = group->end;
     w->changes.bytes = group->bytes;
-    w->spent += WATCH_ENCODING_FACTOR * group->bytes;
+    w->spent += WATCH_ENCODING_FACTOR * w->changes.bytes;
 }
 
 /* False: the budget is spent before all have been served.  Any callback may free any group. */
@@ -250,6 +251,7 @@ void watch__follow(struct watchers *w)
 static bool find_changes(struct watchers *w, const struct service_watch *watch,
                          const struct blob *blob, uint64_t through, size_t *offset)
 {
+    const struct kv_range keys = watch__keys(watch->group);
     struct service_changes *found = &w->changes;
     struct kv_change change;
     size_t next = *offset;
@@ -262,7 +264,7 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
         if (found->revision != 0 && change.revision != found->revision)
             break;
         w->spent += WATCH_LOOK_COST / 2;
-        if (change.revision <= watch->position || !is_in(&watch->keys, &change))
+        if (change.revision <= watch->position || !is_in(&keys, &change))
             continue;
         if (found->revision == 0)
             found->begin = *offset;

@@ -51,23 +51,24 @@ static void list_lengths(struct watch_index *index)
     }
 }
 
-static bool is_same_range(const struct kv_range *a, const struct kv_range *b)
+static bool is_same_range(struct kv_range a, const struct kv_range *b)
 {
-    return a->kind == b->kind && kv_key_compare(a->key, b->key) == 0 &&
-           (a->kind != KV_RANGE_BETWEEN || kv_key_compare(a->end, b->end) == 0);
+    return a.kind == b->kind && kv_key_compare(a.key, b->key) == 0 &&
+           (a.kind != KV_RANGE_BETWEEN || kv_key_compare(a.end, b->end) == 0);
 }
 
 static struct watch_group *group_new(const struct kv_range *keys, size_t prefix_len)
 {
     size_t key_len = keys->key.len, end_len = keys->kind == KV_RANGE_BETWEEN ? keys->end.len : 0;
-    struct watch_group *group = xcalloc(1, sizeof(*group) + key_len + end_len);
+    struct watch_group *group = xcalloc(1, offsetof(struct watch_group, text) + key_len + end_len);
 
     if (key_len > 0)
         memcpy(group->text, keys->key.data, key_len);
     if (end_len > 0)
         memcpy(group->text + key_len, keys->end.data, end_len);
-    group->keys =
-        (struct kv_range){keys->kind, {group->text, key_len}, {group->text + key_len, end_len}};
+    group->kind = (uint8_t)keys->kind;
+    group->key_len = (uint16_t)key_len;
+    group->end_len = (uint16_t)end_len;
     group->prefix_len = (uint16_t)prefix_len;
     group->members = 1;
     list_init(&group->siblings);
@@ -84,9 +85,9 @@ struct watch_group *watch__group_join(struct watch_index *index, const struct kv
     const struct kv_table_link *filed = kv_table_find(&index->table, hash, prefix);
     struct watch_group *group = filed == NULL ? NULL : group_of(filed);
 
-    dkv_assert(keys->key.len <= KV_KEY_BYTES_MAX);
+    dkv_assert(keys->key.len <= KV_KEY_BYTES_MAX && keys->end.len <= KV_KEY_BYTES_MAX);
     while (group != NULL) {
-        if (is_same_range(&group->keys, keys)) {
+        if (is_same_range(watch__keys(group), keys)) {
             group->members++;
             return group;
         }
@@ -117,7 +118,7 @@ void watch__group_leave(struct watch_index *index, struct watch_group *group)
         if (!list_is_empty(&group->siblings))
             kv_table_add(&index->table, hash, &next_sibling(group)->link);
     }
-    if (group->keys.kind != KV_RANGE_KEY && --index->groups_of_length[prefix.len] == 0)
+    if (group->kind != KV_RANGE_KEY && --index->groups_of_length[prefix.len] == 0)
         list_lengths(index);
     list_remove(&group->siblings);
     list_remove(&group->in_due);
@@ -137,7 +138,9 @@ static size_t match_prefix(const struct watch_index *index, struct dkv_slice key
         return steps;
     group = group_of(filed);
     do {
-        if (kv_range_contains(&group->keys, key))
+        const struct kv_range keys = watch__keys(group);
+
+        if (kv_range_contains(&keys, key))
             each(group, ctx);
         group = next_sibling(group);
         steps++;

@@ -22,17 +22,29 @@ enum watch_state {
 struct watch_group {
     struct kv_table_link link;
     struct list siblings; /* a ring of the groups with this prefix, one of which is in the table */
-    struct kv_range keys; /* points into `text` */
-    uint32_t members;     /* in any state */
-    uint16_t prefix_len;
     struct list synced;
 
     /* While it has changes of the revision that is being delivered. */
     struct list in_due;
-    struct list pending;      /* synced watches that have not got them yet */
-    size_t begin, end, bytes; /* as in struct service_changes */
+    struct list pending;        /* synced watches that have not got them yet */
+    uint32_t begin, end, bytes; /* as in struct service_changes */
 
-    uint8_t text[];
+    uint32_t members; /* in any state */
+    uint16_t prefix_len, key_len, end_len;
+    uint8_t kind;   /* enum kv_range_kind */
+    uint8_t text[]; /* key and end */
+};
+
+static inline struct kv_range watch__keys(const struct watch_group *group)
+{
+    return (struct kv_range){
+        group->kind, {group->text, group->key_len}, {group->text + group->key_len, group->end_len}};
+}
+
+struct watch_timer {
+    struct list link; /* in `timed` or `overdue` */
+    struct service_watch *watch;
+    uint64_t deadline_us;
 };
 
 /* Finds the groups of a key with one lookup, and one more for each length of a watched prefix. */
@@ -69,8 +81,8 @@ struct watchers {
     struct request_barrier probe;
     bool is_probing;
     uint64_t probed_us, healthy_us;
-    int trouble; /* ends the watches that started before trouble_us */
-    uint64_t trouble_us;
+    int trouble; /* ends the watches that started before the last failed probe */
+    uint8_t failed_probes;
 };
 
 /* watch_index.c */

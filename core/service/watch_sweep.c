@@ -6,7 +6,7 @@
 
 enum {
     SWEEPS_PER_SECOND = 4,
-    PROGRESS_US = 4500 * 1000, /* A watch is visited once a second, so this makes 5 s. */
+    PROGRESS_MS = 4500, /* A watch is visited once a second, so this makes 5 s. */
     PROBE_US = 1000 * 1000
 };
 
@@ -32,7 +32,7 @@ static void on_probed(struct request *request)
         w->trouble = DKV_OK;
     } else if (now_us - w->healthy_us >= w->service->backend->request_timeout_us && !MUTANT(798)) {
         w->trouble = status;
-        w->trouble_us = now_us;
+        w->failed_probes++;
     }
 }
 
@@ -58,38 +58,37 @@ static void tell_progress(struct watchers *w, struct service_watch *watch)
     watch->ops->progress(watch, service_watch_position(watch));
 }
 
-static void visit(struct watchers *w, struct service_watch *watch, uint64_t now_us)
+static void visit(struct watchers *w, struct service_watch *watch, uint32_t now_ms)
 {
     w->spent += WATCH_LOOK_COST;
-    if (w->trouble != DKV_OK && watch->started_us <= w->trouble_us) {
+    if (w->trouble != DKV_OK && watch->failed_probes != w->failed_probes) {
         watch__end(w, watch, w->trouble);
         return;
     }
     if (!MUTANT(799) && !watch__keeps_rights(w, watch))
         return;
-    if (watch->state != WATCH_PAUSED && watch->state != WATCH_STALLED &&
-        watch->progress_us + PROGRESS_US <= now_us) {
-        watch->progress_us = now_us;
+    if ((int32_t)(now_ms - watch->progress_ms) < PROGRESS_MS)
+        return;
+    watch->progress_ms = now_ms;
+    if (watch->state != WATCH_PAUSED && watch->state != WATCH_STALLED)
         tell_progress(w, watch);
-    }
 }
 
 void watch__visit(struct watchers *w)
 {
-    uint64_t now_us;
+    uint32_t now_ms = (uint32_t)(clock_now_us() / 1000);
 
     while (watch__has_budget(w) && !list_is_empty(&w->overdue))
-        watch__end(w, container_of(w->overdue.next, struct service_watch, in_timed),
+        watch__end(w, container_of(w->overdue.next, struct watch_timer, link)->watch,
                    SERVICE_EWAIT_OVER);
     if (w->visits_due == 0 && list_is_empty(&w->overdue))
         return;
-    now_us = clock_now_us();
     watch__refresh_rights(w);
     for (; w->visits_due > 0 && w->count > 0 && watch__has_budget(w); w->visits_due--) {
         struct list *first = list_pop(&w->all);
 
         list_push(&w->all, first);
-        visit(w, container_of(first, struct service_watch, in_all), now_us);
+        visit(w, container_of(first, struct service_watch, in_all), now_ms);
     }
     if (w->count == 0)
         w->visits_due = 0;
@@ -101,7 +100,7 @@ static void find_overdue(struct watchers *w, uint64_t now_us)
 {
     for (struct list *at = w->timed.next, *next; at != &w->timed; at = next) {
         next = at->next;
-        if (container_of(at, struct service_watch, in_timed)->deadline_us <= now_us) {
+        if (container_of(at, struct watch_timer, link)->deadline_us <= now_us) {
             list_remove(at);
             list_push(&w->overdue, at);
         }

@@ -21,13 +21,13 @@ enum {
     PROGRESS_REQUESTS_MAX = 64
 };
 
+/* In service_watch.options, above the form of its events. */
+enum { WANTS_PROGRESS = EVENTS_FORMS, MAY_FRAGMENT = 2 * EVENTS_FORMS };
+
 struct watch {
     struct service_watch base;
     struct kv_table_link link;
     int64_t id;
-    uint8_t form; /* of its events */
-    bool wants_progress, may_fragment;
-    uint8_t keys[];
 };
 
 struct stream {
@@ -134,7 +134,7 @@ static void tell_progress(struct watch *watch)
 static void on_progress(struct service_watch *base, uint64_t revision)
 {
     (void)revision;
-    if (watch_of(base)->wants_progress && !rpc_is_output_full(rpc_of(base->op)))
+    if ((base->options & WANTS_PROGRESS) != 0 && !rpc_is_output_full(rpc_of(base->op)))
         tell_progress(watch_of(base));
 }
 
@@ -212,8 +212,8 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
 
     if (!has_room(s->rpc, changes->bytes))
         return SERVICE_NOT_TAKEN;
-    events = events_pack(changes, watch->form);
-    events_send(s->rpc, id, changes->revision, events, watch->may_fragment);
+    events = events_pack(changes, base->options % EVENTS_FORMS);
+    events_send(s->rpc, id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
     buf_add(&s->paused, &id, sizeof(id));
@@ -303,7 +303,7 @@ static void on_ended(struct service_watch *base, int status)
 
 /* --- creating a watch --- */
 
-static unsigned form_of(const Pb__WatchCreate *request)
+static uint8_t options_of(const Pb__WatchCreate *request)
 {
     unsigned form = request->prev_kv ? EVENTS_PREVIOUS : 0;
 
@@ -311,22 +311,17 @@ static unsigned form_of(const Pb__WatchCreate *request)
         form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NOPUT ? EVENTS_NO_PUT : 0;
         form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NODELETE ? EVENTS_NO_DELETE : 0;
     }
-    return form;
+    return (uint8_t)(form | (request->progress_notify ? WANTS_PROGRESS : 0) |
+                     (request->fragment ? MAY_FRAGMENT : 0));
 }
 
-static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request,
-                               struct kv_range keys)
+static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
 {
     static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
-    struct watch *watch = xcalloc(1, offsetof(struct watch, keys) + keys.key.len + keys.end.len);
+    struct watch *watch = xcalloc(1, sizeof(*watch));
 
-    keys.key.data = memcpy(watch->keys, keys.key.data, keys.key.len);
-    if (keys.end.len > 0)
-        keys.end.data = memcpy(watch->keys + keys.key.len, keys.end.data, keys.end.len);
-    watch->base = (struct service_watch){.op = &s->rpc->op, .ops = &ops, .keys = keys};
-    watch->form = (uint8_t)form_of(request);
-    watch->wants_progress = request->progress_notify;
-    watch->may_fragment = request->fragment;
+    watch->base =
+        (struct service_watch){.op = &s->rpc->op, .ops = &ops, .options = options_of(request)};
     for (watch->id = request->watch_id; request->watch_id == 0;) {
         watch->id = s->next_id++;
         if (find(s, watch->id) == NULL)
@@ -342,10 +337,11 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     struct service *service = s->rpc->op.service;
     uint64_t newest = host.service_newest_revision(service);
     uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
-    struct watch *watch = add_watch(s, request, keys);
+    struct watch *watch = add_watch(s, request);
     int status = after + 1 < host.service_compacted_revision(service)
                      ? SERVICE_ECOMPACTED
-                     : host.service_watch_start(&watch->base, after);
+                     : host.service_watch_start(&watch->base,
+                                                &(struct service_watch_scope){.keys = keys}, after);
     Pb__Header header;
     Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
 
@@ -397,9 +393,8 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
 {
     struct rpc *rpc = s->rpc;
     const char *fault = fault_of(s, request);
-    struct service_watch trial = {
-        .op = &rpc->op, .keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX)};
-    int status = host.service_watch_authorize(&trial);
+    struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
+    int status = host.service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
     if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
         status = DKV_ENOMEM;
@@ -410,7 +405,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     } else if (fault != NULL) {
         send_canceled(rpc, NO_WATCH_ID, false, fault);
     } else if (rpc->input_taken <= s->barrier_input) {
-        start(s, request, trial.keys);
+        start(s, request, keys);
     } else {
         s->asked_input = rpc->input_received;
         host.service_barrier(&rpc->op, on_barrier);

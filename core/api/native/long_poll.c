@@ -16,6 +16,7 @@
 
 struct long_poll {
     struct service_watch watch;
+    struct service_watch_scope scope;
     enum service_consistency consistency;
     struct kv_record known; /* without its value; revision 0: the key is absent */
 };
@@ -81,7 +82,8 @@ static void on_ended(struct service_watch *watch, int status)
     }
     /* After a snapshot or a restore only the storage knows whether the key has changed. */
     if (status == SERVICE_ECOMPACTED)
-        status = service_watch_authorize(watch);
+        status = service_watch_authorize(watch,
+                                         &container_of(watch, struct long_poll, watch)->scope.keys);
     if (status == DKV_OK)
         status = service_authorize(&call->op, ACCESS_READ, call_key(call));
     if (!call_succeeded(call, status))
@@ -105,8 +107,9 @@ static void begin_to_wait(struct call *call, struct long_poll *poll)
 {
     uint64_t after =
         call->op.revision > poll->known.revision ? call->op.revision : poll->known.revision;
-    int status = http_request_park(call->request) ? service_watch_start(&poll->watch, after)
-                                                  : SERVICE_ETOO_MANY_WAITING;
+    int status = http_request_park(call->request)
+                     ? service_watch_start(&poll->watch, &poll->scope, after)
+                     : SERVICE_ETOO_MANY_WAITING;
 
     if (status == SERVICE_ECOMPACTED) {
         answer_no_news(call);
@@ -124,7 +127,7 @@ static void on_read(struct service_op *op, int status)
 
     if (status != DKV_OK && status != DKV_ENOENT) {
         reply_status(call, status);
-    } else if (!is_no_news(call, record) || clock_now_us() >= poll->watch.deadline_us ||
+    } else if (!is_no_news(call, record) || clock_now_us() >= poll->scope.deadline_us ||
                http_request_is_half_closed(call->request)) {
         answer(call, record);
     } else {
@@ -146,10 +149,10 @@ void route_long_poll(struct call *call, enum service_consistency consistency)
     if (!params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &wait_ms))
         return;
     poll = xcalloc(1, sizeof(*poll));
-    poll->watch = (struct service_watch){.op = &call->op,
-                                         .ops = &poll_ops,
-                                         .keys = {.kind = KV_RANGE_KEY, .key = call_key(call)},
-                                         .deadline_us = clock_now_us() + wait_ms * 1000};
+    poll->watch = (struct service_watch){.op = &call->op, .ops = &poll_ops};
+    poll->scope =
+        (struct service_watch_scope){.keys = {.kind = KV_RANGE_KEY, .key = call_key(call)},
+                                     .deadline_us = clock_now_us() + wait_ms * 1000};
     poll->consistency = consistency;
     call->state = poll;
     call->cleanup = poll_free;

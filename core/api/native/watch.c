@@ -19,6 +19,7 @@ enum { FORMAT_SSE = 1, FORMAT_KEYS = 2, FORMAT_PREVIOUS = 4 };
 
 struct stream {
     struct service_watch watch;
+    struct service_watch_scope scope;
     uint64_t since;
     bool has_since;
     unsigned format;
@@ -174,7 +175,7 @@ static void on_revision(struct service_op *op, int status)
         status = SERVICE_EGONE;
     if (status == DKV_OK) {
         after = stream->has_since ? stream->since : op->revision;
-        status = service_watch_start(&stream->watch, after);
+        status = service_watch_start(&stream->watch, &stream->scope, after);
     }
     service_unpin(op);
     if (call_succeeded(call, status))
@@ -270,7 +271,7 @@ static bool take_request(struct call *call, struct stream *stream)
         return false;
     }
     stream->format = accepts_events(call->request) ? FORMAT_SSE : 0;
-    return call_check_query(call, names) && take_keys(call, &stream->watch.keys) &&
+    return call_check_query(call, names) && take_keys(call, &stream->scope.keys) &&
            take_option(call, "keys", FORMAT_KEYS) &&
            take_option(call, "previous", FORMAT_PREVIOUS) &&
            params_take_number(call, "since", &stream->since, &stream->has_since) &&
@@ -296,7 +297,7 @@ void route_watch(struct call *call, struct dkv_slice rest)
     stream->watch.ops = &stream_ops;
     stream->watch.kind =
         (stream->format & FORMAT_KEYS) != 0 ? SERVICE_WATCH_KEYS : SERVICE_WATCH_VALUES;
-    status = service_watch_authorize(&stream->watch);
+    status = service_watch_authorize(&stream->watch, &stream->scope.keys);
     if (status == DKV_OK && !http_request_park(call->request))
         status = SERVICE_ETOO_MANY_WAITING;
     if (call_succeeded(call, status))

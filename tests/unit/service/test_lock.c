@@ -3,6 +3,7 @@
 
 #include "kv/machine.h"
 #include "service/lock.h"
+#include "service/watch_private.h"
 
 enum { CLIENTS = 8, LONG_MS = 600000 };
 
@@ -85,7 +86,7 @@ static void test_a_handover_takes_one_attempt(void **state)
     assert_int_equal(release(holder->lock.fence), SERVICE_ELOCK_GONE);
     assert_int_equal(second->status, DKV_PENDING);
     assert_int_equal(lease_count(), 1);
-    second->lock.watch.deadline_us = 1;
+    second->lock.scope.deadline_us = second->lock.watch.timer->deadline_us = 1;
     sweep_for_a_second();
     assert_int_equal(second->status, SERVICE_ELOCKED);
     has_room = false;

@@ -8,6 +8,7 @@ enum { CROWD = 5000, SEEN_MAX = 2048 };
 
 struct watcher {
     struct service_watch watch;
+    struct service_watch_scope scope;
     enum service_delivery answer;
     struct service_watch *cancels; /* in its callback */
     char seen[SEEN_MAX];           /* "2:a=1,b 3:a=2 " */
@@ -76,14 +77,14 @@ static struct watcher *prepare(enum kv_range_kind kind, const char *key, const c
     static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
     struct watcher *w = &watchers[watcher_count++];
 
-    w->watch =
-        (struct service_watch){.op = &app.op, .ops = &ops, .keys = {kind, text(key), text(end)}};
+    w->watch = (struct service_watch){.op = &app.op, .ops = &ops};
+    w->scope = (struct service_watch_scope){.keys = {kind, text(key), text(end)}};
     return w;
 }
 
 static struct watcher *start(struct watcher *w, uint64_t after)
 {
-    assert_int_equal(service_watch_start(&w->watch, after), DKV_OK);
+    assert_int_equal(service_watch_start(&w->watch, &w->scope, after), DKV_OK);
     return w;
 }
 
@@ -215,12 +216,13 @@ static void test_whoever_falls_out_of_the_window_is_told(void **state)
     assert_int_equal(slow->status, SERVICE_ECOMPACTED);
     assert_string_equal(slow->seen, "2:k=1 ");
     assert_int_equal(future->status, DKV_OK);
-    assert_int_equal(service_watch_start(&slow->watch, 2), SERVICE_ECOMPACTED);
+    assert_int_equal(service_watch_start(&slow->watch, &slow->scope, 2), SERVICE_ECOMPACTED);
 }
 
 static void test_a_watch_needs_the_rights_of_its_read(void **state)
 {
     struct watcher *values = watch_prefix("k"), *keys = prepare(KV_RANGE_PREFIX, "k", "");
+    struct watcher *secret;
 
     (void)state;
     keys->watch.kind = SERVICE_WATCH_KEYS;
@@ -231,8 +233,8 @@ static void test_a_watch_needs_the_rights_of_its_read(void **state)
     assert_int_equal(values->status, SERVICE_EFORBIDDEN);
     assert_string_equal(values->seen, "");
     assert_string_equal(keys->seen, "2:k=1 ");
-    assert_int_equal(service_watch_start(&prepare(KV_RANGE_KEY, "k/secret", "")->watch, 2),
-                     SERVICE_EFORBIDDEN);
+    secret = prepare(KV_RANGE_KEY, "k/secret", "");
+    assert_int_equal(service_watch_start(&secret->watch, &secret->scope, 2), SERVICE_EFORBIDDEN);
     publish_tokens(NULL);
     sweep_for_a_second();
     assert_int_equal(keys->status, SERVICE_EUNAUTHENTICATED);
@@ -244,7 +246,7 @@ static void test_a_token_that_expires_or_becomes_needed_ends_a_watch(void **stat
 
     (void)state;
     /* The clock cannot be moved, so the date is. */
-    assert_int_equal(w->watch.expires_s, app.op.caller->expires_s);
+    assert_int_equal(w->watch.expires_s, UINT32_MAX);
     ((struct access_token *)(uintptr_t)app.op.caller)->expires_s = w->watch.expires_s = 1;
     (void)put("k", "1");
     settle();
@@ -290,11 +292,11 @@ static void test_progress_deadlines_and_a_stop(void **state)
     struct watcher *w = watch_prefix("k"), *timed = prepare(KV_RANGE_KEY, "k", "");
 
     (void)state;
-    timed->watch.deadline_us = clock_now_us();
+    timed->scope.deadline_us = clock_now_us();
     (void)start(timed, 1);
     (void)put("x", "1");
     settle();
-    w->watch.progress_us = 0;
+    w->watch.progress_ms -= 5000;
     sweep_for_a_second();
     assert_int_equal(w->progress, 2);
     assert_int_equal(timed->status, SERVICE_EWAIT_OVER);
@@ -304,7 +306,7 @@ static void test_progress_deadlines_and_a_stop(void **state)
     assert_string_equal(w->seen, "3:k=1 ");
     assert_int_equal(w->progress, 4);
     assert_int_equal(w->status, DKV_ECANCELED);
-    assert_int_equal(service_watch_start(&w->watch, 4), DKV_ECANCELED);
+    assert_int_equal(service_watch_start(&w->watch, &w->scope, 4), DKV_ECANCELED);
     assert_int_equal(service_watch_count(world.service), 0);
 }
 
