@@ -25,6 +25,7 @@ struct exchange *http__exchange_new(struct http_conn *conn)
     }
     memset(ex, 0, offsetof(struct exchange, head));
     http_head_init(&ex->head);
+    ex->head.get_may_have_body = server->config.get_may_have_body;
     list_init(&ex->link);
     ex->server = server;
     ex->conn = conn;

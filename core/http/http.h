@@ -296,9 +296,10 @@ struct http_config {
     uint32_t idle_timeout_ms;             /* 620 s */
     uint32_t write_timeout_ms;            /* 10 s below body_rate_min of the answer */
     uint64_t slow_us;                     /* 0: no request is slow */
-    uint64_t turn_max_us; /* then the loop breaks, for others on its thread; 0: it never does */
-    int backlog;          /* 511 */
-    bool reuse_port;      /* several servers on one address */
+    uint64_t turn_max_us;   /* then the loop breaks, for others on its thread; 0: it never does */
+    int backlog;            /* 511 */
+    bool reuse_port;        /* several servers on one address */
+    bool get_may_have_body; /* false: such a request is malformed */
 
     struct http_transport transport; /* http_transport_plain */
     /* Monotonic; NULL: the system's. */

@@ -412,14 +412,20 @@ static int check_old(struct http_head *head)
     return DKV_OK;
 }
 
+static bool may_have_body(const struct http_head *head)
+{
+    if (head->method == HTTP_GET)
+        return head->get_may_have_body;
+    return head->method != HTTP_HEAD && head->method != HTTP_OPTIONS;
+}
+
 static int check_head(struct http_head *head, const uint8_t *data)
 {
     if (head->known[HTTP_HOST] == 0 && head->minor > 0)
         return malformed(head, "there is no Host header");
     if (head->chunked && head->has_length)
         return malformed(head, "both Content-Length and Transfer-Encoding are given");
-    if ((head->method == HTTP_GET || head->method == HTTP_HEAD || head->method == HTTP_OPTIONS) &&
-        (head->chunked || head->content_length > 0))
+    if (!may_have_body(head) && (head->chunked || head->content_length > 0))
         return malformed(head, "GET, HEAD and OPTIONS take no body");
     if (head->authority.len > 0 && head->known[HTTP_HOST] > 0 && !is_host_same(head, data))
         return malformed(head, "the request target names another host than Host");

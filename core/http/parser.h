@@ -48,6 +48,8 @@ struct http_head {
     uint8_t minor;                   /* HTTP/1.minor: 0, or 1 for all that are later */
     uint8_t known[HTTP_FIELD_COUNT]; /* 1 + position in fields, 0 absent */
 
+    bool get_may_have_body; /* the caller sets it before the first byte */
+
     /* How far the parser is. */
     uint8_t count;
     bool has_length, has_request_line, keep_alive;

@@ -92,6 +92,9 @@ lists_urls() {
 }
 check "over TLS, the gateway lists each advertised URL with its scheme" wait_for 60 lists_urls 1
 check "also over a transport of ABI 1.0, which gets the role that it knows" wait_for 60 lists_urls 2
+is "GET may have a body, as Patroni's has, and the connection stays open" '200 1 200 0' \
+    "$(gateway 2 /version '{}' -X GET -o /dev/null -o /dev/null -w '%{http_code} %{num_connects}\n' \
+        "http://${etcd[2]}/health" | xargs)"
 counts_calls() {
     get "${http[1]}" /metrics | grep -q '^dkv_etcd_requests_total{method="[^"]*MemberList",code="OK"} [1-9]'
 }

@@ -289,6 +289,8 @@ static void open_etcd(struct rest *rest)
 
     etcd_listener_open(&rest->etcd, config, rest->service, rest->api, &handler);
     configure(config, config->etcd_transport, &http);
+    /* Patroni sends "{}" with GET /version. */
+    http.get_may_have_body = true;
     if ((config->etcd_transport->caps & DKV_CAP_GRPC) != 0)
         http.transport.wrap = wrap_grpc;
     rest->etcd.http = http_server_new(&http, config->base, &handler);
