@@ -108,7 +108,7 @@ interface NodeStatus {
 
 interface SlowEntry {
   id: number; time: string; duration_ms: number; bytes: number; kind: string;
-  method: string; path?: string; path_b64?: string; status: number; request_id: string;
+  method: string; path: string; status: number; request_id: string;
   index: number; waited_for: string; slowest_peer: string | null; phases?: Record<string, number>;
 }
 

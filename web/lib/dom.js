@@ -54,22 +54,29 @@ export const fill = (parent, ...children) => parent.replaceChildren(...nodesOf(c
 
 /**
  * Like `fill`, but changes only what differs, so that focus and selection survive a refresh.
- * Of the handlers it carries over `onclick`. An element with another `data-key` is replaced.
+ * Of the handlers it carries over `onclick`. `data-key` identifies an element in a list.
  * @param {Element} parent @param {Children} children
  */
 export function patch(parent, ...children) {
   const wanted = nodesOf(children);
-  const present = [...parent.childNodes];
-  present.slice(wanted.length).forEach(node => node.remove());
-  wanted.forEach((node, i) => i < present.length ? morph(present[i], node) : parent.append(node));
+  const keys = new Set(wanted.map(keyOf));
+  for (const old of [...parent.children]) if (keyOf(old) && !keys.has(keyOf(old))) old.remove();
+  wanted.forEach((node, i) => {
+    const old = parent.childNodes[i];
+    if (old && keyOf(old) === keyOf(node)) morph(old, node);
+    else parent.insertBefore(node, old || null);
+  });
+  [...parent.childNodes].slice(wanted.length).forEach(node => node.remove());
 }
+
+/** @param {Node} node */
+const keyOf = node => node instanceof Element ? node.getAttribute('data-key') : null;
 
 /** @param {ChildNode} old @param {Node} node */
 function morph(old, node) {
   if (old instanceof Text && node instanceof Text) {
     if (old.data !== node.data) old.data = node.data;
-  } else if (old instanceof Element && node instanceof Element && old.tagName === node.tagName &&
-             old.getAttribute('data-key') === node.getAttribute('data-key')) {
+  } else if (old instanceof Element && node instanceof Element && old.tagName === node.tagName) {
     for (const name of old.getAttributeNames())
       if (!node.hasAttribute(name)) old.removeAttribute(name);
     for (const { name, value } of node.attributes)
@@ -151,13 +158,13 @@ export const facts = pairs => h('dl', { class: 'facts' }, pairs.map(([name, valu
 /**
  * On a narrow screen each row becomes a block, whose cells repeat their column's title.
  * @template T
- * @param {string} id @param {string} label @param {T[]} rows @param {(row: T) => string} keyOf
+ * @param {string} id @param {string} label @param {T[]} rows @param {(row: T) => string} idOf
  * @param {Column<T>[]} columns
  */
-export const table = (id, label, rows, keyOf, columns) => h('table', { id, 'aria-label': label },
+export const table = (id, label, rows, idOf, columns) => h('table', { id, 'aria-label': label },
   h('thead', {}, h('tr', {}, columns.map(([title, , className]) =>
     h('th', { scope: 'col', class: className }, title)))),
-  h('tbody', {}, rows.map(row => h('tr', { 'data-key': keyOf(row) },
+  h('tbody', {}, rows.map(row => h('tr', { 'data-key': idOf(row) },
     columns.map(([title, cell, className]) =>
       h('td', { class: className, 'data-title': title }, cell(row)))))));
 

@@ -35,6 +35,8 @@ export function observe(signal, f) {
 export const hasLeader = node => node.leader !== null &&
   !node.peers.some(peer => peer.name === node.leader && !peer.connected);
 
+export const isLeaderless = () => monitor.node !== null && !hasLeader(monitor.node);
+
 async function pollMembers() {
   const own = pending = { control: new AbortController(), time: Date.now() };
   const answer = await api.json('cluster/members', { signal: own.control.signal })

@@ -75,8 +75,9 @@ export function plot({ id, title, subtitle, series, format, floor, base = 1000 }
     span = Math.min(HISTORY_MS, Math.max(SPAN_MIN_MS, newest ? end - samples[0].time : 0));
     /** @param {number} time */
     const x = time => Math.max(0, 100 - 100 * (end - time) / span);
-    const top = ceiling(Math.max(floor, ...series.flatMap(([name]) =>
-      samples.map(sample => sample[name]).filter(Number.isFinite))), base);
+    const values = series.flatMap(([name]) => samples.map(s => s[name])).filter(Number.isFinite);
+    const top = ceiling(Math.max(floor, ...values), base);
+    area.classList.toggle('is-empty', values.length === 0);
 
     patch(legend, series.map(([name, label], i) => h('div', { class: `series-${i}` },
       h('dt', {}, label), h('dd', {}, Number.isFinite(shown[name]) ? format(shown[name]) : NONE))));

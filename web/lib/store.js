@@ -1,7 +1,7 @@
 // Reads and writes keys. Single keys go through /txn, because a URL cannot name every key.
 import * as api from './api.js';
 import { encode, keyOfText, toBytes, toKey } from './bytes.js';
-import { hasLeader, monitor } from './monitor.js';
+import { isLeaderless } from './monitor.js';
 
 /** @param {string | {key?: string, key_b64?: string}} item @returns {Key} */
 export function keyOf(item) {
@@ -10,7 +10,7 @@ export function keyOf(item) {
 }
 
 /** Without a leader, what this node has is better than nothing. The banner says so. */
-const consistency = () => monitor.node && !hasLeader(monitor.node) ? 'stale' : undefined;
+const consistency = () => isLeaderless() ? 'stale' : undefined;
 
 /** @param {any} result of a `get` @returns {Entry | null} */
 function entryOf({ items: [item] }) {

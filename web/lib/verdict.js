@@ -48,16 +48,18 @@ function describe(node, listed) {
   const member = isSelf ? { version, storage, access, only_learns, ...listed } : listed;
   const isConnected = isSelf || Boolean(peer && peer.connected);
   let state = member.state || (isConnected ? 'connected' : 'unreachable');
+  // A new leader calls a member ok before it has heard from it.
+  const isUnheard = member.match_index === 0;
+  if (isUnheard && state === 'ok') state = isConnected ? 'connected' : 'unreachable';
   if (isSelf && node.state !== 'ok') state = node.state;
   const isUp = state !== 'unreachable';
   return {
     ...member,
     state: state === 'snapshot' ? 'syncing' : state,
     votes: isVoter(member) && isUp && !member.only_learns,
-    // A new leader knows nothing of the log of a member that it has not reached.
-    lag: isUp || member.match_index ? member.lag : null,
+    lag: isUnheard && (!isUp || state === 'connected') ? null : member.lag,
     rttUs: isUp && peer ? peer.rtt_us : null,
-    note: noteOn(member, peer),
+    note: noteOn({ ...member, state }, peer),
   };
 }
 
@@ -140,7 +142,7 @@ export function judge(node, members) {
     health = 'unavailable';
     text = `No ${isLed ? 'quorum' : 'leader'}` + (voters === 0 ? '.' :
       `: ${node.name} reaches ${voting} of ${plural(voters, 'voter')}, and it takes ${quorum}.`);
-  } else if (!members && voting === voters) {
+  } else if (voting === voters && rows.some(row => row.state === 'connected')) {
     health = 'unknown';
     text = `Waiting for the leader, ${node.leader}, to report on the members.`;
   }

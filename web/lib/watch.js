@@ -1,5 +1,6 @@
 // A watch that resumes after a failure, and pauses while the tab is hidden.
 import * as api from './api.js';
+import { isLeaderless } from './monitor.js';
 import { every, pause } from './poll.js';
 import { keyOf } from './store.js';
 
@@ -64,7 +65,8 @@ export function watch(range, signal, { onReset, onChanges, onState = () => {} })
 
   every(1000, signal, async () => {
     seen = 0;
-    const error = await stream({ ...range, keys: 1, since }, signal, onLine).catch(e => e);
+    const error = isLeaderless() ||
+      await stream({ ...range, keys: 1, since }, signal, onLine).catch(e => e);
     if (signal.aborted) return;
     if (seen > FLOOD || ['compacted', 'future_revision'].includes(api.codeOf(error)))
       since = undefined;

@@ -5,7 +5,7 @@ import {
   badge, button, facts, failure, field, fill, h, heading, notice, patch, saveFile, select,
 } from '../lib/dom.js';
 import { date, duration, exact, plural, size } from '../lib/format.js';
-import { hasLeader, monitor, observe } from '../lib/monitor.js';
+import { isLeaderless, monitor, observe } from '../lib/monitor.js';
 
 /** @typedef {(bytes: number, total?: number) => void} Progress */
 
@@ -47,7 +47,7 @@ async function run(trigger, status, work) {
 /** @param {Progress} progress @param {AbortSignal} signal */
 async function download(progress, signal) {
   const { node } = monitor;
-  const isStale = node !== null && !hasLeader(node);
+  const isStale = isLeaderless();
   const { body, headers } =
     await api.open('snapshot', { signal, query: { consistency: isStale ? 'stale' : undefined } });
   let bytes = 0;

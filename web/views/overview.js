@@ -66,8 +66,8 @@ export function overview(signal) {
     const health = problem ? 'unknown' : report.health;
     summary.dataset.health = health;
     patch(verdict, icon(health), h('div', {},
-      h('h1', {}, problem ? 'The state of ' : 'Cluster ', h('bdi', {}, node.cluster_name),
-        ` is ${health}.`),
+      h('h1', {}, health === 'unknown' ? 'The state of ' : 'Cluster ',
+        h('bdi', {}, node.cluster_name), ` is ${health}.`),
       h('p', {}, problem ? `${node.name} serves this page, and gives no status.` : report.text)));
     patch(advice, !problem && [
       ...report.warnings.map(text => h('li', { class: 'warning' }, text)),

@@ -18,7 +18,7 @@ const durationCell = (entry, longest) => h('span', { class: 'bar' }, ms(entry.du
 /** @param {SlowEntry} entry */
 const what = entry => entry.kind === 'write' ? `Log entry ${exact(entry.index)}` : [
   h('b', {}, entry.method), ' ',
-  keyText(entry.path_b64 ? atob(entry.path_b64) : percentDecode(entry.path || '')),
+  keyText(percentDecode(entry.path)),
 ];
 
 /** @param {SlowEntry} entry */

@@ -168,7 +168,8 @@ function deletePrefix(prefix, count) {
 
 /** @param {Key} prefix @returns {View} */
 export function folderPanel(prefix) {
-  const result = h('div', { id: 'prefix-count', role: 'status' });
+  const result = h('div', { id: 'prefix-count', role: 'status' },
+    h('small', {}, 'Counting and deleting cover every key that begins with this prefix.'));
   const mayList = mayAll('list', prefix);
   let isBusy = false;
 

@@ -67,7 +67,7 @@ export function keyTree(signal) {
     const { id, kind, key, parent, level, text } = row;
     const name = key.slice(parent.lastIndexOf('/') + 1);
     return h('div', { id, role: 'treeitem', class: kind, 'aria-level': level,
-      onclick: () => activate(row) },
+      onclick: (/** @type {any} */ e) => activate(row, e.target.closest('.icon-chevron')) },
     Array.from({ length: Math.min(level - 1, INDENT_MAX) }, () => h('i')),
     kind === 'folder' && [icon('chevron'), icon('folder')], kind === 'key' && icon('key'),
     text || (name ? keyText(name) : h('small', {}, "(the folder's own key)")));
@@ -99,19 +99,19 @@ export function keyTree(signal) {
     if ([...folders.opened.values()].every(folder => folder.items)) scrollTarget = '';
   }
 
-  /** @param {Row} row */
-  function activate({ id, kind, key }) {
+  /** @param {Row} row @param {unknown} [onChevron] */
+  function activate({ id, kind, key }, onChevron) {
     active = id;
     if (kind === 'more') {
       active = rows[rows.findIndex(row => row.id === id) - 1].id;
       folders.showMore(key);
     } else if (kind === 'key') {
       location.hash = keyLink(key);
-    } else if (kind === 'folder' && folders.opened.has(key)) {
+    } else if (kind === 'folder' && folders.opened.has(key) && (onChevron || id === selected)) {
       folders.close(key);
     } else if (kind === 'folder') {
       folders.open(key);
-      location.hash = folderLink(key);
+      if (!onChevron) location.hash = folderLink(key);
     }
     draw();
   }
