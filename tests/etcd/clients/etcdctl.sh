@@ -136,7 +136,8 @@ leaders() {
 is_shown_as_leader() { [ "$(leaders)" = "3 http://${etcd[$1]}" ]; }
 old=$(leader)
 check "endpoint status finds three members, and the leader" wait_for 60 is_shown_as_leader "$old"
-is "its table has a version for each" 3 "$(ctl all endpoint status -w table | grep -o ' 3\.7\.[0-9]* ' | wc -l)"
+is "its table has an id and a version for each" 3 \
+    "$(ctl all endpoint status -w table | grep -o -E ':[0-9]+ [^ ]+ +[0-9a-f]+ [^ ]+ +3\.7\.0 ' | wc -l)"
 is "endpoint health" 'true true true' "$(ctl all endpoint health -w json | jq '.[].health' | xargs)"
 new=$((old % 3 + 1))
 check "move-leader succeeds" grep -q 'Leadership transferred' <<<"$(ctl all move-leader "$(member_field "$new" 1)")"

@@ -5,29 +5,17 @@ set -u
 # shellcheck source=tests/etcd/clients/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl "$ETCDCTL"
-make_work
-certs=$work/certs
-"$lib_srcdir/scripts/make-certs" --client kube "$certs" n1 >"$work/make-certs.log" 2>&1 ||
-    give_up "certificates are made"
-"$DKVD" --make-token "$work/token" >"$work/make-token.log" 2>&1 || give_up "a token is made"
+start_three_secure_nodes 3s
 
-# Only the listener for etcd's clients has TLS, so that the helpers of lib.sh reach the other.
-start_three_nodes 3s '[access]' 'mode = token' "token_file = $work/token" '[etcd]' 'transport = clients' \
-    '[transport "clients"]' 'plugin = tls' "cert = $certs/n1.pem" "key = $certs/n1.key" "ca = $certs/ca.pem" \
-    'client_certs = optional'
-for i in 1 2 3; do etcd[i]=https://${etcd[i]}; done
-ctl_options+=(--cacert "$certs/ca.pem")
-
-admin() { "$DKVCTL" --endpoints "${http[1]}" --token-file "$work/token" "$@" 2>>"$work/dkvctl.log"; }
 secret=$(admin token create shop 'allow read shop/' 'allow write shop/' 'allow list shop/') ||
     give_up "a token is created"
-admin token create --certificate kube kube 'allow read *' 'allow write *' 'allow list *' >/dev/null ||
+admin token create --certificate app app 'allow read *' 'allow write *' 'allow list *' >/dev/null ||
     give_up "a certificate gets rights"
 root=(--user "root:$(cat "$work/token")")
 shop=(--user "shop:$secret")
-kube=(--cert "$certs/kube.pem" --key "$certs/kube.key")
+app=(--cert "$certs/app.pem" --key "$certs/app.key")
 
-knows_tokens() { ctl "$1" "${kube[@]}" get any; }
+knows_tokens() { ctl "$1" "${app[@]}" get any; }
 for i in 1 2 3; do wait_for 60 knows_tokens "$i" || give_up "n$i accepts the certificate"; done
 
 is "root writes over TLS" OK "$(ctl 1 "${root[@]}" put bank/gold 7)"
@@ -45,8 +33,8 @@ check "nor saves a snapshot" ctl_fails 'permission denied' 3 "${shop[@]}" snapsh
 is "it takes a lock below its prefix" entered "$(ctl 1 "${shop[@]}" lock --ttl 1000 shop/door echo entered)"
 is "endpoint health needs no rights" true "$(ctl 1 "${shop[@]}" endpoint health -w json | jq '.[].health')"
 
-is "a certificate selects its token" 'bank/gold 7' "$(ctl 2 "${kube[@]}" get bank/gold)"
-check "which is no admin" ctl_fails 'permission denied' 2 "${kube[@]}" defrag
+is "a certificate selects its token" 'bank/gold 7' "$(ctl 2 "${app[@]}" get bank/gold)"
+check "which is no admin" ctl_fails 'permission denied' 2 "${app[@]}" defrag
 check "user add names dkv's way" ctl_fails 'dkvctl token' 1 "${root[@]}" user add anna:secret
 
 admin token revoke shop --yes >/dev/null || give_up "the token is revoked"

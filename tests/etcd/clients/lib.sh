@@ -19,6 +19,26 @@ start_three_nodes() {
     wait_for 60 all_ready || give_up "three nodes are ready"
 }
 
+# start_three_secure_nodes ELECTION-TIMEOUT: with tokens, and with the certificates in $certs. Only the
+# listener for etcd's clients has TLS, so that the helpers for REST reach the other.
+start_three_secure_nodes() {
+    local i
+    make_work
+    certs=$work/certs
+    quietly "$lib_srcdir/scripts/make-certs" --client app "$certs" n1 || give_up "certificates are made"
+    quietly "$DKVD" --make-token "$work/token" || give_up "a token is made"
+    start_three_nodes "$1" '[access]' 'mode = token' "token_file = $work/token" '[etcd]' 'transport = clients' \
+        '[transport "clients"]' 'plugin = tls' "cert = $certs/n1.pem" "key = $certs/n1.key" \
+        "ca = $certs/ca.pem" 'client_certs = optional'
+    for i in 1 2 3; do etcd[i]=https://${etcd[i]}; done
+    ctl_options+=(--cacert "$certs/ca.pem")
+}
+
+# admin ARGUMENT...: dkvctl with all rights on those nodes.
+admin() {
+    "$DKVCTL" --endpoints "${http[1]},${http[2]},${http[3]}" --token-file "$work/token" "$@" 2>>"$work/dkvctl.log"
+}
+
 all_endpoints() {
     echo "${etcd[1]},${etcd[2]},${etcd[3]}"
 }
@@ -35,6 +55,7 @@ ctl() {
 
 # ctl_start NAME ENDPOINTS ARGUMENT...: in the background, as $ctl_pid, with its output in $work/NAME.log.
 ctl_start() {
+    : >"$work/$1.log"
     "$ETCDCTL" --endpoints "$2" "${ctl_options[@]}" "${@:3}" >"$work/$1.log" 2>&1 </dev/null &
     ctl_pid=$!
     lib_tests_pids+=("$ctl_pid")

@@ -1,11 +1,11 @@
 #!/bin/bash
-# Two Patroni members with real PostgreSQL servers on three nodes. The death of dkv's leader causes no
-# failover of PostgreSQL, and that of the primary exactly one.
+# Two Patroni members with real PostgreSQL servers on three nodes, set up as in docs/etcd.md.
+# The death of dkv's leader causes no failover of PostgreSQL, and that of the primary exactly one.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/clients/lib.sh
 . "$(dirname "$0")/lib.sh"
-need_tool curl jq patroni setpriv
+need_tool curl jq openssl patroni setpriv
 bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 [ -x "$bin/postgres" ] || skip_all "missing: postgresql is not installed"
 
@@ -23,15 +23,24 @@ end_members() {
     lib_cleanup
 }
 
-start_three_nodes 1s
+start_three_secure_nodes 1s
+rules=('allow read /service/' 'allow write /service/' 'allow list /service/')
+secret=$(admin token create patroni "${rules[@]}") || give_up "a token is created"
+quietly admin token create --certificate app app "${rules[@]}" || give_up "a certificate gets rights"
 # PostgreSQL does not run as root, and its user cannot enter $work.
 home=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-patroni.XXXXXX") || give_up "a directory is made"
 trap end_members EXIT
+cp "$certs/ca.pem" "$certs/app.pem" "$certs/app.key" "$home"
 as_user=()
 if [ "$(id -u)" = 0 ]; then
-    chown postgres: "$home"
+    chown -R postgres: "$home"
     as_user=(setpriv --reuid postgres --regid postgres --clear-groups)
 fi
+
+# The first member has a certificate, and learns two of the nodes from the member list. The second has a password.
+hosts=$(all_endpoints | sed 's|https://||g')
+access[1]="hosts: '${hosts%%,*}', cert: $home/app.pem, key: $home/app.key"
+access[2]="hosts: '$hosts', username: patroni, password: $secret, use_proxies: true"
 
 start_member() {
     local port
@@ -40,7 +49,7 @@ start_member() {
     cat >"$home/pg$1.yml" <<TEXT
 scope: shop
 name: pg$1
-etcd3: {hosts: "$(all_endpoints)"}
+etcd3: {protocol: https, cacert: $home/ca.pem, ${access[$1]}}
 restapi: {listen: "127.0.0.1:$((port + 1))", connect_address: "127.0.0.1:$((port + 1))"}
 watchdog: {mode: "off"}
 bootstrap:
@@ -86,8 +95,10 @@ is_primary() { [ "$(sql "$1" 'SELECT pg_is_in_recovery()')" = f ]; }
 has_rows() { [ "$(sql "$1" "SELECT string_agg(item, ' ' ORDER BY item) FROM orders")" = "$2" ]; }
 timeline() { sql "$1" 'SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 8, 1)'; }
 
-# read_key NAME: from a node that runs, into $work/body.
-read_key() { ask_settled "$survivor" GET "/kv//service/shop/$1" && [ "$code" = 200 ]; }
+# read_key NAME: into $work/body.
+read_key() {
+    ask_settled 1 GET "/kv//service/shop/$1" -H "Authorization: Bearer $secret" && [ "$code" = 200 ]
+}
 leader_key() { read_key leader && echo "$(cat "$work/body") $(header etag)"; }
 cycles() { grep -c 'no action. I am' "$work/pg$1.log"; }
 has_cycled() { [ "$(cycles "$1")" -ge "$2" ]; }
@@ -99,7 +110,6 @@ await_cycles() {
     for i in "$@"; do patiently has_cycled "$i" "${goal[i]}" || return 1; done
 }
 
-survivor=1
 start_member 1
 patiently is_primary 1 || give_up "the first member bootstraps PostgreSQL"
 patiently has_cycled 1 1 || give_up "the first member holds the leader key"
@@ -114,11 +124,10 @@ is "the leader key names the primary" pg1 "${before% *}"
 # --- dkv's leader dies ---
 
 # Each Patroni talks to one node, so all three are killed in turn, each while it leads.
-is_led_by() { quietly "$DKVCTL" --endpoints "${http[$1]}" leader transfer "n$1"; [ "$(leader)" = "$1" ]; }
+is_led_by() { quietly admin leader transfer "n$1"; [ "$(admin leader)" = "n$1" ]; }
 for i in 1 2 3; do
     wait_for 60 is_led_by "$i" || give_up "n$i leads"
     node_kill "$i"
-    survivor=$((i % 3 + 1))
     check "both members go on when the leader n$i is killed" await_cycles 1 2
     node_start "$i"
     wait_for 60 all_ready || give_up "n$i returns"
