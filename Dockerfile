@@ -16,7 +16,7 @@ RUN cd /src && ./autogen.sh && cd /build && \
 
 FROM debian:bookworm-slim
 LABEL org.opencontainers.image.title="dkv" \
-      org.opencontainers.image.description="A distributed key-value store with Raft, REST and storage plugins" \
+      org.opencontainers.image.description="A distributed key-value store with Raft, REST, etcd's API and storage plugins" \
       org.opencontainers.image.licenses="Apache-2.0"
 RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends libevent-core-2.1-7 libevent-openssl-2.1-7 \
@@ -27,10 +27,10 @@ RUN apt-get update -q && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/dkv
 COPY --from=build /image/ /
 # A port of a container is reached from outside only if it is not bound to its loopback.
-ENV DKV_HTTP_LISTEN=0.0.0.0:8500 DKV_NODE_DATA_DIR=/var/lib/dkv
+ENV DKV_HTTP_LISTEN=0.0.0.0:8500 DKV_ETCD_LISTEN=0.0.0.0:2379 DKV_NODE_DATA_DIR=/var/lib/dkv
 USER 10001:10001
 VOLUME /var/lib/dkv
-EXPOSE 8500 8300
+EXPOSE 8500 2379 8300
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=2s --timeout=2s --start-period=5s --retries=15 CMD ["dkvd", "--health"]
 ENTRYPOINT ["dkvd"]

@@ -1,4 +1,4 @@
-# Four dkv nodes on one machine, with clients on 127.0.0.1:8501 to 8504:
+# Four dkv nodes on one machine, with clients on 127.0.0.1:8501 to 8504, and etcd's on 8371 to 8374:
 #   docker compose up -d --build
 # docs/containers.md describes the profiles n5, more, tls, redis and monitoring.
 
@@ -32,7 +32,8 @@ services:
     environment:
       <<: *environment
       DKV_NODE_NAME: n1
-    ports: ["127.0.0.1:8501:8500"]
+      DKV_ETCD_ADVERTISE: "127.0.0.1:8371"
+    ports: ["127.0.0.1:8501:8500", "127.0.0.1:8371:2379"]
     volumes: ["n1:/var/lib/dkv", "n1-tls:/etc/dkv:ro"]
     networks:
       clients:
@@ -44,7 +45,8 @@ services:
     environment:
       <<: *environment
       DKV_NODE_NAME: n2
-    ports: ["127.0.0.1:8502:8500"]
+      DKV_ETCD_ADVERTISE: "127.0.0.1:8372"
+    ports: ["127.0.0.1:8502:8500", "127.0.0.1:8372:2379"]
     volumes: ["n2:/var/lib/dkv", "n2-tls:/etc/dkv:ro"]
     networks:
       clients:
@@ -56,7 +58,8 @@ services:
     environment:
       <<: *environment
       DKV_NODE_NAME: n3
-    ports: ["127.0.0.1:8503:8500"]
+      DKV_ETCD_ADVERTISE: "127.0.0.1:8373"
+    ports: ["127.0.0.1:8503:8500", "127.0.0.1:8373:2379"]
     volumes: ["n3:/var/lib/dkv", "n3-tls:/etc/dkv:ro"]
     networks:
       clients:
@@ -68,7 +71,8 @@ services:
     environment:
       <<: *environment
       DKV_NODE_NAME: n4
-    ports: ["127.0.0.1:8504:8500"]
+      DKV_ETCD_ADVERTISE: "127.0.0.1:8374"
+    ports: ["127.0.0.1:8504:8500", "127.0.0.1:8374:2379"]
     volumes: ["n4:/var/lib/dkv", "n4-tls:/etc/dkv:ro"]
     networks:
       clients:
@@ -84,7 +88,8 @@ services:
       <<: *environment
       DKV_NODE_NAME: n5
       DKV_PEER_ADVERTISE: "n5-peer:8300"
-    ports: ["127.0.0.1:8505:8500"]
+      DKV_ETCD_ADVERTISE: "127.0.0.1:8375"
+    ports: ["127.0.0.1:8505:8500", "127.0.0.1:8375:2379"]
     volumes: ["n5:/var/lib/dkv", "n5-tls:/etc/dkv:ro"]
     networks:
       clients:

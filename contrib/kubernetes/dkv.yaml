@@ -23,6 +23,7 @@ spec:
   selector: {app.kubernetes.io/name: dkv}
   ports:
     - {name: https, port: 8500}
+    - {name: etcd, port: 2379}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -74,6 +75,7 @@ spec:
           image: dkv:0.3.0
           ports:
             - {name: https, containerPort: 8500}
+            - {name: etcd, containerPort: 2379}
             - {name: peer, containerPort: 8300}
             - {name: metrics, containerPort: 9500}
           env:
@@ -88,6 +90,7 @@ spec:
             - {name: DKV_PEER_LISTEN, value: "0.0.0.0:8300"}
             - {name: DKV_PEER_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:8300"}
             - {name: DKV_HTTP_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:8500"}
+            - {name: DKV_ETCD_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:2379"}
             - {name: DKV_METRICS_LISTEN, value: "0.0.0.0:9500"}
             - {name: DKV_TRANSPORT_PLUGIN, value: tls}
             - {name: DKV_TRANSPORT_TLS_CA, value: /etc/dkv/tls/ca.pem}

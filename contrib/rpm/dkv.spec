@@ -10,7 +10,7 @@ License:        Apache-2.0
 Source0:        %{name}-%{version}.tar.xz
 ExclusiveArch:  x86_64 aarch64 ppc64le riscv64
 
-BuildRequires:  gcc make protobuf-c-compiler systemd-rpm-macros
+BuildRequires:  findutils gcc make protobuf-c-compiler systemd-rpm-macros
 BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
 BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb)
 BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c)
@@ -20,7 +20,8 @@ Requires(post): systemd
 %description
 dkv keeps keys on several machines and replicates every write with Raft. It
 offers linearizable reads, transactions, leases, locks and watches over HTTP,
-and stores its data in LMDB, in memory or in Redis.
+and stores its data in LMDB, in memory or in Redis. It also serves the v3 API
+of etcd, and a web page.
 
 %package devel
 Summary:        Files for the development of dkv plugins
@@ -38,6 +39,8 @@ The headers of dkv's plugin ABI, and the conformance suite dkv-plugin-check.
 
 %install
 %make_install
+# The port is not 2379, so that the service also starts beside an etcd.
+sed -i '/^\[etcd\]/,/^\[/s/^#listen = .*/listen = 127.0.0.1:8379/' %{buildroot}%{_sysconfdir}/dkv/dkv.conf
 
 %post
 systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :

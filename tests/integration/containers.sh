@@ -82,7 +82,7 @@ while [ -n "${TEST_GO:-}" ] && [ ! -e "$TEST_GO" ]; do
     kill -0 "$PPID" 2>/dev/null || give_up "who started this is there"
     sleep 0.5
 done
-for port in 8501 8502 8503 8504 8505; do
+for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
     port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
 done
 
@@ -133,6 +133,14 @@ check "peers are on an internal network" \
 
 put 1 first one || give_up "a write through n1"
 check "what n1 took, n3 gives" has 3 first one
+gateway() { curl -s -m 30 --data "$2" "http://127.0.0.1:8372/v3/$1"; }
+is "and so does n2 through etcd's API" b25l "$(gateway kv/range '{"key":"Zmlyc3Q="}' | jq -r '.kvs[].value')"
+lists_published_ports() {
+    [ "$(gateway cluster/member/list '{}' | jq -r '.members[].clientURLs[]?' | sort | xargs)" = \
+        "$(echo http://127.0.0.1:837{1..4})" ]
+}
+check "whose member list has the published ports" wait_for 60 lists_published_ports
+is "the image serves the web page" 200 "$(status_of "http://${http[1]}/ui/")"
 old=$(leader) || give_up "a node leads"
 docker kill "$(container "$old")" >/dev/null || give_up "the leader's container is killed"
 pids[old]=

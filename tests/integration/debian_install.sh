@@ -58,6 +58,12 @@ is "which can be read" world "$(inside 'dkvctl get hello')"
 # shellcheck disable=SC2016
 is "the service is enabled, and runs as dkv" "enabled dkv" \
     "$(inside 'systemctl is-enabled dkvd; stat -c %U /proc/$(systemctl show -P MainPID dkvd)' | xargs)"
+# The machine has no curl.
+# shellcheck disable=SC2016
+is "etcd's API has it on port 8379" d29ybGQ= "$(inside 'exec 3<>/dev/tcp/127.0.0.1/8379
+    body="{\"key\":\"aGVsbG8=\"}"
+    printf "POST /v3/kv/range HTTP/1.0\r\nContent-Length: %d\r\n\r\n%s" "${#body}" "$body" >&3
+    sed "1,/^\r$/d" <&3' | jq -r '.kvs[].value')"
 is "it listens only on loopback" 0100007F "$(inside 'cat /proc/net/tcp /proc/net/tcp6' |
     awk '$4 == "0A" { sub(/:.*/, "", $2); print $2 }' | sort -u | xargs)"
 tells_its_role() { inside 'systemctl show -P StatusText dkvd' | grep -c leads >/dev/null; }
@@ -85,6 +91,7 @@ quietly 'for i in 1 2 3; do
         install -d -o dkv -g dkv -m 700 /srv/new$i
         systemd-run --unit new$i --uid dkv --service-type notify dkvd --set node.name=new$i \
             --set node.data_dir=/srv/new$i --set http.listen=127.0.0.1:850$i --set peer.listen=127.0.0.1:830$i \
+            --set etcd.listen=127.0.0.1:837$i \
             --set cluster.peers=new1=127.0.0.1:8301,new2=127.0.0.1:8302,new3=127.0.0.1:8303
     done' || give_up "three new nodes start"
 wait_for 60 quietly 'dkvctl --endpoints 127.0.0.1:8501 status' || give_up "they form a cluster"

@@ -5,7 +5,7 @@
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
-need_tool curl flock openssl
+need_tool curl jq flock openssl
 make_work
 export XDG_CACHE_HOME=$work/cache
 data=$XDG_CACHE_HOME/dkv-demo
@@ -36,15 +36,15 @@ node_stop 1
 
 # --- with what is built already, so that this does not take minutes ---
 
-for plugin in lmdb tls; do
+for plugin in lmdb tls etcd; do
     [ -e "$DKV_PLUGIN_PATH/$plugin.so" ] || { note "the rest needs the plugin $plugin" && finish; }
 done
 src=$work/src
 mkdir -p "$src/scripts/lib" "$src/build-demo/tests"
-port=$(free_ports 6) || give_up "no free ports"
+port=$(free_ports 19) || give_up "no free ports"
 cp "$lib_srcdir/scripts/make-certs" "$src/scripts/"
-sed -e "s/pick_ports 8500/pick_ports $port/" -e 's/read -r -t 10/read -r -t 0.1/' "$lib_srcdir/scripts/demo" \
-    >"$src/scripts/demo"
+sed -e "s/pick_ports 8500/pick_ports $port/" -e "s/pick_ports 2379/pick_ports $((port + 6))/" \
+    -e 's/read -r -t 10/read -r -t 0.1/' "$lib_srcdir/scripts/demo" >"$src/scripts/demo"
 echo $((port + 3)) >"$data/peer-port"
 echo 'need_packages() { :; }; DEMO_PACKAGES=' >"$src/scripts/lib/packages.sh"
 ln -s "$DKV_PLUGIN_PATH" "$src/build-demo/tests/plugindir"
@@ -94,12 +94,24 @@ printed() {
     eval "$line" 2>"$work/curl.err"
 }
 
+# This node stands for an etcd that has the usual port.
+"$DKVD" --dev --set "http.listen=127.0.0.1:$((port + 6))" >"$work/other.log" 2>&1 </dev/null &
+pids[1]=$!
+http[1]=127.0.0.1:$((port + 6))
+wait_for 20 is_ready 1 || give_up "another server has the port of etcd"
+
 start_demo
 check "the first build says how long it takes" grep -q 'the first time this takes' "$work/demo.log"
 check "and what it is at" grep -q '^ *[0-9]* s:   CC       slow.o$' "$work/demo.log"
 is "the build is taken as it is" '' "$(cat "$src/build-demo/configured" 2>/dev/null)"
 is "its command reads the key" world "$(printed 'reading through n3')"
+is "so does the one for etcd's API" d29ybGQ= "$(printed "etcd's API on n2" | jq -r '.kvs[].value')"
+check "the line for etcdctl has the next free port" \
+    grep -q "etcdctl --endpoints http://127.0.0.1:$((port + 16)) get hello" "$work/demo.log"
+is "the web page is at the address that it prints" 200 \
+    "$(status_of "$(sed -n 's/^==> the web page: *//p' "$work/demo.log")")"
 stop_demo
+node_stop 1
 
 "$src/scripts/make-certs" --days 20 "$data/tls" n1 n2 n3 >"$work/made" || give_up "certificates that expire soon"
 start_demo --tls
@@ -110,6 +122,7 @@ is "a build without TLS is configured again, with its options" '-q|CFLAGS=-O1 -g
 check "its command uses HTTPS" \
     grep -q "curl --cacert $data/tls/ca.pem https://" "$work/demo.log"
 is "and reads the key" world "$(printed 'reading through n3')"
+is "etcd's API has TLS too" d29ybGQ= "$(printed "etcd's API on n2" | jq -r '.kvs[].value')"
 check "certificates that expire soon are made again" \
     openssl x509 -noout -checkend $((300 * 86400)) -in "$data/tls/n3.pem" -out "$work/expiry"
 finish

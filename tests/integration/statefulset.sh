@@ -159,6 +159,13 @@ await_ready 0 1 2
 check "a write through one pod" wait_for 60 writes 0 first
 check "is read through another" wait_for 60 reads 2 first
 is "a request without a token is refused" 401 "$(status_of -k "https://${address[0]}:8500/kv/first")"
+# range ORDINAL [CURL-OPTION...]: reads the key `first` through etcd's API.
+range() {
+    curl -s -m 10 --cacert "$work/certs/ca.pem" --resolve "dkv:2379:${address[$1]}" --data '{"key":"Zmlyc3Q="}' \
+        "${@:2}" https://dkv:2379/v3/kv/range
+}
+is "etcd's API has the key" 'value of first' "$(range 2 -H "Authorization: $token" | jq -r '.kvs[].value | @base64d')"
+is "and needs a token too" 'etcdserver: user name is empty' "$(range 2 | jq -r .message)"
 is_healthy() { kubectl_exec "$1" dkvctl status >"$work/status.log" 2>&1; }
 check "dkvctl status in a pod finds the cluster healthy" wait_for 60 is_healthy 0
 has_metrics() { curl -s -f -m 10 "http://${address[1]}:9500/metrics" | grep -c '^dkv_raft_has_leader 1' >/dev/null; }
