@@ -50,7 +50,7 @@ class Guarded(Cluster):
         return Gateway(self.address, headers, context)
 
 
-def refusal(client, name, **fields):
+def refusal(client, name, /, **fields):
     """The Status of a call, or None if it is answered."""
     try:
         if name in ("RangeStream", "Snapshot"):

@@ -107,15 +107,14 @@ def bad_json(node):
 
 @check("gateway")
 def unknown_routes(node):
-    """other methods of etcd get 501, other paths 404, and GET changes nothing"""
+    """other methods of etcd get 501, other paths 404, and GET 405"""
     for path in "/v3/cluster/member/add", "/v3/auth/user/add", "/v3/lock/lock", "/v3/election/campaign":
         status, answer = post(node, path, {})
         equal((status, answer["code"]), (501, 12), path)
     with Gateway(node.address) as gateway:
         for path in "/kv/root", "/node", "/v2/keys/a":
             equal(gateway.http("GET", path)[0], 404, path)
-        assert gateway.http("GET", "/v3/kv/put", json.dumps({"key": b64(b"by-get")}))[0] in (405, 501)
-    equal(node.grpc.call("Range", key=b"by-get").count, 0)
+        equal(gateway.http("GET", "/v3/kv/put")[0], 405)
 
 
 @check("gateway")
@@ -143,7 +142,7 @@ def browsers(node):
     put = {"key": b64(b"browser")}
     for headers in {"Origin": "https://other.example"}, {"Host": "other.example"}:
         status, answer = post(node, "/v3/kv/put", put, headers)
-        assert status in (403, 421) and next(iter(headers)) in answer["message"], (status, answer)
+        assert status == 403 and f"http.allowed_{next(iter(headers)).lower()}s" in answer["message"], (status, answer)
     equal(node.grpc.call("Range", key=b"browser").count, 0)
     equal(post(node, "/v3/kv/put", put, {"Origin": "https://console.example", "Host": "kv.example"})[0], 200)
 

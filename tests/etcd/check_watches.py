@@ -36,6 +36,20 @@ def fragments(node):
 
 
 @check("watches")
+def one_event_for_a_key(node):
+    """a revision has one event for each key that it has changed, in the order of the keys"""
+    node.put_all([b"~b", b"~c"], b"old")
+    stream = created(node.grpc.watch(**prefix(b"~"), prev_kv=True))
+    # As for etcd, a delete without an end is no duplicate of a put.
+    node.grpc.call("Txn", success=[{"request_put": {"key": b"~d"}},
+                                   {"request_delete_range": {"key": b"~b", "range_end": b"\0"}},
+                                   {"request_put": {"key": b"~c", "value": b"new"}}, {"request_put": {"key": b"~a"}}])
+    equal([(event.type, event.kv.key, event.kv.version, event.prev_kv.value) for event in stream.receive().events],
+          [(0, b"~a", 1, b""), (1, b"~b", 0, b"old"), (0, b"~c", 1, b"old")])
+    stream.close()
+
+
+@check("watches")
 def progress_after_backlog(node):
     """one progress request is answered after all events that a watch has to catch up on"""
     keys, start = numbered(b"backlog/", 2000), node.grpc.revision() + 1

@@ -86,11 +86,11 @@ def prefix(key):
 
 
 class Client:
-    def call(self, name, request=None, **fields):
+    def call(self, name, request=None, /, **fields):
         """The answer; raises Status."""
         return self.send(name, METHODS[name].request(**fields) if request is None else request)
 
-    def outcome(self, name, request=None, **fields):
+    def outcome(self, name, request=None, /, **fields):
         """The answer, or the Status."""
         try:
             return self.call(name, request, **fields)
@@ -180,7 +180,7 @@ class Grpc(Client):
             stream.send(request)
         return stream
 
-    def pieces(self, name, request=None, **fields):
+    def pieces(self, name, request=None, /, **fields):
         """All answers of a method that streams them; raises Status."""
         stream = self.stream(name, METHODS[name].request(**fields) if request is None else request)
         answers, status = stream.finish()

@@ -10,7 +10,8 @@ need_python grpc etcd3
 nodes_begin 3 lmdb '[threads]' 'workers = 2' '[http]' 'request_timeout = 5s'
 node_checks check_cluster.py cluster
 
-nodes_begin 1 lmdb '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB'
+nodes_begin 1 lmdb '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB' \
+    '[cluster]' 'value_max = 1MiB'
 node_checks check_cluster.py full
 nodes_end
 finish

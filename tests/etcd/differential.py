@@ -6,7 +6,9 @@ Odd seeds use gRPC, even ones the gateway. All keys and leases of both servers a
 subject may be a second etcd. Revisions are shown as the reference counts them.
 """
 import bisect
+import collections
 import copy
+import itertools
 import json
 import random
 import sys
@@ -135,6 +137,10 @@ def ranges(request, answer):
                 yield from ranges(op.request_txn, result.response_txn)
 
 
+def place_of(event):
+    return event.kv.mod_revision, event.kv.key
+
+
 def joined(pieces):
     whole = pb.RangeResponse()
     for piece in pieces:
@@ -236,6 +242,7 @@ class Run:
         self.watchers = Watcher("the reference", reference), Watcher("the subject", subject)
         # Each has the request with its first revision, and the Watch on each server.
         self.watches = []
+        self.changes = collections.Counter()
         self.watch(pb.WatchCreateRequest(**EVERYTHING))
         self.journal = self.watches[0][1].events
 
@@ -366,6 +373,7 @@ class Run:
             self.end_watch(entry)
         current = self.revisions.current()
         self.watchers[0].wait(self.watches[0][1], lambda: self.watches[0][1].sent == current)
+        self.changes = collections.Counter(map(place_of, self.journal))
         by_progress = self.is_grpc and self.subject_is_modern
         if by_progress:
             self.watchers[1].progress(self.revisions.to_subject(current))
@@ -373,22 +381,28 @@ class Run:
             # The journal only says how long to wait. What is compared comes from the servers.
             last = max((event.kv.mod_revision for event in self.journal
                         if event.kv.mod_revision >= request.start_revision and covers(request, event.kv.key)
-                        and event.type not in request.filters), default=0)
+                        and event.type not in request.filters and self.changes[place_of(event)] < 2), default=0)
             self.watchers[0].wait(theirs, lambda: theirs.sent >= last)
             if not by_progress:
                 self.watchers[1].wait(ours, lambda: ours.sent >= self.revisions.to_subject(last))
             self.compare_events_of(request, theirs, ours)
 
     def compare_events_of(self, request, theirs, ours):
-        done = ours.compared
-        wanted, got = ([copy.deepcopy(event) for event in theirs.events[done:]],
-                       [self.revisions.answer_to_reference(event) for event in ours.events[done:]])
-        for event in wanted + got:
+        wanted = self.comparable(map(copy.deepcopy, theirs.events[theirs.compared:]))
+        got = self.comparable(map(self.revisions.answer_to_reference, ours.events[ours.compared:]))
+        for pair in itertools.zip_longest(wanted, got):
+            self.compare("an event of", request, *pair)
+        theirs.compared, ours.compared = len(theirs.events), len(ours.events)
+
+    def comparable(self, events):
+        # Within a revision etcd has the order of the operations, and dkv that of the keys. For a key
+        # that a transaction both puts and deletes, etcd has two events, and dkv has the outcome.
+        events = sorted((event for event in events if self.changes[place_of(event)] < 2), key=place_of)
+        for event in events:
             # dkv still has the record from before a compaction; etcd does not.
             if event.kv.mod_revision == self.generator.compacted:
                 event.ClearField("prev_kv")
-        self.compare("Watch", request, wanted, got)
-        ours.compared = len(ours.events)
+        return events
 
     def run(self, steps):
         make, both = self.generator, self.both

@@ -76,9 +76,6 @@ class Generator:
             request.revision = self.revision()
         if self.chance(0.4):
             request.sort_order, request.sort_target = self.random.randrange(3), self.random.randrange(5)
-        # With a sort target and no order, etcd sorts only the first limit + 1 keys; dkv sorts all.
-        if request.sort_target and not request.sort_order:
-            request.limit = 0
         if self.modern and self.chance(0.005):
             setattr(request, self.pick("sort_order", "sort_target"), 9)
         for name in "min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision":
@@ -110,6 +107,8 @@ class Generator:
         field = ("version", "create_revision", "mod_revision", "value", "lease")[target]
         compare = pb.Compare(**self.span() if self.chance(0.3) else {"key": self.key()},
                              target=target, result=self.random.randrange(4))
+        if self.chance(0.01):
+            setattr(compare, self.pick("target", "result"), 9)
         if self.chance(0.05):
             # A missing operand, or one for another target, counts as zero.
             field = self.pick(None, "version", "value")
@@ -146,8 +145,9 @@ class Generator:
         deletes = [request for name, request in ops if name == "request_delete_range"]
         writes = any(name != "request_range" for name, _ in ops)
         for name, request in ops:
-            # dkv does not read the past in a transaction that writes.
-            if name == "request_range" and writes:
+            # dkv does not read the past in a transaction that writes. A negative revision means the
+            # present, but in a transaction etcd calls it compacted.
+            if name == "request_range" and (writes or request.revision < 0):
                 request.revision = 0
             # etcd misses some duplicate keys, and then crashes if the record to keep is gone.
             if name == "request_put" and any(covers(delete, request.key) for delete in deletes):

@@ -83,7 +83,8 @@ node_checks() {
 nodes_begin() {
     nodes_end
     rm -rf "$work"/n?
-    etcd_cluster_new "$1" "$2" '[http]' 'request_timeout = 2m' '[raft]' 'disk_stall_timeout = 2m' "${@:3}"
+    [[ $* == *request_timeout* ]] || set -- "$@" '[http]' 'request_timeout = 2m'
+    etcd_cluster_new "$@" '[raft]' 'disk_stall_timeout = 2m'
     cluster_start
     wait_for 60 all_ready || give_up "the nodes are ready"
 }

@@ -22,6 +22,7 @@ LATER_FIELDS = [
     ("StatusResponse", "raftAppliedIndex", 7, "uint64"),
     ("StatusResponse", "dbSizeInUse", 9, "int64"),
     ("StatusResponse", "isLearner", 10, "bool"),
+    ("StatusResponse", "storageVersion", 11, "string"),
     ("AuthStatusResponse", "header", 1, "ResponseHeader"),
     ("AuthStatusResponse", "enabled", 2, "bool"),
     ("HealthCheckRequest", "service", 1, "string"),
