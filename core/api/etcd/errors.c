@@ -42,6 +42,8 @@ static const struct {
     {DKV_ENOSPC, {GRPC_RESOURCE_EXHAUSTED, ETCD "mvcc: database space exceeded"}},
     {DKV_ENOMEM, {GRPC_RESOURCE_EXHAUSTED, too_many}},
     {REQUEST_EDEADLINES, {GRPC_RESOURCE_EXHAUSTED, too_many}},
+    {ETCD_ETOO_MANY_WATCHES,
+     {GRPC_RESOURCE_EXHAUSTED, "dkv: this node has as many watches as etcd.max_watches allows"}},
     {SERVICE_EANSWER_TOO_LARGE,
      {GRPC_RESOURCE_EXHAUSTED, "dkv: the transaction reads too much; use Range or RangeStream"}},
     {SERVICE_ELEASE_EXISTS, {GRPC_FAILED_PRECONDITION, ETCD "lease already exists"}},

@@ -59,8 +59,8 @@ static void set_comparison(struct kv_condition *condition, const Pb__Compare *co
         return;
     }
     condition->number = (uint64_t)number_of(compare);
-    /* The service compares without a sign. */
-    if (number_of(compare) < 0 &&
+    /* The service compares only leases with a sign. */
+    if (number_of(compare) < 0 && condition->target != KV_TARGET_LEASE &&
         (condition->relation == KV_LESS || condition->relation == KV_GREATER))
         set_constant(condition, condition->relation == KV_GREATER);
 }

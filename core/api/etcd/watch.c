@@ -397,7 +397,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     int status = host.service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
     if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
-        status = DKV_ENOMEM;
+        status = ETCD_ETOO_MANY_WATCHES;
     if (status == SERVICE_ETOKENS_BEHIND) {
         end_stream(rpc, status);
     } else if (status != DKV_OK) {
