@@ -110,3 +110,14 @@ const char *text_of_buf(struct buf *buf)
     *buf_reserve(buf, 1) = '\0';
     return (const char *)buf->data;
 }
+
+const uint8_t *slice_find_control(struct dkv_slice bytes)
+{
+    const uint8_t *data = bytes.data;
+
+    for (size_t i = 0; i < bytes.len; i++) {
+        if (data[i] < 0x20 || data[i] == 0x7f)
+            return data + i;
+    }
+    return NULL;
+}

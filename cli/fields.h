@@ -28,6 +28,7 @@ void field_insert_named(json_t *array, json_t *element);
 
 struct dkv_slice slice_of_text(const char *text);
 struct dkv_slice slice_of_buf(const struct buf *buf);
-const char *text_of_buf(struct buf *buf); /* terminates it */
+const uint8_t *slice_find_control(struct dkv_slice bytes); /* below 0x20, or 0x7f; NULL if none */
+const char *text_of_buf(struct buf *buf);                  /* terminates it */
 
 #endif

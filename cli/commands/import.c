@@ -33,6 +33,11 @@ static void set_extreme(struct extreme *extreme, struct dkv_slice key, size_t va
 {
     buf_reset(&extreme->key);
     buf_add(&extreme->key, key.data, key.len);
+    /* The test is a PUT, whose path takes no control characters. */
+    for (size_t i = 0; i < key.len; i++) {
+        if (slice_find_control((struct dkv_slice){extreme->key.data + i, 1}) != NULL)
+            extreme->key.data[i] = '?';
+    }
     extreme->value_len = value_len;
     extreme->line = line;
 }

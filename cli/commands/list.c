@@ -1,6 +1,7 @@
 /* list, export and count. */
 #include <inttypes.h>
 
+#include "api/text.h"
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 
@@ -136,10 +137,24 @@ static void print_element(struct walk *walk, const json_t *item)
     print_json_compact(item);
 }
 
+/* An import takes a key with control characters only in base64. */
 static void print_record(struct walk *walk, const json_t *item)
 {
-    (void)walk;
-    print_json_line(item);
+    struct buf base64 = {0};
+    json_t *record;
+
+    if (!field_bytes(item, "key", &walk->bytes) ||
+        slice_find_control(slice_of_buf(&walk->bytes)) == NULL) {
+        print_json_line(item);
+        return;
+    }
+    text_add_base64(&base64, walk->bytes.data, walk->bytes.len);
+    record = json_pack("{ss}", "key_b64", text_of_buf(&base64));
+    json_object_update_missing(record, (json_t *)item);
+    json_object_del(record, "key");
+    print_json_line(record);
+    json_decref(record);
+    buf_fini(&base64);
 }
 
 int run_list(struct ctl *ctl)

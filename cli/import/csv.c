@@ -324,7 +324,7 @@ static bool deliver_row(struct csv *csv)
             csv->source, csv->line,
             "the row repeats the header; remove it, or use JSON Lines if it is data");
     return get_field(csv, KEY, &key) && get_field(csv, VALUE, &value) &&
-           import_deliver(csv->reader, key, value, csv->line);
+           import_deliver(csv->reader, key, csv->header.is_base64[KEY], value, csv->line);
 }
 
 static bool read_header(struct csv *csv)

@@ -127,6 +127,7 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
         !get_bytes(records, members, VALUE, format != IMPORT_DKV, line, &records->value))
         return false;
     return import_deliver(records->reader, slice_of_buf(&records->key),
+                          format == IMPORT_ETCD || members[KEY_B64] != NULL,
                           slice_of_buf(&records->value), line);
 }
 

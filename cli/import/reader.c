@@ -6,6 +6,7 @@
 
 #include "api/text.h"
 #include "base/assert.h"
+#include "cli/fields.h"
 
 void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
                  const char *format, ...)
@@ -33,11 +34,11 @@ bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, c
     return source_fail(&reader->source, line, "%s is not base64", what);
 }
 
-bool import_deliver(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
-                    uint64_t line)
+bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was_base64,
+                    struct dkv_slice value, uint64_t line)
 {
     struct source *source = &reader->source;
-    const uint8_t *bytes = key.data;
+    const uint8_t *bytes = key.data, *control = slice_find_control(key);
 
     if (source_has_failed(source))
         return false;
@@ -49,10 +50,12 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, struct d
     if (value.len > IMPORT_VALUE_MAX)
         return source_fail(source, line, "the value has %zu bytes; no cluster takes more than %d",
                            value.len, IMPORT_VALUE_MAX);
-    for (size_t i = 0; i < key.len; i++) {
-        if (bytes[i] < 0x20 || bytes[i] == 0x7f)
-            return source_fail(source, line, "the key has the control character 0x%02x", bytes[i]);
-    }
+    if (bytes[0] == 0)
+        return source_fail(source, line, "the key begins with a zero byte, which dkv reserves");
+    if (control != NULL && !was_base64)
+        return source_fail(
+            source, line, "the key has the control character 0x%02x; if that is meant, use key_b64",
+            *control);
     reader->count++;
     return reader->on_record(reader, key, value, line);
 }

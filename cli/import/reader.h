@@ -43,8 +43,9 @@ bool import_read(struct import_reader *reader, FILE *file);
 
 /* The rest is for csv.c and json.c. */
 
-bool import_deliver(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
-                    uint64_t line);
+/* In text a control character is most likely a mistake, so only a key in base64 may have one. */
+bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was_base64,
+                    struct dkv_slice value, uint64_t line);
 void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t line,
                  const char *format, ...) DKV_PRINTF(4, 5);
 /* Replaces the content of `to`.  `what` names the field for the error. */

@@ -122,11 +122,13 @@ static void begin_flight(struct upload *upload, bool is_transaction)
 static void add_record(struct upload *upload)
 {
     struct dkv_slice key = slice_of_buf(&upload->key), value = slice_of_buf(&upload->value);
-    bool is_transaction = upload->has_transactions && value.len <= LARGE_VALUE;
+    /* A path takes no key with control characters. */
+    bool is_transaction =
+        upload->has_transactions && (value.len <= LARGE_VALUE || slice_find_control(key) != NULL);
     uint64_t hash = batch_hash(key);
     struct batch *batch;
 
-    if (!is_transaction)
+    if (!is_transaction || value.len > LARGE_VALUE)
         launch(upload);
     /* Requests overtake each other, so a key waits for its earlier record. */
     while (is_flying(upload, hash))

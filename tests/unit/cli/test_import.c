@@ -77,6 +77,8 @@ static void reads_the_exports_of_consul_and_dkv(void **state)
     assert_string_equal(read_sample("base64.tsv"), "\\xff\\xfe=a\\nb\\x00\\xff|");
     assert_string_equal(read_text("{\"revision\":5,\"items\":[{\"key\":\"a\",\"value\":\"]\"}]}"),
                         "a=]|");
+    assert_string_equal(read_text("key_b64,value\nYQAK,1\n"), "a\\x00\\n=1|");
+    assert_string_equal(read_text("{\"key_b64\":\"YQAK\",\"value\":\"1\"}"), "a\\x00\\n=1|");
     assert_string_equal(read_text(""), "");
     assert_string_equal(read_text(" [ ]\n"), "");
 }
@@ -118,6 +120,7 @@ static void a_bad_file_names_line_and_cause(void **state)
         {"key,value\na,1\nkey,value\n", "line 3: the row repeats the header"},
         {"key,value\na,caf\xe9\n", "line 2: the value is not UTF-8"},
         {"key,value\n\"a\nb\",1\n", "line 2: the key has the control character 0x0a"},
+        {"{\"key_b64\":\"AGE=\",\"value\":\"1\"}", "line 1: the key begins with a zero byte"},
         {"{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"val", "line 2: a string is not closed"},
         {"{\"key\":\"a\",\"value\":\"1\"\n{\"key\":\"b\"}\n",
          "line 1: the object that begins here"},
