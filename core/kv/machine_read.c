@@ -58,6 +58,9 @@ static int fetch(struct kv_machine *m, struct overlay_item *item, bool is_awaite
     item->is_dropped = false;
     item->fetch_status = DKV_OK;
     item->get.read = (struct dkv_read){.op = {.done = fetch_done}, .emit = fetch_emit};
+    /* The first key of a range may be longer than any that the storage can hold. */
+    if (m->store->key_max != 0 && item->get.key.len > m->store->key_max)
+        return end_fetch(item, DKV_ENOENT);
     status = m->store->ops->get(m->reader, &item->get);
     if (status != DKV_PENDING)
         return end_fetch(item, status);

@@ -44,6 +44,12 @@ static struct dkv_slice stored_key(uint8_t *to, uint8_t space, struct dkv_slice 
     return (struct dkv_slice){to, 1 + key.len};
 }
 
+/* A bound may be longer than any key of the storage, and a plugin need not expect that. */
+static size_t longest_key(const struct kv_reader *reader)
+{
+    return reader->store->key_max != 0 ? reader->store->key_max - 1 : KV_READER_KEY_MAX;
+}
+
 /* Asked before something is shown, and again when it turns out that there is nothing: damage may have been
  * found in between. */
 static int judge(const struct kv_reader *reader, int status)
@@ -84,6 +90,8 @@ static int get_in(struct kv_reader *reader, struct kv_get *get, uint8_t space, s
 {
     int status;
 
+    if (key.len > longest_key(reader))
+        return judge(reader, DKV_ENOENT);
     get->status = DKV_OK;
     get->reader = reader;
     get->op.read.emit = get_emit;
@@ -144,6 +152,11 @@ static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space
 
     if ((reader->store->caps & needed) != needed)
         return DKV_ENOTSUP;
+    if (prefix.len > longest_key(reader))
+        return judge(reader, DKV_OK);
+    /* No key lies between the shortened bound and the whole one. */
+    if (after.len > longest_key(reader))
+        after.len = longest_key(reader);
     list->status = DKV_OK;
     list->reader = reader;
     list->op.read.emit = list_emit;
@@ -187,7 +200,7 @@ int kv_reader_summary(struct kv_reader *reader, struct kv_summary *summary, stru
 {
     int status;
 
-    if ((reader->store->caps & DKV_CAP_SUMMARY) == 0)
+    if ((reader->store->caps & DKV_CAP_SUMMARY) == 0 || prefix.len > longest_key(reader))
         return DKV_ENOTSUP;
     summary->reader = reader;
     summary->op =

@@ -63,6 +63,7 @@ EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/p
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/integration/from_etcd.sh
+dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
+    tests/integration/etcd_ranges.sh
 endif
-EXTRA_DIST += tests/integration/from_etcd.py
+EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py

@@ -87,8 +87,10 @@ ctl del --prefix many/
 
 # --- users ---
 
-ctl user add 'root:pass "word"' && ctl user grant-role root root && ctl user add guest:guest &&
-    ctl auth enable || give_up "etcd has users"
+ctl user add 'root:pass "word"'
+ctl user grant-role root root
+ctl user add guest:guest
+ctl auth enable || give_up "etcd has users"
 echo 'pass "word"' >password
 expect 8 'name a user with --user' "${from[@]}" b
 DKVCTL_PASSWORD=wrong expect 8 'invalid user ID or password' "${from[@]}" b --user root

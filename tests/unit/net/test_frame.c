@@ -78,7 +78,7 @@ static void test_a_hello_survives_and_any_cut_is_refused(void **state)
     struct net_hello hello = {.features = 1, .from = 2, .to = 3, .incarnation = 4};
     struct net_hello back;
     struct buf b = {0};
-    size_t first_version, second_version;
+    size_t first_version, second_version, without_etcd;
 
     (void)state;
     strcpy(hello.name, "n1");
@@ -97,13 +97,17 @@ static void test_a_hello_survives_and_any_cut_is_refused(void **state)
     hello.claim.identity.forked_us = 8;
     strcpy(hello.to_address, "h:2");
     strcpy(hello.to_name, "n2");
+    strcpy(hello.etcd, "https://h:2379");
     net_hello_encode(&b, &hello);
     assert_int_equal(net_hello_decode(b.data, b.len, &back), DKV_OK);
     assert_memory_equal(&back, &hello, sizeof(hello));
     first_version = second_version - (2 + strlen(hello.cluster)) - (2 + strlen(hello.peer)) - 8;
+    without_etcd = b.len - (2 + strlen(hello.etcd));
     for (size_t len = 0; len < b.len; len++)
         assert_int_equal(net_hello_decode(b.data, len, &back),
-                         len == first_version || len == second_version ? DKV_OK : DKV_EINVAL);
+                         len == first_version || len == second_version || len == without_etcd
+                             ? DKV_OK
+                             : DKV_EINVAL);
     buf_add_text(&b, "a later version's field");
     assert_int_equal(net_hello_decode(b.data, b.len, &back), DKV_OK);
     buf_fini(&b);

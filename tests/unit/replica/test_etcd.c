@@ -8,10 +8,11 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "kv/restore.h"
 #include "kv/txn.h"
 #include "replica/history/history.h"
 #include "replica/internal.h"
-#include "replicas.h"
+#include "restores.h"
 
 static const char *const urls[REPLICAS_MAX] = {"http://a:2379", "https://b:2379", "http://c:2379"};
 static struct node_header headers[REPLICAS_MAX];
@@ -146,6 +147,25 @@ static void test_the_revision_moves_after_a_snapshot(void **state)
     assert_true(replicas_view(all, n).revision > floor_of(all, n));
 }
 
+/* The old cluster may have had more terms than the new one. */
+static void test_a_restore_raises_the_term_and_moves_the_revision(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all);
+    struct buf file = restores_make_file("new", 3, 10, NULL);
+    struct client_backup restore;
+
+    assert_int_equal(restores_run(all, leader, &restore, &file), DKV_OK);
+    replicas_run(all, 5 * T_US);
+    for (uint32_t n = 0; n < 3; n++) {
+        assert_true(headers[n].term > KV_RESTORE_REVISION_GAP / 2);
+        assert_int_equal(headers[n].term, headers[leader].term);
+        assert_true(floor_of(all, n) >= KV_RESTORE_REVISION_GAP);
+        assert_true(replicas_view(all, n).revision > floor_of(all, n));
+    }
+    buf_fini(&file);
+}
+
 static void test_a_read_does_not_depend_on_the_entry(void **state)
 {
     struct replicas *all = *state;
@@ -241,6 +261,7 @@ int main(void)
         DURABLE(test_each_node_knows_the_urls),
         DURABLE(test_a_read_after_a_restart_is_above_the_floor),
         BOTH(test_the_revision_moves_after_a_snapshot),
+        BOTH(test_a_restore_raises_the_term_and_moves_the_revision),
         DURABLE(test_a_read_does_not_depend_on_the_entry),
         DURABLE(test_a_node_without_the_api_proposes_nothing),
         DURABLE(test_nothing_is_proposed_beside_an_older_member),

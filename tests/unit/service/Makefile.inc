@@ -19,3 +19,9 @@ check_PROGRAMS += tests/unit/service/test_lock
 tests_unit_service_test_lock_SOURCES = tests/unit/service/test_lock.c $(watch_world)
 tests_unit_service_test_lock_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_service_test_lock_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_bounds
+tests_unit_service_test_bounds_SOURCES = tests/unit/service/test_bounds.c tests/lib/fake_store.h \
+    tests/unit/service/revisions_world.c tests/unit/service/revisions_world.h
+tests_unit_service_test_bounds_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_bounds_LDADD = $(UNIT_LIBS)

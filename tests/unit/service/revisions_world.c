@@ -21,7 +21,7 @@ static void ignore(struct service_backend *backend)
     (void)backend;
 }
 
-static void add_entry(struct blob *command)
+void add_entry(struct blob *command)
 {
     assert_true(world.entry_count < BATCH_MAX);
     world.entries[world.entry_count++] = (struct raft_entry){.index = ++world.revision,

@@ -1,4 +1,4 @@
-/* A service over the real machine and window, and one client, for test_revisions.c. */
+/* A service over the real machine and window, and one client. */
 #ifndef REVISIONS_WORLD_H
 #define REVISIONS_WORLD_H
 
@@ -50,6 +50,7 @@ struct client {
 };
 extern struct client client;
 
+void add_entry(struct blob *command); /* takes it */
 void apply(int status);
 void add_write(enum kv_op op, struct dkv_slice key, struct dkv_slice value);
 void add_lease_op(enum kv_txn_op_kind kind, uint64_t lease);

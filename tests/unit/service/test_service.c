@@ -15,6 +15,7 @@
 #include "fake_store.h"
 #include "kv/machine.h"
 #include "service/backend.h"
+#include "service/health.h"
 #include "service/keys.h"
 #include "service/members.h"
 #include "service/rights.h"
@@ -511,12 +512,75 @@ static void test_an_op_outlives_its_timeout_while_the_storage_holds_it(void **st
     assert_false(service_sweep(world.service));
 }
 
+static int authenticate(const char *name, const char *password)
+{
+    struct service_credentials shown = {.kind = CREDENTIALS_TOKEN, .secret = text(password)};
+    int status;
+
+    assert_int_equal(admit_with(shown, NEEDS_NOTHING), DKV_OK);
+    status = service_authenticate(&client.op, text(name));
+    service_op_close(&client.op);
+    return status;
+}
+
+static void test_a_password_is_the_secret_of_the_token_of_that_name(void **state)
+{
+    struct access_hash first;
+
+    (void)state;
+    access_hash_of(text("first"), &first);
+    access_board_set_mode(world.board, true, &first);
+    assert_int_equal(authenticate("app", SECRET), DKV_OK);
+    assert_int_equal(authenticate("root", "first"), DKV_OK);
+    assert_int_equal(authenticate("root", SECRET), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("ap", SECRET), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("", SECRET), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("app", "first"), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("web", ""), SERVICE_EUNAUTHENTICATED);
+    publish_tokens(NULL);
+    assert_int_equal(authenticate("app", SECRET), SERVICE_EUNAUTHENTICATED);
+    access_board_set_whole(world.board, false);
+    assert_int_equal(authenticate("app", SECRET), SERVICE_ETOKENS_BEHIND);
+}
+
+static int check_ready(void)
+{
+    assert_int_equal(admit_with((struct service_credentials){.certificate = ""}, NEEDS_NOTHING),
+                     DKV_OK);
+    service_check_ready(&client.op, done);
+    run();
+    return client.status;
+}
+
+static void test_readiness_needs_a_leader_and_all_local_checks(void **state)
+{
+    (void)state;
+    assert_int_equal(check_ready(), SERVICE_ELEADERLESS);
+    strcpy(world.view.leader, "n1");
+    assert_int_equal(check_ready(), DKV_OK);
+    world.view.is_disk_full = true;
+    assert_int_equal(check_ready(), DKV_EUNAVAIL);
+}
+
+static void test_a_storage_without_statistics_has_a_size(void **state)
+{
+    uint64_t empty = service_storage_size(world.service);
+
+    (void)state;
+    assert_true(empty > 0);
+    world.view.keys = 1000;
+    assert_true(service_storage_size(world.service) > empty);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_authentication),
+        WITH(test_a_storage_without_statistics_has_a_size),
+        WITH(test_a_password_is_the_secret_of_the_token_of_that_name),
+        WITH(test_readiness_needs_a_leader_and_all_local_checks),
         WITH(test_a_refusal_names_the_missing_right),
         WITH(test_write_and_get),
         WITH(test_a_stale_get_needs_no_barrier_but_data),

@@ -1,0 +1,123 @@
+/* The bounds of reads: keys longer than the storage's, and the compacted revision. */
+#include "revisions_world.h"
+
+enum { STORED_KEY_MAX = 4 };
+
+static const struct dkv_storage_ops *fake_ops;
+static struct dkv_storage_ops strict_ops;
+
+static int strict_scan(struct dkv_reader *reader, struct dkv_scan *scan)
+{
+    assert_true(scan->prefix.len <= STORED_KEY_MAX && scan->after.len <= STORED_KEY_MAX);
+    return fake_ops->scan(reader, scan);
+}
+
+static int strict_get(struct dkv_reader *reader, struct dkv_get *get)
+{
+    assert_true(get->key.len <= STORED_KEY_MAX);
+    return fake_ops->get(reader, get);
+}
+
+static struct dkv_slice text(const char *string)
+{
+    return (struct dkv_slice){string, strlen(string)};
+}
+
+static void fill_strict_store(void)
+{
+    static const char *const keys[] = {"a", "a\xff\xff", "b", "bbb", "c"};
+
+    fake_ops = world.store->base.ops;
+    strict_ops = *fake_ops;
+    strict_ops.scan = strict_scan;
+    strict_ops.get = strict_get;
+    world.store->base.ops = &strict_ops;
+    world.store->base.key_max = STORED_KEY_MAX;
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        add_write(KV_OP_PUT, text(keys[i]), text("v"));
+    apply(DKV_OK);
+}
+
+static bool count_item(struct service_range *range, struct dkv_slice key,
+                       const struct kv_record *record)
+{
+    (void)record;
+    assert_true(kv_range_contains(&range->keys, key));
+    client.items++;
+    return true;
+}
+
+static unsigned count_between(const char *first, const char *end)
+{
+    begin();
+    client.range = (struct service_range){.keys = {KV_RANGE_BETWEEN, text(first), text(end)},
+                                          .item = count_item};
+    service_read_range(&client.op, &client.range, done);
+    assert_int_equal(finish(NULL), DKV_OK);
+    service_op_close(&client.op);
+    return client.items;
+}
+
+static void test_a_read_gives_the_storage_no_longer_key_than_it_holds(void **state)
+{
+    (void)state;
+    fill_strict_store();
+    assert_int_equal(count_between("b", "c"), 2);
+    assert_int_equal(count_between("bbbb", ""), 1);
+    assert_int_equal(count_between("bbaz", "bbba"), 1);
+    assert_int_equal(count_between("bbbba", "bbbbz"), 0);
+    begin();
+    service_read_key(&client.op, text("bbbb"), 0, done);
+    assert_int_equal(finish(NULL), DKV_ENOENT);
+    service_op_close(&client.op);
+}
+
+static void test_nor_does_a_transaction(void **state)
+{
+    const struct kv_txn_op delete = {.kind = KV_TXN_DELETE,
+                                     .range = {KV_RANGE_BETWEEN, text("bbaz"), text("")}};
+    struct blob *command;
+
+    (void)state;
+    fill_strict_store();
+    assert_int_equal(
+        kv_txn_encode(&(struct kv_txn){.block = {.then_ops = &delete, .then_count = 1}}, &command),
+        DKV_OK);
+    add_entry(command);
+    apply(DKV_OK);
+    assert_int_equal(count_between("a", ""), 3);
+}
+
+static void test_the_compacted_revision_outlives_a_restart(void **state)
+{
+    struct kv_machine_config config = {.hash_key = {1, 2}, .home = {.cluster_id = {3}}};
+    struct dkv_error err = {0};
+
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 3, 1);
+    add_entry(kv_command_encode_compact(2));
+    apply(DKV_OK);
+    assert_int_equal(service_compacted_revision(world.service), 2);
+
+    kv_machine_close(&world.machine);
+    history_free(&world.backend.history);
+    world.backend.history = history_new(&(struct history_config){.max_bytes = LIMIT});
+    history_hooks(world.backend.history, &config.history);
+    assert_int_equal(service_compacted_revision(world.service), 0);
+    assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
+                     DKV_OK);
+    assert_int_equal(service_compacted_revision(world.service), 2);
+}
+
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH(test_a_read_gives_the_storage_no_longer_key_than_it_holds),
+        WITH(test_nor_does_a_transaction),
+        WITH(test_the_compacted_revision_outlives_a_restart),
+    };
+
+    return cmocka_run_group_tests_name("service/bounds", tests, NULL, NULL);
+}
