@@ -66,7 +66,7 @@ struct kv_condition {
     struct kv_range range;
     enum kv_target target;
     enum kv_relation relation;
-    uint64_t number;        /* the operand, compared as unsigned */
+    uint64_t number;        /* the operand, compared as unsigned; a lease as signed */
     struct dkv_slice value; /* the operand of KV_TARGET_VALUE */
 };
 

@@ -239,6 +239,9 @@ static bool holds_for(const struct kv_condition *condition, const struct kv_reco
     uint64_t number = number_of(condition->target, record);
     int order = (number > condition->number) - (number < condition->number);
 
+    /* Clients of etcd's API may choose negative ids. */
+    if (condition->target == KV_TARGET_LEASE && (number ^ condition->number) >> 63 != 0)
+        order = -order;
     if (condition->target == KV_TARGET_VALUE) {
         if (record == NULL)
             return MUTANT(703) && condition->relation == KV_NOT_EQUAL;

@@ -63,7 +63,11 @@ int rig_reopen(struct rig *rig)
         .wait_ctx = rig->store,
         .tokens = on_tokens,
         .tokens_ctx = rig,
-        .history = {on_append, on_publish, on_close, on_reset, rig},
+        .history = {.append = on_append,
+                    .publish = on_publish,
+                    .close = on_close,
+                    .reset = on_reset,
+                    .ctx = rig},
         .reports_deadlines = true,
     };
     struct dkv_error err = {0};

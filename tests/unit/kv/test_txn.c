@@ -502,6 +502,22 @@ static void test_a_late_storage_gets_the_reads_of_a_batch_together(void **state)
     assert_int_equal(state_of(rig)->keys, 301);
 }
 
+static void test_lease_ids_are_ordered_with_their_sign(void **state)
+{
+    const uint64_t lease = (uint64_t)-5;
+    struct kv_condition less = {
+        .range = {.key = text("a")}, .target = KV_TARGET_LEASE, .relation = KV_LESS};
+    const struct kv_txn txn = {.block = {.conditions = &less, .condition_count = 1}};
+
+    assert_outcome(*state, encode_txn(TXN(grant(lease), put("a", "1", lease))),
+                   KV_OUTCOME_SUCCEEDED, 0);
+    assert_outcome(*state, encode_txn(&txn), KV_OUTCOME_SUCCEEDED, 0);
+    less.number = (uint64_t)-4;
+    assert_outcome(*state, encode_txn(&txn), KV_OUTCOME_SUCCEEDED, 0);
+    less.number = (uint64_t)-6;
+    assert_outcome(*state, encode_txn(&txn), KV_OUTCOME_ELSE, 0);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -512,6 +528,7 @@ int main(void)
         WITH(test_conditions_and_gets_cannot_fill_the_reserve_for_deletes),
         WITH(test_what_breaks_a_rule_is_not_encoded),
         WITH(test_nesting_has_a_limit),
+        WITH(test_lease_ids_are_ordered_with_their_sign),
         WITH(test_no_plain_write_reaches_a_lease),
         WITH(test_a_large_range_is_deleted_in_steps),
         WITH(test_a_storage_without_order_gives_the_same_steps),
