@@ -8,7 +8,7 @@ command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not
 headers=$scratch/include
 arch=/usr/include/$(gcc -print-multiarch)
 mkdir -p "$headers/openssl"
-for name in event2 jansson.h jansson_config.h xxhash.h lmdb.h hiredis curl linux asm asm-generic; do
+for name in event2 jansson.h jansson_config.h xxhash.h lmdb.h hiredis curl nghttp2 protobuf-c linux asm asm-generic; do
     for dir in /usr/include "$arch"; do
         [ ! -e "$dir/$name" ] || ln -sfn "$dir/$name" "$headers/$name"
     done
@@ -23,10 +23,11 @@ done
         -exec grep -L '<cmocka.h>' {} +
     echo tests/integration/newer_snapshot.c tests/integration/impostor.c
 } | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
+    if [ -e "$builddir/core/api/etcd/etcd.pb-c.h" ]; then cat; else grep -v api/etcd/; fi |
     xargs musl-gcc -std=c11 -fsyntax-only -Werror=implicit-function-declaration -Werror=int-conversion \
         -Werror=incompatible-pointer-types -include "$builddir/config.h" -DLMDB_FAULTS \
         -DDKV_PLUGINS_DIR='"."' -DDKV_SYSCONF_DIR='"."' -I. -Iinclude -Icore -Iplugins -Itests -Itests/lib \
         -Itests/conformance/suite -Itests/conformance/storage -Iplugins/storage/cache \
-        -I"$builddir" -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
+        -I"$builddir" -isystem "$builddir/core" -isystem "$headers" >"$scratch/said" 2>&1 || cat "$scratch/said" >>"$findings"
 lint_result "the daemon, the plugins and the tools compile with musl"
 lint_done

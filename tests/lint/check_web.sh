@@ -20,7 +20,7 @@ run()
 run eslint --format unix --max-warnings 0 web
 lint_result "eslint finds nothing"
 
-run tsc --checkJs --project web
+run tsc --checkJs --skipLibCheck false --project web
 lint_result "tsc finds nothing"
 
 # Scripts fill the empty elements.
