@@ -4,7 +4,7 @@ import os
 import pathlib
 import threading
 
-from nodes import SRCDIR, equal, free_port, quote
+from nodes import SRCDIR, equal, free_port, quote, wait_for
 
 LONG = "wide/" + "w" * 300
 VIEWS = {"overview": "#members", "keys/" + quote(LONG): "#value", "members": "#add-member",
@@ -19,7 +19,7 @@ def check_layout(browser, name):
     for width in 360, 1440:
         for theme in "dark", "light":
             browser.resize(width, theme)
-            browser.expect(f"html[data-theme={theme}]")
+            wait_for(lambda: browser.script(f"return matchMedia('(prefers-color-scheme: {theme})').matches"))
             excess = browser.script("const e = document.documentElement; return e.scrollWidth - e.clientWidth")
             equal((name, width, excess), (name, width, 0))
             backgrounds.add(browser.script("return getComputedStyle(document.body).backgroundColor"))
