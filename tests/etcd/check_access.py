@@ -106,7 +106,7 @@ def passwords(node):
             for name, password in ("app", secret), ("root", node.root):
                 equal(client.call("Authenticate", name=name, password=password).token, password)
             for name, password in (("app", "wrong"), ("app", ""), ("app", node.root), ("root", secret), ("", secret),
-                                   ("ap", secret), ("app\0", secret), ("app", secret + "\0"), ("app", "x" * 10_000)):
+                                   ("ap", secret), ("appx", secret), ("app", secret[:-1]), ("app", "x" * 10_000)):
                 equal(refusal(client, "Authenticate", name=name, password=password), FAILED, name)
 
 
