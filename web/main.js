@@ -1,6 +1,6 @@
 // Starts the page, and shows the view that the URL's fragment names.
 import * as api from './lib/api.js';
-import { askToDiscard } from './lib/dialog.js';
+import { askToDiscard, toast } from './lib/dialog.js';
 import { byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
 import { startSampling } from './lib/metrics.js';
 import { monitor, observe, startMonitor } from './lib/monitor.js';
@@ -126,7 +126,13 @@ async function start() {
 api.whenRefused(error => {
   const hadToken = api.getToken() !== null;
   const isExpired = session.expires !== null && Date.parse(session.expires) <= Date.now();
-  lock(isExpired ? 'Your token has expired.' : hadToken ? error.message : '');
+  const reason = isExpired ? 'Your token has expired.' : hadToken ? error.message : '';
+  if (session.needsToken) return lock(reason);
+  // With access.mode = off, only the view of the tokens needs one.
+  api.setToken(null);
+  rights = '';
+  if (reason) toast(reason);
+  return refreshRights().catch(() => {});
 });
 addEventListener('hashchange', onHashChange);
 addEventListener('beforeunload', event => hasUnsaved() && event.preventDefault());

@@ -19,7 +19,7 @@ function signOut() {
 function account() {
   const left = session.expires ? (Date.parse(session.expires) - Date.now()) / 1000 : Infinity;
   return [
-    h('span', { class: 'name' }, session.name),
+    session.name && h('span', { class: 'name' }, session.name),
     left < EXPIRES_SOON_S && badge(`expires in ${duration(left)}`, 'warn'),
     api.getToken() !== null && button('Sign out', signOut, { id: 'sign-out', class: 'quiet' }),
   ];
@@ -52,7 +52,7 @@ export function drawHeader(view) {
   patch(byId('where'), node && [node.cluster_name, h('small', {}, `via ${node.name}`)]);
   patch(byId('health'), node && badge(health, `dot ${TONES[health]}`));
   byId('health').hidden = !node;
-  patch(byId('account'), session.isOpen && session.name !== null && account());
+  patch(byId('account'), session.isOpen && account());
   patch(byId('banner'), session.isOpen && banner(view));
   document.body.classList.toggle('is-old', session.isOpen && monitor.problem !== '');
   const title = node ? reveal(`${node.cluster_name}: ${health} · dkv`) : 'dkv';

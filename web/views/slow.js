@@ -43,11 +43,11 @@ function logTable({ threshold_ms: threshold, entries }) {
   }
   return table('slowlog', 'Slow requests', entries, entry => String(entry.id), [
     ['Request', what, 'title plain'],
-    ['Time', entry => date(entry.time), 'nowrap wide'],
+    ['Time', entry => date(entry.time), 'nowrap full'],
     ['Duration', entry => durationCell(entry, longest), 'number'],
     ['Size', entry => entry.bytes ? size(entry.bytes) : NONE, 'number'],
     ['Result', result, 'after-number wide'],
-    ['Details', details, 'wide'],
+    ['Details', details, 'full'],
   ]);
 }
 

@@ -113,7 +113,7 @@ export function tokens(signal) {
     }
   }
 
-  if (session.name === null) {
+  if (isOff && api.getToken() === null) {
     const gate = h('div');
     signIn(gate, '', () => location.reload());
     return { element: h('div', { class: 'stack' }, heading('Tokens', text), isOff, gate) };
