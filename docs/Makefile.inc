@@ -13,6 +13,7 @@ nobase_dist_doc_DATA += docs/kubernetes.md
 nobase_dist_doc_DATA += docs/log-events.md
 nobase_dist_doc_DATA += docs/monitoring.md
 nobase_dist_doc_DATA += docs/operations.md
+nobase_dist_doc_DATA += docs/page.md docs/page.png
 nobase_dist_doc_DATA += docs/plugin-guide.md
 nobase_dist_doc_DATA += docs/recipes.md
 nobase_dist_doc_DATA += docs/recovery.md
