@@ -59,17 +59,16 @@ beside_watches() {
     return "$rc"
 }
 
+note_rate() {
+    grpc_load clientv3 put && rates+=("$(jq .per_second <<<"$measured")")
+}
+
+# A new cluster slows down as it fills, so the rate without watches is taken before and after.
 watch_writes() {
-    local kind rates=()
-    for kind in $(in_turn plain watched); do
-        if [ "$kind" = plain ]; then
-            grpc_load clientv3 put && rates[0]=$(jq .per_second <<<"$measured") || return 1
-        else
-            beside_watches grpc_load clientv3 put && rates[1]=$(jq .per_second <<<"$measured") || return 1
-        fi
-    done
-    record "writes beside $watches idle watches, against none" "$store" \
-        "$(jq -n "${rates[1]} / ${rates[0]}")" 'dkv >= 0.95'
+    local rates=()
+    note_rate && beside_watches note_rate && note_rate &&
+        record "writes beside $watches idle watches, against none" "$store" \
+            "$(jq -n "2 * ${rates[1]} / (${rates[0]} + ${rates[2]})")" 'dkv >= 0.95'
 }
 
 figure_watch_writes() {

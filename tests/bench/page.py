@@ -13,8 +13,7 @@ import signal
 import sys
 import time
 
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
+from browser import Browser
 
 # Calls back with the time of the first frame in which a condition holds. The page measures it, so
 # the driver's round trips do not count.
@@ -32,14 +31,6 @@ const when = (holds, done) => {
 const health = () => document.querySelector('.verdict')?.dataset.health;
 const done = arguments[arguments.length - 1];
 """
-
-
-def start_chromium():
-    options = webdriver.ChromeOptions()
-    for flag in ("--headless=new", "--no-sandbox", "--window-size=1440,900", "--no-proxy-server",
-                 "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"):
-        options.add_argument(flag)
-    return webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
 
 
 def blank(driver):
@@ -91,7 +82,9 @@ def kill(driver, pid, name):
 
 def main():
     commands = {command.__name__: command for command in (blank, overview, healthy, keys, folder, kill)}
-    with start_chromium() as driver:
+    with Browser() as browser:
+        browser.resize(1440)
+        driver = browser.driver
         driver.set_script_timeout(120)
         for line in sys.stdin:
             name, *arguments = line.split()

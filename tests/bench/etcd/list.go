@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
@@ -15,6 +16,11 @@ import (
 )
 
 var errTooLarge = errors.New("the answer is too large")
+
+// clientv3 replaces the statuses that have one of etcd's texts with errors of its own.
+func isExhausted(err error) bool {
+	return errors.Is(err, rpctypes.ErrTooManyRequests) || status.Code(err) == codes.ResourceExhausted
+}
 
 // A listing checks that a list has every key of the dataset, in order.
 type listing struct {
@@ -47,7 +53,7 @@ func (l *listing) readPages(ctx context.Context, client *clientv3.Client, limit 
 	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
 	for from := prefix; ; {
 		page, err := client.Get(ctx, from, end, clientv3.WithLimit(limit), clientv3.WithRev(l.revision))
-		if limit == 0 && status.Code(err) == codes.ResourceExhausted {
+		if limit == 0 && isExhausted(err) {
 			return fmt.Errorf("%w: %w", errTooLarge, err)
 		} else if err != nil {
 			return err
