@@ -8,7 +8,7 @@ export const HISTORY_MS = 600000;
 const WINDOW_MS = 11000;
 
 // The page's own polls, probes and backups would distort the latency of keys.
-const KEY_ROUTES = /route="\/(kv|key|txn|v3\/kv|etcdserverpb\.KV)/;
+const OF_KEYS = /route="\/(kv|key|txn)|method="([\w./]*\W)?(Range|Put|DeleteRange|Txn)"/;
 
 /** @type {Sample[]} */
 export const samples = [];
@@ -21,7 +21,7 @@ function parse(text) {
   const scrape = { time: Date.now(), gauges: new Map(), requests: new Map(), syncs: new Map() };
   for (const [, name, labels, value] of text.matchAll(/^dkv_(\w+)(\{.*\})? (\S+)$/gm)) {
     const histogram = name === 'wal_fsync_duration_seconds_bucket' ? scrape.syncs :
-      name === 'http_request_duration_seconds_bucket' && KEY_ROUTES.test(labels) && scrape.requests;
+      name.endsWith('_request_duration_seconds_bucket') && OF_KEYS.test(labels) && scrape.requests;
     const le = histogram && /\ble="([^"]+)"/.exec(labels);
     if (histogram && le) {
       const bound = le[1] === '+Inf' ? Infinity : Number(le[1]);
