@@ -124,7 +124,9 @@ is "the cluster has kept its tokens" "401 200" "$old $code"
 # The padded form, in chunks, with the backup's tokens, while a node is down.
 node_kill 3
 size=$(stat -c %s "$file")
-{ cat "$file" && head -c $((512 - size % 512 + 32)) /dev/zero; } >"$work/padded"
+{ cat "$file" && head -c $((512 - size % 512)) /dev/zero; } >"$work/padded"
+hash=$(sha256sum <"$work/padded")
+for ((i = 0; i < 64; i += 2)); do printf %b "\\x${hash:i:2}"; done >>"$work/padded"
 is_restored_in_chunks() {
     as "$admin" 1 PUT '/snapshot?tokens=backup' -T "$work/padded" -H 'Transfer-Encoding: chunked'
     [[ $code != 409 && $code != 503 ]]
