@@ -7,7 +7,8 @@ all_objects() {
     local kinds
     kinds=$(kube api-resources --verbs list -o name |
         grep -vxE 'componentstatuses|leases\.coordination\.k8s\.io' | paste -sd ,) &&
-        kube get "$kinds" -A --show-managed-fields -o json >"$work/objects.json" 2>>"$work/setup.log" &&
+        kube get "$kinds" -A --show-managed-fields -o json >"$work/objects.json" \
+            2>>"$work/setup.log" &&
         jq -cS '.items[]' "$work/objects.json" | sort
 }
 
@@ -39,7 +40,8 @@ updates_work() {
     check "an object that was read from etcd is updated in dkv, to a higher resourceVersion" \
         test "${version:-0}" -gt "$newest"
     check "the same update then conflicts" fails_with Conflict kube replace -f "$work/edited.json"
-    check "a custom resource is updated" quietly kube -n test patch widget first --type merge -p '{"size":2}'
+    check "a custom resource is updated" \
+        quietly kube -n test patch widget first --type merge -p '{"size":2}'
     check "an event, which has a lease, is deleted" quietly kube -n test delete event moved
 }
 
@@ -51,7 +53,7 @@ test_migration() {
     kill "$real_etcd_pid"
     wait "$real_etcd_pid"
     secure_cluster_start
-    quietly admin snapshot restore "$work/etcd.backup" || give_up "dkv restores the backup"
+    quietly admin snapshot restore --yes "$work/etcd.backup" || give_up "dkv restores the backup"
     apiserver_start
     check "kubectl get shows the same objects, with the same resourceVersions" same_objects
     check "a Secret of 1 MiB is intact" secret_is_intact test

@@ -2,7 +2,7 @@
 # Runs the Go tests in storage/, and gives one result for each function of Kubernetes' suite.
 
 excuses() {
-    grep -v '^#' "$here/excused"
+    grep '^[A-Z]' "$here/excused"
 }
 
 # The suite's functions that storage/ does not call and that have no excuse.
@@ -13,8 +13,8 @@ forgotten_tests() {
         "$module"/pkg/storage/testing/*.go)
     [ -n "$names" ] || echo "no suite in $module"
     for name in $names; do
-        grep -qw "suite\.$name" "$here/storage/storage_test.go" || grep -q "^$name " "$here/excused" ||
-            echo "$name"
+        grep -qw "suite\.$name" "$here/storage/storage_test.go" ||
+            grep -qx "$name" "$here/excused" || echo "$name"
     done
 }
 
@@ -36,33 +36,40 @@ show_case() {
         "$work/storage.out" | head -n 30 | cut -c 1-200 | sed 's/^/# /'
 }
 
-# judge_test NAME: it passes if exactly its excused cases have failed.
+# within TEST: those names on stdin that are this test or one of its cases.
+within() {
+    awk -v test="$1" 'index($0 "/", test "/") == 1' | sort
+}
+
+# judge_test NAME: it passes if exactly what is excused has failed.
 judge_test() {
-    local function=${1##*/} failed excused name
-    failed=$(awk -v test="$1" 'index($0 "/", test "/") == 1' "$work/failed")
-    excused=$(excuses | awk -v test="$function" -v group="${1%/*}" \
-        'index($1, test "/") == 1 { print group "/" $1 }' | sort)
+    local failed excused name
+    failed=$(within "$1" <"$work/failed")
+    excused=$(excuses | within "$1")
     [ "${KUBE_STORE:-dkv}" = dkv ] || excused=
-    is "$1${excused:+, except for its excused cases}" "$excused" "$failed"
+    is "$1${excused:+ fails as excused}" "$excused" "$failed"
     for name in $(comm -13 <(echo "$excused") <(echo "$failed")); do show_case "$name"; done
 }
 
 # The tests have reached their end, and nothing has failed outside the suite's functions.
 ran_to_end() {
-    grep -qxE 'PASS|FAIL' "$work/storage.out" && go_results | grep -q /Run &&
+    grep -aqxE 'PASS|FAIL' "$work/storage.out" && go_results | grep -q /Run &&
         ! grep -v /Run "$work/failed" && return 0
     tail -n 40 "$work/storage.out" | sed 's/^/# /'
     return 1
 }
 
 test_storage() {
-    local name reason
+    local name
     is "each storage test of Kubernetes runs or has an excuse" "" "$(forgotten_tests)"
     "$bin/storage.test" -test.v -test.timeout 1h -test.run "${KUBE_TESTS:-}" \
         -server "$here/server.sh" >"$work/storage.out" 2>&1 </dev/null
     failed_cases >"$work/failed"
-    for name in $(go_results | awk '$2 ~ /\/Run[A-Za-z]*$/ { print $2 }'); do judge_test "$name"; done
+    for name in $(go_results | awk '$2 ~ /\/Run[A-Za-z]*$/ { print $2 }'); do
+        judge_test "$name"
+    done
     check "the storage tests have run to their end" ran_to_end
     note "$(go_results | grep -c '^PASS .*/Run') tests and cases have passed"
-    while read -r name reason; do note "excused: $name: $reason"; done < <(excuses)
+    note "excused:"
+    sed '/^#/d; /^$/d; s/^/#   /' "$here/excused"
 }
