@@ -8,7 +8,7 @@ export const HISTORY_MS = 600000;
 const WINDOW_MS = 11000;
 
 // The page's own polls, probes and backups would distort the latency of keys.
-const OF_KEYS = /route="\/(kv|key|txn)|method="([\w./]*\W)?(Range|Put|DeleteRange|Txn)"/;
+const OF_KEYS = /route="\/(kv|key|txn)|method="(Range|Put|DeleteRange|Txn)"/;
 
 /** @type {Sample[]} */
 export const samples = [];

@@ -17,7 +17,8 @@ export class Folders {
   /** @param {Key} root @param {AbortSignal} signal @param {() => void} onChange */
   constructor(root, signal, onChange) {
     this.root = root;
-    this.onChange = () => signal.aborted || onChange();
+    // The caller must have this object before it hears of a change.
+    this.onChange = () => queueMicrotask(() => signal.aborted || onChange());
     /** @type {Map<Key, Folder>} */
     this.opened = new Map();
     /** @type {Map<Key, number>} when visible items last changed */
