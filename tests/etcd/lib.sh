@@ -60,16 +60,20 @@ need_python() {
 
 # python_checks FILE [ARGUMENT...]: runs a program of this folder, and counts the results of tap.py.
 python_checks() {
-    local line rc=0
-    "$PYTHON" -B "$lib_etcd_dir/$1" "${@:2}" >"$work/checks" 2>&1 </dev/null || rc=$?
-    while IFS= read -r line; do
+    local line output pid
+    exec {output}< <(exec "$PYTHON" -B "$lib_etcd_dir/$1" "${@:2}" 2>&1 </dev/null)
+    pid=$!
+    lib_tests_pids+=("$pid")
+    while IFS= read -r -u "$output" line; do
         case $line in
         'ok '*) ok "${line#ok }" ;;
         'not ok '*) not_ok "${line#not ok }" ;;
         *) note "$line" ;;
         esac
-    done <"$work/checks"
-    [ "$rc" = 0 ] || give_up "$1 ${2:-} runs to its end"
+    done
+    exec {output}<&-
+    unset 'lib_tests_pids[-1]'
+    wait "$pid" || give_up "$1 ${2:-} runs to its end"
 }
 
 # node_checks FILE GROUP: runs a group of checks on the nodes, which it gets as nodes.py reads them.
