@@ -1,6 +1,7 @@
 // The verdict, the main figures, the plots and the members.
 import { h, icon, patch } from '../lib/dom.js';
 import { NONE, count, duration, exact, latency, size } from '../lib/format.js';
+import { SAMPLE_MS } from '../lib/metrics.js';
 import { hasLeader, monitor, observe } from '../lib/monitor.js';
 import { plot } from '../lib/plot.js';
 import { judge } from '../lib/verdict.js';
@@ -57,13 +58,19 @@ export function overview(signal) {
   const figures = h('dl', { class: 'card tiles ages' });
   const members = h('section', { class: 'card ages' });
   const plots = makePlots();
+  let drawn = '';
 
   observe(signal, () => {
     const { node, problem } = monitor;
-    plots.forEach(({ draw }) => draw());
     if (!node) return patch(verdict, icon('unknown'), h('h1', {}, 'Connecting…'));
     const report = judge(node, monitor.members);
     const health = problem ? 'unknown' : report.health;
+    // A change of state shows at once. Figures wait for the next sample, which saves repaints.
+    const state = JSON.stringify([health, report.text, node.leader,
+      report.rows.map(row => [row.role, row.state]), Math.floor(Date.now() / SAMPLE_MS)]);
+    if (state === drawn) return undefined;
+    drawn = state;
+    plots.forEach(({ draw }) => draw());
     summary.dataset.health = health;
     patch(verdict, icon(health), h('div', {},
       h('h1', {}, health === 'unknown' ? 'The state of ' : 'Cluster ',
