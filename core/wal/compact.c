@@ -16,6 +16,7 @@ struct compaction {
     struct wal__super *gone; /* segments to remove, oldest first */
     uint32_t gone_count;
     uint64_t recycled_id; /* what the first of them becomes; 0 = none is kept */
+    uint64_t recycled_slots_end;
     bool removes_cut_files;
     int status;
 };
@@ -84,6 +85,7 @@ static void compact_done(struct env_job *job)
     } else if (c->recycled_id != 0) {
         w->recycled_id = c->recycled_id;
         w->recycled_bytes = c->gone[0].file_bytes;
+        w->recycled_slots_end = c->recycled_slots_end;
     }
     free_compaction(c);
     wal__make_spares(w);
@@ -140,6 +142,11 @@ static void start_compaction(struct wal *w, struct compaction *c)
     c->gone_count = count;
     if (count > 0 && w->recycled_id == 0 && is_worth_recycling(w, c->gone[0].file_bytes))
         c->recycled_id = w->next_spare_id++;
+    if (count > 0 && w->segments[0].is_own)
+        c->recycled_slots_end =
+            wal__pad_block(WAL__ZONE_OFFSET +
+                           (uint64_t)w->segments[0].slots_used * WAL__RECORD_HEADER) -
+            (MUTANT(850) ? WAL__BLOCK : 0);
     forget_first(w, count);
     c->base.first_seq = w->segments[0].super.seq;
     w->compaction = c;

@@ -17,6 +17,7 @@
 enum {
     WAL__BLOCK = 4096,
     WAL__RECORD_HEADER = 64,
+    WAL__BLANK_BYTES = 2 * WAL__BLOCK, /* after each batch in a file that was used before */
     WAL__ZONE_OFFSET = 2 * WAL__BLOCK,
     WAL__ZONE_SHARE = 4, /* a header for each 256 bytes of file: entries are small */
     WAL__SUPER_BYTES = 136,

@@ -21,6 +21,7 @@ struct wal__segment {
     uint32_t offsets_cap;
     uint64_t data_end; /* bytes; where the next batch goes, before padding */
     uint32_t slots_used;
+    bool is_own; /* This start has opened it, so no slot beyond slots_used was written. */
 };
 
 /* What goes to disk in one write and one sync; to one segment. */
@@ -37,6 +38,8 @@ struct wal__job {
     bool extends_reach;
     bool is_mark; /* only a durable mark: written, not synced */
     bool syncs_file;
+    bool clears_first;       /* The blank block is synced before the records are written. */
+    uint32_t blank_bytes;    /* zeros that follow the records, where the file may have old ones */
     struct wal__super super; /* of the new segment, or with the new reach */
     uint64_t spare_id;
 
@@ -67,9 +70,10 @@ struct wal__spare {
     uint64_t id;
     uint64_t bytes;
     struct fs_file *file;
-    bool replaces_old; /* A recycled file with this id has the wrong size, and is removed first. */
-    bool is_recycled;  /* was a segment: its blocks are there, its bytes are to be wiped */
-    uint64_t reach;    /* then up to here, in its header zone */
+    bool replaces_old;  /* A recycled file with this id has the wrong size, and is removed first. */
+    bool is_recycled;   /* was a segment: its blocks are there, and have old records */
+    uint64_t slots_end; /* then its header zone is blank from here on; 0: not known yet */
+    bool is_blank;      /* all of it; otherwise its data zone is only within the first reach */
 };
 
 struct wal__base {
@@ -105,8 +109,9 @@ struct wal {
     raft_index base_index, last_index, durable_index;
     raft_index marked_index;
     uint64_t idle_since_us;
-    bool has_segment;    /* the last one is this start's own */
-    bool has_loose_mark; /* written, and not synced yet */
+    bool has_segment;      /* the last one is this start's own */
+    bool has_loose_mark;   /* written, and not synced yet */
+    bool current_is_blank; /* as in struct wal__spare */
 
     struct list jobs; /* the first may be under way */
     bool job_is_busy, has_failed;
@@ -124,8 +129,9 @@ struct wal {
     uint64_t next_spare_id;
     uint64_t recycled_id; /* of the file that the next spare is made from; 0 = none */
     uint64_t recycled_bytes;
-    uint64_t spare_bytes;  /* of new spares */
-    uint64_t rolled_bytes; /* written to segments that have ended */
+    uint64_t recycled_slots_end; /* as in struct wal__spare */
+    uint64_t spare_bytes;        /* of new spares */
+    uint64_t rolled_bytes;       /* written to segments that have ended */
 
     struct wal_stats stats; /* but for file_bytes */
 

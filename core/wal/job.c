@@ -101,12 +101,20 @@ static int note_newest(struct wal *w, uint64_t seq)
 static int write_records(struct wal__job *job)
 {
     const struct fs_ops *ops = job->file->fs->ops;
-    struct iovec data = {job->data.data, job->data.len};
+    static const uint8_t zeros[WAL__BLANK_BYTES];
+    const struct iovec data[] = {{job->data.data, job->data.len},
+                                 {(void *)(uintptr_t)zeros, job->blank_bytes}};
+    int count = job->blank_bytes > 0 && !job->clears_first ? 2 : 1;
     struct iovec slots = {job->slots.data, job->slots.len};
     uint64_t slots_at = WAL__ZONE_OFFSET + (uint64_t)job->slot * WAL__RECORD_HEADER;
     bool syncs_batch = !job->is_mark && !job->syncs_file && !MUTANT(105);
-    int status = syncs_batch ? ops->write_sync(job->file, &data, 1, job->data_offset)
-                             : ops->write(job->file, &data, 1, job->data_offset);
+    int status = DKV_OK;
+
+    if (job->clears_first)
+        status = ops->write_sync(job->file, &data[1], 1, job->data_offset + job->data.len);
+    if (status == DKV_OK)
+        status =
+            (syncs_batch ? ops->write_sync : ops->write)(job->file, data, count, job->data_offset);
 
     site_pass("log.batch_written");
     if (status == DKV_OK)

@@ -1,7 +1,10 @@
 /* Segments made in advance: allocated, filled with zeros and synced in the background in small
  * steps, so that a sync of the log is never a sync of file-system metadata, never waits long for
  * them, and never meets a full disk.  Where a segment was cut off the log, the next one is made
- * from its file: a log that is cut regularly needs no new space, even on a disk that is full. */
+ * from its file: a log that is cut regularly needs no new space, even on a disk that is full.
+ *
+ * Most of such a file keeps its old records, which never verify with the new salt.  Wiping them
+ * would write each byte of the log twice, so each batch brings the blank block that ends the log. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,8 +55,9 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
     site_pass("spare.reused");
     if (status == DKV_OK)
         status = fs->ops->open(fs, to, FS_READ | FS_WRITE, &spare->file);
-    if (status == DKV_OK && read_super(spare->file, &super) == DKV_OK)
-        spare->reach = super.reach;
+    if (status == DKV_OK && spare->slots_end == 0)
+        spare->slots_end = wal__slots_end(
+            spare->bytes, read_super(spare->file, &super) == DKV_OK ? super.reach : 0);
     return status;
 }
 
@@ -90,16 +94,25 @@ static int finish(struct fs *fs, struct wal__spare *spare)
     return status == DKV_OK ? fs->ops->rename(fs, from, to) : status;
 }
 
-/* The next part of a file that was written up to its reach, from offset on; 0 at the end. */
-static size_t next_part(uint64_t bytes, uint64_t reach, uint64_t *offset)
+/* The next part of a file, from offset on: below slots_end, or in the data zone within the reach.
+ * 0 at the end. */
+static size_t next_part(uint64_t bytes, uint64_t slots_end, uint64_t reach, uint64_t *offset)
 {
-    uint64_t end = wal__slots_end(bytes, reach);
+    uint64_t end = slots_end;
 
     if (*offset >= end) {
         *offset = *offset < wal__data_offset(bytes) ? wal__data_offset(bytes) : *offset;
         end = wal__data_end(bytes, reach);
     }
     return end - *offset < PART_BYTES ? (size_t)(end - *offset) : PART_BYTES;
+}
+
+static size_t next_to_wipe(const struct wal__spare *spare, uint64_t *offset)
+{
+    uint64_t bytes = spare->bytes;
+
+    return spare->is_recycled ? next_part(bytes, spare->slots_end, wal__reach_first(bytes), offset)
+                              : next_part(bytes, wal__data_offset(bytes), 0, offset);
 }
 
 /* Synced part by part: one sync of all of it would hold up those of the log. */
@@ -123,7 +136,7 @@ static int step(struct fs *fs, struct wal__spare *spare, uint64_t *offset, bool 
     if (spare->file == NULL)
         status = spare->is_recycled ? reopen(fs, spare) : create(fs, spare);
     for (int i = 0; i < STEP_PARTS && status == DKV_OK; i++) {
-        size_t len = next_part(spare->bytes, spare->reach, offset);
+        size_t len = next_to_wipe(spare, offset);
 
         if (len == 0) {
             status = finish(fs, spare);
@@ -199,9 +212,12 @@ static struct wal__spare plan_spare(struct wal *w, uint64_t awaited)
     } else if (awaited == 0 || awaited == w->recycled_bytes) {
         spare.is_recycled = true;
         spare.bytes = w->recycled_bytes;
+        spare.slots_end = w->recycled_slots_end;
     } else {
         spare.replaces_old = true;
     }
+    w->recycled_slots_end = 0;
+    spare.is_blank = !spare.is_recycled;
     return spare;
 }
 
@@ -281,7 +297,7 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
     if (fs->ops->open(fs, path, FS_READ | FS_DIRECT, &file) != DKV_OK)
         return false;
     bytes = xmalloc(size < PART_BYTES ? (size_t)size : PART_BYTES);
-    while (is_blank && (want = next_part(size, reach, &at)) > 0) {
+    while (is_blank && (want = next_part(size, wal__slots_end(size, reach), reach, &at)) > 0) {
         is_blank = fs->ops->read(file, bytes, want, at, &got) == DKV_OK && got == want &&
                    wal__is_blank(bytes, got);
         at += want;
@@ -398,7 +414,7 @@ int wal__first_spare(struct wal *w)
         return DKV_OK;
     spare = plan_spare(w, 0);
     status = spare.is_recycled ? reopen(fs, &spare) : create(fs, &spare);
-    while (status == DKV_OK && (len = next_part(spare.bytes, spare.reach, &offset)) > 0) {
+    while (status == DKV_OK && (len = next_to_wipe(&spare, &offset)) > 0) {
         status = fs->ops->write_zeros(spare.file, len, offset);
         offset += len;
     }

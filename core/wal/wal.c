@@ -198,7 +198,7 @@ static struct wal__job *roll(struct wal *w, struct wal__job *job, raft_index fir
         wal__segment_cut(&w->segments[i], first_index);
     job->opens_segment = job->needs_spare = true;
     job->super = super;
-    (void)wal__add_segment(w, &super);
+    wal__add_segment(w, &super)->is_own = true;
     w->has_segment = true;
     w->chain = 0;
     return job;
@@ -415,6 +415,7 @@ static bool give_file(struct wal *w, struct wal__job *job)
         }
         job->closes = w->current;
         w->current = spare.file;
+        w->current_is_blank = spare.is_blank;
         job->spare_id = spare.id;
         job->needs_spare = false;
         wal__make_spares(w);
@@ -441,6 +442,22 @@ static void extend_reach(struct wal *w, struct wal__job *job)
     job->super = *super;
 }
 
+/* A start takes a blank block for the end of the log, and anything else there for a torn write.  A
+ * mark is not synced, so the batch before it brings its blank block too. */
+static void plan_blank(const struct wal *w, struct wal__job *job)
+{
+    uint64_t bytes = w->current_super.file_bytes, end = job->data_offset + job->data.len;
+    uint64_t len = MUTANT(851) ? WAL__BLOCK : WAL__BLANK_BYTES;
+
+    if (w->current_is_blank || job->is_mark ||
+        end + len <= wal__data_end(bytes, wal__reach_first(bytes)))
+        return;
+    job->blank_bytes = (uint32_t)(bytes - end < len ? bytes - end : len);
+    /* Anything behind a seal is damage, so a power cut must not come between the two. */
+    job->clears_first =
+        job->records[0].type == WAL__RECORD_SEAL && job->blank_bytes > 0 && !MUTANT(852);
+}
+
 /* False when it has to wait for a spare segment. */
 bool wal__prepare_job(struct wal *w, struct wal__job *job)
 {
@@ -461,6 +478,7 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
     if (job->records_count > 0) {
         wal__encode_job(job, w->durable_index, ++w->batch_seq, w->current_super.salt);
         extend_reach(w, job);
+        plan_blank(w, job);
         /* What is on disk behind a mark that is not would look like a log with a hole. */
         job->syncs_file = job->syncs_file || (w->has_loose_mark && !MUTANT(107));
         w->has_loose_mark = job->is_mark;

@@ -37,3 +37,8 @@ check_PROGRAMS += tests/unit/wal/test_growth
 tests_unit_wal_test_growth_SOURCES = tests/unit/wal/test_growth.c $(wal_log_fixture)
 tests_unit_wal_test_growth_CPPFLAGS = $(wal_test_cppflags)
 tests_unit_wal_test_growth_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/wal/test_recycle
+tests_unit_wal_test_recycle_SOURCES = tests/unit/wal/test_recycle.c $(wal_log_fixture)
+tests_unit_wal_test_recycle_CPPFLAGS = $(wal_test_cppflags)
+tests_unit_wal_test_recycle_LDADD = $(UNIT_LIBS)

@@ -1,0 +1,106 @@
+/* A recycled file keeps most of its old records, and no start takes them for a torn end. */
+#include <stdio.h>
+
+#include "tests/unit/wal/log_fixture.h"
+#include "wal/format.h"
+
+enum { SEEDS = 12, IDLE_US = 1000 * 1000 };
+
+/* What a start finds after each kind of power cut that loses only whole sectors. */
+static void assert_clean_end(const struct fixture *f, const struct fs *disk, bool may_be_torn)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct fixture after = {.identity = f->identity,
+                                .segment_bytes = f->segment_bytes,
+                                .is_alone = true,
+                                .was_used = true};
+
+        after.fs = fs_mem_crash(disk, seed == 0 ? FS_MEM_LOSE_ALL : FS_MEM_KEEP_SOME, seed);
+        log_open_again(&after);
+        assert_int_equal(after.found.last_index, f->last);
+        assert_true(may_be_torn || !after.found.tail_unknown);
+        log_close(&after);
+        after.fs->ops->free(after.fs);
+    }
+}
+
+static void write_and_compact(struct fixture *f, uint32_t count)
+{
+    log_write(f, count);
+    wal_compact(f->wal, f->last - 1, f->term, "m", 1);
+    env_test_run(&f->e);
+}
+
+/* Large batches leave no blank block by chance, and use more slots than what follows. */
+static void recycle_files(struct fixture *f)
+{
+    for (int i = 0; i < 16; i++)
+        write_and_compact(f, 130);
+}
+
+static bool has_old_records_at_its_end(struct fixture *f)
+{
+    struct names segments = log_files(f, ".seg");
+    char path[64];
+    const uint8_t *bytes;
+
+    (void)snprintf(path, sizeof(path), "wal/%s", segments.items[segments.count - 1]);
+    bytes = fs_mem_bytes(f->fs, path, &(size_t){0});
+    return !wal__is_blank(bytes + SEGMENT - 4 * (size_t)WAL__BLOCK, WAL__BLOCK);
+}
+
+static void test_each_batch_and_each_mark_ends_the_log(void **state)
+{
+    struct fixture *f = *state;
+    unsigned over_old_records = 0;
+
+    recycle_files(f);
+    for (int i = 0; i < 30; i++) {
+        write_and_compact(f, i % 3 == 0 ? 1 : 20);
+        over_old_records += has_old_records_at_its_end(f);
+        assert_clean_end(f, f->fs, false);
+        f->e.now_us += i % 2 == 0 ? IDLE_US : 0;
+        wal_tick(f->wal, f->e.now_us);
+        env_test_run(&f->e);
+        assert_clean_end(f, f->fs, false);
+    }
+    assert_true(over_old_records > 15);
+}
+
+static void on_change(void *f, const struct fs *disk, enum fs_mem_op op)
+{
+    (void)op;
+    /* The seal may reach the disk without the mark before it. */
+    assert_clean_end(f, disk, true);
+}
+
+static void test_a_power_cut_leaves_nothing_behind_a_seal(void **state)
+{
+    for (int writes = 1; writes <= 6; writes++) {
+        struct fixture *f;
+
+        assert_int_equal(log_setup(state), 0);
+        f = *state;
+        recycle_files(f);
+        for (int i = 0; i < writes; i++)
+            write_and_compact(f, 40);
+        f->e.now_us += IDLE_US;
+        wal_tick(f->wal, f->e.now_us);
+        env_test_run(&f->e);
+        fs_mem_watch(f->fs, on_change, f);
+        wal_seal(f->wal);
+        fs_mem_watch(f->fs, NULL, NULL);
+        assert_clean_end(f, f->fs, false);
+        assert_int_equal(log_teardown(state), 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_LOG(test_each_batch_and_each_mark_ends_the_log),
+        cmocka_unit_test(test_a_power_cut_leaves_nothing_behind_a_seal),
+    };
+
+    return cmocka_run_group_tests_name("wal recycle", tests, NULL, NULL);
+}
