@@ -12,6 +12,7 @@ enum {
     STREAM_WINDOW_BYTES = 1 << 20,
     CONNECTION_WINDOW_BYTES = 4 << 20,
     WRITES_PER_FLUSH = 4,
+    READ_BYTES_MAX = 256 << 10,
     /* Each frame of a client can ask for one of ours, which waits in nghttp2 until it reads. */
     QUEUED_FRAMES_MAX = 1024
 };
@@ -188,6 +189,8 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     if (c->server->draining_us != 0)
         say_goaway(c);
     host.http_tunnel_bind(tunnel, &ops, c);
+    /* Nothing stays in the input, so it may be read in larger pieces than that of HTTP/1.1. */
+    (void)bufferevent_set_max_single_read(bev, READ_BYTES_MAX);
     bufferevent_setcb(bev, on_read, on_write, on_event, c);
     on_read(bev, c);
 }

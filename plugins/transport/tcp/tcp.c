@@ -4,10 +4,16 @@
  * writable: an epoll_ctl to ask for it, a turn of the loop, the write, an epoll_ctl to stop asking.
  * So the first flush that empties the output takes EV_WRITE away from the bufferevent; from then
  * on its owner must flush after every addition, and a flush that leaves something gives EV_WRITE
- * back until a later flush finds the output empty again. */
+ * back until a later flush finds the output empty again.
+ *
+ * The read event of an accepted socket is the plugin's own too.  libevent 2.1 asks the kernel how
+ * much is there before each read, and then takes at most 4 kB in a turn of the loop. */
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <event2/bufferevent_struct.h>
+#include <event2/event.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +21,11 @@
 #include "common/socket.h"
 #include "dkv/transport.h"
 
-enum { MAX_SINGLE_BYTES = 256 * 1024 };
+enum {
+    MAX_SINGLE_BYTES = 256 * 1024,
+    /* Each of thousands of clients may leave this much in its input before it is paused. */
+    FIRST_READ_BYTES = 16 * 1024
+};
 
 struct tcp_options {
     struct socket_options socket;
@@ -51,13 +61,86 @@ static const struct socket_options *options_of(const struct dkv_transport *trans
     return &((const struct tcp_transport *)(const void *)transport)->options.socket;
 }
 
+/* Up to the high watermark, if there is one. */
+static size_t room_for_input(struct bufferevent *bev)
+{
+    size_t len = evbuffer_get_length(bev->input), high = bev->wm_read.high;
+    size_t most = (size_t)bufferevent_get_max_single_read(bev);
+
+    if (high == 0 || high >= len + most)
+        return most;
+    return high > len ? high - len : 0;
+}
+
+/* After an error here, the next read finds the end of the connection. */
+static void read_more(struct evbuffer *input, evutil_socket_t fd, size_t room)
+{
+    struct evbuffer_iovec space;
+    ssize_t got;
+
+    if (evbuffer_reserve_space(input, (ev_ssize_t)room, &space, 1) != 1)
+        return;
+    got = recv(fd, space.iov_base, room, 0);
+    space.iov_len = got > 0 ? (size_t)got : 0;
+    (void)evbuffer_commit_space(input, &space, 1);
+}
+
+/* Returns as recv does.  The first bytes are copied, so that a short message gets a short buffer. */
+static ssize_t read_input(struct evbuffer *input, evutil_socket_t fd, size_t room)
+{
+    char first[FIRST_READ_BYTES];
+    ssize_t got = recv(fd, first, room < sizeof(first) ? room : sizeof(first), 0);
+
+    if (got <= 0)
+        return got;
+    /* A bufferevent keeps the end of its input frozen against everybody else. */
+    (void)evbuffer_unfreeze(input, 0);
+    if (evbuffer_add(input, first, (size_t)got) != 0) {
+        errno = ENOMEM;
+        got = -1;
+    } else if (got == sizeof(first) && room > sizeof(first)) {
+        read_more(input, fd, room - sizeof(first));
+    }
+    (void)evbuffer_freeze(input, 0);
+    return got;
+}
+
+static void stop_reading(struct bufferevent *bev, short what)
+{
+    int error = errno;
+
+    (void)bufferevent_disable(bev, EV_READ);
+    errno = error;
+    bufferevent_trigger_event(bev, (short)(what | BEV_EVENT_READING), 0);
+}
+
+static void on_readable(evutil_socket_t fd, short what, void *arg)
+{
+    struct bufferevent *bev = arg;
+    size_t room = room_for_input(bev);
+    ssize_t got;
+
+    if (room == 0 && what != EV_TIMEOUT)
+        return;
+    bufferevent_incref(bev);
+    if (what == EV_TIMEOUT)
+        stop_reading(bev, BEV_EVENT_TIMEOUT);
+    else if ((got = read_input(bev->input, fd, room)) > 0)
+        bufferevent_trigger(bev, EV_READ, 0);
+    else if (got == 0)
+        stop_reading(bev, BEV_EVENT_EOF);
+    else if (errno != EAGAIN && errno != EINTR)
+        stop_reading(bev, BEV_EVENT_ERROR);
+    (void)bufferevent_decref(bev);
+}
+
 static int tcp_wrap(struct dkv_transport *transport, struct event_base *base, evutil_socket_t fd,
                     int role, const char *peer_name, struct bufferevent **bev_out,
                     struct dkv_error *err)
 {
+    bool is_client = role != DKV_ROLE_PEER_SERVER && role != DKV_ROLE_PEER_CLIENT;
     struct bufferevent *bev;
 
-    (void)role;
     (void)peer_name;
     if (fd >= 0 && evutil_make_socket_nonblocking(fd) != 0) {
         err->status = DKV_EINVAL;
@@ -70,10 +153,13 @@ static int tcp_wrap(struct dkv_transport *transport, struct event_base *base, ev
         snprintf(err->text, sizeof(err->text), "no memory for a connection");
         return DKV_ENOMEM;
     }
-    (void)bufferevent_set_max_single_read(bev, MAX_SINGLE_BYTES);
+    (void)bufferevent_set_max_single_read(bev, is_client ? FIRST_READ_BYTES : MAX_SINGLE_BYTES);
     (void)bufferevent_set_max_single_write(bev, MAX_SINGLE_BYTES);
-    if (fd >= 0)
+    if (fd >= 0) {
         socket_tune(options_of(transport), fd);
+        (void)event_assign(&bev->ev_read, base, fd, EV_READ | EV_PERSIST | EV_FINALIZE, on_readable,
+                           bev);
+    }
     *bev_out = bev;
     return DKV_OK;
 }
