@@ -200,10 +200,10 @@ static json_t *load_object(struct dkv_slice text, const char *example, enum body
     } else if (status == DKV_EINVAL) {
         refuse_syntax(text, &where, err);
     } else {
-        *fault_out = BODY_TOO_LARGE;
+        *fault_out = status == DKV_ENOMEM ? BODY_NO_MEMORY : BODY_TOO_LARGE;
         dkv_error_set(err, status, "%s",
                       status == DKV_ENOMEM
-                          ? "there is no memory for the body; split the request"
+                          ? "there is no memory for the body now; try again, or split the request"
                           : "the body has more than 512 KiB outside of its string values");
     }
     json_decref(json);

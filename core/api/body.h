@@ -13,7 +13,7 @@ json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_er
 json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
                         struct dkv_error *err);
 
-enum body_fault { BODY_MALFORMED, BODY_TOO_DEEP, BODY_TOO_MANY, BODY_TOO_LARGE };
+enum body_fault { BODY_MALFORMED, BODY_TOO_DEEP, BODY_TOO_MANY, BODY_TOO_LARGE, BODY_NO_MEMORY };
 
 /* One object with any names, whose strings may have zero bytes.  A body that is nested deeply or has
  * more values than `values_max` is refused before it costs time and memory.  Errors may quote

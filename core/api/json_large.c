@@ -1,6 +1,7 @@
 #include "api/json_large.h"
 
 #include <stdbool.h>
+#include <errno.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -196,18 +197,29 @@ static void locate(const struct split *split, struct dkv_slice text, json_error_
     }
 }
 
+/* jansson reports most failed allocations as errors of syntax. */
+static int load(const void *text, size_t len, json_t **json_out, json_error_t *error_out)
+{
+    errno = 0;
+    *json_out = json_loadb(text, len, FLAGS, error_out);
+    if (*json_out != NULL)
+        return DKV_OK;
+    return errno == ENOMEM ? DKV_ENOMEM : DKV_EINVAL;
+}
+
 static int load_split(struct split *split, struct dkv_slice text, json_t **json_out,
                       json_error_t *error_out)
 {
     json_t *json;
+    int status;
 
     if (split->rest.len > JSON_LARGE_REST_BYTES_MAX)
         return DKV_ETOOBIG;
-    json = json_loadb((const char *)split->rest.data, split->rest.len, FLAGS, error_out);
-    if (json == NULL) {
+    status = load(split->rest.data, split->rest.len, &json, error_out);
+    if (status == DKV_EINVAL)
         locate(split, text, error_out);
-        return DKV_EINVAL;
-    }
+    if (status != DKV_OK)
+        return status;
     if (!restore(split, json)) {
         json_decref(json);
         return DKV_ENOMEM;
@@ -221,10 +233,8 @@ int json_large_load(struct dkv_slice text, json_t **json_out, json_error_t *erro
     struct split split = {0};
     int status;
 
-    if (text.len <= SMALL_BYTES) {
-        *json_out = json_loadb(text.data, text.len, FLAGS, error_out);
-        return *json_out != NULL ? DKV_OK : DKV_EINVAL;
-    }
+    if (text.len <= SMALL_BYTES)
+        return load(text.data, text.len, json_out, error_out);
     /* No string grows when it is decoded. */
     (void)buf_reserve(&split.strings, text.len);
     split_text(&split, text);
