@@ -80,3 +80,20 @@ fuzz_programs += tests/fuzz/fuzz_import
 tests_fuzz_fuzz_import_SOURCES = tests/fuzz/fuzz_import.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_import_CPPFLAGS = $(cli_cppflags)
 tests_fuzz_fuzz_import_LDADD = $(CLI_LIBS) $(DKV_FUZZER_LDFLAGS)
+
+if ETCD_MODULE
+fuzz_programs += tests/fuzz/fuzz_etcd_messages tests/fuzz/fuzz_gateway tests/fuzz/fuzz_grpc
+fuzz_etcd = tests/fuzz/etcd_world.c tests/fuzz/etcd_world.h tests/fuzz/input.h $(fuzz_api)
+fuzz_grpc_client = tests/fuzz/grpc_client.c tests/fuzz/grpc_client.h $(fuzz_etcd)
+fuzz_etcd_cppflags = $(fuzz_cppflags) $(ETCD_CPPFLAGS)
+FUZZ_ETCD_LIBS = $(ETCD_LIBS) $(FUZZ_LIBS) $(CRYPTO_LIBS)
+tests_fuzz_fuzz_etcd_messages_SOURCES = tests/fuzz/fuzz_etcd_messages.c $(fuzz_grpc_client)
+tests_fuzz_fuzz_etcd_messages_CPPFLAGS = $(fuzz_etcd_cppflags)
+tests_fuzz_fuzz_etcd_messages_LDADD = $(FUZZ_ETCD_LIBS)
+tests_fuzz_fuzz_gateway_SOURCES = tests/fuzz/fuzz_gateway.c $(fuzz_etcd)
+tests_fuzz_fuzz_gateway_CPPFLAGS = $(fuzz_etcd_cppflags)
+tests_fuzz_fuzz_gateway_LDADD = $(FUZZ_ETCD_LIBS)
+tests_fuzz_fuzz_grpc_SOURCES = tests/fuzz/fuzz_grpc.c $(fuzz_grpc_client)
+tests_fuzz_fuzz_grpc_CPPFLAGS = $(fuzz_etcd_cppflags)
+tests_fuzz_fuzz_grpc_LDADD = $(FUZZ_ETCD_LIBS)
+endif

@@ -124,7 +124,8 @@ void api_world_turn(struct api_world *w)
     event_base_loop(w->ask.base, EVLOOP_NONBLOCK);
     service_turn(w->ask.service);
     (void)fake_store_run(w->ask.store);
-    answer_requests(w);
+    if (!w->holds_requests)
+        answer_requests(w);
 }
 
 struct api_world *api_world_new(bool only_tokens)

@@ -20,6 +20,8 @@ struct api_world {
     unsigned changes;              /* of members, so far; all are done */
     struct request_members change; /* the last */
 
+    bool holds_requests; /* They wait in ask.asked, as for a slow cluster. */
+
     uint64_t tokens_revision; /* that the last write has named */
     /* Runs when a request was carried out, before its caller hears of it; or NULL. */
     void (*after_request)(struct api_world *world, struct request *request);

@@ -49,7 +49,8 @@ export ASAN_OPTIONS=clear_shadow_mmap_threshold=16777216${ASAN_OPTIONS:+:$ASAN_O
 longest() {
     case $1 in
     wal) echo 65 ;;
-    query) echo 2000 ;;
+    query | gateway) echo 2000 ;;
+    grpc | etcd_messages) echo 1000 ;;
     certificate | snapshot) echo 1500 ;;
     body | conf | target) echo 12000 ;;
     http) echo 25000 ;; # more than the longest head that is allowed
