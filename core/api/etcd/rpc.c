@@ -416,12 +416,18 @@ void rpc_await_room(struct rpc *rpc)
         rpc_schedule(rpc);
 }
 
+/* The end of the input waits for room as its requests do. */
+static bool has_input(const struct rpc *rpc)
+{
+    return rpc->input.len > 0 || (rpc->has_input_ended && !rpc->method->outlives_input);
+}
+
 void rpc_output_taken(struct rpc *rpc)
 {
     rpc->output_us = rpc->server->now_us;
     rpc__count_bytes(rpc);
     if (!rpc->has_ended && !rpc_is_output_full(rpc) &&
-        (rpc->awaits_room || (rpc->input.len > 0 && !rpc->is_busy)))
+        (rpc->awaits_room || (has_input(rpc) && !rpc->is_busy)))
         rpc_schedule(rpc);
 }
 
@@ -475,7 +481,8 @@ static bool is_output_late(const struct rpc *rpc)
         server->now_us - rpc->output_us < server->limits.write_timeout_us)
         return false;
     return rpc->has_ended || rpc->method->kind != RPC_BIDIRECTIONAL ||
-           atomic_load(&held_bytes) > server->limits.response_bytes_max / 2;
+           atomic_load(&held_bytes) > server->limits.response_bytes_max / 2 ||
+           (rpc->input.len > 0 && server->request_bytes > server->limits.request_bytes_max / 2);
 }
 
 static void sweep_call(struct rpc *rpc, bool is_leaderless)

@@ -1,4 +1,5 @@
 /* From the bytes of a call to the requests that its handler gets, one at a time. */
+#include <event2/buffer.h>
 #include <string.h>
 
 #include "api/etcd/rpc.h"
@@ -21,9 +22,16 @@ static void consume(struct rpc *rpc, size_t len)
         rpc->transport->consumed(rpc, len);
 }
 
+/* Thousands of streams with a full output each would far exceed etcd.max_response_bytes. */
+static bool has_room_for_response(const struct rpc *rpc)
+{
+    return evbuffer_get_length(rpc->output) < RPC_SHORT_RESPONSE_BYTES ||
+           (!rpc_is_output_full(rpc) && rpc_may_hold(rpc, 0));
+}
+
 static bool may_take(const struct rpc *rpc)
 {
-    return !rpc->has_ended && !rpc->is_busy && rpc->transport != NULL && !rpc_is_output_full(rpc);
+    return !rpc->has_ended && !rpc->is_busy && rpc->transport != NULL && has_room_for_response(rpc);
 }
 
 /* One request alone may exceed the limit, which can be less than an entry of the log. */
@@ -142,6 +150,16 @@ void rpc__take_input(struct rpc *rpc)
     }
 }
 
+/* A caller without a token must not use up http.max_bytes_in_flight. */
+static int check_waiting_input(struct rpc *rpc)
+{
+    int status = DKV_OK;
+
+    if (rpc->method->needs == NEEDS_NOTHING && rpc->input.cap > FREE_INPUT_BYTES)
+        status = host.service_admit(&rpc->op, NEEDS_TOKEN);
+    return status == DKV_OK ? rpc_check_request_bytes(rpc) : status;
+}
+
 void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
 {
     struct dkv_slice message;
@@ -166,7 +184,7 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
         return;
     }
     buf_add(&rpc->input, data, len);
-    if (rpc_goes_on(rpc, rpc_check_request_bytes(rpc)))
+    if (rpc_goes_on(rpc, check_waiting_input(rpc)))
         rpc__take_input(rpc);
 }
 
