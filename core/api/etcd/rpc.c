@@ -473,14 +473,14 @@ void rpc_run_due(struct etcd_server *server)
 /* --- time --- */
 
 /* A watcher may pause as long as it likes, unless memory is scarce. */
-static bool is_output_late(const struct rpc *rpc)
+static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
 {
     const struct etcd_server *server = rpc->server;
 
     if (evbuffer_get_length(rpc->output) == 0 ||
         server->now_us - rpc->output_us < server->limits.write_timeout_us)
         return false;
-    return rpc->has_ended || rpc->method->kind != RPC_BIDIRECTIONAL ||
+    return rpc->has_ended || kind != RPC_BIDIRECTIONAL ||
            atomic_load(&held_bytes) > server->limits.response_bytes_max / 2 ||
            (rpc->input.len > 0 && server->request_bytes > server->limits.request_bytes_max / 2);
 }
@@ -494,7 +494,7 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
 
     if (rpc->transport == NULL)
         return;
-    if (is_output_late(rpc) || (is_drained && rpc->has_ended))
+    if (is_output_late(rpc, kind) || (is_drained && rpc->has_ended))
         rpc->transport->reset(rpc);
     else if (rpc->has_ended)
         return;
@@ -529,11 +529,11 @@ static void free_call(struct rpc *rpc)
 
 void rpc_recycle(struct etcd_server *server)
 {
-    struct list *node;
+    for (struct list *at = server->over.next, *next; at != &server->over; at = next) {
+        struct rpc *rpc = container_of(at, struct rpc, link);
 
-    while ((node = list_pop(&server->over)) != NULL) {
-        struct rpc *rpc = container_of(node, struct rpc, link);
-
+        next = at->next;
+        list_remove(at);
         explicit_bzero(rpc->secret, rpc->secret_len);
         free(rpc->state);
         if (server->spare_count == SPARE_MAX) {
@@ -541,7 +541,7 @@ void rpc_recycle(struct etcd_server *server)
             continue;
         }
         server->spare_count++;
-        list_push_front(&server->spare, node);
+        list_push_front(&server->spare, at);
     }
 }
 
@@ -553,6 +553,8 @@ void rpc_close_all(struct etcd_server *server)
         run(container_of(node, struct rpc, in_due));
     dkv_assert(list_is_empty(&server->rpcs));
     rpc_recycle(server);
-    while ((node = list_pop(&server->spare)) != NULL)
-        free_call(container_of(node, struct rpc, link));
+    for (struct list *at = server->spare.next, *next; at != &server->spare; at = next) {
+        next = at->next;
+        free_call(container_of(at, struct rpc, link));
+    }
 }

@@ -131,7 +131,7 @@ static void end_of_input(struct rpc *rpc)
 void rpc__take_input(struct rpc *rpc)
 {
     for (unsigned taken = 0; may_take(rpc); taken++) {
-        struct dkv_slice message;
+        struct dkv_slice message = {0};
         int status = find_message(rpc, waiting_input(rpc), &message);
 
         if (status == DKV_PENDING) {
