@@ -10,8 +10,9 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "replica/request_backup.h"
 
-enum { TURNS_MAX = 100000, QUIET_TURNS = 2 };
+enum { TURNS_MAX = 100000, QUIET_TURNS = 2, BACKUP_PIECES = 3 };
 
 /* These outlast any input, so that only etcd_world_pass_time ends them. */
 #define TIMEOUT_US (600 * UINT64_C(1000000))
@@ -19,6 +20,7 @@ enum { TURNS_MAX = 100000, QUIET_TURNS = 2 };
 extern const struct etcd_module dkv_etcd_module;
 
 static uint64_t passed_us;
+static unsigned backup_pieces;
 static bool is_turn_wanted;
 
 /* --- the node --- */
@@ -50,6 +52,21 @@ static void on_members(struct service_backend *backend, struct cluster_view *vie
                                                 .etcd = "http://127.0.0.1:2",
                                                 .is_voter = true};
     view_out->members[1] = (struct member_view){.id = 2, .name = "n2"};
+}
+
+/* A backup has several pieces, so that a client can leave between them. */
+static void after_request(struct api_world *node, struct request *request)
+{
+    struct request_backup *backup;
+
+    (void)node;
+    if (request->kind != REQUEST_BACKUP)
+        return;
+    backup = container_of(request, struct request_backup, head);
+    if (backup->step != BACKUP_READ)
+        return;
+    buf_add_text(&backup->data, "piece");
+    backup->is_last = ++backup_pieces % BACKUP_PIECES == 0;
 }
 
 static struct etcd_limits limits_of(unsigned options)
@@ -90,9 +107,10 @@ struct etcd_world *etcd_world_new(unsigned options)
     struct etcd_world *w = xcalloc(1, sizeof(*w));
     struct ask *ask;
 
-    passed_us = 0;
+    passed_us = backup_pieces = 0;
     w->node = api_world_new((options & ETCD_WORLD_ONLY_TOKENS) != 0);
     w->header.cluster_id = w->header.member_id = w->header.leader_id = w->header.term = 1;
+    w->node->after_request = after_request;
     ask = &w->node->ask;
     ask->ops.members = on_members;
     ask->backend.header = &w->header;

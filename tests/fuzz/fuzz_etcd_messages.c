@@ -2,7 +2,7 @@
  * keeps the rules of grpc_client.h, and ends each call that is no stream.  A copy of the keys that
  * follows a watch of all of them has each event's prev_kv, and in the end equals a Range.
  *
- * The input is a byte of options, and then requests: the number of a method, a length, a message. */
+ * The input is a byte of options, and then requests: a method's number, a length, a message. */
 #include "grpc_client.h"
 #include "input.h"
 

@@ -1,6 +1,6 @@
-/* Any paths and bodies for etcd's JSON gateway, each on a connection of its own, so that watches see
- * the later requests.  Each answer is complete once the node has drained.  It is a JSON object, or
- * for a stream one in each chunk, and an error has a known code, its HTTP status and a text.
+/* Any paths and bodies for etcd's JSON gateway, each on a connection of its own, so that watches
+ * see the later requests.  Each answer is complete once the node has drained.  It is a JSON object,
+ * or for a stream one in each chunk, and an error has a known code, its HTTP status and a text.
  *
  * The input is a byte of options, and then lines: a path, a space and a body; or a path for GET. */
 #include <stdlib.h>
