@@ -26,7 +26,8 @@ write_rules()
         printf '\t@"%s" --quiet "%s" -- -x c -std=c11 $(DEFS) %s $(AM_CPPFLAGS) ' \
             "$tidy" "$srcdir/$file" "$(target_flags "$file")"
         printf '%s\n' '$(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) -I$(top_srcdir) \
-            -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim -I$(top_builddir)'
+            -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim -I$(top_builddir) \
+            -isystem core'
     done
 }
 
