@@ -27,7 +27,7 @@ RUN apt-get update -q && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/dkv
 COPY --from=build /image/ /
 # A port of a container is reached from outside only if it is not bound to its loopback.
-ENV DKV_HTTP_LISTEN=0.0.0.0:8500 DKV_ETCD_LISTEN=0.0.0.0:2379 DKV_NODE_DATA_DIR=/var/lib/dkv
+ENV DKV_HTTP_LISTEN=0.0.0.0:8500 DKV_NODE_DATA_DIR=/var/lib/dkv
 USER 10001:10001
 VOLUME /var/lib/dkv
 EXPOSE 8500 2379 8300

@@ -22,6 +22,8 @@ x-environment: &environment
   DKV_CLUSTER_AUTO_JOIN: "yes"
   # Allows peers without authentication. It has no effect with TLS.
   DKV_PEER_INSECURE: "yes"
+  # etcd's API; each node publishes it beside its REST port.
+  DKV_ETCD_LISTEN: "0.0.0.0:2379"
   # For the profile monitoring. This port is not published.
   DKV_METRICS_LISTEN: "0.0.0.0:9500"
 

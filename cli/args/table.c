@@ -87,7 +87,7 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_KEY_MAX] = {"key-max", TYPE_SIZE, "SIZE", "cluster.key_max of the new cluster.",
         .fallback = "500B", .min = 1, .max = 1024},
     [FLAG_VALUE_MAX] = {"value-max", TYPE_SIZE, "SIZE", "cluster.value_max of the new cluster.",
-        .fallback = "2MiB", .min = 1, .max = 8 << 20},
+        .fallback = "1MiB", .min = 1, .max = 8 << 20},
     [FLAG_TOKEN_TTL] = {"ttl", TYPE_DURATION, "DURATION", "The token expires after this time.",
         .min = MS(1000)},
     [FLAG_EXPIRES] = {"expires", TYPE_TEXT, "TIME",

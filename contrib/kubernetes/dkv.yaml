@@ -90,6 +90,7 @@ spec:
             - {name: DKV_PEER_LISTEN, value: "0.0.0.0:8300"}
             - {name: DKV_PEER_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:8300"}
             - {name: DKV_HTTP_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:8500"}
+            - {name: DKV_ETCD_LISTEN, value: "0.0.0.0:2379"}
             - {name: DKV_ETCD_ADVERTISE, value: "$(DKV_NODE_NAME).dkv-peers:2379"}
             - {name: DKV_METRICS_LISTEN, value: "0.0.0.0:9500"}
             - {name: DKV_TRANSPORT_PLUGIN, value: tls}

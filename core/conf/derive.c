@@ -198,22 +198,6 @@ static void derive_etcd(struct conf *conf)
     derive_advertise(conf, "etcd", &s->etcd.listen);
 }
 
-/* A file of release 0.2 may have limits that hold only the default of that release. */
-static void derive_value_max(struct conf *conf)
-{
-    const struct settings *s = &conf->settings;
-    uint64_t value_max = s->cluster.value_max;
-
-    if (conf__value(conf, "cluster", "value_max")->origin.layer != CONF_DEFAULT)
-        return;
-    if (s->wal.segment_size < 2 * value_max)
-        set(conf, "cluster", "value_max", "1MiB", "less for a small wal.segment_size");
-    else if (s->peer.queue_max < 2 * value_max)
-        set(conf, "cluster", "value_max", "1MiB", "less for a small peer.queue_max");
-    else if (s->http.max_bytes_in_flight < value_max)
-        set(conf, "cluster", "value_max", "1MiB", "less for a small http.max_bytes_in_flight");
-}
-
 static void find_history(struct conf *conf)
 {
     struct settings *s = &conf->settings;
@@ -229,7 +213,6 @@ void conf__derive(struct conf *conf)
         derive_transport(conf, "http");
         derive_transport(conf, "peer");
     }
-    derive_value_max(conf);
     find_history(conf);
     derive_name(conf);
     derive_peers(conf);

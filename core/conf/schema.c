@@ -77,7 +77,7 @@ const struct conf_key conf_schema[] = {
          "Let in who asks to join, without an operator: for containers, where peers are trusted."},
     {KEY("cluster", "key_max", SIZE), .fallback = "500B", .min = 1, .max = KIB(1),
      FIELD(cluster.key_max), .help = "Longest key. LMDB holds no more than 510B."},
-    {KEY("cluster", "value_max", SIZE), .fallback = "2MiB", .min = 1, .max = MIB(8),
+    {KEY("cluster", "value_max", SIZE), .fallback = "1MiB", .min = 1, .max = MIB(8),
      FIELD(cluster.value_max), .help = "Longest value."},
     {KEY("cluster", "max_deadlines", INT), .fallback = "4000000", .min = 1, .max = 100000000,
      .flags = RELOADABLE, FIELD(cluster.max_deadlines),

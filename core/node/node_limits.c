@@ -89,14 +89,14 @@ void node__find_size_limits(struct node *n)
 }
 
 /* A configured size holds for every segment. Otherwise they begin so large that the reserve for a
- * full disk holds the largest value, by the same proportion as wal.segment_size must keep. */
+ * full disk holds the largest entry. */
 uint64_t node__first_segment_bytes(const struct node *n)
 {
     uint64_t bytes = 4 << 20;
 
     if (conf_origin(n->conf, "wal.segment_size")->layer != CONF_DEFAULT)
         return 0;
-    while (bytes < 2 * n->settings->cluster.value_max)
+    while (bytes < 4 * n->settings->cluster.value_max)
         bytes *= 2;
     return bytes;
 }

@@ -50,7 +50,7 @@ done
 
 head -c 1048576 /dev/urandom >"$work/value"
 for i in {1..18}; do
-    put_settled 1 "k$i" "@$work/value" || give_up "a value of 1 MiB is refused"
+    put_settled 1 "k$i" "@$work/value" || give_up "a value of the largest size is refused"
 done
 check "segments grow with the log" wait_for 60 has_spare_above 4M
 node_kill 1

@@ -176,18 +176,6 @@ static void test_proportions_between_keys_are_kept(void **state)
              "dkvd: 1 error, 0 warnings in 1 file\n");
 }
 
-static void test_small_limits_of_0_2_keep_its_value_max(void **state)
-{
-    static const char *const SMALL[] = {"[wal]\nsegment_size = 2MiB\n",
-                                        "[peer]\nqueue_max = 3MiB\n",
-                                        "[http]\nmax_bytes_in_flight = 1MiB\n"};
-
-    assert_int_equal(load_good(*state, "")->cluster.value_max, 2 << 20);
-    assert_int_equal(load_good(*state, "[wal]\nsegment_size = 4MiB\n")->cluster.value_max, 2 << 20);
-    for (size_t i = 0; i < sizeof(SMALL) / sizeof(SMALL[0]); i++)
-        assert_int_equal(load_good(*state, SMALL[i])->cluster.value_max, 1 << 20);
-}
-
 static void test_a_wrong_value_is_not_complained_about_twice(void **state)
 {
     load_bad(
@@ -265,7 +253,6 @@ int main(void)
         TEST(test_a_host_name_that_is_no_name_is_complained_about),
         TEST(test_a_node_that_is_not_among_the_peers_joins_them),
         TEST(test_proportions_between_keys_are_kept),
-        TEST(test_small_limits_of_0_2_keep_its_value_max),
         TEST(test_a_wrong_value_is_not_complained_about_twice),
         TEST(test_one_address_cannot_serve_clients_and_peers),
         TEST(test_nobody_is_sent_to_all_addresses),
