@@ -73,7 +73,8 @@ struct wal__spare {
     bool replaces_old;  /* A recycled file with this id has the wrong size, and is removed first. */
     bool is_recycled;   /* was a segment: its blocks are there, and have old records */
     uint64_t slots_end; /* then its header zone is blank from here on; 0: not known yet */
-    bool is_blank;      /* all of it; otherwise its data zone is only within the first reach */
+    uint64_t data_reach; /* and its data zone is wiped up to this reach; 0: not known yet */
+    bool is_blank;       /* all of it; otherwise its data zone is only within the first reach */
 };
 
 struct wal__base {
@@ -123,6 +124,7 @@ struct wal {
     struct wal__spare making;
     bool spare_is_busy, is_full;
     bool spare_is_made;
+    bool keeps_old_records;
     uint64_t spare_offset;
     uint64_t spare_due_us; /* the next try; 0: the first, UINT64_MAX: when one is taken */
     int spare_status;

@@ -3,7 +3,7 @@
  * them, and never meets a full disk.  Where a segment was cut off the log, the next one is made
  * from its file: a log that is cut regularly needs no new space, even on a disk that is full.
  *
- * Most of such a file keeps its old records, which never verify with the new salt.  Wiping them
+ * Most of such a file may keep its old records, which never verify with the new salt.  Wiping them
  * would write each byte of the log twice, so each batch brings the blank block that ends the log. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +47,7 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
 {
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
     struct wal__super super;
+    uint64_t reach;
     int status;
 
     wal__recycled_path(from, spare->id);
@@ -55,10 +56,14 @@ static int reopen(struct fs *fs, struct wal__spare *spare)
     site_pass("spare.reused");
     if (status == DKV_OK)
         status = fs->ops->open(fs, to, FS_READ | FS_WRITE, &spare->file);
-    if (status == DKV_OK && spare->slots_end == 0)
-        spare->slots_end = wal__slots_end(
-            spare->bytes, read_super(spare->file, &super) == DKV_OK ? super.reach : 0);
-    return status;
+    if (status != DKV_OK)
+        return status;
+    reach = read_super(spare->file, &super) == DKV_OK ? super.reach : 0;
+    if (spare->slots_end == 0)
+        spare->slots_end = wal__slots_end(spare->bytes, reach);
+    if (spare->data_reach == 0)
+        spare->data_reach = reach;
+    return DKV_OK;
 }
 
 static int create(struct fs *fs, struct wal__spare *spare)
@@ -111,7 +116,7 @@ static size_t next_to_wipe(const struct wal__spare *spare, uint64_t *offset)
 {
     uint64_t bytes = spare->bytes;
 
-    return spare->is_recycled ? next_part(bytes, spare->slots_end, wal__reach_first(bytes), offset)
+    return spare->is_recycled ? next_part(bytes, spare->slots_end, spare->data_reach, offset)
                               : next_part(bytes, wal__data_offset(bytes), 0, offset);
 }
 
@@ -213,6 +218,7 @@ static struct wal__spare plan_spare(struct wal *w, uint64_t awaited)
         spare.is_recycled = true;
         spare.bytes = w->recycled_bytes;
         spare.slots_end = w->recycled_slots_end;
+        spare.data_reach = w->keeps_old_records ? wal__reach_first(spare.bytes) : 0;
     } else {
         spare.replaces_old = true;
     }
@@ -237,6 +243,11 @@ void wal__make_spares(struct wal *w)
     w->spare_is_busy = true;
     w->spare_job = (struct env_job){.work = spare_work, .done = spare_done};
     w->config.env->ops->submit(w->config.env, ENV_QUEUE_BACKGROUND, &w->spare_job);
+}
+
+void wal_keep_old_records(struct wal *wal)
+{
+    wal->keeps_old_records = true;
 }
 
 void wal_tick(struct wal *wal, uint64_t now_us)

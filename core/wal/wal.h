@@ -154,6 +154,9 @@ bool wal_is_filling(const struct wal *wal);
  * first, once the new base is on disk.  Not while wal_is_cutting. */
 void wal_compact(struct wal *wal, raft_index index, raft_term term, const void *base_data,
                  uint32_t base_data_len);
+/* From now on a recycled file may keep old records.  Release 0.2 would take them for damage, so this
+ * is for a log that it can no longer open. */
+void wal_keep_old_records(struct wal *wal);
 bool wal_is_cutting(const struct wal *wal); /* a cut or a reset is under way */
 bool wal_is_resetting(const struct wal *wal);
 

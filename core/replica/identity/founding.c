@@ -205,6 +205,9 @@ static void establish(struct replica *r)
 void identity__turn(struct replica *r)
 {
     identity__note_turn(r);
+    /* Release 0.2 refuses a log that has an identity. */
+    if (r->identity->record.is_confirmed)
+        wal_keep_old_records(r->wal);
     if (r->role == RAFT_LEADER && !r->identity->record.is_confirmed && !replica__is_full(r))
         establish(r);
     identity__record_fence(r);

@@ -1,7 +1,6 @@
 /* The log over a disk in memory: what is written comes back, and a full or failing disk takes
  * nothing back that was promised. */
 #include "tests/unit/wal/log_fixture.h"
-#include "wal/format.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -190,8 +189,9 @@ static bool is_blank(struct fixture *f, const char *name)
     snprintf(path, sizeof(path), "wal/%s", name);
     bytes = fs_mem_bytes(f->fs, path, &len);
     assert_int_equal(len, SEGMENT);
-    /* Beyond the first reach it may keep old records. */
-    return wal__is_blank(bytes, wal__data_end(SEGMENT, wal__reach_first(SEGMENT)));
+    while (len > 0 && bytes[len - 1] == 0)
+        len--;
+    return len == 0;
 }
 
 static void test_a_segment_that_was_cut_off_becomes_a_spare(void **state)

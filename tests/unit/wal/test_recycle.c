@@ -34,6 +34,7 @@ static void write_and_compact(struct fixture *f, uint32_t count)
 /* Large batches leave no blank block by chance, and use more slots than what follows. */
 static void recycle_files(struct fixture *f)
 {
+    wal_keep_old_records(f->wal);
     for (int i = 0; i < 16; i++)
         write_and_compact(f, 130);
 }
