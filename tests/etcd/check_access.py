@@ -8,6 +8,7 @@ import tap
 from client import HTTP_STATUS, Gateway, Grpc, Status, etcd_error, prefix
 from messages import pb
 from nodes import Cluster, created
+from raw import Connection
 from tap import check, equal
 
 DENIED = etcd_error(7, "permission denied")
@@ -233,6 +234,17 @@ def watch_without_token(node):
         for headers, wanted in ({}, NOBODY), ({"authorization": "wrong"}, INVALID):
             with kind(node.address, headers) as client:
                 equal(end_of(client.watch(key=b"forms", start_revision=1)), wanted.text)
+
+
+@check("tokens")
+def streams_without_token(node):
+    """a connection gets many streams only after it has shown a token"""
+    for headers, least, most in ({}, 1, 32), ({"token": node.root}, 200, 200):
+        with Connection(node.address) as connection:
+            streams = [connection.open("Watch", end=False, headers=headers) for _ in range(200)]
+            connection.ping()
+            connection.ping()
+            assert least <= sum(not stream.reset for stream in streams) <= most
 
 
 @check("tokens")

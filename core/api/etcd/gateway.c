@@ -261,7 +261,7 @@ static void refuse_path(struct http_request *request)
     (void)snprintf(text, sizeof(text), "dkv: %s",
                    advice != NULL ? advice
                                   : "this port has etcd's v3 API (docs/etcd.md); dkv's own API, "
-                                    "/metrics and /ui/ are on http.listen");
+                                    "/readyz, /metrics and /ui/ are on http.listen");
     refuse(request, 0,
            (struct etcd_error){advice != NULL ? GRPC_UNIMPLEMENTED : GRPC_NOT_FOUND, text}, NULL);
 }

@@ -38,7 +38,7 @@ struct grpc_connection {
     nghttp2_session *session;
     struct list link, in_dirty;
     struct list rpcs;
-    size_t held_bytes; /* of its calls */
+    struct rpc_share share;
     struct grpc_headers headers;
     bool has_settings;        /* The client has sent its preface. */
     bool is_paused;           /* Nothing is read until the client reads. */

@@ -201,7 +201,7 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
     if (!opens_stream(frame))
         return 0;
     if (c->server->draining_us == 0)
-        rpc = rpc_new(c->server, &transport, c, &c->held_bytes);
+        rpc = rpc_new(c->server, &transport, c, &c->share);
     /* This code says that nothing was done, so clients may repeat even a write. */
     if (rpc == NULL)
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,

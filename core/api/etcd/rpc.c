@@ -36,8 +36,8 @@ void rpc__count_bytes(struct rpc *rpc)
         held = 0;
     if (held != rpc->held_bytes)
         atomic_fetch_add_explicit(&held_bytes, held - rpc->held_bytes, memory_order_relaxed);
-    if (rpc->channel_bytes != NULL)
-        *rpc->channel_bytes += held - rpc->held_bytes;
+    if (rpc->share != NULL)
+        rpc->share->held_bytes += held - rpc->held_bytes;
     rpc->held_bytes = held;
     rpc->server->request_bytes += request - rpc->request_bytes;
     rpc->request_bytes = request;
@@ -52,7 +52,7 @@ static bool may_hold(const struct etcd_server *server, size_t own_bytes, size_t 
 
 bool rpc_may_hold(const struct rpc *rpc, size_t len)
 {
-    return may_hold(rpc->server, rpc->channel_bytes != NULL ? *rpc->channel_bytes : rpc->held_bytes,
+    return may_hold(rpc->server, rpc->share != NULL ? rpc->share->held_bytes : rpc->held_bytes,
                     len);
 }
 
@@ -137,12 +137,21 @@ static const struct service_front_end front_end = {.credentials = credentials,
 
 /* --- the beginning --- */
 
+/* Otherwise clients without a token could take the memory of those that have one. */
+static bool may_open(const struct etcd_server *server, const struct rpc_share *share)
+{
+    if (share == NULL || share->held_bytes + CALL_BYTES <= CONNECTION_SHARE_BYTES)
+        return true;
+    return (share->is_authenticated || !host.service_requires_tokens(server->service)) &&
+           may_hold(server, share->held_bytes, CALL_BYTES);
+}
+
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
-                    void *channel, size_t *channel_bytes)
+                    void *channel, struct rpc_share *share)
 {
     struct rpc *rpc;
 
-    if (!may_hold(server, channel_bytes != NULL ? *channel_bytes : 0, CALL_BYTES))
+    if (!may_open(server, share))
         return NULL;
     if (server->spare_count > 0) {
         rpc = container_of(list_pop(&server->spare), struct rpc, link);
@@ -157,7 +166,7 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     rpc->server = server;
     rpc->transport = transport;
     rpc->channel = channel;
-    rpc->channel_bytes = channel_bytes;
+    rpc->share = share;
     rpc->began_us = rpc->since_us = rpc->input_us = server->now_us;
     list_init(&rpc->in_due);
     list_init(&rpc->in_channel);
@@ -189,7 +198,14 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
     rpc->method = method;
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
         return rpc_goes_on(rpc, DKV_EUNAVAIL);
-    return rpc_goes_on(rpc, host.service_admit(&rpc->op, method->needs));
+    /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
+    if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
+        rpc->share->is_authenticated = host.service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
+    if (!rpc_goes_on(rpc, host.service_admit(&rpc->op, method->needs)))
+        return false;
+    if (rpc->share != NULL && method->needs != NEEDS_NOTHING)
+        rpc->share->is_authenticated = true;
+    return true;
 }
 
 void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks)
@@ -292,6 +308,9 @@ void rpc_end(struct rpc *rpc, int status)
         end_with(rpc, GRPC_OK);
         return;
     }
+    /* Clients resume a watch after `server stopped`, but never after status 8. */
+    if (status == DKV_ENOMEM && rpc->method != NULL && rpc->method->outlives_input)
+        status = DKV_ECANCELED;
     error = rpc_error_of(rpc, status);
     rpc_fail(rpc, error.code, "%s", error.text);
 }
@@ -307,9 +326,9 @@ bool rpc_goes_on(struct rpc *rpc, int status)
 void rpc_detach(struct rpc *rpc)
 {
     dkv_assert(rpc->transport != NULL);
-    if (rpc->channel_bytes != NULL)
-        *rpc->channel_bytes -= rpc->held_bytes;
-    rpc->channel_bytes = NULL;
+    if (rpc->share != NULL)
+        rpc->share->held_bytes -= rpc->held_bytes;
+    rpc->share = NULL;
     rpc->transport = NULL;
     rpc->channel = NULL;
     list_remove(&rpc->in_channel);

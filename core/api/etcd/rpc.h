@@ -21,6 +21,12 @@ enum {
 
 struct rpc;
 
+/* What the calls of one connection share.  It starts zeroed. */
+struct rpc_share {
+    size_t held_bytes;
+    bool is_authenticated; /* One of its calls had a valid token. */
+};
+
 enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDIRECTIONAL };
 
 struct rpc_method {
@@ -70,7 +76,7 @@ struct rpc {
     /* The transport's. */
     const struct rpc_transport *transport; /* NULL once it has detached */
     void *channel;                         /* its connection or request */
-    size_t *channel_bytes;                 /* what all calls of the connection hold; or NULL */
+    struct rpc_share *share;               /* NULL if the connection has one call at a time */
     struct list in_channel;
     int32_t stream_id;
     bool has_begun_response;
@@ -122,9 +128,9 @@ static inline void rpc_put_prefix(uint8_t prefix[RPC_PREFIX_BYTES], size_t len)
         prefix[i] = (uint8_t)len;
 }
 
-/* NULL if memory for calls is exhausted, and this connection has its share of it. */
+/* NULL if this connection has its share of memory, and memory is exhausted or it has shown no token. */
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
-                    void *channel, size_t *channel_bytes);
+                    void *channel, struct rpc_share *share);
 /* Takes a token, with or without "Bearer ". */
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
 /* After the metadata.  False: the caller is refused, and the call has ended. */

@@ -215,9 +215,10 @@ bool rpc__is_input_late(const struct rpc *rpc)
 
     if (!may_take(rpc))
         return false;
-    if (rpc->method != NULL && is_stream(rpc))
-        return rpc->input.len > 0 && now_us - rpc->input_us >= timeout_us &&
-               find_message(rpc, waiting_input(rpc), &message) == DKV_PENDING;
-    return now_us - rpc->input_us >= timeout_us ||
-           now_us - rpc->began_us >= timeout_us + rpc->input_received * INPUT_US_PER_BYTE;
+    if (rpc->method != NULL && is_stream(rpc) &&
+        (rpc->input.len == 0 || find_message(rpc, waiting_input(rpc), &message) != DKV_PENDING))
+        return false;
+    /* since_us may have been read from the clock after the sweep began. */
+    return (now_us >= rpc->input_us + timeout_us && now_us >= rpc->since_us + timeout_us) ||
+           now_us >= rpc->since_us + timeout_us + waiting_input(rpc).len * INPUT_US_PER_BYTE;
 }

@@ -204,7 +204,7 @@ static void on_done(struct service_op *op, int status)
         status = t->plan.writes ? ETCD_ETIMED_OUT : DKV_ENOMEM;
     if (status == DKV_OK && !t->request.has_results)
         status = ETCD_ETIMED_OUT;
-    if (!rpc_goes_on(rpc, status))
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, t->request.result.revision, status)))
         return;
     if (t->plan.reads_past)
         rpc_set_state_bytes(rpc, t->bytes);

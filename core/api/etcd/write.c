@@ -28,6 +28,13 @@ void etcd_add_previous(struct evbuffer *to, const struct kv_txn_op *op, struct d
     message_add(to, op->kind == KV_TXN_PUT ? &put.base : &removal.base);
 }
 
+int etcd_check_applied(const struct service_op *op, uint64_t revision, int status)
+{
+    return status == DKV_OK && revision > host.service_newest_revision(op->service)
+               ? ETCD_ETIMED_OUT
+               : status;
+}
+
 static bool keep_previous(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
                           const struct kv_record *record)
 {
@@ -67,11 +74,10 @@ static struct write *begin(struct rpc *rpc, bool wants_previous)
 
 /* --- Put --- */
 
-/* The write is done even if this node is slow to apply it. */
 static void on_applied(struct service_op *op, int status)
 {
-    (void)status;
-    rpc_send_header(rpc_of(op), service_write_result(op)->revision);
+    if (rpc_goes_on(rpc_of(op), etcd_check_applied(op, service_write_result(op)->revision, status)))
+        rpc_send_header(rpc_of(op), service_write_result(op)->revision);
 }
 
 static void on_written(struct service_op *op, int status)
@@ -107,7 +113,7 @@ static void on_put(struct service_op *op, int status)
 
     if (status == DKV_OK && write->previous != NULL && (!txn->has_results || write->lacks_memory))
         status = ETCD_ETIMED_OUT;
-    if (!rpc_goes_on(rpc, status))
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, txn->result.revision, status)))
         return;
     response.header = rpc_header(rpc, txn->result.revision, &header);
     rpc_send(rpc, &response, write->previous);
@@ -143,7 +149,7 @@ static void on_deleted(struct service_op *op, int status)
     if (status == DKV_OK ? write->request.lacks_results || write->lacks_memory
                          : write->request.deleted > 0)
         status = ETCD_ETIMED_OUT;
-    if (!rpc_goes_on(rpc, status))
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, write->request.revision, status)))
         return;
     response.header = rpc_header(rpc, write->request.revision, &header);
     response.deleted = (int64_t)write->request.deleted;
