@@ -248,6 +248,7 @@ void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
     } else if (!is_good) {
         *verdict_out = (struct verdict){
             .exit = CTL_UNREACHABLE, .is_transient = true, .is_uncertain = status / 100 == 2};
-        explain(verdict_out, "the endpoint does not answer like dkv (HTTP %ld)", status);
+        explain(verdict_out, "the endpoint does not answer like dkv (HTTP %ld)%s", status,
+                status == 404 ? "; use the port of http.listen" : "");
     }
 }

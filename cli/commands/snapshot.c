@@ -169,6 +169,12 @@ int run_snapshot_save(struct ctl *ctl)
 
 int run_snapshot_from_etcd(struct ctl *ctl)
 {
+    struct stat source;
+
+    if (stat(ctl->args.operands[0], &source) == 0 && S_ISREG(source.st_mode))
+        return say_error(CTL_USAGE,
+                         "%s is a file; start an etcd on it, and give its URL (docs/etcd.md)",
+                         ctl->args.operands[0]);
     return save(ctl, ctl->args.operands[1], fetch_from_etcd);
 }
 

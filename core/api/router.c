@@ -28,6 +28,13 @@ enum {
 
 static void refuse_path(struct call *call)
 {
+    struct dkv_slice path = call->request->path;
+
+    if (path.len > 3 && memcmp(path.data, "/v3", 3) == 0) {
+        reply_problem(call, &problem_no_route,
+                      "etcd's API has a port of its own, etcd.listen (docs/etcd.md)");
+        return;
+    }
     reply_problem(call, &problem_no_route,
                   "there is nothing at this path; keys are under /kv/; /node, /cluster, "
                   "/readyz tell of the node (docs/rest.md)");

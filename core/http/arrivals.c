@@ -68,7 +68,7 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     struct http_source *source = arrival->source;
     uint64_t since_us = arrival->since_us;
     struct http_conn *conn;
-    enum http_method method;
+    enum http_method method = HTTP_POST;
     char first[HTTP_FIRST_BYTES];
     ssize_t len;
     bool is_plain;
@@ -85,7 +85,9 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     http__server_mark(server, NULL); /* the turn has an end, where it is counted anew */
     forget(arrival);
     http__now(server);
-    is_plain = len > 0 && http_begins(first, (size_t)len, &method);
+    /* The second is the preface of HTTP/2, as from an etcdctl without https://. */
+    is_plain = (len > 0 && http_begins(first, (size_t)len, &method)) ||
+               (len >= 5 && memcmp(first, "PRI *", 5) == 0);
     conn = http__server_take(server, is_plain ? &http_transport_plain : &server->config.transport,
                              fd, (struct sockaddr *)&from, source, since_us);
     if (conn != NULL && is_plain)

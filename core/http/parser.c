@@ -174,6 +174,10 @@ static int refuse_method(struct http_head *head, const uint8_t *p, size_t len)
         i++;
     if (len == 0 || i < len)
         return malformed(head, "the request does not start with a method");
+    if (len == 3 && memcmp(p, "PRI", 3) == 0)
+        return refuse_head(
+            &head->fault, 501, "method_unknown",
+            "this port speaks HTTP/1.1; gRPC, as etcd's clients use it, is on etcd.listen");
     return refuse_head(&head->fault, 501, "method_unknown",
                        "the method is none of GET, HEAD, PUT, POST, DELETE, OPTIONS");
 }

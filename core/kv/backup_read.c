@@ -65,6 +65,8 @@ static bool begins_with(const struct buf *bytes, const char *text)
 
 static int foreign(const struct buf *bytes, struct dkv_error *err)
 {
+    /* The header of page 0 of a bbolt file, which is a meta page. */
+    static const uint8_t bbolt_head[16] = {[8] = 4};
     const char *hint = "";
 
     if (begins_with(bytes, "DKVSNAP\n"))
@@ -72,6 +74,9 @@ static int foreign(const struct buf *bytes, struct dkv_error *err)
     else if (begins_with(bytes, "\x1f\x8b") || begins_with(bytes, "\x28\xb5\x2f\xfd") ||
              begins_with(bytes, "\3757zXZ"))
         hint = ", but a compressed file; unpack it first";
+    else if (bytes->len >= sizeof(bbolt_head) &&
+             memcmp(bytes->data, bbolt_head, sizeof(bbolt_head)) == 0)
+        hint = "; it looks like a snapshot of etcd, which docs/etcd.md says how to migrate";
     else if (begins_with(bytes, "{") || begins_with(bytes, "["))
         hint = "; it looks like JSON, such as an export or an error message";
     return dkv_error_set(err, KV_BACKUP_EFOREIGN, "the file is not a dkv backup%s", hint);

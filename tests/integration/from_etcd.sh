@@ -85,6 +85,12 @@ check "dkv has etcd's records and leases, and conditions on them hold" \
 ctl del --from-key more/
 ctl del --prefix many/
 
+# --- etcd's own snapshot ---
+
+ctl snapshot save etcd.db
+expect 1 'looks like a snapshot of etcd' snapshot verify etcd.db
+expect 2 'start an etcd on it' snapshot from-etcd etcd.db b
+
 # --- users ---
 
 ctl user add 'root:pass "word"'

@@ -14,7 +14,7 @@ secure_cluster_start() {
         give_up "certificates and a token are made"
     fi >"$work/setup.log" 2>&1
     etcd_cluster_new 3 lmdb '[access]' 'mode = token' "token_file = $work/token" \
-        '[history]' 'max_size = 256MiB' '[transport]' 'plugin = tls'
+        '[cluster]' 'value_max = 2MiB' '[history]' 'max_size = 256MiB' '[transport]' 'plugin = tls'
     for i in 1 2 3; do
         printf '%s\n' '[transport "tls"]' "cert = $certs/n$i.pem" "key = $certs/n$i.key" \
             "ca = $certs/ca.pem" 'client_certs = required' >>"$work/n$i.conf"
