@@ -1,6 +1,6 @@
 // Starts the page, and shows the view that the URL's fragment names.
 import * as api from './lib/api.js';
-import { askToDiscard, toast } from './lib/dialog.js';
+import { askToDiscard, cancelDialogs, toast } from './lib/dialog.js';
 import { byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
 import { startSampling } from './lib/metrics.js';
 import { monitor, observe, startMonitor } from './lib/monitor.js';
@@ -79,14 +79,20 @@ function draw() {
   drawHeader(name);
 }
 
-/** Shows the views as the token's rights allow. An unsaved edit survives a new sign-in. */
+/** Shows the views as the token's rights allow. An unsaved edit stays if they allow it. */
 function enter() {
   const now = JSON.stringify([session.needsToken, session.name, session.rules]);
   fill(byId('gate'));
   byId('view').hidden = false;
-  if (now !== rights && !hasUnsaved()) {
+  if (now !== rights) {
     rights = now;
-    unmount();
+    cancelDialogs();
+    if (!hasUnsaved()) {
+      unmount();
+    } else if (current && !(current.view.keepEdit && current.view.keepEdit())) {
+      unmount();
+      toast('Your edit was discarded: this token may not read and write its key.');
+    }
   }
   if (current && current.hash === location.hash) draw();
   else onHashChange();
@@ -97,6 +103,7 @@ function lock(reason) {
   session.isOpen = false;
   api.setToken(null);
   byId('view').hidden = true;
+  cancelDialogs();
   if (!document.querySelector('#gate form')) signIn(byId('gate'), reason, enter);
   draw();
 }

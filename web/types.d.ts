@@ -18,6 +18,8 @@ interface View {
   /** Takes what follows the view's name in the URL's fragment. */
   go?(rest: string): void;
   hasUnsaved?(): unknown;
+  /** Adapts the view to new rights, and tells whether they allow its unsaved edit. */
+  keepEdit?(): unknown;
 }
 
 interface Question {

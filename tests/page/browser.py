@@ -105,6 +105,20 @@ class Browser:
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
 
+    def paste(self, selector, expression):
+        """Pastes the value of a JavaScript expression through the clipboard."""
+        self.script("""document.addEventListener('copy', event => {
+            event.clipboardData.setData('text/plain', %s);
+            event.preventDefault();
+        }, { once: true })""" % expression)
+        self.type(selector, Keys.CONTROL + "cv")
+
+    def cut_off(self, pattern):
+        """From now on, requests fail if their URL and body match the pattern; None ends that."""
+        self.script("""const [pattern] = arguments, real = window.realFetch ||= fetch;
+            window.fetch = (url, options) => pattern && RegExp(pattern).test(url + options.body) ?
+                Promise.reject(new TypeError()) : real(url, options)""", pattern)
+
     def confirm(self, question):
         self.expect("#dialog", question)
         self.click("#dialog-confirm")

@@ -92,3 +92,59 @@ def test_an_edit_survives_an_expired_token(browser, cluster):
     save(browser)
     equal(node.get("draft"), b"old unsaved")
     return "status of 401"
+
+
+def test_a_weaker_token_sees_nothing_of_the_previous_one(browser, cluster):
+    def replace_token(name, secret):
+        node.ask_settled("DELETE", "/access/tokens/" + name)
+        browser.sign_in(secret)
+
+    node = cluster.nodes[0]
+    node.put("own/key", "old")
+    node.put("other/key", "theirs")
+    browser.open_key(node, "own/key")
+    browser.sign_in(make_token(node, "wide", "allow list *", "allow read *", "allow write *"))
+    browser.expect('[id="folder:other/"]')
+    edit(browser, Keys.END + " unsaved")
+    replace_token("wide", make_token(node, "narrow", "allow list own/", "allow read own/", "allow write own/"))
+    browser.expect("#account", "narrow")
+    browser.expect('[id="key:own/key"][aria-selected=true]')
+    equal((browser.texts("#editor"), browser.texts('[id="folder:other/"]')), (["old unsaved"], []))
+    replace_token("narrow", make_token(node, "weak", "allow list other/", "allow write own/"))
+    browser.expect("#detail", "No right to read")
+    browser.expect("#toast", "discarded")
+    browser.expect('[id="key:other/key"]')
+    equal(browser.texts('#editor, #save, [id="key:own/key"]'), [])
+    return "status of 40[13]"
+
+
+def test_a_revoked_token_closes_a_dialog_unless_it_has_a_secret(browser, cluster):
+    node = cluster.nodes[0]
+    rules = [f"allow {right} *" for right in ("list", "read", "write", "admin")]
+    node.put("asked", "x")
+    browser.open_key(node, "asked")
+    browser.sign_in(make_token(node, "first", *rules))
+    browser.click("#delete")
+    browser.expect("#dialog", "asked")
+    node.ask_settled("DELETE", "/access/tokens/first")
+    browser.expect("#token")
+    browser.expect_gone("#dialog")
+    browser.sign_in(make_token(node, "second", *rules))
+    browser.click("#nav-tokens")
+    browser.click("#create-token")
+    browser.type("#token-name", "third" + Keys.ENTER)
+    secret = browser.expect("#token-secret", "dkv_")
+    node.ask_settled("DELETE", "/access/tokens/second")
+    browser.expect("#token")
+    equal((browser.texts("#token-secret"), node.get("asked")), ([secret], b"x"))
+    return "status of 401"
+
+
+def test_the_rule_that_refuses_a_list_is_named(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("app/key", "x")
+    browser.open(node, "keys")
+    browser.sign_in(make_token(node, "most", "allow list *", "deny list secret/"))
+    browser.expect(".finder", "deny list secret/")
+    browser.type("#key-search", "app/")
+    browser.expect('[id="key:app/key"]')

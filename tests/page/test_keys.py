@@ -5,6 +5,7 @@ import json
 from selenium.webdriver.common.keys import Keys
 
 from nodes import equal, wait_for
+from test_layout import check_layout
 
 MARKUP = b'<img src=x onerror="window.ran=1"><script>window.ran=1</script>&amp;'
 HOSTILE = [MARKUP, b"\x01\x1b[31m\x7f\r\ttab\x00", "abc\u202egnp.exe \u05e9\u05dc\u05d5\u05dd".encode(),
@@ -142,6 +143,87 @@ def test_a_lost_edit_shows_both_values(browser, cluster):
     equal(node.get("contested"), b"base mine")
 
 
+def lease_of(node, key):
+    return node.ask_settled("GET", "/kv/" + key).headers["Dkv-Lease"]
+
+
+def test_a_conflict_keeps_the_lease_or_asks(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("leased", "base")
+    browser.open_key(node, "leased")
+    edit(browser, Keys.END + " mine")
+    node.put("leased", "theirs", "?ttl=1h")
+    lease = lease_of(node, "leased")
+    browser.click("#save")
+    browser.expect("#conflict .facts", lease)
+    browser.expect("#conflict #expiry", "With its present lease")
+    check_layout(browser, "conflict-lease")
+    browser.click("#conflict-overwrite")
+    browser.expect("#value", "base mine")
+    equal(lease_of(node, "leased"), lease)
+
+    edit(browser, Keys.END + " again")
+    equal(node.ask_settled("DELETE", "/leases/" + lease).status, 204)
+    browser.click("#save")
+    browser.click("#conflict-back")
+    browser.click("#save")
+    browser.click("#conflict-overwrite")
+    browser.expect("#conflict #expiry:invalid:focus", "Choose")
+    equal(node.get("leased"), None)
+    browser.click("#expiry option[value=ttl]")
+    browser.type("#ttl", "1h")
+    browser.click("#conflict-overwrite")
+    browser.expect("#value", "base mine again")
+    assert lease_of(node, "leased") not in (None, lease)
+    return "/leases/.* status of 404"
+
+
+def test_a_key_is_polled_while_its_watch_fails(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("polled", "first")
+    browser.open(node, "keys")
+    browser.cut_off("/watch")
+    browser.click('[id="key:polled"]')
+    browser.expect("#value", "first")
+    browser.expect("#key-news", "Not live")
+    node.put("polled", "second")
+    browser.expect("#value", "second")
+    browser.cut_off(None)
+    browser.expect_gone("#key-news .notice")
+
+
+def test_what_cannot_be_read_again_is_marked(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("marked/a", "old")
+    browser.open_key(node, "marked/a")
+    browser.expect('[id="key:marked/a"]')
+    edit(browser, Keys.END + " new")
+    browser.cut_off('"get"|prefix=marked/')
+    save(browser)
+    node.put("marked/b", "")
+    browser.expect("#key-news", "does not answer. This may be out of date")
+    equal(browser.texts(".is-old #value"), ["old"])
+    browser.expect('[id="note:marked/"]', "May be out of date")
+    browser.cut_off(None)
+    browser.expect("#value", "old new")
+    browser.expect('[id="key:marked/b"]')
+    browser.expect_gone("#key-news .notice, #detail .is-old, #tree .note")
+
+
+def test_different_keys_look_different(browser, cluster):
+    node = cluster.nodes[0]
+    shown = {" ": r"\x20", " a": r"\x20a", "a b": "a b", "a b ": r"a b\x20", "a /": r"a\x20/",
+             "a\u00a0b": r"a\xc2\xa0b", "a b\U000e0041": r"a b\xf3\xa0\x81\x81", "\u3164": r"\xe3\x85\xa4",
+             "\u2764\ufe0f\u200d\U0001f525": "\u2764\ufe0f\u200d\U0001f525"}
+    transact(node, *({"put": {"key": "blank/" + name, "value": "v"}} for name in shown))
+    browser.open(node, "keys/blank/")
+    browser.expect('[id="key:blank/%20"]')
+    equal(sorted(browser.texts('[id*=":blank/"][aria-level="2"]')), sorted(shown.values()))
+    browser.type("#key-search", r"blank/a b\x20" + Keys.ENTER)
+    browser.expect("#key-title", r"blank/a b\x20")
+    browser.expect("#value", "v")
+
+
 def test_hostile_keys_and_values_stay_text_and_survive_an_edit(browser, cluster):
     node = cluster.nodes[0]
     pairs = [(b"hostile/" + text.replace(b"/", b"|"), text) for text in HOSTILE]
@@ -176,6 +258,23 @@ def test_a_value_of_2_MiB_is_laid_out_in_parts_and_survives_an_edit(browser, clu
         save(browser)
         assert node.get(key) == typed.encode() + value
     transact(node, {"delete": {"prefix": "large/"}})
+
+
+def test_a_pasted_value_of_2_MiB_is_laid_out_in_parts(browser, cluster):
+    node = cluster.nodes[0]
+    browser.open(node, "keys/pasted?new")
+    browser.type("#editor", "<>" + Keys.LEFT)
+    browser.paste("#editor", r"'0123456789abcde\n'.repeat(1 << 17)")
+    assert len(browser.expect("#editor", "<0123")) < 200000
+    browser.expect("#detail", "Part 1 of")
+    # Text that arrives in another way is split when the format changes.
+    browser.script("document.querySelector('#editor').value = 'x'.repeat(100000) + "
+                   "document.querySelector('#editor').value")
+    browser.click_button("Hex")
+    assert len(browser.expect("#editor", "78 78")) < 200000
+    save(browser)
+    assert node.get("pasted") == b"x" * 100000 + b"<" + b"0123456789abcde\n" * (1 << 17) + b">"
+    transact(node, {"delete": {"key": "pasted"}})
 
 
 def test_a_key_is_found_and_edited_by_keyboard(browser, cluster):

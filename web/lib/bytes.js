@@ -6,6 +6,8 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 // Characters that are invisible or reorder their neighbours. Emoji and Persian need the joiners.
 const HIDDEN = new RegExp('[\\p{Cc}\\u00ad\\u061c\\u200b\\u200e\\u200f\\u2028-\\u202e' +
   '\\u2060-\\u206f\\ufeff\\ufff9-\\ufffb]', 'gu');
+// These would make different keys look the same.
+const BLANK = /(?! |\p{Join_C}|\ufe0e|\ufe0f)[\p{DI}\p{Zs}\u2800]|(?<=^|\/) +| +(?=\/|$)/gu;
 const SEQUENCE = new RegExp('[\\xc2-\\xdf][\\x80-\\xbf]|\\xe0[\\xa0-\\xbf][\\x80-\\xbf]|' +
   '\\xed[\\x80-\\x9f][\\x80-\\xbf]|[\\xe1-\\xec\\xee\\xef][\\x80-\\xbf]{2}|' +
   '\\xf0[\\x90-\\xbf][\\x80-\\xbf]{2}|[\\xf1-\\xf3][\\x80-\\xbf]{3}|' +
@@ -76,11 +78,15 @@ export const reveal = (text, kept = '') =>
  * @param {Key} key
  * @param {string} [kept] the control characters that stay
  */
-export function escapeBytes(key, kept = '') {
+function escapeBytes(key, kept = '') {
   const text = key.replace(/\\(?=x[0-9a-fA-F]{2})/g, '\\x5c').replace(SEQUENCE,
     found => found.length === 1 ? escapeAll(found) : decoder.decode(toBytes(found)));
   return reveal(text, kept);
 }
+
+/** @param {Key} key */
+export const escapeKey = key =>
+  escapeBytes(key).replace(BLANK, found => escapeAll(keyOfText(found)));
 
 /** @param {string} text @returns {Key} */
 export const unescapeBytes = text => keyOfText(text).replace(/\\x([0-9a-fA-F]{2})/g,

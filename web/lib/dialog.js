@@ -57,6 +57,10 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
 export const askToDiscard = () => ask({ title: 'Discard your changes?', body: [],
   confirm: 'Discard', cancel: 'Keep editing', isDangerous: true });
 
+/** A dialog that is busy or shows a secret has no enabled Cancel, so it stays. */
+export const cancelDialogs = () => document.querySelectorAll('dialog')
+  .forEach(dialog => dialog.querySelector('#dialog-cancel:enabled') && dialog.close());
+
 let toastTimer = 0;
 
 /** @param {Children} children */

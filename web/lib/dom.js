@@ -1,5 +1,5 @@
 // Builds and updates elements. Strings only ever become text nodes.
-import { escapeBytes, reveal } from './bytes.js';
+import { escapeKey, reveal } from './bytes.js';
 
 const MARKS_MAX = 4000;
 const ICONS = {
@@ -108,7 +108,7 @@ export const markEscapes = text => mark(text, /((?:\\x[0-9a-f]{2})+)/, () => 'es
  * @param {Key} key
  */
 export const keyText = key => h('span', { class: 'key', dir: 'ltr' },
-  escapeBytes(key).split(/(\/)/).map(part =>
+  escapeKey(key).split(/(\/)/).map(part =>
     part === '/' ? part : part && h('bdi', {}, markEscapes(part))));
 
 /** @param {Child} label @param {() => unknown} onclick @param {Attrs} [attrs] */

@@ -41,9 +41,13 @@ export const may = (right, key) => !session.needsToken ||
   (prefixes(right, true).some(prefix => key.startsWith(prefix)) &&
    !prefixes(right, false).some(prefix => key.startsWith(prefix)));
 
+/** @param {Right} right @param {Key} prefix @returns {Key | undefined} one that overlaps it */
+export const deniedPrefix = (right, prefix) =>
+  prefixes(right, false).find(denied => denied.startsWith(prefix) || prefix.startsWith(denied));
+
 /** @param {Right} right @param {Key} prefix */
 export const mayAll = (right, prefix) => !session.needsToken ||
-  (may(right, prefix) && !prefixes(right, false).some(denied => denied.startsWith(prefix)));
+  (may(right, prefix) && deniedPrefix(right, prefix) === undefined);
 
 /** @param {Right} right @returns {Key[]} the widest prefixes on which the token has the right */
 export function scopes(right) {

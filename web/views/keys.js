@@ -1,5 +1,5 @@
 // The key browser: a tree on one side, and the selected key or folder on the other.
-import { escapeBytes, percentDecode, unescapeBytes } from '../lib/bytes.js';
+import { escapeKey, percentDecode, unescapeBytes } from '../lib/bytes.js';
 import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
 import { mayAll, scopes } from '../lib/session.js';
 import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
@@ -19,7 +19,7 @@ function panelOf(key, kind, signal) {
 
 /** @param {AbortSignal} signal @returns {View} */
 export function keys(signal) {
-  const roots = scopes('list');
+  let roots = scopes('list');
   const tree = keyTree(signal);
   const search = input({ id: 'key-search', type: 'search', placeholder: 'Search by prefix',
     'aria-label': 'Search by prefix', class: 'mono', oninput: onInput });
@@ -29,7 +29,7 @@ export function keys(signal) {
   let control = new AbortController();
   /** @type {View | undefined} */
   let panel;
-  let folder = '';
+  let [folder, selected] = ['', ''];
   let root = '';
   let timer = 0;
 
@@ -46,7 +46,7 @@ export function keys(signal) {
 
   /** @param {Key} prefix */
   function setSearch(prefix) {
-    search.value = escapeBytes(prefix);
+    search.value = escapeKey(prefix);
     showRoot(prefix);
   }
 
@@ -62,6 +62,21 @@ export function keys(signal) {
     location.hash = key === '' || key.endsWith('/') ? folderLink(key) : keyLink(key);
   }
 
+  /** @param {Key} key @param {boolean} isFolder */
+  function select(key, isFolder) {
+    const scope = roots.find(prefix => key.startsWith(prefix));
+    if (!key.startsWith(root) && scope !== undefined) setSearch(scope);
+    tree.select(selected = key, isFolder);
+  }
+
+  function keepEdit() {
+    if (!panel || !panel.keepEdit || !panel.keepEdit()) return false;
+    roots = scopes('list');
+    setSearch(roots[0] || '');
+    select(selected, false);
+    return true;
+  }
+
   /** @param {string} rest such as "a/b", "a/", "a/?key", "a?prefix" or "a/?new" */
   function go(rest) {
     const [path, option] = rest.split('?');
@@ -75,9 +90,7 @@ export function keys(signal) {
     fill(detail, panel.element);
     element.dataset.shows = kind !== 'prefix' ? 'key' : key === '' ? 'nothing' : 'folder';
     folder = key.slice(0, key.lastIndexOf('/') + 1);
-    const scope = roots.find(prefix => key.startsWith(prefix));
-    if (!key.startsWith(root) && scope !== undefined) setSearch(scope);
-    tree.select(key, kind === 'prefix');
+    select(key, kind === 'prefix');
     if (kind === 'new') /** @type {HTMLElement} */ (detail.querySelector('input')).focus();
     // On a narrow screen the key takes the place of the tree.
     else if (hadFocus || tree.element.offsetParent === null) detail.focus();
@@ -99,5 +112,6 @@ export function keys(signal) {
   }, { signal });
   signal.addEventListener('abort', () => control.abort());
   setSearch(roots[0] || '');
-  return { element, go, hasUnsaved: () => panel && panel.hasUnsaved && panel.hasUnsaved() };
+  return { element, go, keepEdit,
+    hasUnsaved: () => panel && panel.hasUnsaved && panel.hasUnsaved() };
 }

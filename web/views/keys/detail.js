@@ -1,9 +1,9 @@
 // The panels beside the tree: a key, a new key, or a prefix.
 import * as api from '../../lib/api.js';
-import { escapeBytes } from '../../lib/bytes.js';
+import { escapeKey } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import {
-  button, empty, facts, failure, fill, h, keyText, notice, patch, saveFile,
+  button, empty, facts, failure, fill, h, keyText, messageOf, notice, patch, saveFile,
 } from '../../lib/dom.js';
 import { clock, duration, exact, plural, size } from '../../lib/format.js';
 import { every } from '../../lib/poll.js';
@@ -15,6 +15,7 @@ import { folderLink, keyLink, newKeyLink } from './links.js';
 import { valueViewer } from './value.js';
 
 const REFRESH_MS = 300;
+const POLL_MS = 2000;
 
 /** @param {Key} key */
 const parentOf = key => key.slice(0, key.lastIndexOf('/') + 1);
@@ -50,8 +51,9 @@ function leaseClock(id) {
 
 /** @param {Key} key @param {AbortSignal} signal @returns {View} */
 export function keyPanel(key, signal) {
-  const [actions, summary, news, body] =
-    [h('div', { class: 'actions' }), h('div'), h('div', { id: 'key-news' }), h('div')];
+  const [actions, summary, body] =
+    ['actions', 'ages', 'ages'].map(name => h('div', { class: name }));
+  const news = h('div', { id: 'key-news' });
   const viewer = valueViewer('value', 'Value');
   const element = h('div', { class: 'stack' }, backLink(key),
     h('div', { class: 'heading' }, h('h2', { id: 'key-title' }, keyText(key)), actions),
@@ -62,6 +64,7 @@ export function keyPanel(key, signal) {
   let form = null;
   let [isOutdated, editedRevision, shownRevision] = [true, 0, -1];
   let [expires, leaseId, reads] = ['', '', 0];
+  let [problem, isLive] = ['', true];
   let tellExpiry = async () => '';
   const revision = () => entry ? entry.revision : 0;
 
@@ -81,11 +84,19 @@ export function keyPanel(key, signal) {
 
   function draw() {
     const found = entry;
+    const isChanged = form && revision() !== editedRevision;
+    element.classList.toggle('is-old', problem !== '' && !form);
+    patch(news,
+      problem ? notice('bad', problem, found !== undefined && ' This may be out of date.') :
+        isChanged ? notice('info',
+          `This key has been ${found ? 'changed' : 'deleted'} since you began to edit it.`) :
+          !isLive && notice('warn', 'Not live: this key is read every few seconds.'));
+    if (found === undefined) return;
     const mayWrite = may('write', key);
     patch(actions, !form && [
       mayWrite && button(found ? 'Edit' : 'Create', edit, { id: 'edit', class: 'primary' }),
       found && button('Download',
-        () => saveFile(new Blob([found.value]), escapeBytes(key.slice(parentOf(key).length)))),
+        () => saveFile(new Blob([found.value]), escapeKey(key.slice(parentOf(key).length)))),
       found && mayWrite &&
         button('Delete', () => deleteKey(key, found), { id: 'delete', class: 'danger' }),
     ]);
@@ -95,8 +106,6 @@ export function keyPanel(key, signal) {
       ['Expires', h('span', { id: 'key-expires' }, found.lease ? expires || 'by lease' : 'never')],
       ['Lease', found.lease && h('code', {}, found.lease)],
     ]));
-    patch(news, form && revision() !== editedRevision && notice('info',
-      `This key has been ${found ? 'changed' : 'deleted'} since you began to edit it.`));
     if (form || shownRevision === revision()) return;
     if (found) viewer.show(found.value);
     if (!found) {
@@ -108,19 +117,16 @@ export function keyPanel(key, signal) {
     shownRevision = revision();
   }
 
-  /** @returns {Promise<boolean>} */
   async function read() {
+    const own = ++reads;
     isOutdated = false;
     try {
-      const own = ++reads;
       const found = await store.get(key);
-      if (own === reads) entry = found;
-      return true;
+      if (own === reads) [entry, problem] = [found, ''];
     } catch (error) {
-      patch(news, failure(error));
-      setTimeout(() => { isOutdated = true; }, 2000);
-      return false;
+      if (own === reads) problem = messageOf(error);
     }
+    draw();
   }
 
   async function readLease() {
@@ -138,10 +144,17 @@ export function keyPanel(key, signal) {
   watch(/[^ -~\x80-\xff]/.test(key) ? { prefix: key } : { key }, signal, {
     onReset: () => { isOutdated = true; },
     onChanges: changes => { if (changes.some(change => change.key === key)) isOutdated = true; },
+    onState: state => {
+      if (isLive === (state === 'live')) return;
+      isLive = !isLive;
+      draw();
+    },
   });
-  every(REFRESH_MS, signal, async () => isOutdated && await read() && draw());
+  every(REFRESH_MS, signal, () => isOutdated && read());
+  every(POLL_MS, signal, () => { if (problem || !isLive) isOutdated = true; });
   every(1000, signal, readLease);
-  return { element, hasUnsaved: () => form !== null && form.hasUnsaved() };
+  return { element, hasUnsaved: () => form && form.hasUnsaved(),
+    keepEdit: () => form && form.isAllowed() };
 }
 
 /** @param {Key} start of the name @returns {View} */
@@ -152,6 +165,7 @@ export function newKeyPanel(start) {
   return {
     element: h('div', { class: 'stack' }, backLink(start), h('h2', {}, 'New key'), form.element),
     hasUnsaved: form.hasUnsaved,
+    keepEdit: form.isAllowed,
   };
 }
 

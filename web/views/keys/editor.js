@@ -1,41 +1,66 @@
 // The form that writes a key, but only if nobody else has written it since it was read.
-import { escapeBytes, firstDifference, unescapeBytes } from '../../lib/bytes.js';
+import { escapeKey, firstDifference, unescapeBytes } from '../../lib/bytes.js';
 import { ask, askToDiscard, toast } from '../../lib/dialog.js';
-import { button, failure, field, fill, h, input, keyText, notice, select } from '../../lib/dom.js';
+import {
+  button, facts, failure, field, fill, h, input, keyText, notice, select,
+} from '../../lib/dom.js';
 import { exact, size } from '../../lib/format.js';
 import { jsonText } from '../../lib/json.js';
 import { may } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { valueEditor, valueViewer } from './value.js';
 
-/** @param {string | undefined} lease that the key has */
-function expiryFields(lease) {
-  const kind = select('expiry', [...(lease ? [['keep', 'With its present lease']] : []),
-    ['never', 'Never'], ['ttl', 'After a TTL']]);
+/** @param {Entry | null} entry */
+function expiryFields(entry) {
+  const kind = select('expiry', []);
   const ttl = input({ id: 'ttl', placeholder: '30s, 10m, 12h or 7d' });
   const ttlField = field('TTL', ttl);
+  let chosen = '';
+  /** @type {string | undefined} */
+  let lease;
+
+  /**
+   * Unless the user has chosen otherwise, the key keeps the lease that it has now.
+   * @param {Entry | null} base @param {boolean} [isConflict]
+   */
+  function follow(base, isConflict) {
+    const isLost = isConflict && !base && !chosen && kind.value !== 'never';
+    lease = base ? base.lease : undefined;
+    fill(kind, isLost && h('option', { value: '' }, 'Choose: its lease is gone'),
+      lease && h('option', { value: 'keep' }, 'With its present lease'),
+      h('option', { value: 'never' }, 'Never'), h('option', { value: 'ttl' }, 'After a TTL'));
+    if (chosen) kind.value = chosen;
+  }
+
+  kind.required = ttlField.hidden = true;
   kind.onchange = () => {
-    ttl.required = kind.value === 'ttl';
+    chosen = kind.value === 'keep' ? '' : kind.value;
+    ttl.required = chosen === 'ttl';
     ttlField.hidden = !ttl.required;
   };
-  ttlField.hidden = true;
+  follow(entry);
   return {
     element: h('div', { class: 'row expiry' }, field('Expires', kind), ttlField),
-    /** @param {string | undefined} present lease, which another writer may have changed */
-    get: present => kind.value === 'ttl' ? { ttl: ttl.value.trim() } :
-      kind.value === 'keep' ? { lease: present } : {},
+    follow,
+    get: () => chosen === 'ttl' ? { ttl: ttl.value.trim() } : chosen ? {} : { lease },
   };
 }
 
-/** @param {string} id @param {string} title @param {Uint8Array} value @param {Uint8Array} other */
-function side(id, title, value, other) {
+/**
+ * @param {string} id @param {string} title @param {Uint8Array} value @param {Uint8Array} other
+ * @param {Node} expiry
+ */
+function side(id, title, value, other, expiry) {
   const viewer = valueViewer(id, title);
   viewer.show(value, other);
-  return h('div', {}, h('h3', {}, title, h('small', {}, ` ${size(value.length)}`)), viewer.element);
+  return h('div', {}, h('h3', {}, title, h('small', {}, ` ${size(value.length)}`)), viewer.element,
+    expiry);
 }
 
-/** @param {Uint8Array} mine @param {Entry | null} theirs @param {boolean} isNew */
-function comparison(mine, theirs, isNew) {
+/**
+ * @param {Uint8Array} mine @param {Entry | null} theirs @param {boolean} isNew @param {Node} expiry
+ */
+function comparison(mine, theirs, isNew, expiry) {
   const at = theirs ? firstDifference(mine, theirs.value) : 0;
   return [
     notice('warn', h('strong', {}, 'Not saved. '), !theirs ?
@@ -44,8 +69,9 @@ function comparison(mine, theirs, isNew) {
         at < 0 ? 'Both values are the same.' : `The values first differ at byte ${exact(at)}.`]),
     h('div', { class: 'pair' },
       theirs && side('conflict-theirs', `Stored, revision ${exact(theirs.revision)}`,
-        theirs.value, mine),
-      side('conflict-mine', 'Yours', mine, theirs ? theirs.value : mine)),
+        theirs.value, mine,
+        facts([['Expires', theirs.lease ? `by lease ${theirs.lease}` : 'never']])),
+      side('conflict-mine', 'Yours', mine, theirs ? theirs.value : mine, expiry)),
   ];
 }
 
@@ -57,9 +83,9 @@ function comparison(mine, theirs, isNew) {
  */
 export function editForm(start, entry, isNew, onEnd) {
   const before = entry ? entry.value : new Uint8Array();
-  const name = input({ id: 'key-name', required: true, class: 'mono', value: escapeBytes(start) });
+  const name = input({ id: 'key-name', required: true, class: 'mono', value: escapeKey(start) });
   const editor = valueEditor(before);
-  const expiry = expiryFields(entry ? entry.lease : undefined);
+  const expiry = expiryFields(entry);
   const problem = h('div', { id: 'edit-error' });
   const conflict = h('div', { id: 'conflict', class: 'stack', tabindex: -1 });
   const saveButton = h('button', { id: 'save', class: 'primary' }, 'Save');
@@ -69,6 +95,8 @@ export function editForm(start, entry, isNew, onEnd) {
     h('div', { class: 'actions' }, saveButton, button('Cancel', cancel, { id: 'cancel' })));
   let isOver = false;
   let isSaving = false;
+  const keyOf = () => isNew ? unescapeBytes(name.value) : start;
+  const isAllowed = () => may('read', keyOf()) && may('write', keyOf());
 
   function draft() {
     try {
@@ -98,15 +126,19 @@ export function editForm(start, entry, isNew, onEnd) {
     if (!may('read', key)) throw new Error('This key exists, and your token may not read it.');
     const theirs = await store.get(key);
     const back = () => {
+      expiry.follow(entry);
+      editor.element.after(expiry.element);
       fill(conflict);
       fields.hidden = false;
       editor.focus();
     };
     fields.hidden = true;
-    fill(conflict, comparison(mine, theirs, !entry), h('div', { class: 'actions' },
+    expiry.follow(theirs, true);
+    fill(conflict, comparison(mine, theirs, !entry, expiry.element), h('div', { class: 'actions' },
       button('Back to editing', back, { id: 'conflict-back' }),
       button('Discard mine', () => end(null), { id: 'conflict-discard' }),
-      button(theirs ? 'Overwrite with mine' : 'Create it again', () => save(theirs),
+      button(theirs ? 'Overwrite with mine' : 'Create it again',
+        () => element.reportValidity() && save(theirs),
         { id: 'conflict-overwrite', class: 'danger' })));
     conflict.focus();
   }
@@ -117,10 +149,9 @@ export function editForm(start, entry, isNew, onEnd) {
     saveButton.ariaBusy = String(isSaving = true);
     fill(problem);
     try {
-      const key = isNew ? unescapeBytes(name.value) : start;
+      const key = keyOf();
       const value = editor.get();
-      if (await store.put(key, base ? base.revision : 0, value,
-        expiry.get(base ? base.lease : undefined))) {
+      if (await store.put(key, base ? base.revision : 0, value, expiry.get())) {
         toast('Saved ', keyText(key), '.');
         end(key);
       } else {
@@ -136,6 +167,7 @@ export function editForm(start, entry, isNew, onEnd) {
   /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
+    if (fields.hidden) return;
     const value = draft();
     if (!value || !jsonText(before) || jsonText(value) || await ask({
       title: 'Save invalid JSON?', confirm: 'Save anyway', cancel: 'Keep editing',
@@ -148,5 +180,5 @@ export function editForm(start, entry, isNew, onEnd) {
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) element.requestSubmit();
   };
   name.setSelectionRange(name.value.length, name.value.length);
-  return { element, hasUnsaved, focus: editor.focus };
+  return { element, hasUnsaved, isAllowed, focus: editor.focus };
 }

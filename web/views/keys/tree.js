@@ -1,6 +1,7 @@
 // Draws the open folders as a tree, with the keyboard commands that WAI-ARIA gives one.
 import { percentEncode } from '../../lib/bytes.js';
 import { badge, empty, h, icon, keyText, notice, patch } from '../../lib/dom.js';
+import { deniedPrefix } from '../../lib/session.js';
 import { Folders } from './folders.js';
 import { folderLink, keyLink } from './links.js';
 
@@ -29,7 +30,9 @@ function rowsOf(folders, parent, level) {
   const rows = (folder.items || []).flatMap(({ key, isFolder }) =>
     isFolder ? [row('folder', key), ...rowsOf(folders, key, level + 1)] : [row('key', key)]);
   if (folder.next !== undefined) rows.push(row('more', parent, 'Show more'));
-  if (!folder.items && level > 1) rows.push(row('note', parent, folder.problem || 'Loading…'));
+  const note = !folder.items ? folder.problem || 'Loading…' :
+    folder.problem && `May be out of date. ${folder.problem}`;
+  if (note && level > 1) rows.unshift(row('note', parent, note));
   return rows;
 }
 
@@ -37,7 +40,10 @@ function rowsOf(folders, parent, level) {
 function rootMessage(folders) {
   const root = folders.opened.get(folders.root);
   if (!root) {
-    return empty('No right to list these keys',
+    const denied = deniedPrefix('list', folders.root);
+    const cause = denied !== undefined &&
+      ['The rule “deny list ', keyText(denied || '*'), '” refuses each prefix that overlaps it. '];
+    return empty('No right to list these keys', cause,
       "Type a prefix that your token may list as a whole, or a key's name and Enter.");
   }
   if (root.problem) return notice('bad', root.problem);

@@ -127,17 +127,32 @@ export function valueEditor(bytes) {
   let index = 0;
   let original = '';
   let parse = parseHex;
+  /** @type {Format} */
+  let shown = 'Text';
 
-  // A part that was not touched keeps its bytes without any conversion.
-  function commit() {
-    if (area.value === original) return;
-    parts[index] = parse(area.value);
+  /** A part that was not touched keeps its bytes without any conversion. */
+  function commit(text = area.value) {
+    if (text === original) return;
+    const edited = parse(text);
+    const pieces = edited.length > 2 * PART_BYTES ? split(edited, PART_BYTES) : [edited];
+    parts.splice(index, 1, ...pieces);
+    if (pieces.length > 1 || text !== area.value) show(shown, index);
     original = area.value;
+  }
+
+  /** @param {() => void} action */
+  function attempt(action) {
+    try {
+      action();
+      fill(problem);
+    } catch (error) {
+      fill(problem, failure(error));
+    }
   }
 
   /** @param {Format} format @param {number} at */
   function show(format, at) {
-    index = at;
+    [shown, index] = [format, at];
     const form = textForm(parts[index]);
     const isHex = format === 'Hex';
     parse = isHex ? parseHex : form.parse;
@@ -145,17 +160,20 @@ export function valueEditor(bytes) {
     original = area.value;
     fill(note, isHex ? 'Two digits for each byte.' : form.note,
       parts.length > 1 && ' Saving writes all parts.');
-    patch(tools, toolbar(['Text', 'Hex'], format, index, parts.length, (name, to) => {
-      try {
-        commit();
-        show(name, to);
-        fill(problem);
-      } catch (error) {
-        fill(problem, failure(error));
-      }
-    }));
+    patch(tools, toolbar(['Text', 'Hex'], format, index, parts.length, (name, to) => attempt(() => {
+      commit();
+      show(name, to);
+    })));
   }
 
+  // A large paste bypasses the textarea, whose layout would freeze the page.
+  area.addEventListener('beforeinput', event => {
+    const { data } = event;
+    if (!data || data.length <= PART_BYTES) return;
+    event.preventDefault();
+    attempt(() => commit(area.value.slice(0, area.selectionStart) + data.replace(/\r\n?/g, '\n') +
+      area.value.slice(area.selectionEnd)));
+  });
   show(looksBinary(bytes) ? 'Hex' : 'Text', 0);
   return {
     element: h('div', { class: 'value' }, tools, area, note, problem),
