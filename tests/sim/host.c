@@ -132,7 +132,8 @@ static int restore(void *ctx, const char *path, struct kv_state *state_out, stru
     return status;
 }
 
-static const uint8_t stray_key[] = {KV_SPACE_USER, '~'};
+/* It lies below every range of a transaction, so that it changes no result. */
+static const uint8_t stray_key[] = {KV_SPACE_USER, '!'};
 
 bool host_has_diverged(const struct host *h)
 {
