@@ -116,9 +116,11 @@ static void test_the_members_are_shown_with_those_who_ask_to_join(void **state)
     w->view.members[2].stays_learner = true;
     assert_int_equal(ask(w, "GET /cluster/members", NULL), 200);
     assert_says(w, "{\"leader\":\"n1\",\"members\":[{\"name\":\"n1\",\"peer\":\"10.0.0.1:8300\"");
-    assert_says(w, "\"name\":\"n3\",\"peer\":\"10.0.0.3:8300\",\"http\":null,\"role\":\"learner\","
+    assert_says(w, "\"name\":\"n3\",\"peer\":\"10.0.0.3:8300\",\"http\":null,\"etcd\":null,"
+                   "\"role\":\"learner\","
                    "\"becomes_voter\":false,");
-    assert_says(w, "\"name\":\"n4\",\"peer\":\"10.0.0.4:8300\",\"http\":null,\"role\":\"joining\","
+    assert_says(w, "\"name\":\"n4\",\"peer\":\"10.0.0.4:8300\",\"http\":null,\"etcd\":null,"
+                   "\"role\":\"joining\","
                    "\"state\":\"ok\"");
     w->view.members[2].stays_learner = false;
     assert_int_equal(ask(w, "GET /cluster", NULL), 200);
