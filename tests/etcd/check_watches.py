@@ -142,13 +142,16 @@ def stop(node):
     with Connection(node.address) as connection:
         watch = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"idle"})), end=False)
         renewals = connection.open("LeaseKeepAlive", framed(pb.LeaseKeepAliveRequest(ID=1)), end=False)
-        connection.read_until(lambda: watch.messages() and renewals.messages())
+        busy = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"kept"})), end=False)
+        connection.read_until(lambda: watch.messages() and renewals.messages() and busy.messages())
         node.grpc.call("Compact", revision=node.grpc.call("Put", key=b"kept").header.revision)
         revision = node.grpc.call("Put", key=b"kept").header.revision
         node.signal(signal.SIGTERM)
         connection.read_until(lambda: False)
     notice = watch.messages()[-1]
     assert not notice.created and not notice.canceled and notice.header.revision >= revision, notice
+    # clientv3 3.4 would get the event again after a notice with its revision.
+    assert busy.messages()[-1].events or busy.messages()[-1].header.revision > revision
     equal([watch.status(), renewals.status()], [etcd_error(14, "server stopped")] * 2)
     equal(connection.goaway, 0)
 

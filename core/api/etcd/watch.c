@@ -28,6 +28,7 @@ struct watch {
     struct service_watch base;
     struct kv_table_link link;
     int64_t id;
+    uint64_t resumes_after; /* where its client would resume without a notice */
 };
 
 struct stream {
@@ -205,7 +206,7 @@ static bool has_room(const struct rpc *rpc, size_t len)
 
 static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)
 {
-    const struct watch *watch = watch_of(base);
+    struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
     struct dkv_slice events;
     int64_t id = watch->id;
@@ -213,6 +214,8 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
     if (!has_room(s->rpc, changes->bytes))
         return SERVICE_NOT_TAKEN;
     events = events_pack(changes, base->options % EVENTS_FORMS);
+    if (events.len > 0)
+        watch->resumes_after = changes->revision;
     events_send(s->rpc, id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
@@ -288,7 +291,8 @@ static void on_ended(struct service_watch *base, int status)
     struct stream *s = stream_of(watch);
     int64_t id = watch->id;
 
-    if (status == DKV_ECANCELED)
+    /* clientv3 3.4 resumes at the revision of a notice, and would get its events again. */
+    if (status == DKV_ECANCELED && host.service_watch_position(base) > watch->resumes_after)
         tell_progress(watch);
     if (s->rpc->has_ended)
         return;
@@ -345,6 +349,7 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     Pb__Header header;
     Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
 
+    watch->resumes_after = after;
     if (status != DKV_OK)
         remove_watch(s, watch);
     if (status != DKV_OK && status != SERVICE_ECOMPACTED) {
