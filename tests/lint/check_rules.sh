@@ -21,4 +21,10 @@ grep -rnoE '\b[RI]-[A-Z]*[0-9]+\b' core include plugins | while IFS=: read -r fi
     grep -q "^$rule " tests/rules || echo "$file:$line: $rule is not in tests/rules"
 done >>"$findings"
 lint_result "comments name rules that are there"
+
+# A run takes only a tenth of the mutants, and would find this late.
+grep -rhoE --include='*.c' 'MUTANT\([0-9]+\)' core | tr -dc '0-9\n' | sort -u >"$scratch/planted"
+awk '/^[0-9]/ { print $1 }' tests/mutants/table | sort -u | comm -3 - "$scratch/planted" |
+    sed 's|^[[:space:]]*|only one of tests/mutants/table and core names the mutant |' >>"$findings"
+lint_result "the table of mutants agrees with the code"
 lint_done
