@@ -1,5 +1,6 @@
 #!/bin/bash
 # etcd's API on one node, where a comparison with etcd cannot show what it must do.
+# shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -17,6 +18,9 @@ nodes_begin 1 memory '[history]' 'max_size = 512KiB' '[snapshot]' 'log_size = 4K
     '[threads]' 'workers = 2'
 node_checks check_watches.py window
 node_checks check_watches.py stop
+# A second SIGTERM could come when the node no longer handles it.
+has_exited() { ! kill -0 "${pids[1]}" 2>/dev/null; }
+wait_for 60 has_exited || give_up "the node exits"
 nodes_end
 node_start 1
 wait_for 60 all_ready || give_up "the node is ready again"
