@@ -96,4 +96,7 @@ tests_fuzz_fuzz_gateway_LDADD = $(FUZZ_ETCD_LIBS)
 tests_fuzz_fuzz_grpc_SOURCES = tests/fuzz/fuzz_grpc.c $(fuzz_grpc_client)
 tests_fuzz_fuzz_grpc_CPPFLAGS = $(fuzz_etcd_cppflags)
 tests_fuzz_fuzz_grpc_LDADD = $(FUZZ_ETCD_LIBS)
+# BUILT_SOURCES does not hold for programs that are named on the command line of make.
+$(tests_fuzz_fuzz_etcd_messages_OBJECTS) $(tests_fuzz_fuzz_gateway_OBJECTS) \
+    $(tests_fuzz_fuzz_grpc_OBJECTS): core/api/etcd/etcd.pb-c.h
 endif
