@@ -139,7 +139,7 @@ packages_for() {
         ;;
     clients) client_packages ;;
     etcd) echo etcd-client python3-etcd3 patroni python3-etcd postgresql ;;
-    page) echo chromium chromium-driver python3-selenium ;;
+    page) echo chromium chromium-driver iproute2 python3-selenium ;;
     kubernetes) echo ca-certificates etcd-server iproute2 && packages_of go=golang-go ;;
     monitoring) packages_of prometheus=prometheus promtool='promtool|prometheus' ;;
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
