@@ -176,7 +176,8 @@ void raft__on_heartbeat(struct raft *r, const struct raft_message *m)
         r->matched = r->commit;
     if (m->read_seq > r->receipt_seq)
         r->receipt_seq = m->read_seq;
-    r->receipt_due = true;
+    if ((m->flags & RAFT_NO_RECEIPT) == 0 || r->receipt_seq > r->receipt_sent)
+        r->receipt_due = true;
 }
 
 raft_index raft__durable_match(const struct raft *r)

@@ -7,6 +7,9 @@
  * left the ring are read back by the driver. */
 #include "raft/core.h"
 
+/* This part of the ring stays, for the followers of a node that becomes leader. */
+enum { RING_KEPT_SHARE = 16 };
+
 static const struct raft_entry *stash_at(const struct raft *r, raft_index index)
 {
     const struct raft_stash *s = &r->apply_stash;
@@ -123,12 +126,29 @@ int raft__on_compacted(struct raft *r, raft_index index, raft_term term)
     return DKV_OK;
 }
 
-/* Applied, durable entries go first when the ring is over its limit.  If the state machine lags so
+/* The last entry that this node has applied and, if it leads, has no more to send to anyone. */
+static raft_index last_needless(const struct raft *r)
+{
+    raft_index index = r->applied < r->durable ? r->applied : r->durable;
+
+    for (uint32_t i = 0; i < r->peers_count && r->role == RAFT_LEADER; i++) {
+        if (i != r->self_slot && r->peers[i].match < index)
+            index = r->peers[i].match;
+    }
+    return index;
+}
+
+/* Entries that nobody needs go early, so that new ones get memory that is still in the CPU's cache.
+ * Applied, durable entries go first when the ring is over its limit.  If the state machine lags so
  * much that this does not help, unapplied ones go too and are read back later. */
 void raft__evict(struct raft *r)
 {
     raft_index settled = r->commit < r->durable ? r->commit : r->durable;
+    raft_index needless = last_needless(r);
 
+    while (r->tail.ring_bytes > r->config.ring_bytes_max / RING_KEPT_SHARE &&
+           r->tail.ring_first <= needless)
+        raft__tail_evict_one(&r->tail);
     while (r->tail.ring_bytes > r->config.ring_bytes_max && r->tail.ring_first <= settled &&
            (r->tail.ring_first <= r->applied || r->tail.ring_bytes > 2 * r->config.ring_bytes_max))
         raft__tail_evict_one(&r->tail);

@@ -11,6 +11,7 @@
  *     RAFT_REJECT    index: the refused APPEND's; hint_index, log_term: where to look next
  *   HEARTBEAT        commit (never above what the receiver has); read_seq; index, log_term: of the last
  *                    entry that the receiver has acknowledged in this term; 0, 0: none that is known
+ *     RAFT_NO_RECEIPT  it only tells of a commit, and needs no reply
  *     RAFT_WHOLE     seq: of the receiver's recovery, which is over
  *   HEARTBEAT_REPLY  read_seq: the receipt; does not wait for any disk
  *     RAFT_PROMISES  promise_us: for so long the sender votes for nobody (core/raft/lease.c)
@@ -43,7 +44,8 @@ enum raft_message_type {
 
 enum raft_message_flags {
     RAFT_REJECT = 1,
-    RAFT_FORCED = 2, /* VOTE: the leader asked for this election */
+    RAFT_FORCED = 2,     /* VOTE: the leader asked for this election */
+    RAFT_NO_RECEIPT = 2, /* HEARTBEAT; nodes before 0.3 reply all the same */
 
     /* A vote, a receipt or an acknowledgement that counts only if all voters give theirs. */
     RAFT_PARTIAL = 4,

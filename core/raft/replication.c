@@ -306,7 +306,7 @@ static bool send_next(struct raft *r, struct raft_peer *p)
     return true;
 }
 
-static void send_heartbeat(struct raft *r, struct raft_peer *p)
+static void send_heartbeat(struct raft *r, struct raft_peer *p, uint32_t flags)
 {
     raft_index commit = p->match < r->commit ? p->match : r->commit;
     raft_term term = raft__tail_term(&r->tail, p->match);
@@ -314,7 +314,7 @@ static void send_heartbeat(struct raft *r, struct raft_peer *p)
 
     raft__send(r, (struct raft_message){
                       .type = RAFT_MSG_HEARTBEAT,
-                      .flags = RAFT_KNOWS_PARTIAL | (is_whole ? (uint32_t)RAFT_WHOLE : 0),
+                      .flags = RAFT_KNOWS_PARTIAL | (is_whole ? (uint32_t)RAFT_WHOLE : flags),
                       .to = p->id,
                       .index = term == 0 ? 0 : p->match,
                       .log_term = term,
@@ -355,7 +355,9 @@ void raft__leader_send(struct raft *r)
             ask_for_snapshot(r, p);
         wants_round = wants_round && p->heartbeat_seq < r->read_seq;
         idle_behind = idle_behind && p->inflight_count == 0 && p->commit_sent < r->commit;
-        if (p->heartbeat_due || wants_round || idle_behind)
-            send_heartbeat(r, p);
+        if (p->heartbeat_due || wants_round)
+            send_heartbeat(r, p, 0);
+        else if (idle_behind)
+            send_heartbeat(r, p, RAFT_NO_RECEIPT);
     }
 }

@@ -53,6 +53,21 @@ static void test_r_r4_committed_entries_are_never_cut(void **state)
     assert_int_equal(l->out.commit, 3);
 }
 
+static void test_a_commit_notice_gets_a_receipt_only_for_a_new_read(void **state)
+{
+    struct lone *l = *state;
+    struct raft_message notice = {
+        .type = RAFT_MSG_HEARTBEAT, .flags = RAFT_NO_RECEIPT, .from = 2, .term = 1, .commit = 3};
+
+    with_entries(l, 5);
+    lone_receive(l, notice);
+    assert_int_equal(l->out.commit, 3);
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT_REPLY, 2));
+    notice.read_seq = 7;
+    lone_receive(l, notice);
+    assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT_REPLY, 2)->read_seq, 7);
+}
+
 static void test_r_r5_the_ack_is_what_the_message_covered(void **state)
 {
     struct lone *l = *state;
@@ -231,8 +246,7 @@ static void test_applied_entries_leave_a_full_ring(void **state)
     assert_non_null(raft_entry_at(l->r, 1));
     lone_apply(l);
     assert_null(raft_entry_at(l->r, 1));
-    assert_non_null(raft_entry_at(l->r, 5));
-    assert_true(l->s.ring_bytes <= 500);
+    assert_true(l->s.ring_bytes <= 500 / 16);
 }
 
 static void test_malformed_entries_are_refused_whole(void **state)
@@ -354,6 +368,7 @@ int main(void)
         LONE(test_r_a10_replaced_proposals_are_reported),
         LONE(test_r_a2_apply_ranges_are_bounded_and_follow_each_other),
         LONE(test_applied_entries_leave_a_full_ring),
+        LONE(test_a_commit_notice_gets_a_receipt_only_for_a_new_read),
         LONE(test_malformed_entries_are_refused_whole),
         LONE(test_r_x3_random_messages_never_crash),
     };

@@ -324,6 +324,27 @@ static void test_r_r22_idle_followers_hear_of_a_commit_at_once(void **state)
     assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)); /* has not got it yet */
     lone_ack(l, 3, 2);
     assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->commit, 2);
+    assert_true((lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->flags & RAFT_NO_RECEIPT) != 0);
+    lone_timeout(l);
+    assert_true((lone_sent(l, RAFT_MSG_HEARTBEAT, 3)->flags & RAFT_NO_RECEIPT) == 0);
+}
+
+static void test_an_entry_leaves_the_ring_once_all_followers_have_it(void **state)
+{
+    struct lone *l = *state;
+
+    lone_prepare(l, 3);
+    l->config.ring_bytes_max = 16000;
+    lone_start(l);
+    lone_leader_settled(l);
+    lone_propose(l, 20, 100);
+    lone_persist(l);
+    lone_ack(l, 2, 21);
+    lone_apply_all(l);
+    assert_non_null(raft_entry_at(l->r, 2));
+    lone_ack(l, 3, 21);
+    assert_null(raft_entry_at(l->r, 2));
+    assert_non_null(raft_entry_at(l->r, 21));
 }
 
 static void test_r_r23_a_stale_leader_steps_down(void **state)
@@ -478,6 +499,7 @@ int main(void)
         LONE(test_r_m20_learners_do_not_count),
         LONE(test_r_r21_an_unreachable_peer_is_probed_once),
         LONE(test_r_r22_idle_followers_hear_of_a_commit_at_once),
+        LONE(test_an_entry_leaves_the_ring_once_all_followers_have_it),
         LONE(test_r_r23_a_stale_leader_steps_down),
         LONE(test_entries_that_left_memory_are_fetched_and_sent),
         LONE(test_r_r13_fetched_entries_keep_to_the_message_limit),
