@@ -25,6 +25,7 @@ AC_SEARCH_LIBS([pthread_create], [pthread])
 DKV_DEPENDENCY([LIBEVENT], [libevent_core >= 2.1], [libevent-dev], [libevent-devel])
 DKV_DEPENDENCY([JANSSON], [jansson >= 2.13], [libjansson-dev], [jansson-devel])
 DKV_DEPENDENCY([XXHASH], [libxxhash >= 0.8], [libxxhash-dev], [xxhash-devel])
+DKV_XXHASH_DISPATCH
 DKV_DEPENDENCY([CRYPTO], [libcrypto >= 1.1.1], [libssl-dev], [openssl-devel])
 DKV_DEPENDENCY([CURL], [libcurl >= 7.68], [libcurl4-openssl-dev], [libcurl-devel])
 

@@ -1,8 +1,7 @@
 #include "kv/record.h"
 
-#include <xxhash.h>
-
 #include "base/codec.h"
+#include "base/xxh3.h"
 
 enum { RECORD_VERSION = 1, HAS_LEASE = 1 << 8 };
 

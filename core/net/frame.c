@@ -2,10 +2,10 @@
 
 #include <event2/buffer.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/xxh3.h"
 
 enum { FRAME_MAGIC = 0x6b64, FRAME_VERSION = 1, FRAME_SUMMED_BYTES = 16 };
 

@@ -1,10 +1,10 @@
 #include "wal/format.h"
 
 #include <string.h>
-#include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/xxh3.h"
 
 static const char super_magic[8] = "DKVWAL\r\n";
 

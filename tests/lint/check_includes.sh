@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 
 cat >"$scratch/table" <<'TABLE'
-core/base    base/ common/siphash.h dkv/types.h
+core/base    base/ common/siphash.h common/xxh3.h dkv/types.h
 core/raft    base/ raft/ dkv/types.h
 core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ conf/ dkv/plugin.h dkv/types.h jansson.h

@@ -1,6 +1,6 @@
 #include "value.h"
 
-#include <xxhash.h>
+#include "common/xxh3.h"
 
 /* Smaller values are hashed in the time that a cache miss in the table takes. */
 enum { LARGE_BYTES = 1024 };
