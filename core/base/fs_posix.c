@@ -38,8 +38,9 @@ struct posix_file {
     struct fs_file base;
     int fd;
     bool is_direct, is_bulk;
-    size_t bulk_bytes; /* since the last step */
-    uint8_t *bounce;   /* DIRECT_CHUNK bytes, made at the first direct read */
+    bool refuses_direct; /* writes */
+    size_t bulk_bytes;   /* since the last step */
+    uint8_t *bounce;     /* DIRECT_CHUNK bytes, made at the first direct transfer */
 };
 
 static int root_of(struct fs *fs)
@@ -171,6 +172,13 @@ static int read_buffered(struct posix_file *file, uint8_t *to, size_t len, uint6
     return DKV_OK;
 }
 
+static bool has_bounce(struct posix_file *file)
+{
+    if (file->bounce == NULL)
+        file->bounce = aligned_alloc(DIRECT_ALIGN, DIRECT_CHUNK);
+    return file->bounce != NULL;
+}
+
 static void stop_direct(struct posix_file *file)
 {
     int flags = fcntl(file->fd, F_GETFL);
@@ -223,19 +231,13 @@ static int read_direct(struct posix_file *file, uint8_t *to, size_t len, uint64_
 static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offset, size_t *len_out)
 {
     struct posix_file *file = posix_file(base);
-    void *bounce;
 
     if (!range_fits(offset, len))
         return DKV_EINVAL;
     pace(file, len);
     if (!file->is_direct)
         return read_buffered(file, to, len, offset, len_out);
-    if (file->bounce == NULL) {
-        if (posix_memalign(&bounce, DIRECT_ALIGN, DIRECT_CHUNK) != 0)
-            return DKV_ENOMEM;
-        file->bounce = bounce;
-    }
-    return read_direct(file, to, len, offset, len_out);
+    return has_bounce(file) ? read_direct(file, to, len, offset, len_out) : DKV_ENOMEM;
 }
 
 /* musl has pwritev2 and its flags only from 1.2.5 on. */
@@ -309,12 +311,48 @@ static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_co
     return write_all(posix_file(base)->fd, iov, iov_count, offset, 0);
 }
 
+/* DKV_EINVAL: the file system does not do direct I/O, or not with this alignment. */
+static int write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t offset, int flags)
+{
+    int status;
+
+    /* No other flag that F_SETFL changes is ever set. */
+    if (fcntl(fd, F_SETFL, O_DIRECT) != 0)
+        return DKV_EINVAL;
+    status = write_all(fd, iov, iov_count, offset, flags);
+    (void)fcntl(fd, F_SETFL, 0);
+    return status;
+}
+
+/* The log is seldom read, and new pages of the page cache cost more than this copy. DKV_EINVAL:
+ * these bytes have to go through the page cache. */
+static int write_sync_direct(struct posix_file *file, const struct iovec *iov, int iov_count,
+                             uint64_t offset)
+{
+    size_t len = 0;
+    int status;
+
+    for (int i = 0; i < iov_count; i++)
+        len += iov[i].iov_len;
+    if (file->refuses_direct || len > DIRECT_CHUNK || (offset | len) % DIRECT_ALIGN != 0 ||
+        !range_fits(offset, len) || !has_bounce(file))
+        return DKV_EINVAL;
+    len = 0;
+    for (int i = 0; i < iov_count; len += iov[i++].iov_len)
+        memcpy(file->bounce + len, iov[i].iov_base, iov[i].iov_len);
+    status = write_direct(file->fd, &(struct iovec){file->bounce, len}, 1, offset, RWF_DSYNC);
+    file->refuses_direct = status == DKV_EINVAL;
+    return status;
+}
+
 static int posix_write_sync(struct fs_file *base, const struct iovec *iov, int iov_count,
                             uint64_t offset)
 {
     struct posix_fs *fs = container_of(base->fs, struct posix_fs, base);
-    int status = write_all(posix_file(base)->fd, iov, iov_count, offset, RWF_DSYNC);
+    int status = write_sync_direct(posix_file(base), iov, iov_count, offset);
 
+    if (status == DKV_EINVAL)
+        status = write_all(posix_file(base)->fd, iov, iov_count, offset, RWF_DSYNC);
     atomic_store_explicit(&fs->busy_until_us, clock_now_us() + BUSY_US, memory_order_relaxed);
     if (status != DKV_ENOTSUP)
         return status;
@@ -341,10 +379,8 @@ static int write_zeros_buffered(struct fs_file *base, uint64_t len, uint64_t off
 
 static int write_zeros_direct(struct fs_file *base, uint64_t len, uint64_t offset)
 {
-    int fd = posix_file(base)->fd, flags = fcntl(fd, F_GETFL), status = DKV_OK;
+    int status = DKV_OK;
 
-    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0)
-        return DKV_EINVAL;
     while (len > 0 && status == DKV_OK) {
         struct iovec iov[DIRECT_CHUNK / sizeof(zeros)];
         size_t chunk = len < DIRECT_CHUNK ? len : DIRECT_CHUNK;
@@ -354,11 +390,10 @@ static int write_zeros_direct(struct fs_file *base, uint64_t len, uint64_t offse
             iov[count++] =
                 (struct iovec){zeros, chunk - at < sizeof(zeros) ? chunk - at : sizeof(zeros)};
         pace(posix_file(base), chunk);
-        status = write_all(fd, iov, count, offset, 0);
+        status = write_direct(posix_file(base)->fd, iov, count, offset, 0);
         offset += chunk;
         len -= chunk;
     }
-    (void)fcntl(fd, F_SETFL, flags);
     return status;
 }
 

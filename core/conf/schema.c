@@ -222,7 +222,7 @@ const struct conf_key conf_schema[] = {
     {KEY("backup", "keep", INT), .fallback = "7", .min = 1, .max = 10000, .flags = RELOADABLE,
      FIELD(backup.keep), .help = "Scheduled backups of this node that are kept."},
 
-    {KEY("wal", "segment_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(2),
+    {KEY("wal", "segment_size", SIZE), .fallback = "16MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),
      .help = "Size of one log file; there are four at least. Unless it is set, they grow to it "
              "from 4MiB."},

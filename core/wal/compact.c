@@ -15,8 +15,7 @@ struct compaction {
     struct wal__base base;
     struct wal__super *gone; /* segments to remove, oldest first */
     uint32_t gone_count;
-    uint64_t recycled_id; /* what the first of them becomes; 0 = none is kept */
-    uint64_t recycled_slots_end;
+    struct wal__recycled *kept; /* what each of them becomes; its id is 0 if it is removed */
     bool removes_cut_files;
     int status;
 };
@@ -25,19 +24,24 @@ static void free_compaction(struct compaction *c)
 {
     free(c->base.data);
     free(c->gone);
+    free(c->kept);
     free(c);
 }
 
-/* Its blocks are there already, which the next spare segment saves. */
-static bool keep_first(struct fs *fs, const struct compaction *c)
+static void recycle_segments(struct fs *fs, struct compaction *c)
 {
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
 
-    if (c->recycled_id == 0)
-        return false;
-    wal__segment_path(from, &c->gone[0]);
-    wal__recycled_path(to, c->recycled_id);
-    return fs->ops->rename(fs, from, to) == DKV_OK;
+    for (uint32_t i = 0; i < c->gone_count; i++) {
+        if (c->kept[i].id == 0)
+            continue;
+        wal__segment_path(from, &c->gone[i]);
+        wal__recycled_path(to, c->kept[i].id);
+        if (fs->ops->rename(fs, from, to) == DKV_OK)
+            site_pass("compact.segment_recycled");
+        else
+            c->kept[i].id = 0;
+    }
 }
 
 static void remove_segments(struct fs *fs, const struct wal__super *gone, uint32_t count)
@@ -66,10 +70,7 @@ static void compact_work(struct env_job *job)
     if (c->status != DKV_OK)
         return;
     site_pass("compact.base_synced");
-    if (!keep_first(fs, c))
-        c->recycled_id = 0;
-    if (c->recycled_id != 0)
-        site_pass("compact.segment_recycled");
+    recycle_segments(fs, c);
     wal__remove_remains(fs, c->base.index, c->removes_cut_files);
     remove_segments(fs, c->gone, c->gone_count);
 }
@@ -80,12 +81,11 @@ static void compact_done(struct env_job *job)
     struct wal *w = c->wal;
 
     w->compaction = NULL;
-    if (c->status != DKV_OK) {
+    if (c->status != DKV_OK)
         wal__fail(w, "record where the log begins", c->status);
-    } else if (c->recycled_id != 0) {
-        w->recycled_id = c->recycled_id;
-        w->recycled_bytes = c->gone[0].file_bytes;
-        w->recycled_slots_end = c->recycled_slots_end;
+    for (uint32_t i = 0; i < c->gone_count && c->status == DKV_OK; i++) {
+        if (c->kept[i].id != 0)
+            wal__pool_add(&w->recycled, c->kept[i]);
     }
     free_compaction(c);
     wal__make_spares(w);
@@ -131,6 +131,31 @@ static bool is_worth_recycling(const struct wal *w, uint64_t bytes)
     return wal__is_valid_size(w, bytes) && (bytes >= w->spare_bytes || w->is_full);
 }
 
+/* Where the slots of a segment end; 0: only its reach tells. */
+static uint64_t slots_end(const struct wal__segment *s)
+{
+    if (!s->is_own)
+        return 0;
+    return wal__pad_block(WAL__ZONE_OFFSET + (uint64_t)s->slots_used * WAL__RECORD_HEADER) -
+           (MUTANT(850) ? WAL__BLOCK : 0);
+}
+
+/* The pool only shrinks while the compaction runs, so what fits now fits at its end. */
+static void choose_recycled(struct wal *w, struct compaction *c)
+{
+    struct wal__pool pool = w->recycled;
+
+    c->kept = xcalloc(c->gone_count + 1, sizeof(c->kept[0]));
+    for (uint32_t i = 0; i < c->gone_count; i++) {
+        uint64_t bytes = c->gone[i].file_bytes;
+
+        if (!is_worth_recycling(w, bytes) || !wal__pool_has_room(w, &pool, bytes))
+            continue;
+        c->kept[i] = (struct wal__recycled){w->next_spare_id++, bytes, slots_end(&w->segments[i])};
+        wal__pool_add(&pool, c->kept[i]);
+    }
+}
+
 static void start_compaction(struct wal *w, struct compaction *c)
 {
     uint32_t count = count_gone(w, c->base.index);
@@ -140,13 +165,7 @@ static void start_compaction(struct wal *w, struct compaction *c)
     for (uint32_t i = 0; i < count; i++)
         c->gone[i] = w->segments[i].super;
     c->gone_count = count;
-    if (count > 0 && w->recycled_id == 0 && is_worth_recycling(w, c->gone[0].file_bytes))
-        c->recycled_id = w->next_spare_id++;
-    if (count > 0 && w->segments[0].is_own)
-        c->recycled_slots_end =
-            wal__pad_block(WAL__ZONE_OFFSET +
-                           (uint64_t)w->segments[0].slots_used * WAL__RECORD_HEADER) -
-            (MUTANT(850) ? WAL__BLOCK : 0);
+    choose_recycled(w, c);
     forget_first(w, count);
     c->base.first_seq = w->segments[0].super.seq;
     w->compaction = c;

@@ -8,7 +8,12 @@
 #include "wal/vote.h"
 #include "wal/wal.h"
 
-enum { WAL__PATH_MAX = 64, WAL__SPARES_MAX = 8, WAL__JOB_RECORDS_MAX = 8192 };
+enum {
+    WAL__PATH_MAX = 64,
+    WAL__SPARES_MAX = 8,
+    WAL__RECYCLED_MAX = 8,
+    WAL__JOB_RECORDS_MAX = 8192
+};
 #define WAL__DIR       "wal"
 #define WAL__BASE_PATH "wal/base"
 
@@ -72,9 +77,20 @@ struct wal__spare {
     struct fs_file *file;
     bool replaces_old;  /* A recycled file with this id has the wrong size, and is removed first. */
     bool is_recycled;   /* was a segment: its blocks are there, and have old records */
-    uint64_t slots_end; /* then its header zone is blank from here on; 0: not known yet */
-    uint64_t data_reach; /* and its data zone is wiped up to this reach; 0: not known yet */
+    uint64_t slots_end; /* Its header zone is filled with zeros up to here; 0: not known yet. */
+    uint64_t data_reach; /* And its data zone up to this reach; 0: all, or not known yet. */
     bool is_blank;       /* all of it; otherwise its data zone is only within the first reach */
+};
+
+struct wal__recycled {
+    uint64_t id;
+    uint64_t bytes;
+    uint64_t slots_end; /* as in struct wal__spare */
+};
+
+struct wal__pool {
+    struct wal__recycled files[WAL__RECYCLED_MAX];
+    uint32_t count;
 };
 
 struct wal__base {
@@ -129,11 +145,10 @@ struct wal {
     uint64_t spare_due_us; /* the next try; 0: the first, UINT64_MAX: when one is taken */
     int spare_status;
     uint64_t next_spare_id;
-    uint64_t recycled_id; /* of the file that the next spare is made from; 0 = none */
-    uint64_t recycled_bytes;
-    uint64_t recycled_slots_end; /* as in struct wal__spare */
-    uint64_t spare_bytes;        /* of new spares */
-    uint64_t rolled_bytes;       /* written to segments that have ended */
+    struct wal__pool recycled; /* files that the next spares are made from */
+    uint64_t batch_bytes;      /* moving average */
+    uint64_t spare_bytes;      /* of new spares */
+    uint64_t rolled_bytes;     /* written to segments that have ended */
 
     struct wal_stats stats; /* but for file_bytes */
 
@@ -182,13 +197,21 @@ void wal__mark(struct wal *w);
 /* read.c */
 int wal__read_now(struct wal *w, struct wal_read *read); /* blocking; done() is not called */
 
+/* recycle.c */
+void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id);
+uint64_t wal__pool_bytes(const struct wal__pool *pool);
+bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint64_t bytes);
+void wal__pool_add(struct wal__pool *pool, struct wal__recycled file);
+bool wal__pool_has(const struct wal__pool *pool, uint64_t id);
+/* Removes a file from a pool that has any: one of this size, if there is one. */
+struct wal__recycled wal__pool_take(struct wal__pool *pool, uint64_t bytes);
+
 /* renew.c */
 int wal__renew_last(struct wal *w);
 
 /* spare.c */
 void wal__make_spares(struct wal *w);
 bool wal__take_spare(struct wal *w, uint64_t bytes, struct wal__spare *spare_out);
-void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id);
 void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id);
 int wal__find_spares(struct wal *w);
 /* Blocking, at the start: makes one if none is ready. */

@@ -40,19 +40,20 @@ static bool is_short(const struct wal *w, const struct wal_read *read)
 
 /* The file gets a second name, under which it is there when the first one is another's.  Should the power
  * go in between, the next start sees that it is still a segment. */
-static uint64_t keep_file(struct wal *w, const struct wal__super *old)
+static struct wal__recycled keep_file(struct wal *w, const struct wal__super *old)
 {
     struct fs *fs = w->config.env->fs;
     char from[WAL__PATH_MAX], to[WAL__PATH_MAX];
-    uint64_t id;
+    struct wal__recycled kept = {.bytes = old->file_bytes};
 
-    if (w->recycled_id != 0 || !wal__is_valid_size(w, old->file_bytes))
-        return w->recycled_id;
-    id = w->next_spare_id++;
-    w->recycled_bytes = old->file_bytes;
+    /* A start adds no more files than it needs itself. */
+    if (w->recycled.count > 0 || !wal__is_valid_size(w, old->file_bytes))
+        return kept;
     wal__segment_path(from, old);
-    wal__recycled_path(to, id);
-    return fs->ops->link(fs, from, to) == DKV_OK ? id : 0;
+    wal__recycled_path(to, w->next_spare_id);
+    if (fs->ops->link(fs, from, to) == DKV_OK)
+        kept.id = w->next_spare_id++;
+    return kept;
 }
 
 static int write_copy(struct wal *w, const struct wal_read *old)
@@ -78,18 +79,19 @@ static int write_copy(struct wal *w, const struct wal_read *old)
 static int replace(struct wal *w, const struct wal_read *read)
 {
     struct wal__segment *s = wal__last_segment(w), old = *s;
-    uint64_t recycled_id;
+    struct wal__recycled kept;
     int status;
 
     *s = (struct wal__segment){
         .super = wal__new_super(w, old.super.seq, old.super.first_index, w->ready[0].bytes),
         .data_end = wal__data_offset(w->ready[0].bytes),
     };
-    recycled_id = keep_file(w, &old.super);
+    kept = keep_file(w, &old.super);
     site_pass("start.segment_linked");
     status = write_copy(w, read);
     site_pass("start.segment_replaced");
-    w->recycled_id = recycled_id;
+    if (kept.id != 0)
+        wal__pool_add(&w->recycled, kept);
     w->has_segment = true;
     w->marked_index = w->durable_index;
     free(old.offsets);

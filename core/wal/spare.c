@@ -17,6 +17,9 @@
 
 enum { PART_BYTES = 1 << 20, STEP_PARTS = 4, RETRY_US = 1000 * 1000 };
 
+/* From this size on, the metadata that a batch syncs in unwritten space costs less than its zeros. */
+enum { LARGE_BATCH_BYTES = 16 << 10 };
+
 void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id)
 {
     snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.spare", (unsigned long long)id);
@@ -25,11 +28,6 @@ void wal__spare_path(char to[WAL__PATH_MAX], uint64_t id)
 static void making_path(char to[WAL__PATH_MAX], uint64_t id)
 {
     snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.making", (unsigned long long)id);
-}
-
-void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id)
-{
-    snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.old", (unsigned long long)id);
 }
 
 static int read_super(struct fs_file *file, struct wal__super *super_out)
@@ -114,10 +112,7 @@ static size_t next_part(uint64_t bytes, uint64_t slots_end, uint64_t reach, uint
 
 static size_t next_to_wipe(const struct wal__spare *spare, uint64_t *offset)
 {
-    uint64_t bytes = spare->bytes;
-
-    return spare->is_recycled ? next_part(bytes, spare->slots_end, spare->data_reach, offset)
-                              : next_part(bytes, wal__data_offset(bytes), 0, offset);
+    return next_part(spare->bytes, spare->slots_end, spare->data_reach, offset);
 }
 
 /* Synced part by part: one sync of all of it would hold up those of the log. */
@@ -205,26 +200,38 @@ static void spare_done(struct env_job *job)
     wal__make_spares(w);
 }
 
+/* Allocated space reads as zeros. No batch waits for the header zone, so little of it is filled. */
+static struct wal__spare plan_new(const struct wal *w, uint64_t id, uint64_t bytes)
+{
+    uint64_t reach = wal__reach_first(bytes);
+
+    return (struct wal__spare){.id = id,
+                               .bytes = bytes,
+                               .slots_end = wal__slots_end(bytes, reach),
+                               .data_reach = w->batch_bytes >= LARGE_BATCH_BYTES ? reach : 0,
+                               .is_blank = true};
+}
+
 /* Chooses the next spare, which must have the size `awaited` unless that is 0. */
 static struct wal__spare plan_spare(struct wal *w, uint64_t awaited)
 {
-    struct wal__spare spare = {.id = w->recycled_id,
-                               .bytes = awaited != 0 ? awaited : w->spare_bytes};
+    struct wal__recycled old;
+    struct wal__spare spare;
 
-    w->recycled_id = 0;
-    if (spare.id == 0) {
-        spare.id = w->next_spare_id++;
-    } else if (awaited == 0 || awaited == w->recycled_bytes) {
-        spare.is_recycled = true;
-        spare.bytes = w->recycled_bytes;
-        spare.slots_end = w->recycled_slots_end;
-        spare.data_reach = w->keeps_old_records ? wal__reach_first(spare.bytes) : 0;
-    } else {
+    if (w->recycled.count == 0)
+        return plan_new(w, w->next_spare_id++, awaited != 0 ? awaited : w->spare_bytes);
+    old = wal__pool_take(&w->recycled, awaited);
+    if (awaited != 0 && awaited != old.bytes) {
+        spare = plan_new(w, old.id, awaited);
         spare.replaces_old = true;
+        return spare;
     }
-    w->recycled_slots_end = 0;
-    spare.is_blank = !spare.is_recycled;
-    return spare;
+    return (struct wal__spare){.id = old.id,
+                               .bytes = old.bytes,
+                               .is_recycled = true,
+                               .slots_end = old.slots_end,
+                               .data_reach =
+                                   w->keeps_old_records ? wal__reach_first(old.bytes) : 0};
 }
 
 void wal__make_spares(struct wal *w)
@@ -320,7 +327,7 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
 
 /* wal.segment_size may have been another when it was made, and if the power went while the last start
  * put another file in its place, it is a segment still. */
-static bool is_reusable(struct wal *w, uint64_t id)
+static void note_recycled(struct wal *w, uint64_t id)
 {
     struct fs *fs = w->config.env->fs;
     char path[WAL__PATH_MAX];
@@ -330,16 +337,16 @@ static bool is_reusable(struct wal *w, uint64_t id)
 
     wal__recycled_path(path, id);
     if (fs->ops->open(fs, path, FS_READ, &file) != DKV_OK)
-        return false;
+        return;
     if (fs->ops->size(file, &size) != DKV_OK || read_super(file, &super) != DKV_OK)
         size = 0;
     (void)fs->ops->close(file);
     for (uint32_t i = 0; i < w->segments_count; i++) {
         if (w->segments[i].super.salt == super.salt && !MUTANT(123))
-            return false;
+            return;
     }
-    w->recycled_bytes = size;
-    return wal__is_valid_size(w, size);
+    if (wal__is_valid_size(w, size) && wal__pool_has_room(w, &w->recycled, size))
+        wal__pool_add(&w->recycled, (struct wal__recycled){.id = id, .bytes = size});
 }
 
 static int note_spare(void *ctx, const char *name)
@@ -354,8 +361,8 @@ static int note_spare(void *ctx, const char *name)
         return 0;
     if (id >= w->next_spare_id)
         w->next_spare_id = id + 1;
-    if (strcmp(tail, "old") == 0 && w->recycled_id == 0)
-        w->recycled_id = is_reusable(w, id) ? id : 0;
+    if (strcmp(tail, "old") == 0)
+        note_recycled(w, id);
     if (strcmp(tail, "spare") != 0 || w->ready_count == w->config.spare_segments)
         return 0;
     wal__spare_path(path, id);
@@ -378,7 +385,7 @@ static bool is_leftover(const struct wal *w, const char *ending, uint64_t id)
     if (strcmp(ending, ".seg") == 0)
         return id < w->base_first_seq; /* the base was written, and the power went */
     if (strcmp(ending, ".old") == 0)
-        return id != w->recycled_id;
+        return !wal__pool_has(&w->recycled, id);
     for (uint32_t i = 0; i < w->ready_count; i++) {
         if (w->ready[i].id == id && strcmp(ending, ".spare") == 0)
             return false;

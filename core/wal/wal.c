@@ -118,8 +118,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *stats_out)
         stats_out->file_bytes += wal->segments[i].super.file_bytes;
     for (uint32_t i = 0; i < wal->ready_count; i++)
         stats_out->file_bytes += wal->ready[i].bytes;
-    if (wal->recycled_id != 0)
-        stats_out->file_bytes += wal->recycled_bytes;
+    stats_out->file_bytes += wal__pool_bytes(&wal->recycled);
 }
 
 bool wal_is_full(const struct wal *wal)
@@ -387,8 +386,10 @@ static void done(struct env_job *base)
     if (job->last_index != 0)
         w->durable_index = job->last_index;
     w->stats.written_bytes += job->data.len + job->slots.len;
-    if (job->records_count > 0 && !job->is_mark)
+    if (job->records_count > 0 && !job->is_mark) {
         histogram_observe(&w->stats.sync, job->took_us);
+        w->batch_bytes = (15 * w->batch_bytes + job->data.len) / 16;
+    }
     w->idle_since_us = w->config.env->ops->now_us(w->config.env);
     if (job->is_reset) {
         w->base_index = job->base_index;

@@ -189,7 +189,7 @@ cluster_new() {
             if [ "$nodes" -gt 1 ]; then
                 printf '[cluster]\npeers = %s\n' "$peers"
             fi
-            # Segments would grow to 64 MiB, and the tests would wait for the disk.
+            # Segments would grow further, and the tests would wait for the disk.
             [[ $* == *segment_size* ]] || printf '[wal]\nsegment_size = 8MiB\n'
             printf '[http]\nlisten = %s\n[storage]\nplugin = %s\n[log]\nformat = text\n' \
                 "${http[i]}" "$storage"

@@ -153,6 +153,28 @@ static void zeros_and_synced_bytes_are_where_they_were_written(void **state)
     assert_int_equal(fs->ops->close(file), DKV_OK);
 }
 
+/* Whole blocks bypass the page cache, which must not keep what was there before. */
+static void synced_blocks_and_cached_bytes_replace_each_other(void **state)
+{
+    struct fs *fs = fs_of(state);
+    struct fs_file *file = must_open(fs, "f", FS_READ | FS_WRITE | FS_CREATE);
+    static char a[5000], b[3192], back[3 * 4096];
+    const struct iovec iov[2] = {{a, sizeof(a)}, {b, sizeof(b)}};
+    size_t len;
+
+    memset(a, 'a', sizeof(a));
+    memset(b, 'b', sizeof(b));
+    must_write(file, "xxxx", 4094);
+    assert_int_equal(fs->ops->write_sync(file, iov, 2, 4096), DKV_OK);
+    must_write(file, "y", sizeof(back) - 1);
+    assert_int_equal(fs->ops->read(file, back, sizeof(back), 0, &len), DKV_OK);
+    assert_int_equal(len, sizeof(back));
+    assert_memory_equal(back + 4094, "xxaa", 4);
+    assert_memory_equal(back + 4096 + 4999, "ab", 2);
+    assert_memory_equal(back + sizeof(back) - 2, "by", 2);
+    assert_int_equal(fs->ops->close(file), DKV_OK);
+}
+
 static size_t pages_in_memory(int fd, size_t len)
 {
     static unsigned char pages[1024];
@@ -405,6 +427,7 @@ int main(void)
         TEST(more_pieces_than_the_kernel_takes_are_written_in_order),
         TEST(zeros_do_not_go_through_the_page_cache),
         TEST(zeros_and_synced_bytes_are_where_they_were_written),
+        TEST(synced_blocks_and_cached_bytes_replace_each_other),
         TEST(a_short_write_goes_on_and_a_refused_one_is_an_error),
         TEST(a_full_disk_is_told),
         TEST(direct_reads_give_the_same_bytes_at_any_offset),

@@ -96,10 +96,50 @@ static void test_a_power_cut_leaves_nothing_behind_a_seal(void **state)
     }
 }
 
+static void test_compacted_segments_are_kept_up_to_a_limit_and_all_used(void **state)
+{
+    struct fixture *f = *state;
+    uint64_t used;
+
+    f->recycled_bytes_max = 3 * (uint64_t)SEGMENT;
+    log_open_again(f);
+    while (log_files(f, ".seg").count < 7)
+        log_write(f, 50);
+    write_and_compact(f, 5);
+    assert_int_equal(log_files(f, ".old").count, 3);
+    log_open_again(f);
+    assert_true(log_files(f, ".old").count >= 2);
+    used = fs_mem_used(f->fs);
+    while (log_files(f, ".old").count > 0)
+        log_write(f, 50);
+    assert_int_equal(fs_mem_used(f->fs), used);
+    assert_clean_end(f, f->fs, false);
+}
+
+static void test_a_full_disk_gets_all_compacted_segments_but_one(void **state)
+{
+    struct fixture *f = *state;
+    uint64_t used;
+
+    f->recycled_bytes_max = 8 * (uint64_t)SEGMENT;
+    log_open_again(f);
+    while (log_files(f, ".seg").count < 5)
+        log_write(f, 50);
+    fs_mem_set_capacity(f->fs, 1);
+    while (!wal_is_full(f->wal))
+        log_write(f, 50);
+    used = fs_mem_used(f->fs);
+    wal_compact(f->wal, f->last, f->term, "m", 1);
+    env_test_run(&f->e);
+    assert_true(fs_mem_used(f->fs) <= used - 3 * (uint64_t)SEGMENT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_LOG(test_each_batch_and_each_mark_ends_the_log),
+        WITH_LOG(test_compacted_segments_are_kept_up_to_a_limit_and_all_used),
+        WITH_LOG(test_a_full_disk_gets_all_compacted_segments_but_one),
         cmocka_unit_test(test_a_power_cut_leaves_nothing_behind_a_seal),
     };
 

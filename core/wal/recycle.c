@@ -1,0 +1,57 @@
+/* Compacted segments that wait to become spares. Their blocks are allocated and were written, so a
+ * log that is compacted regularly neither asks the file system for space nor fills it with zeros. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "wal/internal.h"
+
+void wal__recycled_path(char to[WAL__PATH_MAX], uint64_t id)
+{
+    (void)snprintf(to, WAL__PATH_MAX, WAL__DIR "/%016llx.old", (unsigned long long)id);
+}
+
+uint64_t wal__pool_bytes(const struct wal__pool *pool)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < pool->count; i++)
+        bytes += pool->files[i].bytes;
+    return bytes;
+}
+
+/* On a full disk one file lets the log go on, and the others are space for the storage. */
+bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint64_t bytes)
+{
+    if (pool->count == 0)
+        return true;
+    return pool->count < WAL__RECYCLED_MAX && !w->is_full &&
+           wal__pool_bytes(pool) + bytes <= w->config.recycled_bytes_max;
+}
+
+void wal__pool_add(struct wal__pool *pool, struct wal__recycled file)
+{
+    dkv_assert(pool->count < WAL__RECYCLED_MAX && file.id != 0);
+    pool->files[pool->count++] = file;
+}
+
+bool wal__pool_has(const struct wal__pool *pool, uint64_t id)
+{
+    for (uint32_t i = 0; i < pool->count; i++) {
+        if (pool->files[i].id == id)
+            return true;
+    }
+    return false;
+}
+
+struct wal__recycled wal__pool_take(struct wal__pool *pool, uint64_t bytes)
+{
+    struct wal__recycled file;
+    uint32_t i = 0;
+
+    dkv_assert(pool->count > 0);
+    while (i + 1 < pool->count && pool->files[i].bytes != bytes)
+        i++;
+    file = pool->files[i];
+    pool->files[i] = pool->files[--pool->count];
+    return file;
+}
