@@ -5,6 +5,8 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/overlay.h plugins/storage/lmdb/pending.c plugins/storage/lmdb/reader.c \
     plugins/storage/lmdb/restore.c plugins/storage/lmdb/room.c plugins/storage/lmdb/snapshot.c plugins/storage/lmdb/status.c \
     plugins/storage/lmdb/audit.c plugins/storage/lmdb/audit.h \
+    plugins/storage/lmdb/chunk.c plugins/storage/lmdb/chunk.h \
+    plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
     plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
     plugins/storage/lmdb/page.c plugins/storage/lmdb/page.h \
     plugins/storage/lmdb/preflight.c plugins/storage/lmdb/preflight.h \
@@ -40,6 +42,9 @@ tests_conformance_test_lmdb_snapshot_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_full
 tests_conformance_test_lmdb_full_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_full_LDADD = $(lmdb_test_libs)
+check_PROGRAMS += tests/conformance/test_lmdb_costs
+tests_conformance_test_lmdb_costs_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
+tests_conformance_test_lmdb_costs_LDADD = $(lmdb_test_libs)
 check_PROGRAMS += tests/conformance/test_lmdb_crash
 tests_conformance_test_lmdb_crash_CPPFLAGS = $(liblmdbtest_a_CPPFLAGS)
 tests_conformance_test_lmdb_crash_LDADD = $(lmdb_test_libs)

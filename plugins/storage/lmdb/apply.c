@@ -3,6 +3,7 @@
 #include "store.h"
 
 #include "fault.h"
+#include "schedule.h"
 
 static int mutations_check(const struct lmdb_store *store, const struct dkv_apply *apply)
 {
@@ -34,18 +35,12 @@ static bool has_room(const struct lmdb_store *store, size_t cost, size_t count)
     return held == 0 || held + cost <= limit;
 }
 
-static bool is_full(const struct lmdb_store *store, const struct generation *generation)
-{
-    return generation->count >= (size_t)store->options.commit_ops ||
-           generation->bytes >= store->commit_limit;
-}
-
 static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
 {
     struct generation *current = store->current;
-    bool was_empty = current->count == 0, was_full = is_full(store, current);
-    int status =
-        generation_stage(current, store->hash_key, store->sequence, apply->mutations, apply->count);
+    bool was_empty = current->count == 0;
+    int status = generation_stage(current, &store->pool, store->hash_key, store->sequence,
+                                  apply->mutations, apply->count);
 
     if (status != DKV_OK)
         return status;
@@ -55,10 +50,12 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
     generation_publish(current, apply->index);
     store->applied = apply->index;
     gate_open(store);
-    if (was_empty && current->count != 0) {
+    if (current->count == 0)
+        return DKV_OK;
+    if (was_empty)
         current->born_ms = store__now_ms();
-        pthread_cond_signal(&store->wake);
-    } else if (!was_full && is_full(store, current)) {
+    if (schedule_due_ms(store) < store->wake_ms) {
+        store->wake_ms = 0;
         pthread_cond_signal(&store->wake);
     }
     return DKV_OK;

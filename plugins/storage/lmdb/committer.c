@@ -1,6 +1,6 @@
 /* The thread that carries generations into LMDB.
  *
- * It sleeps until the current generation is old or big enough, or somebody wants to know it on the
+ * It sleeps until the current generation is due (schedule.c), or somebody wants to know it on the
  * disk; then it takes the generation (a new one becomes the current), writes the newest value of
  * each key in key order, so that every page is touched once, and commits with the index.  Only
  * then the generation is retired.  The longer it waits the fewer pages are written per mutation;
@@ -17,11 +17,13 @@
 
 #include "fault.h"
 #include "guard.h"
+#include "schedule.h"
 #include "value.h"
 #include "write.h"
 
 #define RETRY_MS        1000 /* after ENOSPC */
-#define RESERVE_COMMITS 16   /* that the reserve holds, up to its maximum */
+#define TRIM_MS         2000
+#define RESERVE_COMMITS 16 /* that the reserve holds, up to its maximum */
 #define PAGE            4096u
 
 uint64_t store__now_ms(void)
@@ -80,6 +82,14 @@ void committer_set_limits(struct lmdb_store *store)
         store->options.commit_bytes < limit / 2 ? store->options.commit_bytes : limit / 2;
 }
 
+/* An estimate: each key may take a page or replace one, but the tree has only so many. */
+static uint64_t commit_bytes(const struct lmdb_store *store, const struct generation *generation)
+{
+    uint64_t pages = (uint64_t)generation->used * PAGE, tree = env_used_bytes(&store->env);
+
+    return generation->bytes + (pages < tree ? pages : tree);
+}
+
 static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
@@ -91,6 +101,7 @@ static int commit(struct lmdb_store *store, const struct generation *generation)
         code = ENOSPC;
     if (code != 0)
         return code;
+    env_extend(&store->env, commit_bytes(store, generation));
     fault_point("begin");
     code = env_write(&store->env, &write);
     if (code != 0)
@@ -154,6 +165,7 @@ static void commit_done(struct lmdb_store *store)
     store->pressed = false;
     if (!atomic_load(&store->env.disk_full))
         committer_set_limits(store);
+    generation_recycle(generation, &store->pool);
     pthread_mutex_unlock(&store->lock);
     generation_unref(generation);
     pthread_mutex_lock(&store->lock);
@@ -228,9 +240,7 @@ static bool wants_commit(const struct lmdb_store *store, uint64_t now_ms)
         return true;
     if (current->count == 0)
         return store->stop && store->committed < store->applied;
-    return store->stop || store->pressed || current->count >= (size_t)store->options.commit_ops ||
-           current->bytes >= store->commit_limit ||
-           now_ms >= current->born_ms + store->options.commit_interval_ms;
+    return store->stop || store->pressed || now_ms >= schedule_due_ms(store);
 }
 
 static void wait_until(struct lmdb_store *store, uint64_t ms)
@@ -242,14 +252,21 @@ static void wait_until(struct lmdb_store *store, uint64_t ms)
 
 static void rest(struct lmdb_store *store)
 {
-    bool may_commit = !store->paused && store->failure == DKV_OK;
+    bool may_commit = !store->paused && store->failure == DKV_OK && store->current->count != 0;
+    uint64_t until = may_commit ? schedule_due_ms(store) : UINT64_MAX;
+    uint64_t look_ms = store__now_ms() + RETRY_MS;
 
-    if (may_commit && store->current->count != 0)
-        wait_until(store, store->current->born_ms + store->options.commit_interval_ms);
-    else if (store->snapshots != NULL || atomic_load(&store->env.disk_full))
-        wait_until(store, store__now_ms() + RETRY_MS);
-    else
+    /* A scan ends a bulk load without a signal. */
+    if ((may_commit || store->snapshots != NULL || store->pool.count > 0 ||
+         atomic_load(&store->env.disk_full)) &&
+        look_ms < until)
+        until = look_ms;
+    store->wake_ms = until;
+    if (until == UINT64_MAX)
         pthread_cond_wait(&store->wake, &store->lock);
+    else
+        wait_until(store, until);
+    store->wake_ms = 0;
 }
 
 static void rest_failed(struct lmdb_store *store)
@@ -287,6 +304,19 @@ static void look_at_disk(struct lmdb_store *store)
     pthread_mutex_lock(&store->lock);
 }
 
+static void trim_pool(struct lmdb_store *store)
+{
+    struct chunk *unused;
+
+    if (store__now_ms() < store->trim_ms)
+        return;
+    store->trim_ms = store__now_ms() + TRIM_MS;
+    unused = chunk_pool_trim(&store->pool);
+    pthread_mutex_unlock(&store->lock);
+    chunks_free(unused);
+    pthread_mutex_lock(&store->lock);
+}
+
 static void *committer_main(void *context)
 {
     struct lmdb_store *store = context;
@@ -299,6 +329,7 @@ static void *committer_main(void *context)
         if (store->snapshots != NULL)
             snapshots_expire(store);
         look_at_disk(store);
+        trim_pool(store);
         went = round_go(store);
         if (went && store->failure == DKV_OK)
             continue;

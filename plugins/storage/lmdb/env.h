@@ -93,6 +93,7 @@ int env_written(int code);
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state);
 
 /* room.c */
+uint64_t env_used_bytes(const struct env *env); /* of pages in use, as after the last commit */
 /* Finds out whether the limit is reached, or the disk full.  After a commit: what it has freed counts as
  * room. */
 void env_measure(struct env *env);
@@ -100,6 +101,8 @@ void env_measure(struct env *env);
 void env_reserve(struct env *env, const char *path, uint64_t bytes);
 /* Doubles the reserve until it has so many bytes or its maximum; env_measure takes the space. */
 void env_grow_reserve(struct env *env, uint64_t bytes);
+/* Before a commit that writes about so many bytes: prepares the part of the file that it will add. */
+void env_extend(const struct env *env, uint64_t bytes);
 /* Whether so many bytes of values fit, as it was at the last measure, and leave what deletes need. */
 bool env_has_room_for(const struct env *env, uint64_t bytes);
 

@@ -89,11 +89,10 @@ static void lmdb_stats(struct dkv_store *base,
                        void (*each)(void *ctx, const char *name, uint64_t value), void *ctx)
 {
     const struct env *env = &store_of(base)->env;
-    uint64_t file = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
 
-    each(ctx, "size_bytes", file > unused ? file - unused : 0);
+    each(ctx, "size_bytes", env_used_bytes(env));
     each(ctx, "limit_bytes", env->limit);
-    each(ctx, "file_bytes", file);
+    each(ctx, "file_bytes", atomic_load(&env->file_bytes));
     each(ctx, "reserve_bytes", atomic_load(&env->disk_reserve));
 }
 
@@ -191,6 +190,7 @@ static void lmdb_close(struct dkv_store *base)
     pending_close(store);
     generation_unref(store->current);
     generation_unref(store->committing);
+    chunks_free(store->pool.chunks);
     env_close(&store->env);
     store_free(store);
 }
@@ -224,7 +224,7 @@ static const struct dkv_option options[] = {
      .fallback = "1s",
      .min = 1,
      .max = 60000,
-     .help = "the longest a write stays in memory and the log only"},
+     .help = "how long a write stays in memory and the log only; eight times that in a bulk load"},
     {.name = "commit_bytes",
      .type = DKV_OPTION_SIZE,
      FIELD(commit_bytes),
@@ -242,7 +242,7 @@ static const struct dkv_option options[] = {
     {.name = "overlay_max",
      .type = DKV_OPTION_SIZE,
      FIELD(overlay_max),
-     .fallback = "64M",
+     .fallback = "128M",
      .min = 4096,
      .max = INT64_MAX,
      .help = "memory for writes that are not committed; full, writes wait"},

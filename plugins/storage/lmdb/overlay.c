@@ -3,23 +3,12 @@
 #include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "common/siphash.h"
 
-#define CHUNK_SIZE    ((size_t)256 * 1024)
-#define CHUNK_OWN     (CHUNK_SIZE / 4) /* an entry from this size on gets a chunk for itself */
 #define SLOTS_FIRST   ((size_t)256)
 #define ENTRY_ALIGN   (alignof(struct entry))
 #define SLOT_LIMIT(n) ((n) / 2 + (n) / 8) /* linear probing stays short up to here */
-
-/* Mapped, not malloc'ed: what a burst took goes back to the system when it is committed. */
-struct chunk {
-    struct chunk *next;
-    size_t size;
-    size_t used;
-    unsigned char bytes[];
-};
 
 uint64_t key_hash(struct dkv_slice key, const uint64_t hash_key[2])
 {
@@ -45,18 +34,19 @@ struct generation *generation_ref(struct generation *generation)
 
 void generation_unref(struct generation *generation)
 {
-    struct chunk *next;
-
     if (generation == NULL ||
         atomic_fetch_sub_explicit(&generation->refs, 1, memory_order_acq_rel) != 1)
         return;
-    for (struct chunk *chunk = generation->chunks; chunk != NULL; chunk = next) {
-        next = chunk->next;
-        (void)munmap(chunk, chunk->size);
-    }
+    chunks_free(generation->chunks);
     free(generation->slots);
     free(generation->grown);
     free(generation);
+}
+
+void generation_recycle(struct generation *generation, struct chunk_pool *pool)
+{
+    if (atomic_load_explicit(&generation->refs, memory_order_acquire) == 1)
+        chunk_pool_collect(pool, &generation->chunks);
 }
 
 static size_t entry_size(const struct dkv_mutation *mutation)
@@ -74,43 +64,6 @@ size_t generation_cost(const struct dkv_mutation *mutations, size_t count)
     for (size_t i = 0; i < count; i++)
         cost += entry_size(&mutations[i]) + 2 * sizeof(struct slot);
     return cost;
-}
-
-static struct chunk *chunk_add(struct generation *generation, size_t need)
-{
-    bool own = need >= CHUNK_OWN;
-    size_t size = own ? (sizeof(struct chunk) + need + 4095) & ~(size_t)4095 : CHUNK_SIZE;
-    struct chunk *chunk;
-
-    chunk =
-        mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
-    if (chunk == MAP_FAILED)
-        return NULL;
-    chunk->size = size;
-    /* The first of the list is the one that is being filled: a chunk of its own goes behind it. */
-    if (own && generation->chunks != NULL) {
-        chunk->next = generation->chunks->next;
-        generation->chunks->next = chunk;
-    } else {
-        chunk->next = generation->chunks;
-        generation->chunks = chunk;
-    }
-    return chunk;
-}
-
-static void *arena_take(struct generation *generation, size_t need)
-{
-    struct chunk *chunk = generation->chunks;
-    void *bytes;
-
-    if (chunk == NULL || need > chunk->size - sizeof(*chunk) - chunk->used) {
-        chunk = chunk_add(generation, need);
-        if (chunk == NULL)
-            return NULL;
-    }
-    bytes = chunk->bytes + chunk->used;
-    chunk->used += need;
-    return bytes;
 }
 
 static struct slot *slot_find(struct slot *slots, size_t capacity, uint64_t hash,
@@ -154,14 +107,15 @@ static int table_reserve(struct generation *generation, size_t more)
     return DKV_OK;
 }
 
-int generation_stage(struct generation *generation, const uint64_t hash_key[2],
-                     uint64_t first_sequence, const struct dkv_mutation *mutations, size_t count)
+int generation_stage(struct generation *generation, struct chunk_pool *pool,
+                     const uint64_t hash_key[2], uint64_t first_sequence,
+                     const struct dkv_mutation *mutations, size_t count)
 {
     const struct entry *previous = generation->newest;
 
     for (size_t i = 0; i < count; i++) {
         const struct dkv_mutation *mutation = &mutations[i];
-        struct entry *entry = arena_take(generation, entry_size(mutation));
+        struct entry *entry = chunks_allocate(&generation->chunks, pool, entry_size(mutation));
 
         if (entry == NULL)
             return DKV_ENOMEM;
@@ -244,7 +198,7 @@ struct generation *generation_join(const struct generation *older, const struct 
         goto fail;
     count = newest_collect(newer, NULL, all);
     count += newest_collect(older, newer, all + count);
-    if (generation_stage(joined, hash_key, first_sequence, all, count) != DKV_OK)
+    if (generation_stage(joined, NULL, hash_key, first_sequence, all, count) != DKV_OK)
         goto fail;
     generation_publish(joined, newer->index);
     free(all);

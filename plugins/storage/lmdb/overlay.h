@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "chunk.h"
 #include "dkv/storage.h"
 
 struct entry {
@@ -34,12 +35,11 @@ struct slot {
     const struct entry *entry;
 };
 
-struct chunk;
-
 struct generation {
     atomic_uint refs;
-    uint64_t index;   /* the newest applied index in it */
-    uint64_t born_ms; /* when the first mutation came; 0 = none yet */
+    atomic_bool was_scanned; /* any reader sets it */
+    uint64_t index;          /* the newest applied index in it */
+    uint64_t born_ms;        /* when the first mutation came; 0 = none yet */
     struct slot *slots;
     size_t capacity; /* a power of two, or 0 */
     size_t used;     /* distinct keys */
@@ -57,14 +57,17 @@ struct generation {
 struct generation *generation_new(uint64_t index); /* NULL: out of memory; one reference */
 struct generation *generation_ref(struct generation *generation);
 void generation_unref(struct generation *generation); /* NULL is allowed */
+/* Before the unref of a retired generation: its memory goes to the pool, unless it is being read. */
+void generation_recycle(struct generation *generation, struct chunk_pool *pool);
 
 /* Memory that staging these mutations will take, roughly. */
 size_t generation_cost(const struct dkv_mutation *mutations, size_t count);
 
 /* Copies the mutations where no reader finds them yet.  DKV_ENOMEM leaves the generation as it was.
- * Sequence numbers first_sequence, +1, ... are given in order. */
-int generation_stage(struct generation *generation, const uint64_t hash_key[2],
-                     uint64_t first_sequence, const struct dkv_mutation *mutations, size_t count);
+ * Sequence numbers first_sequence, +1, ... are given in order.  The pool may be NULL. */
+int generation_stage(struct generation *generation, struct chunk_pool *pool,
+                     const uint64_t hash_key[2], uint64_t first_sequence,
+                     const struct dkv_mutation *mutations, size_t count);
 
 /* Makes what was staged visible, as the state after index.  Cannot fail. */
 void generation_publish(struct generation *generation, uint64_t index);

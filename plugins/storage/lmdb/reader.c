@@ -194,6 +194,7 @@ int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
 
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
+    atomic_store_explicit(&store->current->was_scanned, true, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
     code = view_begin(&reader->view, &store->env);

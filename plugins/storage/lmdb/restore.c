@@ -113,8 +113,8 @@ int lmdb_restore_write(struct dkv_restore *base, struct dkv_restore_write *write
         if (i > 0 && key_compare(write->puts[i - 1].key, write->puts[i].key) > 0)
             restore->is_unordered = true;
     }
-    status = generation_stage(restore->batch, store->hash_key, restore->batch->count, write->puts,
-                              write->count);
+    status = generation_stage(restore->batch, NULL, store->hash_key, restore->batch->count,
+                              write->puts, write->count);
     if (status != DKV_OK)
         return status;
     generation_publish(restore->batch, restore->index);

@@ -13,6 +13,7 @@
 #define DISK_SHARE    16                  /* of a small disk no more than this part is taken */
 #define DISK_LEFT     ((uint64_t)1 << 20) /* for the names of files: the log has to begin new ones */
 #define FIRST_RESERVE ((uint64_t)8 << 20) /* of an empty store */
+#define READ_AHEAD    (128 << 10)         /* Linux may read no more for one call. */
 #define KEPT_SHARE    4                   /* and of that, this part is not for values alone */
 
 /* What is taken of the disk behind the end of what is in use. */
@@ -22,6 +23,13 @@ static uint64_t taken_bytes(mdb_filehandle_t fd, uint64_t used)
     uint64_t taken = fstat(fd, &file) == 0 ? (uint64_t)file.st_blocks * 512 : 0;
 
     return taken > used ? taken - used : 0;
+}
+
+uint64_t env_used_bytes(const struct env *env)
+{
+    uint64_t file = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
+
+    return file > unused ? file - unused : 0;
 }
 
 void env_grow_reserve(struct env *env, uint64_t bytes)
@@ -100,6 +108,21 @@ void env_measure(struct env *env)
     atomic_store(&env->full, used >= env->limit + atomic_load(&env->free_bytes));
     atomic_store(&env->disk_full, disk < env->disk_reserve);
     atomic_store(&env->room, disk < map ? disk : map);
+}
+
+/* The page cache keeps a long write in one large folio, and later commits replace single pages of it. Each of
+ * those would make all of it dirty, and the kernel would walk all its blocks. Reading ahead makes small folios. */
+void env_extend(const struct env *env, uint64_t bytes)
+{
+    uint64_t from = atomic_load(&env->file_bytes), unused = atomic_load(&env->free_bytes);
+    mdb_filehandle_t fd;
+
+    bytes = bytes > unused / 2 ? bytes - unused / 2 : 0;
+    if (bytes < READ_AHEAD || bytes > env->disk_reserve || atomic_load(&env->disk_full) ||
+        mdb_env_get_fd(env->mdb, &fd) != 0 || fallocate(fd, 0, (off_t)from, (off_t)bytes) != 0)
+        return;
+    for (uint64_t at = 0; at < bytes; at += READ_AHEAD)
+        (void)posix_fadvise(fd, (off_t)(from + at), READ_AHEAD, POSIX_FADV_WILLNEED);
 }
 
 bool env_has_room_for(const struct env *env, uint64_t bytes)

@@ -94,6 +94,9 @@ struct lmdb_store {
     bool stop;
     int failure; /* DKV_OK, DKV_ENOSPC (goes by itself) or what poisoned the store */
     bool home_waits;
+    uint64_t wake_ms; /* when the committer next looks at the current generation by itself */
+    struct chunk_pool pool;
+    uint64_t trim_ms; /* when the pool is trimmed next */
     pthread_t committer;
 
     uint64_t sequence; /* of the next mutation */

@@ -1,0 +1,97 @@
+#include "chunk.h"
+
+#include <sys/mman.h>
+
+#define CHUNK_SIZE ((size_t)512 * 1024)
+#define CHUNK_OWN  (CHUNK_SIZE / 4) /* An allocation of this size gets a chunk for itself. */
+
+struct chunk {
+    struct chunk *next;
+    size_t size;
+    size_t used;
+    unsigned char bytes[];
+};
+
+static void push(struct chunk **list, struct chunk *chunk)
+{
+    chunk->next = *list;
+    *list = chunk;
+}
+
+static struct chunk *pop(struct chunk **list)
+{
+    struct chunk *chunk = *list;
+
+    *list = chunk->next;
+    return chunk;
+}
+
+static struct chunk *chunk_map(size_t size)
+{
+    struct chunk *chunk =
+        mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+
+    if (chunk == MAP_FAILED)
+        return NULL;
+    chunk->size = size;
+    return chunk;
+}
+
+static struct chunk *chunk_new(struct chunk_pool *pool, size_t bytes)
+{
+    if (bytes >= CHUNK_OWN)
+        return chunk_map((sizeof(struct chunk) + bytes + 4095) & ~(size_t)4095);
+    if (pool == NULL || pool->count == 0)
+        return chunk_map(CHUNK_SIZE);
+    pool->count--;
+    if (pool->unused > pool->count)
+        pool->unused = pool->count;
+    return pop(&pool->chunks);
+}
+
+void *chunks_allocate(struct chunk **chunks, struct chunk_pool *pool, size_t bytes)
+{
+    struct chunk *chunk = *chunks;
+
+    if (chunk == NULL || bytes > chunk->size - sizeof(*chunk) - chunk->used) {
+        chunk = chunk_new(pool, bytes);
+        if (chunk == NULL)
+            return NULL;
+        chunk->used = 0;
+        /* The first of the list is being filled, so a chunk for one allocation goes behind it. */
+        push(bytes >= CHUNK_OWN && *chunks != NULL ? &(*chunks)->next : chunks, chunk);
+    }
+    chunk->used += bytes;
+    return chunk->bytes + chunk->used - bytes;
+}
+
+void chunks_free(struct chunk *chunks)
+{
+    while (chunks != NULL) {
+        struct chunk *chunk = pop(&chunks);
+
+        (void)munmap(chunk, chunk->size);
+    }
+}
+
+void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks)
+{
+    while (*chunks != NULL) {
+        if ((*chunks)->size == CHUNK_SIZE) {
+            push(&pool->chunks, pop(chunks));
+            pool->count++;
+        } else {
+            chunks = &(*chunks)->next;
+        }
+    }
+}
+
+struct chunk *chunk_pool_trim(struct chunk_pool *pool)
+{
+    struct chunk *unused = NULL;
+
+    for (; pool->unused > 0; pool->unused--, pool->count--)
+        push(&unused, pop(&pool->chunks));
+    pool->unused = pool->count;
+    return unused;
+}

@@ -1,0 +1,27 @@
+/* The memory of the overlay. Chunks are mapped, so that what a burst took goes back to the system.
+ * A steady load reuses them, because a fresh page costs far more than the copy into it. */
+#ifndef LMDB_CHUNK_H
+#define LMDB_CHUNK_H
+
+#include <stddef.h>
+
+struct chunk;
+
+/* The caller serializes its use. All zeros is an empty one. */
+struct chunk_pool {
+    struct chunk *chunks;
+    size_t count;
+    size_t unused; /* the lowest count since the last trim */
+};
+
+/* Returns `bytes` of a list of chunks, which grows as needed; NULL: out of memory. The pool may be
+ * NULL. The memory is aligned like a pointer if every size is. */
+void *chunks_allocate(struct chunk **chunks, struct chunk_pool *pool, size_t bytes);
+void chunks_free(struct chunk *chunks);
+
+/* Moves the chunks of the usual size from the list to the pool. */
+void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks);
+/* Gives the chunks that nobody has needed since the last call. */
+struct chunk *chunk_pool_trim(struct chunk_pool *pool);
+
+#endif

@@ -1,0 +1,50 @@
+/* A commit rewrites every page that it touches, and the Raft log waits for the same disk. Waiting
+ * saves writes where many keys share a page, and only makes the burst longer where they do not. */
+#include "schedule.h"
+
+enum {
+    LARGE_VALUE_BYTES = 2048, /* From about here on, a value has pages of its own. */
+    LARGE_INTERVAL_SHARE = 5,
+    LARGE_BYTES_SHARE = 8,
+    BULK_KEYS = 4096,
+    BULK_INTERVALS = 8,
+    BULK_GROWTH = 4, /* A generation this many times the tree's size is worth its rewrite. */
+};
+
+/* LMDB holds the pages of a commit in memory. In a larger tree, more keys would touch more pages. */
+#define BULK_TREE_MAX ((uint64_t)256 << 20)
+
+static bool has_large_values(const struct lmdb_store *store)
+{
+    const struct generation *current = store->current;
+
+    return current->bytes / current->count >= LARGE_VALUE_BYTES &&
+           current->bytes >= store->commit_limit / LARGE_BYTES_SHARE;
+}
+
+/* So many small keys can rewrite the whole tree, as ten times as many would. A scan walks the whole
+ * overlay, so it ends the wait. */
+static bool is_bulk_load(const struct lmdb_store *store)
+{
+    const struct generation *current = store->current;
+    uint64_t tree = env_used_bytes(&store->env);
+
+    return current->used >= BULK_KEYS && current->bytes < BULK_GROWTH * tree &&
+           tree <= BULK_TREE_MAX && current->bytes < store->overlay_limit / 2 &&
+           !atomic_load(&current->was_scanned);
+}
+
+uint64_t schedule_due_ms(const struct lmdb_store *store)
+{
+    const struct generation *current = store->current;
+    uint64_t interval_ms = store->options.commit_interval_ms;
+
+    if (has_large_values(store))
+        interval_ms /= LARGE_INTERVAL_SHARE;
+    else if (is_bulk_load(store))
+        return current->born_ms + BULK_INTERVALS * interval_ms;
+    if (current->count >= (size_t)store->options.commit_ops ||
+        current->bytes >= store->commit_limit)
+        return 0;
+    return current->born_ms + interval_ms;
+}

@@ -1,0 +1,10 @@
+/* When the current generation is committed. Call with store->lock held. */
+#ifndef LMDB_SCHEDULE_H
+#define LMDB_SCHEDULE_H
+
+#include "store.h"
+
+/* On the committer's clock; 0: at once. The generation must have a mutation. */
+uint64_t schedule_due_ms(const struct lmdb_store *store);
+
+#endif

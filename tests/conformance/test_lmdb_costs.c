@@ -1,0 +1,116 @@
+/* When the lmdb plugin commits, and what it does with the memory of its overlay. */
+#include "lmdb_fixture.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "schedule.h"
+
+#define MIB ((uint64_t)1 << 20)
+
+enum { BORN_MS = 5000, INTERVAL_MS = 1000 };
+
+/* The delay of a generation of so many keys and bytes over a tree of this size; 0: none. */
+static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes, bool was_scanned)
+{
+    static struct lmdb_store store = {
+        .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 32768},
+        .commit_limit = 16 * MIB,
+        .overlay_limit = 128 * MIB};
+    static struct generation current = {.born_ms = BORN_MS};
+    uint64_t due_ms;
+
+    current.used = current.count = keys;
+    current.bytes = bytes;
+    atomic_store(&current.was_scanned, was_scanned);
+    atomic_store(&store.env.file_bytes, tree_bytes);
+    store.current = &current;
+    due_ms = schedule_due_ms(&store);
+    return due_ms == 0 ? 0 : due_ms - BORN_MS;
+}
+
+static void test_many_large_values_are_committed_early(void **state)
+{
+    (void)state;
+    assert_int_equal(delay_ms(10, 50000, 100 * MIB, false), INTERVAL_MS);
+    assert_int_equal(delay_ms(1000, 5 * MIB, 100 * MIB, false), INTERVAL_MS / 5);
+    assert_int_equal(delay_ms(5000, 25 * MIB, 100 * MIB, false), 0);
+}
+
+static void test_a_bulk_load_is_committed_late_within_limits(void **state)
+{
+    (void)state;
+    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 8 * INTERVAL_MS);
+    assert_int_equal(delay_ms(1000, MIB / 5, 100 * MIB, false), INTERVAL_MS);
+    assert_int_equal(delay_ms(100000, 20 * MIB, MIB, false), 0);
+    assert_int_equal(delay_ms(100000, 20 * MIB, 300 * MIB, false), 0);
+    assert_int_equal(delay_ms(400000, 64 * MIB, 100 * MIB, false), 0);
+    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, true), 0);
+}
+
+static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
+{
+    struct chunk_pool pool = {0};
+    struct chunk *chunks = NULL;
+
+    (void)state;
+    for (int i = 0; i < 15; i++)
+        assert_non_null(chunks_allocate(&chunks, &pool, 100000));
+    assert_non_null(chunks_allocate(&chunks, &pool, MIB));
+    chunk_pool_collect(&pool, &chunks);
+    assert_int_equal(pool.count, 3);
+    assert_non_null(chunks);
+    assert_null(chunk_pool_trim(&pool));
+    assert_non_null(chunks_allocate(&chunks, &pool, 8));
+    assert_non_null(chunks_allocate(&chunks, &pool, 100000));
+    chunk_pool_collect(&pool, &chunks);
+    chunks_free(chunk_pool_trim(&pool));
+    assert_int_equal(pool.count, 1);
+    chunks_free(pool.chunks);
+    chunks_free(chunks);
+}
+
+static size_t pooled_chunks(struct fixture *f)
+{
+    struct lmdb_store *store = store_of(f->store);
+    size_t count;
+
+    pthread_mutex_lock(&store->lock);
+    count = store->pool.count;
+    pthread_mutex_unlock(&store->lock);
+    return count;
+}
+
+static void test_reused_memory_has_the_new_values_and_an_idle_store_frees_it(void **state)
+{
+    struct fixture *f = *state;
+    char key[16], value[16];
+
+    store_reopen(f);
+    for (unsigned i = 1; i <= 20; i++) {
+        (void)snprintf(key, sizeof(key), "key%u", i % 3);
+        (void)snprintf(value, sizeof(value), "%u", i * i * i);
+        assert_int_equal(put(f, i, key, value, strlen(value)), DKV_OK);
+        assert_value(f, key, value);
+        assert_int_equal(sync_now(f), i);
+    }
+    for (int waits = 0; pooled_chunks(f) > 0; waits++) {
+        assert_true(waits < 2400);
+        (void)nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+    }
+    assert_value(f, "key2", "8000");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_many_large_values_are_committed_early),
+        cmocka_unit_test(test_a_bulk_load_is_committed_late_within_limits),
+        cmocka_unit_test(test_a_pool_gives_back_what_a_period_has_not_needed),
+        cmocka_unit_test_setup_teardown(
+            test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,
+            fixture_teardown),
+    };
+
+    return cmocka_run_group_tests_name("lmdb/costs", tests, NULL, NULL);
+}
