@@ -7,7 +7,7 @@ set -u -o pipefail
 
 usage() {
     cat <<'TEXT'
-usage: tests/bench/commits.sh [--rounds N] [--seconds S] [--warmup S] [--storage PLUGIN] [--builds DIR] COMMIT...
+usage: tests/bench/commits.sh [OPTION...] COMMIT...
 
 Builds HEAD and each COMMIT with the default flags, and measures three nodes of each in turn: writes
 and linearizable reads over 64 connections to the leader. Each round starts new clusters, and begins
@@ -18,6 +18,7 @@ HEAD / COMMIT within a round; likewise for the resident memory of the largest no
   --seconds S       for each measurement (2)
   --warmup S        before the writes (0.5); 15 s fill the history window
   --storage PLUGIN  lmdb
+  --wrk             the client is wrk instead of the load generator
   --builds DIR      keeps the builds there for the next run; with --rounds 0 it only builds
 
 It needs git, and a build of this tree for the load generator (make check TESTS=).
@@ -29,9 +30,10 @@ seconds=2
 warmup=0.5
 storage=lmdb
 builds=
-take_options 'rounds= seconds= warmup= storage= builds= ...' "$@"
+wrk=
+take_options 'rounds= seconds= warmup= storage= builds= wrk ...' "$@"
 [ "${#words[@]}" -gt 0 ] || { usage >&2 && exit 64; }
-need_tool git jq
+need_tool git jq ${wrk:+wrk}
 make_work
 root=$work
 mkdir -p "${builds:=$root/builds}" && builds=$(cd "$builds" && pwd) || exit 1
@@ -53,6 +55,35 @@ rate() {
         jq -e 'if .failed > 0 then error("requests failed") else .per_second end'
 }
 
+# wrk_rate METHOD WARMUP: requests each second, for random ones of 10,000 keys with 64 bytes.
+wrk_rate() {
+    local url
+    url=http://${http[$(leader)]} || return 1
+    cat >"$root/wrk.lua" <<'LUA'
+local requests, count = {}, 0
+function init(args)
+    for i = 1, 10000 do
+        requests[i] = wrk.format(args[1], "/kv/wrk" .. i, nil, args[1] == "PUT" and string.rep("v", 64) or nil)
+    end
+end
+function request()
+    count = count + 1
+    return requests[count <= #requests and count or math.random(#requests)]
+end
+LUA
+    wrk -t 1 -c 64 -d "$(jq -n "$2 | ceil")" -s "$root/wrk.lua" "$url" "$1" >/dev/null &&
+        wrk -t 1 -c 64 -d "$(jq -n "$seconds | ceil")" -s "$root/wrk.lua" "$url" "$1" |
+        awk '/^Requests\/sec/ { rate = $2 } /Non-2xx|Socket errors/ { failed = 1 } END { print rate; exit failed || !rate }'
+}
+
+writes() {
+    if [ -n "$wrk" ]; then wrk_rate PUT "$warmup"; else rate --warmup "$warmup" --prefill; fi
+}
+
+reads() {
+    if [ -n "$wrk" ]; then wrk_rate GET 1; else rate -p 0; fi
+}
+
 measure() {
     local commit=$1 i
     DKVD=$builds/$commit/sbin/dkvd
@@ -62,8 +93,8 @@ measure() {
     cluster_start
     wait_for 60 all_ready || give_up "$commit: three nodes are ready"
     memory_kib VmRSS "${pids[@]}" >>"$root/$commit.idle"
-    rate --warmup "$warmup" --prefill >>"$root/$commit.writes" || give_up "$commit: writes are measured"
-    rate -p 0 >>"$root/$commit.reads" || give_up "$commit: reads are measured"
+    writes >>"$root/$commit.writes" || give_up "$commit: writes are measured"
+    reads >>"$root/$commit.reads" || give_up "$commit: reads are measured"
     memory_kib VmRSS "${pids[@]}" >>"$root/$commit.loaded"
     for i in 1 2 3; do node_kill "$i"; done
     rm -rf "$work"
