@@ -249,7 +249,7 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .requests_pending_max = REQUESTS_PENDING_MAX,
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
-                                 .segment_bytes = s->wal.segment_size,
+                                 .segment_bytes = node__segment_bytes(n),
                                  .first_segment_bytes = node__first_segment_bytes(n),
                                  .spare_segments = SPARE_SEGMENTS,
                                  .log_bytes_max = s->snapshot.log_size,

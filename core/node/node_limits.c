@@ -101,6 +101,13 @@ uint64_t node__first_segment_bytes(const struct node *n)
     return bytes;
 }
 
+uint64_t node__segment_bytes(const struct node *n)
+{
+    uint64_t first = node__first_segment_bytes(n), bytes = n->settings->wal.segment_size;
+
+    return first > bytes ? first : bytes;
+}
+
 /* Each worker has a server for each kind of client, and its part of what there is room for. */
 int node__reserve_descriptors(struct node *n, struct dkv_error *err)
 {

@@ -176,6 +176,7 @@ void node__close_rest(struct node *n);
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);
 uint64_t node__first_segment_bytes(const struct node *n); /* as in struct wal_config */
+uint64_t node__segment_bytes(const struct node *n);
 int node__reserve_descriptors(struct node *n, struct dkv_error *err);
 void node__adopt_limits(struct node *n);     /* after a change of the settings */
 void node__find_size_limits(struct node *n); /* after a change of what the members hold */

@@ -19,7 +19,7 @@ uint64_t wal__pool_bytes(const struct wal__pool *pool)
     return bytes;
 }
 
-/* On a full disk one file lets the log go on, and the others are space for the storage. */
+/* When the log is full, one file lets it go on, and the others are space for everything else. */
 bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint64_t bytes)
 {
     if (pool->count == 0)

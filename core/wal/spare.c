@@ -1,7 +1,9 @@
-/* Segments made in advance: allocated, filled with zeros and synced in the background in small
- * steps, so that a sync of the log is never a sync of file-system metadata, never waits long for
- * them, and never meets a full disk.  Where a segment was cut off the log, the next one is made
- * from its file: a log that is cut regularly needs no new space, even on a disk that is full.
+/* Segments made in advance, in the background and in small steps, so that a sync of the log never
+ * waits long for them and never meets a full disk.  For small batches they are filled with zeros,
+ * which spares each sync the file system's metadata.
+ *
+ * Where a segment was cut off the log, the next one is made from its file: a log that is cut
+ * regularly needs no new space, even on a disk that is full.
  *
  * Most of such a file may keep its old records, which never verify with the new salt.  Wiping them
  * would write each byte of the log twice, so each batch brings the blank block that ends the log. */
@@ -417,7 +419,7 @@ int wal__find_spares(struct wal *w)
     return status == DKV_OK ? fs->ops->list(fs, WAL__DIR, remove_leftover, w) : status;
 }
 
-/* Filled like any other, although the start waits for it: in space that was only allocated every
+/* Filled with zeros, although the start waits for it: in space that was only allocated every
  * sync of the log is one of the file system's journal too, which doubles the time of a write.  A node
  * whose disk is full starts without: it serves what it has, and tries again. */
 int wal__first_spare(struct wal *w)

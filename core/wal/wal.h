@@ -180,7 +180,7 @@ uint64_t wal_deadline_us(const struct wal *wal);
 struct wal_stats {
     struct histogram sync; /* of the jobs that write and sync */
     uint64_t written_bytes, holes_filled;
-    uint64_t file_bytes; /* of segments and spares */
+    uint64_t file_bytes; /* of segments, spares and recycled files */
 };
 void wal_stats(const struct wal *wal, struct wal_stats *stats_out);
 

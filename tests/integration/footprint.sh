@@ -57,4 +57,14 @@ node_kill 1
 start
 ask_settled 1 GET /kv/k18
 check "segments of several sizes are recovered" cmp "$work/body" "$work/value"
+
+has_spare_of_32_mib() {
+    [ -n "$(find "$work/n1/wal" -name '*.spare' -size 32M)" ]
+}
+
+node_kill 1
+rm -rf "$work/n1"
+cluster_new 1 memory '# segment_size has its default' '[cluster]' 'value_max = 8MiB'
+start
+check "a spare has four times value_max, also above the default size" wait_for 60 has_spare_of_32_mib
 finish
