@@ -10,13 +10,14 @@
 
 enum { BORN_MS = 5000, INTERVAL_MS = 1000 };
 
+static struct lmdb_store store = {
+    .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 32768, .commit_bytes = 16 * MIB},
+    .commit_limit = 16 * MIB,
+    .overlay_limit = 128 * MIB};
+
 /* The delay of a generation of so many keys and bytes over a tree of this size; 0: none. */
 static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes, bool was_scanned)
 {
-    static struct lmdb_store store = {
-        .options = {.commit_interval_ms = INTERVAL_MS, .commit_ops = 32768},
-        .commit_limit = 16 * MIB,
-        .overlay_limit = 128 * MIB};
     static struct generation current = {.born_ms = BORN_MS};
     uint64_t due_ms;
 
@@ -46,6 +47,12 @@ static void test_a_bulk_load_is_committed_late_within_limits(void **state)
     assert_int_equal(delay_ms(100000, 20 * MIB, 300 * MIB, false), 0);
     assert_int_equal(delay_ms(400000, 64 * MIB, 100 * MIB, false), 0);
     assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, true), 0);
+    atomic_store(&store.env.disk_full, true);
+    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 0);
+    atomic_store(&store.env.disk_full, false);
+    store.options.commit_ops--;
+    assert_int_equal(delay_ms(100000, 20 * MIB, 100 * MIB, false), 0);
+    store.options.commit_ops++;
 }
 
 static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
@@ -72,12 +79,12 @@ static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
 
 static size_t pooled_chunks(struct fixture *f)
 {
-    struct lmdb_store *store = store_of(f->store);
+    struct lmdb_store *real = store_of(f->store);
     size_t count;
 
-    pthread_mutex_lock(&store->lock);
-    count = store->pool.count;
-    pthread_mutex_unlock(&store->lock);
+    pthread_mutex_lock(&real->lock);
+    count = real->pool.count;
+    pthread_mutex_unlock(&real->lock);
     return count;
 }
 

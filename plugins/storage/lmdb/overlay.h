@@ -2,7 +2,7 @@
  *
  * A generation is filled by the home thread while it is the current one and never changes again
  * once the committer has taken it.  Entries are immutable from the moment they are published and
- * live in an arena that is freed as a whole, so a pointer to an entry is good for as long as its
+ * live in an arena that is given up as a whole, so a pointer to an entry is good for as long as its
  * generation is referenced: overwriting a key adds an entry and turns the table's slot to it.
  *
  * Two ways in.  The hash table answers generation_find(); it may be read only under the gate of

@@ -118,8 +118,10 @@ void env_extend(const struct env *env, uint64_t bytes)
     mdb_filehandle_t fd;
 
     bytes = bytes > unused / 2 ? bytes - unused / 2 : 0;
-    if (bytes < READ_AHEAD || bytes > env->disk_reserve || atomic_load(&env->disk_full) ||
-        mdb_env_get_fd(env->mdb, &fd) != 0 || fallocate(fd, 0, (off_t)from, (off_t)bytes) != 0)
+    /* The estimate may be high, so it takes nothing of the disk beyond the reserve. */
+    if (bytes < READ_AHEAD || mdb_env_get_fd(env->mdb, &fd) != 0 ||
+        bytes + env->disk_reserve / KEPT_SHARE > taken_bytes(fd, from) ||
+        fallocate(fd, 0, (off_t)from, (off_t)bytes) != 0)
         return;
     for (uint64_t at = 0; at < bytes; at += READ_AHEAD)
         (void)posix_fadvise(fd, (off_t)(from + at), READ_AHEAD, POSIX_FADV_WILLNEED);

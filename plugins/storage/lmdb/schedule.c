@@ -22,6 +22,16 @@ static bool has_large_values(const struct lmdb_store *store)
            current->bytes >= store->commit_limit / LARGE_BYTES_SHARE;
 }
 
+/* An operator who has lowered a limit below its default means it. A full store waits for deletes. */
+static bool may_defer(const struct lmdb_store *store)
+{
+    const struct lmdb_options *options = &store->options;
+
+    return options->commit_interval_ms >= 1000 && options->commit_ops >= 32768 &&
+           options->commit_bytes >= (uint64_t)16 << 20 && !atomic_load(&store->env.full) &&
+           !atomic_load(&store->env.disk_full);
+}
+
 /* So many small keys can rewrite the whole tree, as ten times as many would. A scan walks the whole
  * overlay, so it ends the wait. */
 static bool is_bulk_load(const struct lmdb_store *store)
@@ -41,7 +51,7 @@ uint64_t schedule_due_ms(const struct lmdb_store *store)
 
     if (has_large_values(store))
         interval_ms /= LARGE_INTERVAL_SHARE;
-    else if (is_bulk_load(store))
+    else if (may_defer(store) && is_bulk_load(store))
         return current->born_ms + BULK_INTERVALS * interval_ms;
     if (current->count >= (size_t)store->options.commit_ops ||
         current->bytes >= store->commit_limit)
