@@ -89,7 +89,7 @@ measure() {
     DKVD=$builds/$commit/sbin/dkvd
     work=$root/cluster
     mkdir -m 700 "$work"
-    cluster_new 3 "$storage" '[wal]' 'segment_size = 64MiB'
+    cluster_new 3 "$storage" '# segment_size has its default'
     cluster_start
     wait_for 60 all_ready || give_up "$commit: three nodes are ready"
     memory_kib VmRSS "${pids[@]}" >>"$root/$commit.idle"
