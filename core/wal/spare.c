@@ -217,11 +217,13 @@ static struct wal__spare plan_new(const struct wal *w, uint64_t id, uint64_t byt
 /* Chooses the next spare, which must have the size `awaited` unless that is 0. */
 static struct wal__spare plan_spare(struct wal *w, uint64_t awaited)
 {
+    /* A disk that never has room for the grown size again must not stay full for that. */
+    uint64_t bytes = w->is_full ? w->config.first_segment_bytes : w->spare_bytes;
     struct wal__recycled old;
     struct wal__spare spare;
 
     if (w->recycled.count == 0)
-        return plan_new(w, w->next_spare_id++, awaited != 0 ? awaited : w->spare_bytes);
+        return plan_new(w, w->next_spare_id++, awaited != 0 ? awaited : bytes);
     old = wal__pool_take(&w->recycled, awaited);
     if (awaited != 0 && awaited != old.bytes) {
         spare = plan_new(w, old.id, awaited);

@@ -104,6 +104,23 @@ static void test_a_full_disk_reuses_outgrown_segments(void **state)
     }
 }
 
+static void test_room_for_a_small_spare_ends_a_full_disk(void **state)
+{
+    struct fixture *f = *state;
+
+    write_until_size(f, LARGEST);
+    fs_mem_set_capacity(f->fs, 1);
+    while (!wal_is_full(f->wal))
+        log_write(f, 100);
+    fs_mem_set_capacity(f->fs, fs_mem_used(f->fs) + SEGMENT + SEGMENT / 2);
+    f->e.now_us += 2000000;
+    wal_tick(f->wal, f->e.now_us);
+    env_test_run(&f->e);
+    assert_false(wal_is_full(f->wal));
+    log_write(f, 100);
+    assert_int_equal(f->durable, f->ticket);
+}
+
 /* Release 0.2 opens a log in the same way. */
 static void test_a_fixed_size_opens_a_grown_log(void **state)
 {
@@ -127,6 +144,7 @@ int main(void)
         WITH_GROWING_LOG(test_a_burst_finds_spares_of_its_sizes),
         WITH_GROWING_LOG(test_an_entry_above_every_spare_gets_a_larger_one),
         WITH_GROWING_LOG(test_a_full_disk_reuses_outgrown_segments),
+        WITH_GROWING_LOG(test_room_for_a_small_spare_ends_a_full_disk),
         WITH_GROWING_LOG(test_a_fixed_size_opens_a_grown_log),
     };
 
