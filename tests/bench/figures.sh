@@ -35,6 +35,10 @@ trouble() {
 
 # choose_figures NAME,NAME...
 choose_figures() {
+    if [ -z "$1" ] || ! [[ $rounds =~ ^[1-9][0-9]*$ && $seconds =~ ^[0-9]*\.?[0-9]+$ ]]; then
+        echo "--only takes names, --rounds a count above 0, and --seconds a number: see --help" >&2
+        exit 64
+    fi
     IFS=, read -r -a figures <<<"$1"
     for figure in "${figures[@]}"; do
         declare -F "figure_${figure//-/_}" >/dev/null && continue

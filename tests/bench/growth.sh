@@ -115,7 +115,8 @@ data() {
 
 # connections WHO COUNT
 connections() {
-    node_new 'max_connections = 11000' && fill 10000 64 && rates "$1" '10,000 connections' '' --keys 10000 -c "$2"
+    node_new 'max_connections = 11000' 'max_requests_in_flight = 11000' && fill 10000 64 &&
+        rates "$1" '10,000 connections' '' --keys 10000 -c "$2"
 }
 
 attempt() {
