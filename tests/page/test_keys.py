@@ -154,6 +154,8 @@ def test_a_conflict_keeps_the_lease_or_asks(browser, cluster):
     edit(browser, Keys.END + " mine")
     node.put("leased", "theirs", "?ttl=1h")
     lease = lease_of(node, "leased")
+    # The notice moves the button, so a click before it may miss.
+    browser.expect("#key-news", "changed")
     browser.click("#save")
     browser.expect("#conflict .facts", lease)
     browser.expect("#conflict #expiry", "With its present lease")
@@ -164,6 +166,7 @@ def test_a_conflict_keeps_the_lease_or_asks(browser, cluster):
 
     edit(browser, Keys.END + " again")
     equal(node.ask_settled("DELETE", "/leases/" + lease).status, 204)
+    browser.expect("#key-news", "deleted")
     browser.click("#save")
     browser.click("#conflict-back")
     browser.click("#save")
