@@ -145,13 +145,12 @@ static void choose_recycled(struct wal *w, struct compaction *c)
 {
     struct wal__pool pool = w->recycled;
 
-    c->kept = xcalloc(c->gone_count + 1, sizeof(c->kept[0]));
     for (uint32_t i = 0; i < c->gone_count; i++) {
-        uint64_t bytes = c->gone[i].file_bytes;
+        uint64_t bytes = c->kept[i].bytes;
 
         if (!is_worth_recycling(w, bytes) || !wal__pool_has_room(w, &pool, bytes))
             continue;
-        c->kept[i] = (struct wal__recycled){w->next_spare_id++, bytes, slots_end(&w->segments[i])};
+        c->kept[i].id = w->next_spare_id++;
         wal__pool_add(&pool, c->kept[i]);
     }
 }
@@ -162,11 +161,15 @@ static void start_compaction(struct wal *w, struct compaction *c)
 
     c->wal = w;
     c->gone = xreallocarray(NULL, count + 1, sizeof(c->gone[0]));
-    for (uint32_t i = 0; i < count; i++)
+    c->kept = xcalloc(count + 1, sizeof(c->kept[0]));
+    for (uint32_t i = 0; i < count; i++) {
         c->gone[i] = w->segments[i].super;
+        c->kept[i].bytes = c->gone[i].file_bytes;
+        c->kept[i].slots_end = slots_end(&w->segments[i]);
+    }
     c->gone_count = count;
-    choose_recycled(w, c);
     forget_first(w, count);
+    choose_recycled(w, c);
     c->base.first_seq = w->segments[0].super.seq;
     w->compaction = c;
     c->job = (struct env_job){.work = compact_work, .done = compact_done};

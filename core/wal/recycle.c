@@ -24,8 +24,10 @@ bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint6
 {
     if (pool->count == 0)
         return true;
-    return pool->count < WAL__RECYCLED_MAX && !w->is_full &&
-           wal__pool_bytes(pool) + bytes <= w->config.recycled_bytes_max;
+    bytes += wal__pool_bytes(pool);
+    for (uint32_t i = 0; i < w->segments_count; i++)
+        bytes += w->segments[i].super.file_bytes;
+    return pool->count < WAL__RECYCLED_MAX && !w->is_full && bytes <= w->config.kept_bytes_max;
 }
 
 void wal__pool_add(struct wal__pool *pool, struct wal__recycled file)

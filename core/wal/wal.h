@@ -37,8 +37,8 @@ struct wal_config {
     uint64_t first_segment_bytes;
     uint32_t spare_segments; /* kept ready, so that an append never meets a full disk */
     uint32_t reserve;        /* of them: no more are left when the log says that it is full */
-    /* Compacted segments up to this sum are kept to become spares, and one in any case. */
-    uint64_t recycled_bytes_max;
+    /* Compacted segments are kept for spares while they and the log stay within this; one always. */
+    uint64_t kept_bytes_max;
     bool is_volatile; /* nothing is written; all is durable at the next turn */
     bool is_alone;    /* a cluster of one: nobody to ask for what is damaged */
     bool was_used;    /* not the first start: vote and log must be there */

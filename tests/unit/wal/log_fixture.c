@@ -37,7 +37,7 @@ int log_try_open(struct fixture *f)
                                 .segment_bytes = f->segment_bytes,
                                 .first_segment_bytes = f->first_segment_bytes,
                                 .spare_segments = 2,
-                                .recycled_bytes_max = f->recycled_bytes_max,
+                                .kept_bytes_max = f->kept_bytes_max,
                                 .is_alone = f->is_alone,
                                 .was_used = f->was_used,
                                 .ctx = f,

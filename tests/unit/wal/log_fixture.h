@@ -28,7 +28,7 @@ struct fixture {
     raft_term term;
     uint64_t segment_bytes; /* of new ones; SEGMENT at first */
     uint64_t first_segment_bytes;
-    uint64_t recycled_bytes_max;
+    uint64_t kept_bytes_max;
     bool is_alone, was_used;
 };
 

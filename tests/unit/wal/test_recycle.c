@@ -101,12 +101,12 @@ static void test_compacted_segments_are_kept_up_to_a_limit_and_all_used(void **s
     struct fixture *f = *state;
     uint64_t used;
 
-    f->recycled_bytes_max = 3 * (uint64_t)SEGMENT;
+    f->kept_bytes_max = 5 * (uint64_t)SEGMENT;
     log_open_again(f);
     while (log_files(f, ".seg").count < 7)
         log_write(f, 50);
     write_and_compact(f, 5);
-    assert_int_equal(log_files(f, ".old").count, 3);
+    assert_int_equal(log_files(f, ".old").count + log_files(f, ".seg").count, 5);
     log_open_again(f);
     assert_true(log_files(f, ".old").count >= 2);
     used = fs_mem_used(f->fs);
@@ -121,7 +121,7 @@ static void test_a_full_disk_gets_all_compacted_segments_but_one(void **state)
     struct fixture *f = *state;
     uint64_t used;
 
-    f->recycled_bytes_max = 8 * (uint64_t)SEGMENT;
+    f->kept_bytes_max = 8 * (uint64_t)SEGMENT;
     log_open_again(f);
     while (log_files(f, ".seg").count < 5)
         log_write(f, 50);
