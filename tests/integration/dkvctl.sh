@@ -70,8 +70,9 @@ expect 0 '' export
 is "import reads back what export wrote" "$(jq -c 'del(.revision)' first.jsonl)" "$(jq -c 'del(.revision)' out)"
 expect 2 'This replaces the' snapshot restore dkv.snap
 expect 0 'Restored 2503 keys' snapshot restore --yes dkv.snap
-wait_for 60 is_healthy
-check "status shows the revision after it" test "$(jq .revision out)" -gt 1000000000
+# Status shows what a node has applied, and a follower may still be restoring.
+shows_new_revision() { is_healthy && [ "$(jq '.revision > 1000000000' out)" = true ]; }
+check "status shows the revision after it" wait_for 60 shows_new_revision
 expect 0 '' export
 check "a restore gives the same export" cmp out first.jsonl
 
