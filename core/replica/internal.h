@@ -148,4 +148,10 @@ void replica__reset_log(struct replica *r, raft_index index, raft_term term, con
 /* invariants.c */
 void replica__check_invariants(struct replica *r);
 
+/* The bytes that the log's segments may take, and within which it keeps compacted ones. */
+static inline uint64_t replica__log_files_max(const struct replica_config *config)
+{
+    return 2 * config->log_bytes_max + 3 * config->segment_bytes;
+}
+
 #endif

@@ -75,7 +75,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .first_segment_bytes = c->first_segment_bytes,
                                 .spare_segments = c->spare_segments,
                                 .reserve = c->spare_segments > 2 ? 2 : c->spare_segments - 1,
-                                .kept_bytes_max = 2 * c->log_bytes_max + 3 * c->segment_bytes,
+                                .kept_bytes_max = replica__log_files_max(c),
                                 .is_volatile = c->is_volatile,
                                 .is_alone = replica__is_alone(c),
                                 .was_used = c->has_log,

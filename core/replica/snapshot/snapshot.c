@@ -132,7 +132,7 @@ static raft_index harmless_cut(const struct replica *r)
  * have it longer; 0: they do.  On a full disk, as far as a file can be gained. */
 static raft_index needed_cut(const struct replica *r)
 {
-    uint64_t limit = 2 * r->config.log_bytes_max + 3 * r->config.segment_bytes;
+    uint64_t limit = replica__log_files_max(&r->config);
     raft_index cut = wal_cut_for(r->wal, wal_is_full(r->wal) ? 0 : limit);
     raft_index forget = repair__compact_through(r);
     SCRATCH struct raft_status status;
