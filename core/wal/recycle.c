@@ -1,5 +1,7 @@
 /* Compacted segments that wait to become spares. Their blocks are allocated and were written, so a
- * log that is compacted regularly neither asks the file system for space nor fills it with zeros. */
+ * log that is compacted regularly neither asks the file system for space nor fills it with zeros.
+ *
+ * This is only their list, which the Raft thread owns. It touches no file, so nothing here fails. */
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -1,5 +1,8 @@
 /* The memory of the overlay. Chunks are mapped, so that what a burst took goes back to the system.
- * A steady load reuses them, because a fresh page costs far more than the copy into it. */
+ * A steady load reuses them, because a fresh page costs far more than the copy into it.
+ *
+ * A generation owns its list of chunks, and the store its pool, under store->lock. Only an
+ * allocation can fail. */
 #ifndef LMDB_CHUNK_H
 #define LMDB_CHUNK_H
 
