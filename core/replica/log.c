@@ -79,6 +79,7 @@ int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, stru
                                 .is_volatile = c->is_volatile,
                                 .is_alone = replica__is_alone(c),
                                 .was_used = c->has_log,
+                                .storage_index = c->state.index,
                                 .storage_term = c->state.term,
                                 .ctx = r,
                                 .on_durable = on_durable,

@@ -234,6 +234,31 @@ static void cut_off(struct scan *s, const struct beyond *b, raft_index next)
         note_torn(s, next - 1 + s->batch_left, wal_recovery_term(s->out, s->out->last_index));
 }
 
+/* A change of members is synced before it is applied, so its batch was not torn.  If it were cut off
+ * as such, the log would begin again after the storage, with the members from before. */
+static bool has_applied_config(struct scan *s)
+{
+    uint64_t at = s->at;
+    struct wal__record r;
+
+    for (uint32_t slot = s->slot; slot < wal__slots(s->view.size); slot++) {
+        const uint8_t *header = at == 0 ? NULL : wal__view_at(&s->view, at, WAL__RECORD_HEADER);
+        const uint8_t *copy;
+
+        if (header == NULL || !wal__record_decode(header, s->segment->super.salt, at, &r)) {
+            at = 0;
+            copy = copy_at(s, slot);
+            if (copy == NULL ||
+                !wal__record_decode(copy, s->segment->super.salt, slot_offset(slot), &r))
+                continue;
+        }
+        if (r.type == RAFT_ENTRY_CONFIG && r.index <= s->w->config.storage_index)
+            return true;
+        at = (uint64_t)r.data_offset * 8 + WAL__RECORD_HEADER + wal__pad8(r.data_len);
+    }
+    return false;
+}
+
 static int end_of_segment(struct scan *s, bool is_last)
 {
     raft_index next = next_of(s->segment);
@@ -250,8 +275,12 @@ static int end_of_segment(struct scan *s, bool is_last)
     /* The copies of headers share a block, and the power may have gone while it was written. */
     if (s->is_sealed && (b.is_there || !is_blank(header_at(s))))
         return wal__scan_fault(s, next, "there is something behind the seal");
-    if (!s->is_sealed)
-        cut_off(s, &b, next);
+    if (s->is_sealed)
+        return DKV_OK;
+    if (!s->w->config.is_alone && next <= s->w->config.storage_index && has_applied_config(s) &&
+        !MUTANT(853))
+        return wal__scan_fault(s, next, "a record is damaged beside an applied change of members");
+    cut_off(s, &b, next);
     return DKV_OK;
 }
 

@@ -44,6 +44,7 @@ struct wal_config {
     bool was_used;    /* not the first start: vote and log must be there */
     raft_term
         storage_term; /* of the last applied entry: a vote file that is made anew has no lower one */
+    raft_index storage_index; /* of that entry */
     void *ctx;
     /* All tickets up to this one are on disk. */
     void (*on_durable)(void *ctx, uint64_t ticket);

@@ -3,9 +3,11 @@
 #include "tests/unit/replica/harm.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/exit_codes.h"
 #include "base/log.h"
+#include "fs_mem.h"
 #include "replica/internal.h"
 
 enum harm {
@@ -145,13 +147,20 @@ static void answered(struct request *request)
     (void)request;
 }
 
-static int demote(struct replicas *all, uint32_t leader, uint32_t n)
+static struct request_members demotion(uint32_t n)
 {
     struct request_members request = {
         .head = {.kind = REQUEST_MEMBERS, .status = DKV_PENDING, .done = answered},
         .action = MEMBER_DEMOTE};
 
     (void)snprintf(request.name, sizeof(request.name), "n%u", n + 1);
+    return request;
+}
+
+static int demote(struct replicas *all, uint32_t leader, uint32_t n)
+{
+    struct request_members request = demotion(n);
+
     replica_ask(all->nodes[leader].replica, &request.head);
     while (request.head.status == DKV_PENDING)
         replicas_run(all, T_US / 10);
@@ -171,6 +180,49 @@ static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
     replicas_start(all, t.a);
     assert_repaired(all, 20);
     assert_true(replica_member(all->nodes[t.a].replica, REPLICA_ID(t.b))->is_learner);
+}
+
+/* In the newest segment, which has the value with this number. */
+static void flip_last_change_of_members(struct fs *fs, unsigned number)
+{
+    struct place at = harm_find(fs, "wal", ".seg", number);
+    const struct replica_member first = host_member(0);
+    const char *address = first.address;
+    size_t len = 0, address_len = strlen(address);
+    const uint8_t *bytes = fs_mem_bytes(fs, at.path, &len);
+    size_t offset = len - address_len;
+
+    while (offset > at.offset && memcmp(bytes + offset, address, address_len) != 0)
+        offset--;
+    assert_true(offset > at.offset);
+    harm_flip(fs, at.path, offset * 8);
+}
+
+/* Time stands still, so no durable mark follows the change, and its damage looks like a torn write. */
+static void test_a_change_of_members_that_was_applied_is_no_torn_end(void **state)
+{
+    struct replicas *all = *state;
+    struct trio t = harm_begin(all);
+    struct request_members request = demotion(t.b);
+    const struct raft_members *members;
+    struct raft_status status;
+
+    harm_write(all, t.leader, 1, 1);
+    replica_ask(all->nodes[t.leader].replica, &request.head);
+    replicas_settle(all);
+    assert_int_equal(request.head.status, DKV_OK);
+    replicas_kill(all, t.a);
+    flip_last_change_of_members(all->nodes[t.a].fs, 1);
+    replicas_start(all, t.a);
+    replicas_kill(all, t.a); /* The next start must know it too. */
+    replicas_start(all, t.a);
+    assert_repaired(all, 1);
+    raft_status(all->nodes[t.a].replica->raft, &status);
+    members = raft_members_at(all->nodes[t.a].replica->raft, status.last);
+    for (uint32_t i = 0; i < members->count; i++)
+        assert_int_equal(members->member[i].flags, members->member[i].id == REPLICA_ID(t.b)
+                                                       ? RAFT_MEMBER_LEARNER
+                                                       : RAFT_MEMBER_VOTER);
 }
 
 static void remove_segment(struct fs *fs, unsigned number)
@@ -334,6 +386,7 @@ int main(void)
         BOTH(test_r_d7_a_majority_that_has_lost_entries_does_not_go_on),
         BOTH(test_what_was_cut_off_goes_when_the_node_is_whole),
         DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
+        DURABLE(test_a_change_of_members_that_was_applied_is_no_torn_end),
         cmocka_unit_test(test_without_its_newest_segment_it_does_not_know_where_its_log_ended),
         DURABLE(test_a_log_that_has_lost_all_entries_is_not_new),
         DURABLE(test_without_its_vote_file_it_is_shown_and_counted_as_a_learner),
