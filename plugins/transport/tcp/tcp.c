@@ -206,6 +206,20 @@ static int flush_blocked(struct bufferevent *bev)
     return DKV_PENDING;
 }
 
+/* Returns as evbuffer_write does.  send() bypasses the kernel's file layer, which writev() takes. */
+static int write_output(struct evbuffer *output, evutil_socket_t fd)
+{
+    size_t len = evbuffer_get_length(output);
+    ssize_t sent;
+
+    if (len > MAX_SINGLE_BYTES || evbuffer_get_contiguous_space(output) < len)
+        return evbuffer_write(output, fd);
+    sent = send(fd, evbuffer_pullup(output, -1), len, MSG_NOSIGNAL);
+    if (sent > 0)
+        (void)evbuffer_drain(output, (size_t)sent);
+    return (int)sent;
+}
+
 static int tcp_flush(struct dkv_transport *transport, struct bufferevent *bev)
 {
     struct evbuffer *output = bufferevent_get_output(bev);
@@ -219,7 +233,7 @@ static int tcp_flush(struct dkv_transport *transport, struct bufferevent *bev)
     /* A bufferevent keeps the front of its output frozen against everybody else. */
     errno = 0;
     (void)evbuffer_unfreeze(output, 1);
-    written = evbuffer_write(output, fd);
+    written = write_output(output, fd);
     error = errno;
     (void)evbuffer_freeze(output, 1);
     if (written > 0 && evbuffer_get_length(output) == 0) {
