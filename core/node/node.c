@@ -29,6 +29,8 @@ enum {
     LOG_LINES_MAX = 65536,            /* that wait to be written; more are counted and dropped */
     MESSAGE_BYTES_MAX = 256 << 10,    /* entries of one message; a single bigger one goes alone */
     MESSAGES_IN_FLIGHT = 4,           /* to one node, ahead of its acknowledgement */
+    BATCH_DELAY_US = 2000,            /* new entries wait at most so long for the batch before */
+    READ_HEDGE_US = 2000,             /* then a ReadIndex round goes to all voters */
     REQUESTS_PENDING_MAX = 65536,     /* reads that wait for the quorum, writes of other nodes */
     UNCOMMITTED_BYTES_MAX = 64 << 20, /* more writes wait, then get 429 */
     LOG_MEMORY_BYTES = 16 << 20,      /* newest entries, for slower nodes */
@@ -246,6 +248,8 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .slow_request_us = s->log.slow_request_us,
                                  .message_bytes_max = MESSAGE_BYTES_MAX,
                                  .messages_in_flight = MESSAGES_IN_FLIGHT,
+                                 .batch_delay_us = BATCH_DELAY_US,
+                                 .read_hedge_us = READ_HEDGE_US,
                                  .requests_pending_max = REQUESTS_PENDING_MAX,
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,

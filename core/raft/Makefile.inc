@@ -1,7 +1,7 @@
 RAFT_SOURCES = \
     core/raft/types.h core/raft/message.h core/raft/raft.h core/raft/core.h \
     core/raft/step.c core/raft/poll.c \
-    core/raft/election.c core/raft/replication.c core/raft/append.c \
+    core/raft/election.c core/raft/replication.c core/raft/append.c core/raft/batch.c \
     core/raft/progress.c core/raft/persist.c core/raft/apply.c core/raft/install.c \
     core/raft/members.c core/raft/membership.c core/raft/change.c \
     core/raft/read_index.c core/raft/lease.c core/raft/recovery.c core/raft/transfer.c \

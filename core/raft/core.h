@@ -45,11 +45,13 @@ struct raft_peer {
     uint32_t *inflight_sizes;
     uint32_t inflight_head, inflight_count;
     uint64_t inflight_bytes;
-    uint64_t progress_us; /* of the last reply that freed something, or of the first in flight */
+    uint64_t progress_us;    /* of the last reply that freed something, or of the first in flight */
+    uint64_t append_sent_us; /* of the last in flight */
 
     raft_index commit_sent;
     uint64_t contact_us, heartbeat_seq; /* heartbeat_seq: read_seq last sent to it */
     uint64_t read_acked;                /* the last one that it has returned */
+    uint64_t read_rank;                 /* that receipt's place among those of all peers */
     uint64_t lease_until_us;            /* it votes for nobody before, by our clock */
     bool heartbeat_due;
 
@@ -84,7 +86,8 @@ struct raft_read {
     uint64_t context; /* or the other node's seq */
     raft_id peer;
     raft_index index;
-    uint64_t seq; /* round; 0 = waits for a commit in this term */
+    uint64_t seq;      /* round; 0 = waits for a commit in this term */
+    uint64_t begun_us; /* of that round */
 };
 
 /* A read that waits at a follower for the leader's answer. */
@@ -164,7 +167,12 @@ struct raft {
     raft_index term_start; /* its no-op */
     uint64_t heartbeat_at_us;
     uint64_t uncommitted_bytes;
+    uint64_t wake_at_us; /* when something that the last poll held back is due */
+    uint64_t batch_sent_us;
+    bool holds_batch; /* the entries from persist_next on wait (batch.c) */
     uint64_t read_seq;
+    uint64_t read_seq_for_all; /* every voter is sent this round; later ones go to a quorum */
+    uint64_t receipts;
     struct raft_read *reads; /* circular */
     uint32_t reads_head, reads_count, reads_max, reads_assigned;
     raft_id transfer_target;
@@ -201,6 +209,7 @@ struct raft {
 };
 
 /* step.c, poll.c */
+void raft__wake_at(struct raft *r, uint64_t at_us);
 void raft__list_reserve(void **at, uint32_t *max, uint32_t count, size_t size);
 void raft__send(struct raft *r, struct raft_message m); /* fills in from, and term if it is 0 */
 void raft__check_invariants(const struct raft *r);
@@ -288,6 +297,10 @@ int raft__on_applied_part(struct raft *r, raft_index index);
 int raft__on_state_lost(struct raft *r);
 void raft__evict(struct raft *r);
 
+/* batch.c */
+void raft__batch_poll(struct raft *r); /* before sending: whether new entries leave in this poll */
+bool raft__batch_holds_peer(struct raft *r, const struct raft_peer *p);
+
 /* install.c */
 int raft__on_snapshot_chunk(struct raft *r, const struct raft_event *event);
 int raft__on_snapshot_received(struct raft *r, const struct raft_event *event);
@@ -300,9 +313,10 @@ int raft__on_snapshot_sent(struct raft *r, const struct raft_event *event);
 int raft__read(struct raft *r, uint64_t context);
 void raft__on_read_request(struct raft *r, const struct raft_message *m);
 void raft__on_read_reply(struct raft *r, const struct raft_message *m);
-void raft__reads_start(struct raft *r);   /* poll, before sending: a round for what has come */
-void raft__reads_confirm(struct raft *r); /* poll: what a quorum has acknowledged */
-void raft__reads_remote(struct raft *r);  /* poll: ask the leader */
+void raft__reads_start(struct raft *r);      /* poll, before sending: a round for what has come */
+uint64_t raft__reads_voters(struct raft *r); /* poll: the slots that are sent the latest round */
+void raft__reads_confirm(struct raft *r);    /* poll: what a quorum has acknowledged */
+void raft__reads_remote(struct raft *r);     /* poll: ask the leader */
 void raft__reads_fail(struct raft *r, uint32_t why);
 void raft__reads_fail_remote(struct raft *r, uint32_t why);
 bool raft__commit_is_current(const struct raft *r);

@@ -59,6 +59,7 @@ static void mix_peer(uint64_t *h, const struct raft *r, const struct raft_peer *
         mix(h, p->inflight_sizes[at]);
     }
     mix(h, p->progress_us);
+    mix(h, p->append_sent_us);
     mix(h, p->commit_sent);
     mix(h, p->contact_us);
     mix(h, p->recovery);
@@ -67,6 +68,7 @@ static void mix_peer(uint64_t *h, const struct raft *r, const struct raft_peer *
     mix(h, p->is_partial);
     mix(h, p->heartbeat_seq);
     mix(h, p->read_acked);
+    mix(h, p->read_rank);
     mix(h, p->lease_until_us);
     mix(h, p->heartbeat_due);
     mix(h, p->snapshot_asked);
@@ -95,12 +97,14 @@ static void mix_reads(uint64_t *h, const struct raft *r)
         mix(h, read->peer);
         mix(h, read->index);
         mix(h, read->seq);
+        mix(h, read->begun_us);
     }
     for (uint32_t i = 0; i < r->remote_reads.count; i++) {
         mix(h, r->remote_reads.at[i].context);
         mix(h, r->remote_reads.at[i].seq);
     }
     mix(h, r->read_seq);
+    mix(h, r->read_seq_for_all);
     mix(h, r->remote_seq);
     mix(h, r->remote_retry_us);
     mix(h, r->remote_due);
@@ -124,6 +128,7 @@ static void mix_tickets(uint64_t *h, const struct raft *r)
         mix(h, t->issued_us);
     }
     mix(h, r->ticket_last);
+    mix(h, r->batch_sent_us);
 }
 
 static void mix_election(uint64_t *h, const struct raft *r)

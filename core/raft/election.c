@@ -470,5 +470,5 @@ uint64_t raft__leader_deadline(const struct raft *r)
         at = disk_us;
     if (r->transfer_target != 0 && r->transfer_at_us < at)
         at = r->transfer_at_us;
-    return at;
+    return r->wake_at_us < at ? r->wake_at_us : at;
 }

@@ -46,6 +46,7 @@ void raft__lease_renew(struct raft *r)
     for (uint32_t i = RAFT_LEASE_ROUNDS - 1; i > 0; i--)
         rounds[i] = rounds[i - 1];
     r->read_seq += MUTANT(50) ? 0 : 1;
+    r->read_seq_for_all = r->read_seq;
     rounds[0] = (struct raft_lease_round){.seq = r->read_seq, .begun_us = r->now_us};
 }
 

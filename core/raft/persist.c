@@ -73,6 +73,8 @@ static bool is_changed(const struct raft_hard_state *a, const struct raft_hard_s
 void raft__issue_ticket(struct raft *r, struct raft_output *out)
 {
     out->hard_changed = is_changed(&r->hard, &r->hard_handed);
+    if (r->role == RAFT_LEADER && r->holds_batch && !out->hard_changed)
+        return;
     if (!r->installing) {
         out->truncate_from = r->truncate_from;
         if (r->persist_next <= r->tail.last) {

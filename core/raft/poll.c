@@ -48,14 +48,22 @@ static void tell_lists(const struct raft *r, struct raft_output *out)
     out->snapshot_abort_count = r->snapshot_abort.count;
 }
 
+void raft__wake_at(struct raft *r, uint64_t at_us)
+{
+    if (at_us < r->wake_at_us)
+        r->wake_at_us = at_us;
+}
+
 static void lead(struct raft *r)
 {
+    r->wake_at_us = RAFT_NEVER;
     raft__leader_commit(r);
     raft__change_poll(r);
     raft__recovery_ends_leading(r);
     raft__reads_confirm(r);
     raft__lease_renew(r);
     raft__reads_start(r);
+    raft__batch_poll(r);
     raft__leader_send(r);
     raft__reads_confirm(r); /* a quorum of one needs no answers */
     raft__transfer_poll(r);

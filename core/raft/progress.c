@@ -36,6 +36,7 @@ void raft__peer_reset(struct raft *r, struct raft_peer *p)
     p->contact_us = 0;
     p->heartbeat_seq = 0;
     p->read_acked = 0;
+    p->read_rank = 0;
     p->lease_until_us = 0;
     p->heartbeat_due = false;
     p->recovery = 0;
@@ -98,6 +99,7 @@ void raft__peer_inflight_add(struct raft *r, struct raft_peer *p, raft_index las
     }
     if (p->inflight_count == 0)
         p->progress_us = r->now_us;
+    p->append_sent_us = r->now_us;
     p->inflight[at] = last;
     p->inflight_sizes[at] = bytes;
     p->inflight_count++;

@@ -50,6 +50,12 @@ struct raft_config {
     uint64_t uncommitted_bytes_max; /* own proposals not yet committed [64 MiB] */
     uint64_t ring_bytes_max;        /* recent entries kept in memory [16 MiB] */
 
+    /* How long new entries may wait for the batch before them; 0 = they never do. */
+    uint64_t batch_delay_us;
+
+    /* A ReadIndex round goes to a quorum, and after this time to all voters; 0 = to all at once. */
+    uint64_t read_hedge_us;
+
     /* RAFT_UNREACHABLE of the leader makes a follower ask for pre-votes at once instead of waiting
      * for its timeout.  Harmless to a leader that lives: nodes that still hear it refuse. */
     bool fast_failover;

@@ -5,6 +5,7 @@
  * quorum has returned a number, all reads registered before that number was first sent are served.
  * A number is never used for a read that came later than its sending.  A new leader first has to
  * commit an entry of its own term, for only then does it know what is committed.
+ * A round goes to the fastest quorum first, and to the other voters if that is late.
  * With a lease (lease.c) the proof is there already.
  *
  * A follower asks its leader once per loop turn for all reads of that turn. */
@@ -120,8 +121,53 @@ void raft__reads_start(struct raft *r)
 
         read->index = r->commit;
         read->seq = r->read_seq;
+        read->begun_us = r->now_us;
     }
     r->reads_assigned = r->reads_count;
+}
+
+static bool was_faster(const struct raft_peer *a, const struct raft_peer *b)
+{
+    return a->read_acked != b->read_acked ? a->read_acked > b->read_acked
+                                          : a->read_rank < b->read_rank;
+}
+
+/* The voters that were first to return the latest rounds, as many as make a quorum with us. */
+static uint64_t fastest_quorum(const struct raft *r)
+{
+    uint64_t voters = raft__voters(r);
+    uint64_t chosen = r->self_slot < MEMBERS_MAX ? UINT64_C(1) << r->self_slot : 0;
+
+    while (raft__quorum_vote(r->quorum, chosen, 0) != RAFT_VOTE_WON) {
+        uint32_t best = MEMBERS_MAX;
+
+        for (uint32_t i = 0; i < r->peers_count; i++) {
+            if (((voters & ~chosen) >> i & 1) != 0 &&
+                (best == MEMBERS_MAX || was_faster(&r->peers[i], &r->peers[best])))
+                best = i;
+        }
+        dkv_assert(best < MEMBERS_MAX);
+        if (r->peers[best].read_acked == 0 || r->peers[best].is_partial)
+            return voters;
+        chosen |= UINT64_C(1) << best;
+    }
+    return chosen;
+}
+
+/* Each voter that is asked costs two messages and two wake-ups, so the slower ones are only a hedge. */
+uint64_t raft__reads_voters(struct raft *r)
+{
+    uint64_t hedge_at_us;
+
+    if (r->reads_assigned == 0 || r->read_seq_for_all == r->read_seq)
+        return 0;
+    hedge_at_us = read_at(r, 0)->begun_us + r->config.read_hedge_us;
+    if (r->now_us >= hedge_at_us) {
+        r->read_seq_for_all = r->read_seq;
+        return 0;
+    }
+    raft__wake_at(r, hedge_at_us);
+    return fastest_quorum(r);
 }
 
 void raft__reads_confirm(struct raft *r)

@@ -149,7 +149,7 @@ static void begin(struct raft *r, struct raft_peer *p, uint64_t number)
     raft__append_own(r, RAFT_ENTRY_NOOP, NULL);
     p->recovery = number;
     p->recovery_until = r->tail.last;
-    p->recovery_round = ++r->read_seq;
+    p->recovery_round = r->read_seq_for_all = ++r->read_seq;
 }
 
 /* False if a reply must not be used: it is older than the loss that the member has reported since. */

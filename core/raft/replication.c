@@ -140,8 +140,10 @@ void raft__on_heartbeat_reply(struct raft *r, const struct raft_message *m)
     if (r->role != RAFT_LEADER || p == NULL || !raft__peer_speaks(r, p, m))
         return;
     p->contact_us = r->now_us;
-    if (m->read_seq <= r->read_seq && m->read_seq > p->read_acked)
+    if (m->read_seq <= r->read_seq && m->read_seq > p->read_acked) {
         p->read_acked = m->read_seq;
+        p->read_rank = ++r->receipts;
+    }
     raft__lease_extend(r, p, m);
 
     if (p->state == RAFT_PEER_PROBE && p->next <= r->tail.base)
@@ -281,6 +283,8 @@ static bool send_next(struct raft *r, struct raft_peer *p)
     if (p->fetch_first != 0 || r->now_us < p->paused_until_us || (is_probe && p->probe_sent) ||
         (!is_probe && p->next > r->tail.last) || (!is_probe && raft__peer_window_is_full(r, p)))
         return false;
+    if (!is_probe && raft__batch_holds_peer(r, p))
+        return false;
     if (p->next <= r->tail.base) {
         raft__peer_snapshot(p);
         return false;
@@ -339,11 +343,11 @@ static void ask_for_snapshot(struct raft *r, struct raft_peer *p)
 
 void raft__leader_send(struct raft *r)
 {
-    uint64_t voters = raft__voters(r);
+    uint64_t voters = raft__voters(r), asked = raft__reads_voters(r);
 
     for (uint32_t i = 0; i < r->peers_count; i++) {
         struct raft_peer *p = &r->peers[i];
-        bool wants_round = (voters >> i & 1) != 0 && p->heartbeat_seq < r->read_seq;
+        uint64_t round = (asked >> i & 1) != 0 ? r->read_seq : r->read_seq_for_all;
         bool idle_behind = p->state == RAFT_PEER_REPLICATE && p->inflight_count == 0 &&
                            p->commit_sent < r->commit && p->match >= r->commit;
 
@@ -353,9 +357,8 @@ void raft__leader_send(struct raft *r)
             continue;
         if (p->state == RAFT_PEER_SNAPSHOT)
             ask_for_snapshot(r, p);
-        wants_round = wants_round && p->heartbeat_seq < r->read_seq;
         idle_behind = idle_behind && p->inflight_count == 0 && p->commit_sent < r->commit;
-        if (p->heartbeat_due || wants_round)
+        if (p->heartbeat_due || ((voters >> i & 1) != 0 && p->heartbeat_seq < round))
             send_heartbeat(r, p, 0);
         else if (idle_behind)
             send_heartbeat(r, p, RAFT_NO_RECEIPT);

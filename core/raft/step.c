@@ -72,6 +72,7 @@ struct raft *raft_new(const struct raft_config *config)
     r->remote_seq = r->remote_base;
     r->round = rng_next(&r->rng) >> 2;
     r->recovery = r->round + 1;
+    r->wake_at_us = RAFT_NEVER;
     raft__tail_init(&r->tail);
     r->self_slot = MEMBERS_MAX;
     return r;

@@ -111,6 +111,7 @@ struct replica_config {
     uint64_t heartbeat_us, election_us, disk_stall_us, request_timeout_us;
     bool lease_reads;         /* as in struct raft_config */
     uint64_t slow_request_us; /* a write that takes longer gets a line; 0 = none does */
+    uint64_t batch_delay_us, read_hedge_us; /* as in struct raft_config */
     uint32_t message_bytes_max, messages_in_flight, requests_pending_max;
     uint64_t uncommitted_bytes_max, log_memory_bytes;
     uint64_t first_segment_bytes; /* as in struct wal_config */

@@ -257,6 +257,8 @@ static int start_raft(struct replica *r, const struct wal_recovery *recovery,
                                  .reads_max = c->requests_pending_max,
                                  .uncommitted_bytes_max = c->uncommitted_bytes_max,
                                  .ring_bytes_max = c->log_memory_bytes,
+                                 .batch_delay_us = c->batch_delay_us,
+                                 .read_hedge_us = c->read_hedge_us,
                                  .lease_reads = c->lease_reads,
                                  .fast_failover = true};
     struct raft_event event = {.type = RAFT_START};

@@ -408,6 +408,8 @@ static struct raft_config any_config(struct life *l)
                                 .election_timeout_us = T_US,
                                 .lease_reads = (how & 1) != 0,
                                 .fast_failover = (how & 2) != 0,
+                                .batch_delay_us = how & 2u ? T_US / 50 : 0,
+                                .read_hedge_us = how & 2u ? T_US / 50 : 0,
                                 .reads_max = how & 4u,
                                 .msg_bytes_max = how & 8u,
                                 .apply_bytes_max = how & 16u,

@@ -268,6 +268,8 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes)
                                    .slow_request_us = T_US / 4,
                                    .message_bytes_max = 64 << 10,
                                    .messages_in_flight = 4,
+                                   .batch_delay_us = 2000,
+                                   .read_hedge_us = 2000,
                                    .requests_pending_max = 1000,
                                    .uncommitted_bytes_max = 1 << 20,
                                    .log_memory_bytes = 1 << 20,

@@ -24,6 +24,11 @@ tests_unit_raft_test_members_SOURCES = tests/unit/raft/test_members.c $(RAFT_LON
 tests_unit_raft_test_members_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
 tests_unit_raft_test_members_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/raft/test_batch
+tests_unit_raft_test_batch_SOURCES = tests/unit/raft/test_batch.c $(RAFT_LONE_SOURCES)
+tests_unit_raft_test_batch_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)
+tests_unit_raft_test_batch_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/raft/test_lease
 tests_unit_raft_test_lease_SOURCES = tests/unit/raft/test_lease.c $(RAFT_LONE_SOURCES)
 tests_unit_raft_test_lease_CPPFLAGS = $(RAFT_TEST_CPPFLAGS)

@@ -269,6 +269,73 @@ static void test_a_receipt_names_no_round_of_an_older_leader(void **state)
     assert_true(m != NULL && m->read_seq == 3);
 }
 
+enum { HEDGE_US = 2000 };
+
+/* The first round goes to all voters.  Those with higher ids answer it first. */
+static void lead_with_hedging(struct lone *l, uint32_t voters)
+{
+    uint64_t seq;
+
+    lone_prepare(l, voters);
+    l->config.read_hedge_us = HEDGE_US;
+    lone_start(l);
+    lone_leader_settled(l);
+    lone_wait(l, 0); /* The first heartbeat is due. */
+    lone_read(l, 1);
+    assert_int_equal(lone_sent_count(l, RAFT_MSG_HEARTBEAT, 0), voters - 1);
+    seq = lone_sent(l, RAFT_MSG_HEARTBEAT, 2)->read_seq;
+    for (raft_id id = voters; id > 1; id--)
+        receipt(l, id, seq);
+}
+
+static void test_a_round_goes_to_the_fastest_quorum(void **state)
+{
+    struct lone *l = *state;
+    uint64_t seq;
+
+    lead_with_hedging(l, 5);
+    lone_read(l, 2);
+    assert_int_equal(lone_sent_count(l, RAFT_MSG_HEARTBEAT, 0), 2);
+    assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 4));
+    seq = lone_sent(l, RAFT_MSG_HEARTBEAT, 5)->read_seq;
+    receipt(l, 5, seq);
+    assert_int_equal(l->out.reads_ok_count, 0);
+    receipt(l, 4, seq);
+    assert_int_equal(l->out.reads_ok_count, 1);
+    assert_true(raft_deadline_us(l->r) > l->now_us + HEDGE_US);
+    lone_wait(l, HEDGE_US);
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 0));
+}
+
+static void test_a_late_round_goes_to_all_and_the_next_avoids_the_silent_voter(void **state)
+{
+    struct lone *l = *state;
+
+    lead_with_hedging(l, 3);
+    lone_read(l, 2);
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 2));
+    assert_int_equal(raft_deadline_us(l->r), l->now_us + HEDGE_US);
+    lone_wait(l, HEDGE_US);
+    assert_int_equal(lone_sent_count(l, RAFT_MSG_HEARTBEAT, 0), 1);
+    assert_true(raft_deadline_us(l->r) > l->now_us);
+    receipt(l, 2, lone_sent(l, RAFT_MSG_HEARTBEAT, 2)->read_seq);
+    assert_int_equal(l->out.reads_ok_count, 1);
+    lone_read(l, 3);
+    assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 2));
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 3));
+}
+
+static void test_rounds_behind_a_late_one_go_to_all_at_once(void **state)
+{
+    struct lone *l = *state;
+
+    lead_with_hedging(l, 3);
+    lone_read(l, 2);
+    lone_wait(l, HEDGE_US);
+    lone_read(l, 3);
+    assert_int_equal(lone_sent_count(l, RAFT_MSG_HEARTBEAT, 0), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +353,9 @@ int main(void)
         LONE(test_r_l13_joint_reads_need_both_majorities),
         LONE(test_r_l14_the_oldest_read_fails_when_too_many_wait),
         LONE(test_a_receipt_names_no_round_of_an_older_leader),
+        LONE(test_a_round_goes_to_the_fastest_quorum),
+        LONE(test_a_late_round_goes_to_all_and_the_next_avoids_the_silent_voter),
+        LONE(test_rounds_behind_a_late_one_go_to_all_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
