@@ -459,6 +459,15 @@ static void plan_blank(const struct wal *w, struct wal__job *job)
         job->records[0].type == WAL__RECORD_SEAL && job->blank_bytes > 0 && !MUTANT(852);
 }
 
+static bool has_config(const struct wal__job *job)
+{
+    for (uint32_t i = 0; i < job->records_count; i++) {
+        if (job->records[i].type == RAFT_ENTRY_CONFIG)
+            return true;
+    }
+    return false;
+}
+
 /* False when it has to wait for a spare segment. */
 bool wal__prepare_job(struct wal *w, struct wal__job *job)
 {
@@ -482,6 +491,8 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
         plan_blank(w, job);
         /* What is on disk behind a mark that is not would look like a log with a hole. */
         job->syncs_file = job->syncs_file || (w->has_loose_mark && !MUTANT(107));
+        /* A start must find a change of members even if its block is lost, so both headers are synced. */
+        job->syncs_file = job->syncs_file || (has_config(job) && !MUTANT(854));
         w->has_loose_mark = job->is_mark;
     }
     return true;

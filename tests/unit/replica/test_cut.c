@@ -183,7 +183,7 @@ static void test_a_change_of_members_that_was_cut_off_comes_again(void **state)
 }
 
 /* In the newest segment, which has the value with this number. */
-static void flip_last_change_of_members(struct fs *fs, unsigned number)
+static struct place find_last_change_of_members(struct fs *fs, unsigned number)
 {
     struct place at = harm_find(fs, "wal", ".seg", number);
     const struct replica_member first = host_member(0);
@@ -195,24 +195,37 @@ static void flip_last_change_of_members(struct fs *fs, unsigned number)
     while (offset > at.offset && memcmp(bytes + offset, address, address_len) != 0)
         offset--;
     assert_true(offset > at.offset);
-    harm_flip(fs, at.path, offset * 8);
+    at.offset = offset;
+    return at;
 }
 
 /* Time stands still, so no durable mark follows the change, and its damage looks like a torn write. */
-static void test_a_change_of_members_that_was_applied_is_no_torn_end(void **state)
+static void damage_an_applied_change_of_members(struct replicas *all, bool is_block_lost)
 {
-    struct replicas *all = *state;
+    enum { BLOCK = 4096 };
     struct trio t = harm_begin(all);
+    struct host *node = &all->nodes[t.a];
+    struct client_write write;
+    struct place at;
     struct request_members request = demotion(t.b);
     const struct raft_members *members;
     struct raft_status status;
 
-    harm_write(all, t.leader, 1, 1);
+    harm_ask(all, t.leader, &write, 1);
+    replicas_settle(all);
     replica_ask(all->nodes[t.leader].replica, &request.head);
     replicas_settle(all);
     assert_int_equal(request.head.status, DKV_OK);
-    replicas_kill(all, t.a);
-    flip_last_change_of_members(all->nodes[t.a].fs, 1);
+    if (is_block_lost) {
+        host_sync_storage(node);
+        replicas_power_cut(all, t.a, FS_MEM_LOSE_ALL, 1);
+        at = find_last_change_of_members(node->fs, 1);
+        harm_zero(node->fs, at.path, at.offset / BLOCK * BLOCK, BLOCK);
+    } else {
+        replicas_kill(all, t.a);
+        at = find_last_change_of_members(node->fs, 1);
+        harm_flip(node->fs, at.path, at.offset * 8);
+    }
     replicas_start(all, t.a);
     replicas_kill(all, t.a); /* The next start must know it too. */
     replicas_start(all, t.a);
@@ -223,6 +236,16 @@ static void test_a_change_of_members_that_was_applied_is_no_torn_end(void **stat
         assert_int_equal(members->member[i].flags, members->member[i].id == REPLICA_ID(t.b)
                                                        ? RAFT_MEMBER_LEARNER
                                                        : RAFT_MEMBER_VOTER);
+}
+
+static void test_a_change_of_members_that_was_applied_is_no_torn_end(void **state)
+{
+    damage_an_applied_change_of_members(*state, false);
+}
+
+static void test_a_lost_block_does_not_hide_a_change_of_members(void **state)
+{
+    damage_an_applied_change_of_members(*state, true);
 }
 
 static void remove_segment(struct fs *fs, unsigned number)
@@ -387,6 +410,7 @@ int main(void)
         BOTH(test_what_was_cut_off_goes_when_the_node_is_whole),
         DURABLE(test_a_change_of_members_that_was_cut_off_comes_again),
         DURABLE(test_a_change_of_members_that_was_applied_is_no_torn_end),
+        DURABLE(test_a_lost_block_does_not_hide_a_change_of_members),
         cmocka_unit_test(test_without_its_newest_segment_it_does_not_know_where_its_log_ended),
         DURABLE(test_a_log_that_has_lost_all_entries_is_not_new),
         DURABLE(test_without_its_vote_file_it_is_shown_and_counted_as_a_learner),
