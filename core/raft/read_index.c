@@ -154,6 +154,20 @@ static uint64_t fastest_quorum(const struct raft *r)
     return chosen;
 }
 
+/* A round tells the commit index, without which a follower cannot answer its own reads. */
+static uint64_t readers_of_latest_round(const struct raft *r)
+{
+    uint64_t readers = 0;
+
+    for (uint32_t i = r->reads_assigned; i > 0 && read_at(r, i - 1)->seq == r->read_seq; i--) {
+        for (uint32_t slot = 0; slot < r->peers_count; slot++) {
+            if (r->peers[slot].id == read_at(r, i - 1)->peer)
+                readers |= UINT64_C(1) << slot;
+        }
+    }
+    return readers;
+}
+
 /* Each voter that is asked costs two messages and two wake-ups, so the slower ones are only a hedge. */
 uint64_t raft__reads_voters(struct raft *r)
 {
@@ -167,7 +181,7 @@ uint64_t raft__reads_voters(struct raft *r)
         return 0;
     }
     raft__wake_at(r, hedge_at_us);
-    return fastest_quorum(r);
+    return fastest_quorum(r) | readers_of_latest_round(r);
 }
 
 void raft__reads_confirm(struct raft *r)

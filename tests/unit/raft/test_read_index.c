@@ -336,6 +336,24 @@ static void test_rounds_behind_a_late_one_go_to_all_at_once(void **state)
     assert_int_equal(lone_sent_count(l, RAFT_MSG_HEARTBEAT, 0), 2);
 }
 
+/* It cannot answer before it knows of the commit. */
+static void test_a_follower_that_asks_is_sent_the_round(void **state)
+{
+    struct lone *l = *state;
+
+    lead_with_hedging(l, 3);
+    lone_propose(l, 1, 10);
+    lone_propose(l, 1, 10);
+    lone_ack(l, 2, 2);
+    lone_persist(l);
+    assert_int_equal(l->out.commit, 2);
+    lone_receive(l, (struct raft_message){
+                        .type = RAFT_MSG_READ_REQUEST, .from = 2, .term = l->out.term, .seq = 9});
+    assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 3));
+    assert_non_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 2));
+    assert_int_equal(lone_sent(l, RAFT_MSG_HEARTBEAT, 2)->commit, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -356,6 +374,7 @@ int main(void)
         LONE(test_a_round_goes_to_the_fastest_quorum),
         LONE(test_a_late_round_goes_to_all_and_the_next_avoids_the_silent_voter),
         LONE(test_rounds_behind_a_late_one_go_to_all_at_once),
+        LONE(test_a_follower_that_asks_is_sent_the_round),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
