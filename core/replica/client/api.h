@@ -35,6 +35,7 @@ void client__propose_empty_txn(struct replica *r); /* in each turn; only if one 
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload);
 void replica__on_forward_result(struct replica *r, raft_id from, const struct blob *payload);
 void replica__send_results(struct replica *r);
+bool client__awaits_results(const struct replica *r, raft_id peer);
 void replica__leader_changed(struct replica *r);
 void replica__relay_lost(struct replica *r, raft_id peer);
 

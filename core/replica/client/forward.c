@@ -259,7 +259,8 @@ void replica__on_forward_result(struct replica *r, raft_id from, const struct bl
 
         if (write == NULL || write->relayed_to != from)
             continue; /* answered already: its time was up */
-        if (result.status == DKV_EUNAVAIL || (MUTANT(78) && result.status == DKV_EUNCERTAIN)) {
+        if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED ||
+            (MUTANT(78) && result.status == DKV_EUNCERTAIN)) {
             /* Certainly not done there; somebody else may lead now. */
             r->client->refused_by = from;
             r->client->refused_until_us = r->now_us + r->config.heartbeat_us;
@@ -274,6 +275,17 @@ void replica__on_forward_result(struct replica *r, raft_id from, const struct bl
     take_back(r, &returned);
     if (d.failed)
         r->frames_refused++;
+}
+
+bool client__awaits_results(const struct replica *r, raft_id peer)
+{
+    const struct list *relayed = &r->client->writes_relayed;
+
+    for (const struct list *at = relayed->next; at != relayed; at = at->next) {
+        if (container_of(at, struct request_write, head.link)->relayed_to == peer)
+            return true;
+    }
+    return false;
 }
 
 /* --- ends --- */

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
+#include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/snapshot/api.h"
 
@@ -207,13 +208,14 @@ bool replica_has_old_members(const struct replica *replica, raft_index joined_in
     return status.hard.cut_index != 0 || status.last < joined_index;
 }
 
-/* A member leaves when its removal is committed, and a leader does not before another one leads. */
+/* A member leaves when its removal is committed, and a leader does not before another one leads
+ * and it has answered the writes that were forwarded to it. */
 bool replica_keeps_guest(const struct replica *replica, raft_id id)
 {
     raft_index index;
 
     return !replica_members_are_settled(replica, &index) || replica->leader == id ||
-           misses_leader(replica);
+           misses_leader(replica) || client__awaits_results(replica, id);
 }
 
 /* Addresses may change between two starts: what the configuration file says comes first, as long as the log

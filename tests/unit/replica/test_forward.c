@@ -274,6 +274,48 @@ static void test_key_max_does_not_limit_the_own_keys(void **state)
     assert_answer(&w, DKV_OK);
 }
 
+static void test_a_write_that_the_leader_cancels_is_sent_again(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+    struct client_write w;
+
+    replicas_run(all, T_US);
+    replicas_write(all, (leader + 1) % 3, &w, "a", "v");
+    while (!replica_has_writes(all->nodes[leader].replica))
+        assert_true(replicas_step(all));
+    replica_cancel(all->nodes[leader].replica);
+    replicas_run(all, T_US);
+    assert_answer(&w, DKV_OK);
+    assert_int_equal(all->sent[FRAME_FORWARD], 2);
+}
+
+static void ignore(struct request *request)
+{
+    (void)request;
+}
+
+static void test_a_removed_leader_stays_connected_while_it_owes_an_answer(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+    struct request_members removal = {.head = {.kind = REQUEST_MEMBERS, .done = ignore},
+                                      .action = MEMBER_REMOVE};
+    const struct replica *r = all->nodes[follower].replica;
+    struct client_write w;
+
+    replicas_run(all, T_US);
+    all->drops[FRAME_FORWARD_RESULT] = true;
+    replicas_write(all, follower, &w, "a", "v");
+    memcpy(removal.name, all->members[leader].name, sizeof(removal.name));
+    replica_ask(all->nodes[leader].replica, &removal.head);
+    replicas_settle(all);
+    assert_true(replica_leader(r) != 0 && replica_leader(r) != REPLICA_ID(leader));
+    assert_true(replica_keeps_guest(r, REPLICA_ID(leader)));
+    replicas_run(all, TIMEOUT_US + T_US);
+    assert_false(replica_keeps_guest(r, REPLICA_ID(leader)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +329,8 @@ int main(void)
         WITH(test_relayed_writes_of_any_size_fit_into_frames),
         WITH(test_writes_that_come_back_keep_their_order),
         WITH(test_a_write_that_came_back_has_all_its_time),
+        WITH(test_a_removed_leader_stays_connected_while_it_owes_an_answer),
+        WITH(test_a_write_that_the_leader_cancels_is_sent_again),
         WITH(test_a_result_waits_for_the_connection),
         WITH(test_answers_to_relayed_writes_fit_into_frames),
     };
