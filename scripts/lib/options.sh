@@ -23,6 +23,11 @@ take_options() {
         elif [[ $1 != -* && $known == *' ... '* ]]; then
             words+=("$1")
         else
+            if [[ $1 == --* && $known == *" $name= "* ]]; then
+                printf '%s: %s needs a value\n' "${0##*/}" "$1" >&2
+            else
+                printf '%s: unknown argument %q\n' "${0##*/}" "$1" >&2
+            fi
             usage >&2
             exit 64
         fi

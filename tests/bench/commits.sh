@@ -33,6 +33,7 @@ builds=
 wrk=
 take_options 'rounds= seconds= warmup= storage= builds= wrk ...' "$@"
 [ "${#words[@]}" -gt 0 ] || { usage >&2 && exit 64; }
+[[ $rounds =~ ^[0-9]+$ ]] || { printf 'commits.sh: --rounds needs a number, not %q\n' "$rounds" >&2 && exit 64; }
 need_tool git jq ${wrk:+wrk}
 make_work
 root=$work
