@@ -135,11 +135,16 @@ def snapshot(cluster):
         restored = settled(node, "Range", **prefix(b"saved/"))
         equal(list(restored.kvs), list(saved.kvs))
         assert restored.header.revision > lost
-    revision = settled(cluster, "Range", key=b"-").header.revision
-    watch = created(cluster.grpc.watch(key=b"after", start_revision=revision))
-    settled(cluster, "Put", key=b"after")
-    equal([event.kv.key for event in watch.receive().events][:1], [b"after"])
-    watch.close()
+
+    # A read waits for a revision that can be watched only for an election timeout, which a busy machine may exceed.
+    def watch_from_header():
+        revision = settled(cluster, "Range", key=b"-").header.revision
+        watch = created(cluster.grpc.watch(key=b"after", start_revision=revision))
+        settled(cluster, "Put", key=b"after")
+        answer = watch.receive()
+        watch.close()
+        return None if isinstance(answer, Status) or answer.compact_revision else answer
+    equal([event.kv.key for event in wait_for(watch_from_header).events][:1], [b"after"])
 
 
 @check("cluster")

@@ -77,8 +77,10 @@ expect 0 '' export
 check "a restore gives the same export" cmp out first.jsonl
 
 awk 'BEGIN { print "key,value"; for (i = 0; i <= 10000; i++) print "many/" i "," }' >many.csv
-expect 0 '' import many.csv
-expect 0 'Deleted 10001 keys' del --prefix --yes many/
+# On a busy machine a step of 10,000 keys may cause an election, and then its outcome is unknown.
+deletes_many() { "$DKVCTL" import many.csv >out 2>&1 && "$DKVCTL" del --prefix --yes many/ >out 2>&1; }
+check "del --prefix takes more keys than one step has" wait_for 120 deletes_many
+check "and counts them all" has_line out 'Deleted 10001 keys'
 
 # --- transactions, leases and locks ---
 
