@@ -44,6 +44,15 @@ void raft__batch_poll(struct raft *r)
         r->batch_sent_us = r->now_us;
 }
 
+/* A probe, or a message to a peer that lags, takes held entries along.  No peer gets an entry before our log. */
+void raft__batch_note_sent(struct raft *r, raft_index last)
+{
+    if (!r->holds_batch || last < r->persist_next)
+        return;
+    r->holds_batch = false;
+    r->batch_sent_us = r->now_us;
+}
+
 bool raft__batch_holds_peer(struct raft *r, const struct raft_peer *p)
 {
     dkv_assert(p->state == RAFT_PEER_REPLICATE && p->next <= r->tail.last);

@@ -299,6 +299,7 @@ void raft__evict(struct raft *r);
 
 /* batch.c */
 void raft__batch_poll(struct raft *r); /* before sending: whether new entries leave in this poll */
+void raft__batch_note_sent(struct raft *r, raft_index last);
 bool raft__batch_holds_peer(struct raft *r, const struct raft_peer *p);
 
 /* install.c */

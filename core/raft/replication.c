@@ -131,6 +131,8 @@ static void send_append(struct raft *r, struct raft_peer *p, uint32_t count,
                   });
     p->commit_sent = r->commit;
     p->heartbeat_seq = r->read_seq;
+    if (count > 0)
+        raft__batch_note_sent(r, p->next - 1 + count);
 }
 
 void raft__on_heartbeat_reply(struct raft *r, const struct raft_message *m)

@@ -114,6 +114,23 @@ static void test_a_change_of_members_does_not_wait(void **state)
     assert_int_equal(entries_sent(l, 2), 1);
 }
 
+static void test_held_entries_that_a_probe_takes_go_to_the_log_too(void **state)
+{
+    struct lone *l = *state;
+
+    lead_with_a_batch_in_flight(l);
+    propose_and_see_it_held(l, 2);
+    lone_receive(l, (struct raft_message){.type = RAFT_MSG_APPEND_REPLY,
+                                          .flags = RAFT_REJECT,
+                                          .from = 2,
+                                          .term = l->out.term,
+                                          .index = 2,
+                                          .hint_index = 1,
+                                          .log_term = l->out.term});
+    assert_int_equal(entries_sent(l, 2), 3);
+    assert_int_equal(l->out.append_count, 2);
+}
+
 static void test_a_deposed_leader_writes_what_it_held(void **state)
 {
     struct lone *l = *state;
@@ -145,6 +162,7 @@ int main(void)
         LONE(test_a_full_message_does_not_wait),
         LONE(test_a_leadership_transfer_does_not_wait),
         LONE(test_a_change_of_members_does_not_wait),
+        LONE(test_held_entries_that_a_probe_takes_go_to_the_log_too),
         LONE(test_a_deposed_leader_writes_what_it_held),
         LONE(test_held_entries_do_not_count_as_durable),
     };
