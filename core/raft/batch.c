@@ -3,7 +3,10 @@
  * A batch costs each node a sync and several wake-ups, however small it is.  So new entries wait
  * until the batch before them is committed, and a follower gets its next APPEND when it has answered
  * the last.  Neither waits longer than batch_delay_us after the one before, or with enough entries
- * for a full message: slow disks and distant peers still get a pipeline. */
+ * for a full message: slow disks and distant peers still get a pipeline.
+ *
+ * It runs on the Raft thread, within raft_poll, and owns holds_batch and batch_sent_us.  Each wait
+ * must set a deadline, or held entries would stay until the next event. */
 #include "raft/core.h"
 
 static bool fills_message(const struct raft *r, raft_index first)

@@ -199,7 +199,7 @@ static struct place find_last_change_of_members(struct fs *fs, unsigned number)
     return at;
 }
 
-/* Time stands still, so no durable mark follows the change, and its damage looks like a torn write. */
+/* The simulated clock is frozen, so no durable mark follows the change, and corruption looks like a torn write. */
 static void damage_an_applied_change_of_members(struct replicas *all, bool is_block_lost)
 {
     enum { BLOCK = 4096 };
