@@ -1,7 +1,8 @@
-/* When the lmdb plugin commits, and what it does with the memory of its overlay. */
+/* When the lmdb plugin commits, and what that takes of memory and of the file. */
 #include "lmdb_fixture.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "schedule.h"
@@ -108,6 +109,65 @@ static void test_reused_memory_has_the_new_values_and_an_idle_store_frees_it(voi
     assert_value(f, "key2", "8000");
 }
 
+static uint64_t data_file_bytes(const struct fixture *f)
+{
+    char path[128];
+    struct stat file;
+
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", f->options.path);
+    assert_int_equal(stat(path, &file), 0);
+    return (uint64_t)file.st_size;
+}
+
+/* One batch, so that one commit takes all of it. */
+static void commit_values(struct fixture *f, uint64_t index, unsigned distinct_keys)
+{
+    enum { VALUES = 1000 };
+    static const char value[3000];
+    static char keys[VALUES][8];
+    static struct dkv_mutation puts[VALUES];
+
+    for (unsigned i = 0; i < VALUES; i++) {
+        int len = snprintf(keys[i], sizeof(keys[i]), "%u", i % distinct_keys);
+
+        puts[i] = (struct dkv_mutation){
+            .kind = DKV_PUT, .key = {keys[i], (size_t)len}, .value = {value, sizeof(value)}};
+    }
+    assert_int_equal(apply_many(f, index, puts, VALUES), DKV_OK);
+    assert_int_equal(sync_now(f), index);
+}
+
+static void test_overwritten_values_do_not_extend_the_file(void **state)
+{
+    struct fixture *f = *state;
+
+    store_reopen(f);
+    commit_values(f, 1, 10);
+    assert_in_range(data_file_bytes(f), 1, MIB / 4);
+    commit_values(f, 2, 1000);
+    assert_in_range(data_file_bytes(f), 3 * MIB, 5 * MIB);
+}
+
+static void test_a_file_that_is_extended_beyond_its_last_page_opens(void **state)
+{
+    struct fixture *f = *state;
+
+    store_reopen(f);
+    assert_int_equal(put(f, 1, "key", "value", 5), DKV_OK);
+    assert_int_equal(sync_now(f), 1);
+    env_extend(&store_of(f->store)->env, MIB);
+    /* Not every file system can preallocate. */
+    if (data_file_bytes(f) < MIB)
+        skip();
+    env_extend(&store_of(f->store)->env, 64 * MIB);
+    assert_in_range(data_file_bytes(f), MIB, 2 * MIB);
+    store_reopen(f);
+    assert_value(f, "key", "value");
+    commit_values(f, 2, 1000);
+    store_reopen(f);
+    assert_int_equal(applied_now(f), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +177,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,
             fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_overwritten_values_do_not_extend_the_file,
+                                        fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_file_that_is_extended_beyond_its_last_page_opens,
+                                        fixture_setup, fixture_teardown),
     };
 
     return cmocka_run_group_tests_name("lmdb/costs", tests, NULL, NULL);

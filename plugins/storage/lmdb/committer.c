@@ -87,7 +87,7 @@ static uint64_t commit_bytes(const struct lmdb_store *store, const struct genera
 {
     uint64_t pages = (uint64_t)generation->used * PAGE, tree = env_used_bytes(&store->env);
 
-    return generation->bytes + (pages < tree ? pages : tree);
+    return generation->live_bytes + (pages < tree ? pages : tree);
 }
 
 static int commit(struct lmdb_store *store, const struct generation *generation)

@@ -138,6 +138,14 @@ int generation_stage(struct generation *generation, struct chunk_pool *pool,
     return DKV_OK;
 }
 
+static size_t entry_cost(const struct entry *entry)
+{
+    struct dkv_mutation mutation = {
+        .kind = entry->kind, .key = entry_key(entry), .value = entry_value(entry)};
+
+    return generation_cost(&mutation, 1);
+}
+
 /* The staged entries hang together backwards; the first one that reaches a key here is therefore
  * its newest, and an older one of the same batch must not undo it. */
 static void slot_turn(struct generation *generation, const struct entry *entry)
@@ -149,7 +157,10 @@ static void slot_turn(struct generation *generation, const struct entry *entry)
         generation->used++;
     } else if (slot->entry->sequence > entry->sequence) {
         return;
+    } else {
+        generation->live_bytes -= entry_cost(slot->entry);
     }
+    generation->live_bytes += entry_cost(entry);
     slot->hash = entry->hash;
     slot->entry = entry;
 }

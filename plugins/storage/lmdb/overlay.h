@@ -41,10 +41,11 @@ struct generation {
     uint64_t index;          /* the newest applied index in it */
     uint64_t born_ms;        /* when the first mutation came; 0 = none yet */
     struct slot *slots;
-    size_t capacity; /* a power of two, or 0 */
-    size_t used;     /* distinct keys */
-    size_t count;    /* published mutations */
-    size_t bytes;    /* of memory, roughly */
+    size_t capacity;   /* a power of two, or 0 */
+    size_t used;       /* distinct keys */
+    size_t count;      /* published mutations */
+    size_t bytes;      /* of memory, roughly */
+    size_t live_bytes; /* of those, the newest entry of each key, which a commit writes */
     const struct entry *newest;
     const struct entry *staged; /* what generation_publish() will make visible */
     size_t staged_count;
