@@ -278,7 +278,7 @@ static void churn(struct db *db, struct model *model, uint64_t batches)
 
         if ((suite.caps & DKV_CAP_SNAPSHOT) != 0)
             snapshot = snapshot_open(db);
-        db_run(db, model, suite.seed, model->index + BETWEEN);
+        db_run_synced(db, model, suite.seed, model->index + BETWEEN);
         if (snapshot != NULL)
             snapshot_close(snapshot);
     }

@@ -304,7 +304,7 @@ static void abandoned(struct db *db, struct model *model, unsigned times)
         struct model part = {.index = 0};
         int status;
 
-        db_run(db, model, suite.seed, model->index + 2);
+        db_run_synced(db, model, suite.seed, model->index + 2);
         if (i % 3 != 0) {
             (void)snapshot_step(snapshot, i % 2 == 0 ? 1 : 20000, &part, &status);
             CHECK_STATUS(status, DKV_OK);
@@ -431,7 +431,7 @@ static void nobody_reads(void)
         for (int round = 0; round == 0 || (round < 3 && after_kb >= before_kb + SLACK_KB);
              round++) {
             before_kb = space_kb();
-            (void)write_for_a_while(&db, &model, 2 * batches, UINT64_MAX);
+            db_run_synced(&db, &model, suite.seed, model.index + 2 * batches);
             after_kb = space_kb();
         }
     } else {

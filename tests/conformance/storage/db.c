@@ -231,6 +231,18 @@ void db_run(struct db *db, struct model *model, uint64_t seed, uint64_t index)
     }
 }
 
+void db_run_synced(struct db *db, struct model *model, uint64_t seed, uint64_t index)
+{
+    enum { BETWEEN_SYNCS = 400 };
+    uint64_t durable;
+
+    while (model->index < index) {
+        db_run(db, model, seed, model->index + 1);
+        if ((suite.caps & DKV_CAP_DURABLE) != 0 && model->index % BETWEEN_SYNCS == 0)
+            CHECK_STATUS(db_sync(db, &durable), DKV_OK);
+    }
+}
+
 int read_get(struct dkv_reader *reader, struct event_base *base, struct dkv_slice key,
              int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
 {
