@@ -9,7 +9,7 @@ take_options() {
     shift
     words=()
     while [ $# -gt 0 ]; do
-        [ "$1" != -y ] || set -- --yes "${@:2}"
+        [[ $1 != -y || $known != *' yes '* ]] || set -- --yes "${@:2}"
         name=${1#--}
         variable=${name//-/_}
         if [ "$1" = -h ] || [ "$1" = --help ]; then

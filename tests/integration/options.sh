@@ -23,8 +23,11 @@ is "values, switches and words, in any order" '7|8|1|1|a b' \
     "$(left 'keys= restart-keys= quick yes ...' a --keys 7 -y b --restart-keys 8 --quick)"
 is "what is not given keeps its value" '5||||' "$(left 'keys= quick')"
 is "--help says the usage, and ends" usage "$(left 'keys=' --help --keys)"
-for wrong in --keys --kees word -k --quick=1 -y; do
-    is "$wrong is a mistake" "$(printf 'usage\ncode 64')" "$(left 'keys= quick' "$wrong")"
+is "an option without its value is named" "$(printf 'options.sh: --keys needs a value\nusage\ncode 64')" \
+    "$(left 'keys= quick' --keys)"
+for wrong in --kees word -k --quick=1 -y; do
+    is "$wrong is a mistake, and is named" "$(printf 'options.sh: unknown argument %s\nusage\ncode 64' "$wrong")" \
+        "$(left 'keys= quick' "$wrong")"
 done
 
 for script in bench/backends bench/large_store bench/peers bench/security fuzz/run; do
