@@ -484,6 +484,7 @@ void replica_set_limits(struct replica *replica, const struct replica_limits *li
     replica->config.deadlines_max = limits->deadlines_max;
     replica->config.key_max = limits->key_max;
     replica->config.value_max = limits->value_max;
+    wal_set_kept_bytes_max(replica->wal, replica__log_files_max(&replica->config));
 }
 
 bool replica_members_changed(struct replica *replica)

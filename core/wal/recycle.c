@@ -32,6 +32,11 @@ bool wal__pool_has_room(const struct wal *w, const struct wal__pool *pool, uint6
     return pool->count < WAL__RECYCLED_MAX && !w->is_full && bytes <= w->config.kept_bytes_max;
 }
 
+void wal_set_kept_bytes_max(struct wal *wal, uint64_t bytes)
+{
+    wal->config.kept_bytes_max = bytes;
+}
+
 void wal__pool_add(struct wal__pool *pool, struct wal__recycled file)
 {
     dkv_assert(pool->count < WAL__RECYCLED_MAX && file.id != 0);

@@ -160,6 +160,8 @@ void wal_compact(struct wal *wal, raft_index index, raft_term term, const void *
 /* From now on a recycled file may keep old records.  Release 0.2 would take them for damage, so this
  * is for a log that it can no longer open. */
 void wal_keep_old_records(struct wal *wal);
+/* Changes the limit of the configuration. Files that are kept already stay until they are used. */
+void wal_set_kept_bytes_max(struct wal *wal, uint64_t bytes);
 bool wal_is_cutting(const struct wal *wal); /* a cut or a reset is under way */
 bool wal_is_resetting(const struct wal *wal);
 

@@ -4,7 +4,7 @@
 #include "tests/unit/wal/log_fixture.h"
 #include "wal/format.h"
 
-enum { SEEDS = 12, IDLE_US = 1000 * 1000 };
+enum { SEEDS = 12, BATCH = 100, IDLE_US = 1000 * 1000 };
 
 /* What a start finds after each kind of power cut that loses only whole sectors. */
 static void assert_clean_end(const struct fixture *f, const struct fs *disk, bool may_be_torn)
@@ -116,6 +116,60 @@ static void test_compacted_segments_are_kept_up_to_a_limit_and_all_used(void **s
     assert_clean_end(f, f->fs, false);
 }
 
+static void test_a_lowered_limit_applies_to_the_next_compaction(void **state)
+{
+    struct fixture *f = *state;
+
+    f->kept_bytes_max = 8 * (uint64_t)SEGMENT;
+    log_open_again(f);
+    while (log_files(f, ".seg").count < 7)
+        log_write(f, 50);
+    wal_set_kept_bytes_max(f->wal, 4 * (uint64_t)SEGMENT);
+    write_and_compact(f, 5);
+    assert_int_equal(log_files(f, ".old").count + log_files(f, ".seg").count, 4);
+}
+
+/* Whatever the power cut leaves opens with every acknowledged entry, and takes more. */
+static void assert_each_power_cut_opens(void *ctx, const struct fs *disk, enum fs_mem_op op)
+{
+    const struct fixture *f = ctx;
+
+    (void)op;
+    for (int mode = 0; mode < FS_MEM_TEAR; mode++) {
+        struct fixture after = *f;
+
+        after.fs = fs_mem_crash(disk, (enum fs_mem_crash_mode)mode, fs_mem_ops(disk));
+        after.wal = NULL;
+        after.found = (struct wal_recovery){0};
+        after.was_used = true;
+        log_open_again(&after);
+        assert_in_range(after.last, f->durable == f->ticket ? f->last : f->last - BATCH, f->last);
+        log_write(&after, BATCH);
+        log_assert_readable(&after, after.last - BATCH, after.last);
+        log_close(&after);
+        after.fs->ops->free(after.fs);
+    }
+}
+
+static void test_a_power_cut_among_several_recycled_files_loses_nothing(void **state)
+{
+    struct fixture *f = *state;
+
+    f->kept_bytes_max = 8 * (uint64_t)SEGMENT;
+    log_open_again(f);
+    wal_keep_old_records(f->wal);
+    while (log_files(f, ".seg").count < 6)
+        log_write(f, BATCH);
+    fs_mem_watch(f->fs, assert_each_power_cut_opens, f);
+    wal_compact(f->wal, f->last - 1, f->term, "m", 1);
+    env_test_run(&f->e);
+    assert_true(log_files(f, ".old").count >= 4);
+    while (log_files(f, ".seg").count < 6)
+        log_write(f, BATCH);
+    assert_int_equal(log_files(f, ".old").count, 0);
+    fs_mem_watch(f->fs, NULL, NULL);
+}
+
 static void test_a_full_disk_gets_all_compacted_segments_but_one(void **state)
 {
     struct fixture *f = *state;
@@ -139,6 +193,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_LOG(test_each_batch_and_each_mark_ends_the_log),
         WITH_LOG(test_compacted_segments_are_kept_up_to_a_limit_and_all_used),
+        WITH_LOG(test_a_lowered_limit_applies_to_the_next_compaction),
+        WITH_LOG(test_a_power_cut_among_several_recycled_files_loses_nothing),
         WITH_LOG(test_a_full_disk_gets_all_compacted_segments_but_one),
         cmocka_unit_test(test_a_power_cut_leaves_nothing_behind_a_seal),
     };
