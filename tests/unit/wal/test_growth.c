@@ -59,6 +59,28 @@ static void test_segments_grow_to_the_limit_and_stay_there(void **state)
     log_assert_readable(f, f->last - 100, f->last);
 }
 
+static bool newest_spare_is_filled(const struct fixture *f)
+{
+    assert_true(f->wal->ready_count > 0);
+    return f->wal->ready[f->wal->ready_count - 1].data_reach == 0;
+}
+
+static void test_spares_are_filled_with_zeros_only_for_small_batches(void **state)
+{
+    struct fixture *f = *state;
+
+    for (int i = 0; i < 100; i++)
+        log_write(f, 300);
+    assert_false(newest_spare_is_filled(f));
+    for (int i = 0; i < 500; i++)
+        log_write(f, 20);
+    assert_true(newest_spare_is_filled(f));
+    log_open_again(f);
+    assert_false(f->found.tail_unknown);
+    assert_int_equal(f->found.last_index, 40000);
+    log_assert_readable(f, 29900, 30100);
+}
+
 static void test_a_burst_finds_spares_of_its_sizes(void **state)
 {
     struct fixture *f = *state;
@@ -141,6 +163,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_GROWING_LOG(test_restarts_do_not_grow_segments),
         WITH_GROWING_LOG(test_segments_grow_to_the_limit_and_stay_there),
+        WITH_GROWING_LOG(test_spares_are_filled_with_zeros_only_for_small_batches),
         WITH_GROWING_LOG(test_a_burst_finds_spares_of_its_sizes),
         WITH_GROWING_LOG(test_an_entry_above_every_spare_gets_a_larger_one),
         WITH_GROWING_LOG(test_a_full_disk_reuses_outgrown_segments),
