@@ -1,8 +1,5 @@
 /* What takes many calls to show itself: any order of them, and a store that is written again and again. */
-#include <dirent.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <sys/stat.h>
 
 #include "base/rng.h"
 #include "db.h"
@@ -239,34 +236,6 @@ static void any_order_of_calls(void)
 }
 
 /* --- the same amount of data, for a long time --- */
-
-/* Blocks that are preallocated beyond the end of a file are a reserve, and no leak. */
-static uint64_t file_kb(const struct stat *st)
-{
-    uint64_t allocated = (uint64_t)st->st_blocks / 2, size = (uint64_t)st->st_size / 1024;
-
-    return allocated < size ? allocated : size;
-}
-
-static uint64_t disk_kb(const char *path)
-{
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    uint64_t sum = 0;
-
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        char below[4600];
-        struct stat st;
-
-        (void)snprintf(below, sizeof(below), "%s/%s", path, entry->d_name);
-        if (entry->d_name[0] == '.' || lstat(below, &st) != 0)
-            continue;
-        sum += S_ISDIR(st.st_mode) ? disk_kb(below) : file_kb(&st);
-    }
-    if (dir != NULL)
-        (void)closedir(dir);
-    return sum;
-}
 
 /* Snapshots come and go meanwhile, as in the daemon. */
 static void churn(struct db *db, struct model *model, uint64_t batches)

@@ -1,5 +1,4 @@
 /* Snapshots: views of one index, whatever is written meanwhile. */
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -334,22 +333,10 @@ static void left_in_the_middle(void)
     db_close(&db);
 }
 
-static uint64_t folder_kb;
-
-static int add_file(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    (void)path;
-    (void)ftw;
-    folder_kb += type == FTW_F ? (uint64_t)st->st_blocks / 2 : 0;
-    return 0;
-}
-
 /* Memory and files. */
 static uint64_t space_kb(void)
 {
-    folder_kb = 0;
-    (void)nftw(suite.folder, add_file, 16, FTW_PHYS);
-    return folder_kb + (SUITE_SANITIZED ? 0 : memory_kb());
+    return disk_kb(suite.folder) + (SUITE_SANITIZED ? 0 : memory_kb());
 }
 
 /* A clock that stands still while this thread waits for a processor, because a busy machine is not the

@@ -71,8 +71,8 @@ int db_sync(struct db *db, uint64_t *durable_out);
 
 /* Applies the workload's batches after the model's index, to `index`, to both. */
 void db_run(struct db *db, struct model *model, uint64_t seed, uint64_t index);
-/* The same with a sync() now and then, for cases that measure space: a write buffer that waits for
- * a busy disk is no leak. */
+/* This one also syncs regularly. Cases that measure space use it, because a write buffer that waits
+ * for a busy disk is no leak. */
 void db_run_synced(struct db *db, struct model *model, uint64_t seed, uint64_t index);
 
 int read_get(struct dkv_reader *reader, struct event_base *base, struct dkv_slice key,

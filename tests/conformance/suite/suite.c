@@ -1,9 +1,11 @@
 #include "suite.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -127,6 +129,34 @@ uint64_t suite_amount(uint64_t usual)
     if (suite.is_slow)
         amount /= 8;
     return amount == 0 ? 1 : amount;
+}
+
+/* Blocks that are preallocated beyond the end of a file are a reserve, and no leak. */
+static uint64_t file_kb(const struct stat *st)
+{
+    uint64_t allocated = (uint64_t)st->st_blocks / 2, size = (uint64_t)st->st_size / 1024;
+
+    return allocated < size ? allocated : size;
+}
+
+uint64_t disk_kb(const char *path)
+{
+    DIR *dir = opendir(path);
+    const struct dirent *entry;
+    uint64_t sum = 0;
+
+    while (dir != NULL && (entry = readdir(dir)) != NULL) {
+        char below[4600];
+        struct stat st;
+
+        (void)snprintf(below, sizeof(below), "%s/%s", path, entry->d_name);
+        if (entry->d_name[0] == '.' || lstat(below, &st) != 0)
+            continue;
+        sum += S_ISDIR(st.st_mode) ? disk_kb(below) : file_kb(&st);
+    }
+    if (dir != NULL)
+        (void)closedir(dir);
+    return sum;
 }
 
 uint64_t memory_kb(void)

@@ -69,6 +69,8 @@ void suite_rename_node(void);
 
 /* What this process has in memory. */
 uint64_t memory_kb(void);
+/* Returns the size of the files below a directory. */
+uint64_t disk_kb(const char *path);
 
 void suite_fail(const char *file, int line, const char *fmt, ...) DKV_PRINTF(3, 4)
     __attribute__((noreturn));
