@@ -109,6 +109,34 @@ static void test_reused_memory_has_the_new_values_and_an_idle_store_frees_it(voi
     assert_value(f, "key2", "8000");
 }
 
+static void publish(struct generation *generation, const struct dkv_mutation *all, size_t count)
+{
+    static const uint64_t hash_key[2] = {1, 2};
+
+    assert_int_equal(generation_stage(generation, NULL, hash_key, generation->count, all, count),
+                     DKV_OK);
+    generation_publish(generation, generation->index + 1);
+}
+
+static void test_only_the_newest_entry_of_a_key_is_live(void **state)
+{
+    static const char value[1000];
+    const struct dkv_mutation all[] = {{.kind = DKV_PUT, .key = {"a", 1}, .value = {value, 1000}},
+                                       {.kind = DKV_PUT, .key = {"a", 1}, .value = {value, 500}},
+                                       {.kind = DKV_PUT, .key = {"b", 1}, .value = {value, 100}},
+                                       {.kind = DKV_DELETE, .key = {"a", 1}}};
+    struct generation *generation = generation_new(0);
+
+    (void)state;
+    assert_non_null(generation);
+    publish(generation, all, 3);
+    assert_int_equal(generation->live_bytes, generation_cost(all + 1, 2));
+    publish(generation, all + 3, 1);
+    assert_int_equal(generation->live_bytes, generation_cost(all + 2, 2));
+    assert_int_equal(generation->bytes, generation_cost(all, 4));
+    generation_unref(generation);
+}
+
 static uint64_t data_file_bytes(const struct fixture *f)
 {
     char path[128];
@@ -177,6 +205,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,
             fixture_teardown),
+        cmocka_unit_test(test_only_the_newest_entry_of_a_key_is_live),
         cmocka_unit_test_setup_teardown(test_overwritten_values_do_not_extend_the_file,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_file_that_is_extended_beyond_its_last_page_opens,

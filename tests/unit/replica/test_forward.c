@@ -314,6 +314,7 @@ static void test_a_removed_leader_stays_connected_while_it_owes_an_answer(void *
     assert_true(replica_keeps_guest(r, REPLICA_ID(leader)));
     replicas_run(all, TIMEOUT_US + T_US);
     assert_false(replica_keeps_guest(r, REPLICA_ID(leader)));
+    assert_answer(&w, DKV_EUNCERTAIN);
 }
 
 int main(void)
