@@ -5,7 +5,7 @@
  * quorum has returned a number, all reads registered before that number was first sent are served.
  * A number is never used for a read that came later than its sending.  A new leader first has to
  * commit an entry of its own term, for only then does it know what is committed.
- * A round goes to the fastest quorum first, and to the other voters if that is late.
+ * A round goes to the fastest quorum and the voters that read, and to the others if that is late.
  * With a lease (lease.c) the proof is there already.
  *
  * A follower asks its leader once per loop turn for all reads of that turn. */

@@ -208,8 +208,8 @@ bool replica_has_old_members(const struct replica *replica, raft_index joined_in
     return status.hard.cut_index != 0 || status.last < joined_index;
 }
 
-/* A member leaves when its removal is committed, and a leader does not before another one leads
- * and it has answered the writes that were forwarded to it. */
+/* A member leaves when its removal is committed. A leader stays until another one leads and no
+ * forwarded write waits for its answer. */
 bool replica_keeps_guest(const struct replica *replica, raft_id id)
 {
     raft_index index;
