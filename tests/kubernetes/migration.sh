@@ -47,8 +47,8 @@ updates_work() {
 
 test_migration() {
     fill_etcd
-    quietly "$DKVCTL" snapshot from-etcd "http://$real_etcd" "$work/etcd.backup" ||
-        give_up "dkvctl snapshot from-etcd makes a backup"
+    quietly "$DKVCTL" snapshot from-etcd --value-max 2MiB "http://$real_etcd" \
+        "$work/etcd.backup" || give_up "dkvctl snapshot from-etcd makes a backup"
     sed 's/^/# /' "$work/output"
     kill "$real_etcd_pid"
     wait "$real_etcd_pid"
