@@ -128,9 +128,20 @@ rolling_restart() {
     caches_are_kept "$name"
 }
 
+progress_notices() {
+    kube get --raw /metrics | awk '/^etcd_bookmark_(counts|total).*"limitranges"/ { n = $2 } END { print n + 0 }'
+}
+
+has_progress_notices() {
+    poll_slowly
+    [ "$(progress_notices)" -ge "$1" ]
+}
+
 # Writes that are in flight fail, because etcd's client never repeats one.
 kill_leader() {
     local victim name="leader killed"
+    # An idle watch resumes from its last notice, which must lie within a restarted node's history.
+    wait_for 60 has_progress_notices $(($(progress_notices) + 2)) || give_up "idle watches get progress notices"
     cache_lists >"$work/caches"
     workload_start kill
     victim=$(wait_for 60 find_leader) || give_up "there is a leader"
