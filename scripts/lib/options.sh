@@ -35,3 +35,24 @@ take_options() {
     done
 }
 words=()
+
+# refuse MESSAGE : ends the script for a mistake in its command line.
+refuse() {
+    printf '%s: %s\n' "${0##*/}" "$1" >&2
+    exit 64
+}
+
+# check_options whole|count|seconds|duration NAME... : refuses a value of these options that is not of this kind.
+check_options() {
+    local pattern wanted name variable
+    case $1 in
+    whole) pattern='0|[1-9][0-9]*' wanted='a whole number' ;;
+    count) pattern='[1-9][0-9]*' wanted='a count above 0' ;;
+    seconds) pattern='[0-9]*\.?[0-9]+' wanted=seconds ;;
+    duration) pattern='[1-9][0-9]*(\.[0-9]+)?|0?\.[1-9][0-9]*' wanted='seconds from 0.1 on' ;;
+    esac
+    for name in "${@:2}"; do
+        variable=${name//-/_}
+        [[ ${!variable} =~ ^($pattern)$ ]] || refuse "--$name needs $wanted, not $(printf %q "${!variable}")"
+    done
+}

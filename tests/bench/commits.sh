@@ -33,7 +33,15 @@ builds=
 wrk=
 take_options 'rounds= seconds= warmup= storage= builds= wrk ...' "$@"
 [ "${#words[@]}" -gt 0 ] || { usage >&2 && exit 64; }
-[[ $rounds =~ ^[0-9]+$ ]] || { printf 'commits.sh: --rounds needs a number, not %q\n' "$rounds" >&2 && exit 64; }
+check_options whole rounds
+check_options duration seconds
+check_options seconds warmup
+commits=()
+for name in "${words[@]}" HEAD; do
+    commits+=("$(git -C "$lib_srcdir" rev-parse --quiet --verify --short "$name^{commit}")") ||
+        refuse "there is no commit $name"
+done
+commits=("${commits[-1]}" "${commits[@]:0:${#words[@]}}")
 need_tool git jq ${wrk:+wrk}
 make_work
 root=$work
@@ -108,10 +116,8 @@ quartiles() {
         END { q = int((NR + 3) / 4); printf "%.3f (%.3f to %.3f)", median, v[q], v[NR + 1 - q] }'
 }
 
-commits=()
-for name in HEAD "${words[@]}"; do
-    commits+=("$(git -C "$lib_srcdir" rev-parse --verify --short "$name^{commit}")") || exit 64
-    build "${commits[-1]}" || give_up "$name is built"
+for commit in "${commits[@]}"; do
+    build "$commit" || give_up "$commit is built"
 done
 [ "$rounds" -gt 0 ] || exit 0
 

@@ -41,6 +41,8 @@ TEXT
 only=watch-writes,watch-bytes,stream,pages500,pages10000,range
 rounds=3 seconds=2 warmup=0.5 watches=100000 objects=100000 strict='' json=''
 take_options 'only= rounds= seconds= warmup= watches= objects= strict json=' "$@"
+check_options count watches objects
+check_options seconds warmup
 
 holder_has_settled() {
     grep -q ready "$work/watches" || ! kill -0 "${lib_tests_pids[0]}" 2>/dev/null

@@ -35,16 +35,14 @@ trouble() {
 
 # choose_figures NAME,NAME...
 choose_figures() {
-    if [ -z "$1" ] || ! [[ $rounds =~ ^[1-9][0-9]*$ && $seconds =~ ^[0-9]*\.?[0-9]+$ ]]; then
-        echo "--only takes names, --rounds a count above 0, and --seconds a number: see --help" >&2
-        exit 64
-    fi
+    [ -n "$1" ] || refuse '--only needs names of figures: see --help'
+    check_options count rounds
+    check_options duration seconds
     IFS=, read -r -a figures <<<"$1"
     for figure in "${figures[@]}"; do
-        declare -F "figure_${figure//-/_}" >/dev/null && continue
-        echo "there is no figure $figure: see --help" >&2
-        exit 64
+        declare -F "figure_${figure//-/_}" >/dev/null || refuse "there is no figure $figure: see --help"
     done
+    [ -z "$json" ] || true 2>/dev/null >>"$json" || refuse "--json: cannot write $json"
 }
 
 run_rounds() {

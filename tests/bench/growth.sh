@@ -23,9 +23,10 @@ a smaller one in the same run. Keys are chosen at random, so writes replace stor
   million      a million keys of 100 bytes in random order: bytes written, and the start after kill -9
   keys         10 million keys against a million; needs 5 GB of disk
   data         1 GB and 10 GB in values of 5 kB, against an empty node; needs 25 GB of disk
-  connections  10,000 connections against 100
+  connections  10,000 connections against 100; needs 16,384 open files
 
-It needs a build of this tree for the load generator (make check TESTS=).
+It needs a build of this tree for the load generator (make check TESTS=). TEST_TMP names another
+disk than that of /var/tmp.
 TEXT
 }
 
@@ -40,7 +41,9 @@ node_new() {
 # load OPTION...: prints JSON with the number of requests, and fails if one of them has.
 load() {
     "$LOAD" --json --warmup 0 --timeout 120000 "$@" "${http[1]}" |
-        jq -ce 'if .failed > 0 then error("requests failed: \(.errors)") else .requests = .per_second * .seconds end'
+        jq -ce 'if .failed > 0 then error("requests failed: \(.errors)")
+            elif .per_second == 0 then error("no request completed in \(.seconds) s")
+            else .requests = .per_second * .seconds end'
 }
 
 # fill KEYS VALUE-BYTES: writes each key once, in random order.

@@ -30,6 +30,7 @@ TEXT
 
 only=folder,leader,writes rounds=15 seconds=2 keys=1000000 strict='' json=''
 take_options 'only= rounds= seconds= keys= strict json=' "$@"
+check_options count keys
 
 # browse COMMAND...: see page.py. Its answer is left in $answer.
 browse() {

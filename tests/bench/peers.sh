@@ -40,7 +40,10 @@ Three nodes against etcd, through gRPC on one connection; "grpc" stands for thes
                                         three watchers and a list in pages each second
   h2-write64, h2-read64                 h2load, which repeats one request
 Without etcd; "native" stands for these:
-  redis, http, fdatasync, failover
+  redis                                 reads of one node against redis-benchmark
+  http                                  the HTTP server against a bare responder
+  fdatasync                             one write to one node against a sync of the disk
+  failover                              the time from killing the leader to the next write
 Only when named:
   h2-write5k, h2-write100k              h2load with larger values
   disk                                  bytes written for each byte of 5 kB values
@@ -57,6 +60,9 @@ quick='' strict='' json='' yes=''
 take_options 'only= rounds= seconds= warmup= keys= kills= disk-seconds= quick strict json= yes' "$@"
 [ -z "$quick" ] || rounds=${rounds:-1} kills=${kills:-10}
 rounds=${rounds:-3} kills=${kills:-20}
+check_options count keys kills
+check_options seconds warmup
+check_options duration disk-seconds
 [ -z "$yes" ] || export ASSUME_YES=1
 only=${only/grpc/write64,read64,write5k,write100k,p99,lone,mix,h2-write64,h2-read64}
 choose_figures "${only/native/redis,http,fdatasync,failover}"

@@ -82,17 +82,20 @@ finish() {
 }
 
 lib_shell=$BASHPID
+lib_work=
 lib_cleanup() {
-    local pid
+    local pid folder
     # A subshell that ends is not the end of the test.
     [ "$BASHPID" = "$lib_shell" ] || return 0
     for pid in "${pids[@]}" "${lib_tests_pids[@]}"; do
         [ -z "$pid" ] || kill -9 "$pid" 2>/dev/null
     done
     wait 2>/dev/null
-    if [ -d "$work" ] && [ "${KEEP_WORK:-0}" != 1 ]; then
-        rm -rf "$work"
-    fi
+    [ "${KEEP_WORK:-0}" != 1 ] || return 0
+    # A script with several clusters points $work at a subfolder.
+    for folder in "$work" "$lib_work"; do
+        [ ! -d "$folder" ] || rm -rf "$folder"
+    done
 }
 trap lib_cleanup EXIT
 trap 'trap "" INT TERM; exit 130' INT TERM
@@ -162,6 +165,7 @@ lib_take_ports || echo "# no ports for this test alone" >&2
 # Not below /tmp, which is memory on many systems: a data directory there is refused.
 make_work() {
     work=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-test.XXXXXX") || exit 1
+    lib_work=$work
     # A data directory may be opened up by nobody but its owner.
     chmod 700 "$work"
     case $(stat -f -c %T "$work") in

@@ -37,4 +37,23 @@ for script in bench/backends bench/large_store bench/peers bench/security fuzz/r
     "$lib_srcdir/tests/$script.sh" --no-such-option >/dev/null 2>&1 </dev/null
     is "an option that it does not know" 64 $?
 done
+
+# refuses SCRIPT MESSAGE ARGUMENT...
+refuses() {
+    local answer
+    answer=$(timeout "$lib_patience" "$lib_srcdir/tests/bench/$1" "${@:3}" 2>&1 </dev/null)
+    is "$1 ${*:3}: refused before any work" "64 $1: $2" "$? ${answer##*$'\n'}"
+}
+refuses peers.sh '--rounds needs a count above 0, not 0' --rounds 0
+refuses peers.sh '--kills needs a count above 0, not x' --kills x
+refuses peers.sh '--seconds needs seconds from 0.1 on, not 0.05' --seconds 0.05
+refuses peers.sh '--warmup needs seconds, not x' --warmup x
+refuses peers.sh '--json: cannot write /dev/null/x' --json /dev/null/x
+refuses growth.sh '--seconds needs seconds from 0.1 on, not 1s' --seconds 1s
+refuses commits.sh '--seconds needs seconds from 0.1 on, not x' --seconds x HEAD
+refuses commits.sh 'there is no commit no-such-commit' no-such-commit
+
+# shellcheck disable=SC2016
+made=$(bash -c '. "$1" && make_work && echo "$work" && work=$work/cluster' _ "$lib_srcdir/tests/integration/lib.sh")
+check "a script that ends in a subfolder removes its whole work folder" test -n "$made" -a ! -e "$made"
 finish
