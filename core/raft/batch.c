@@ -47,7 +47,8 @@ void raft__batch_poll(struct raft *r)
         r->batch_sent_us = r->now_us;
 }
 
-/* A probe, or a message to a peer that lags, takes held entries along.  No peer gets an entry before our log. */
+/* A probe, or a message to a peer that lags, takes held entries along. They are released, so that
+ * no peer gets an entry that has not been handed to our own log. */
 void raft__batch_note_sent(struct raft *r, raft_index last)
 {
     if (!r->holds_batch || last < r->persist_next)
