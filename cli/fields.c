@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/text.h"
+#include "base/text.h"
 
 enum { NAME_SIZE = 32 };
 

@@ -1,7 +1,7 @@
 /* list, export and count. */
 #include <inttypes.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 

@@ -8,7 +8,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
 #include "cli/etcd/copy.h"
-#include "kv/backup.h"
+#include "kv/files/backup.h"
 
 enum { READ_BYTES = 256 * 1024 };
 

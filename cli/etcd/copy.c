@@ -11,7 +11,7 @@
 #include "cli/fields.h"
 #include "cli/term/human.h"
 #include "cli/term/term.h"
-#include "kv/backup.h"
+#include "kv/files/backup.h"
 #include "kv/txn.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/commands/commands.h"

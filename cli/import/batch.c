@@ -3,7 +3,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "base/assert.h"
 
 void batch_reset(struct batch *batch)

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "base/assert.h"
 #include "base/typed.h"
 #include "cli/fields.h"

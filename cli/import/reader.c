@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "base/assert.h"
 #include "cli/fields.h"
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# embed.sh NAME DIRECTORY FILE...: prints C source that defines the table NAME of api/embedded.h with
+# embed.sh NAME DIRECTORY FILE...: prints C source that defines the table NAME of api/rest/embedded.h with
 # these files of the directory.
 set -eu
 LC_ALL=C
@@ -9,7 +9,7 @@ name=$1
 cd "$2"
 shift 2
 
-echo '#include "api/embedded.h"'
+echo '#include "api/rest/embedded.h"'
 i=0
 for file; do
     case $file in

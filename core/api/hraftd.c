@@ -2,16 +2,16 @@
  * 500, that reads are linearizable (?consistency=stale is hraftd's read), and that a key no other API
  * could read is refused.  Its oddities are kept: a missing key reads as "", a bad GET path answers
  * 400 with a body, and whatever follows "/key" up to the next slash does not matter. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/body.h"
+#include "api/rest/body.h"
 #include "api/native/members.h"
-#include "api/reply.h"
-#include "api/text.h"
-#include "api/write.h"
+#include "api/rest/reply.h"
+#include "base/text.h"
+#include "api/rest/write.h"
 #include "base/blob.h"
 #include "base/mem.h"
 #include "service/keys.h"

@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#include "api/call.h"
+#include "api/rest/call.h"
 #include "base/assert.h"
 #include "base/mem.h"
 

@@ -9,7 +9,7 @@ libdkvcore_a_SOURCES += \
     core/base/env.h core/base/fs.h core/base/fs_posix.c \
     core/base/error.h core/base/error.c \
     core/base/exit_codes.h core/base/exit_codes.c \
-    core/base/exposition.h core/base/exposition.c core/base/histogram.h \
+    core/base/histogram.h \
     core/base/exposure.h \
     core/base/list.h core/base/mutant.h core/base/name.h core/base/scratch.h \
     core/base/log.h core/base/log.c \
@@ -18,7 +18,6 @@ libdkvcore_a_SOURCES += \
     core/base/log_writer.h core/base/log_writer.c \
     core/base/mailbox.h core/base/mailbox.c \
     core/base/mem.h core/base/mem.c \
-    core/base/notify.h core/base/notify.c \
     core/base/port_owner.h core/base/port_owner.c \
     core/base/recent.h core/base/recent.c \
     core/base/redact.h core/base/redact.c \
@@ -28,6 +27,8 @@ libdkvcore_a_SOURCES += \
     core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \
     core/base/slowlog.h core/base/slowlog.c \
+    core/base/table.h core/base/table.c \
+    core/base/text.h core/base/text.c \
     core/base/thread.h core/base/thread.c \
     core/base/typed.h core/base/typed.c \
     core/base/utf8.h core/base/utf8.c \

@@ -6,7 +6,7 @@
 #ifndef KV_CHECK_H
 #define KV_CHECK_H
 
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 
 struct kv_check {
     struct dkv_snapshot *view; /* borrowed */

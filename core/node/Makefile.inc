@@ -18,6 +18,7 @@ libdkvcore_a_SOURCES += \
     core/node/node_peers.c core/node/node_reload.c core/node/node_storage.c \
     core/node/node_monitor.c core/node/system_stats.h core/node/system_stats.c \
     core/node/node_probe.c core/node/node_serve.c \
+    core/node/notify.h core/node/notify.c \
     core/node/storage/opener.h core/node/storage/opener.c \
     core/node/plain_peers.h core/node/plain_peers.c \
     core/node/plugins.h core/node/plugins.c \

@@ -10,7 +10,7 @@
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/notify.h"
+#include "node/notify.h"
 
 enum { WAIT_MS = 250, SAY_AGAIN = 60 * 1000 / WAIT_MS };
 

@@ -13,7 +13,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/notify.h"
+#include "node/notify.h"
 #include "base/thread.h"
 #include "node/addresses.h"
 #include "node/core_dumps.h"

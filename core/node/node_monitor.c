@@ -6,7 +6,7 @@
 #include "api/meter.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/notify.h"
+#include "node/notify.h"
 #include "node/node_private.h"
 #include "node/system_stats.h"
 #include "replica/history/history.h"

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/notify.h"
+#include "node/notify.h"
 #include "base/shown_conf.h"
 #include "base/refusals.h"
 #include "node/core_dumps.h"

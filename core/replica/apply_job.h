@@ -6,8 +6,8 @@
 #define REPLICA_APPLY_JOB_H
 
 #include "base/list.h"
-#include "kv/machine.h"
-#include "kv/snapshot.h"
+#include "kv/machine/machine.h"
+#include "kv/files/snapshot.h"
 
 enum apply_kind {
     APPLY_ENTRIES, /* batch: a run of committed entries */

@@ -5,10 +5,10 @@
 #ifndef REPLICA_REQUEST_BACKUP_H
 #define REPLICA_REQUEST_BACKUP_H
 
-#include "kv/backup.h"
+#include "kv/files/backup.h"
 #include "replica/request.h"
 
-/* Besides these, a request may end with a status of request.h or of kv/backup.h. After all but
+/* Besides these, a request may end with a status of request.h or of kv/files/backup.h. After all but
  * DKV_EUNCERTAIN the content is as it was. */
 enum {
     BACKUP_ELIMITS = -2395,    /* A key or value exceeds the limits of the cluster. */

@@ -2,7 +2,7 @@
 #ifndef SERVICE_WATCH_PRIVATE_H
 #define SERVICE_WATCH_PRIVATE_H
 
-#include "kv/table.h"
+#include "base/table.h"
 #include "service/private.h"
 #include "service/revisions.h"
 #include "service/watch.h"

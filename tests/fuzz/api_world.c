@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "http/http.h"
 #include "kv/lease.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "kv/timer.h"
 #include "replica/history/history.h"
 #include "replica/request_backup.h"

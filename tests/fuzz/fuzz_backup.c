@@ -7,10 +7,10 @@
 #include "base/blob.h"
 #include "base/codec.h"
 #include "fs_mem.h"
-#include "kv/backup_format.h"
-#include "kv/backup_io.h"
+#include "kv/files/backup_format.h"
+#include "kv/files/backup_io.h"
 #include "kv/command.h"
-#include "kv/restore.h"
+#include "kv/files/restore.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -10,7 +10,7 @@
 #include "api_world.h"
 #include "base/assert.h"
 #include "base/typed.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/text.h"
+#include "base/text.h"
 #include "api_world.h"
 #include "base/assert.h"
 #include "http/http.h"

@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "follower.h"
-#include "kv/snapshot_format.h"
-#include "kv/snapshot_patch.h"
+#include "kv/files/snapshot_format.h"
+#include "kv/files/snapshot_patch.h"
 #include "replica/relay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

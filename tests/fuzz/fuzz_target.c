@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "http/http.h"
 #include "kv/lease.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "kv/receipt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "kv/txn.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

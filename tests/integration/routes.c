@@ -1,7 +1,7 @@
 /* Prints the router's table for openapi.py: each path, whether it is exact, and whether it is open. */
 #include <stdio.h>
 
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 int main(void)
 {

@@ -1,5 +1,5 @@
 /* The datagrams of sd_notify, received on a socket of our own. */
-#include "base/notify.h"
+#include "node/notify.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

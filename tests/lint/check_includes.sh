@@ -12,23 +12,28 @@ core/wal     base/ wal/ raft/types.h dkv/types.h xxhash.h
 core/conf    base/ conf/ dkv/plugin.h dkv/types.h jansson.h
 core/plugin  base/ plugin/ conf/ dkv/ event2/event.h
 core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
+core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
+core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
-core/replica base/ replica/stats.h kv/machine.h kv/reader.h kv/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/backup.h replica/backup/api.h
+core/replica base/ replica/stats.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h
 core/replica/client base/ replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
-core/replica/backup base/ replica/backup/ kv/backup.h kv/backup_io.h kv/lease.h kv/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
-core/replica/history base/ replica/history/ kv/changes.h kv/machine.h kv/txn.h
+core/replica/backup base/ replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
+core/replica/history base/ replica/history/ kv/changes.h kv/machine/machine.h kv/txn.h
 core/replica/identity base/ replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
 core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/status/api.h
 core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/snapshot/api.h replica/status/api.h
-core/replica/repair base/ replica/backup/api.h replica/repair/ kv/check.h kv/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
-core/replica/snapshot base/ replica/snapshot/ kv/snapshot.h kv/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
+core/replica/repair base/ replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
+core/replica/snapshot base/ replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
 core/replica/status base/ replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/service base/ kv/lease.h kv/changes.h kv/table.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
+core/service base/ kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
 core/api     base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
-core/api/etcd base/ api/etcd/ api/json_large.h api/text.h api/api.h api/meter.h http/http.h service/ kv/ replica/request.h dkv/ event2/ jansson.h openssl/evp.h build_id.h
+core/api/rest base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/etcd base/ api/etcd/ api/json_large.h api/api.h api/meter.h http/http.h service/ kv/ replica/request.h dkv/ event2/ jansson.h openssl/evp.h build_id.h
+core/api/etcd/handlers base/ api/etcd/ api/json_large.h api/api.h api/meter.h http/http.h service/ kv/ replica/request.h dkv/ event2/ jansson.h openssl/evp.h build_id.h
+core/api/etcd/wire base/ api/etcd/ api/json_large.h api/api.h api/meter.h http/http.h service/ kv/ replica/request.h dkv/ event2/ jansson.h openssl/evp.h build_id.h
 core/api/native base/ service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
 core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h build_id.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/

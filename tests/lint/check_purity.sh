@@ -6,7 +6,7 @@
 
 # Folders that must be pure, and the objects that they may lean on.
 pure='core/raft/*.o core/wal/*.o core/kv/*.o core/replica/*.o'
-pure_base='assert blob buf cluster_identity codec error list map mem panic rng site'
+pure_base='assert blob buf cluster_identity codec error list map mem panic rng site table'
 # The log takes lines and decides nothing; a simulator captures them.
 log='log__event log__level'
 # From libc: bytes, text in memory, the heap, the end.

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "kv/command.h"
-#include "kv/machine_private.h"
-#include "kv/snapshot.h"
+#include "kv/machine/machine_private.h"
+#include "kv/files/snapshot.h"
 #include "replica/history/history.h"
 
 static void store_becomes(struct host *h, struct fake_store *store)

@@ -7,7 +7,7 @@
 #include "env_test.h"
 #include "fake_store.h"
 #include "fs_mem.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "replica/replica.h"
 
 /* Bugs that a test of promises must see. */

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "kv/backup_io.h"
+#include "kv/files/backup_io.h"
 
 enum { PIECE = 3000 };
 

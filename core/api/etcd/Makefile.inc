@@ -6,21 +6,21 @@ if ETCD_MODULE
 noinst_LIBRARIES += libdkvetcd.a
 libdkvetcd_a_SOURCES = \
     core/api/etcd/server.h core/api/etcd/module.c \
-    core/api/etcd/rpc.h core/api/etcd/rpc.c core/api/etcd/rpc_input.c \
-    core/api/etcd/grpc.h core/api/etcd/grpc.c core/api/etcd/grpc_stream.c \
-    core/api/etcd/gateway.h core/api/etcd/gateway.c \
-    core/api/etcd/json.h core/api/etcd/json_read.c core/api/etcd/json_write.c \
-    core/api/etcd/message.h core/api/etcd/message.c \
+    core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c core/api/etcd/wire/rpc_input.c \
+    core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c core/api/etcd/wire/grpc_stream.c \
+    core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \
+    core/api/etcd/wire/json.h core/api/etcd/wire/json_read.c core/api/etcd/wire/json_write.c \
+    core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
     core/api/etcd/errors.h core/api/etcd/errors.c \
     core/api/etcd/methods.h core/api/etcd/methods.c \
-    core/api/etcd/keys.h core/api/etcd/keys.c \
-    core/api/etcd/selection.h core/api/etcd/selection.c \
-    core/api/etcd/counts.h core/api/etcd/counts.c \
-    core/api/etcd/range.h core/api/etcd/range.c \
-    core/api/etcd/write.h core/api/etcd/write.c \
-    core/api/etcd/plan.h core/api/etcd/plan.c core/api/etcd/overlap.c core/api/etcd/txn.c \
-    core/api/etcd/events.h core/api/etcd/events.c core/api/etcd/watch.c \
-    core/api/etcd/lease.c core/api/etcd/cluster.c core/api/etcd/snapshot.c core/api/etcd/auth.c
+    core/api/etcd/handlers/keys.h core/api/etcd/handlers/keys.c \
+    core/api/etcd/handlers/selection.h core/api/etcd/handlers/selection.c \
+    core/api/etcd/handlers/counts.h core/api/etcd/handlers/counts.c \
+    core/api/etcd/handlers/range.h core/api/etcd/handlers/range.c \
+    core/api/etcd/handlers/write.h core/api/etcd/handlers/write.c \
+    core/api/etcd/handlers/plan.h core/api/etcd/handlers/plan.c core/api/etcd/handlers/overlap.c core/api/etcd/handlers/txn.c \
+    core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c core/api/etcd/handlers/watch.c \
+    core/api/etcd/handlers/lease.c core/api/etcd/handlers/cluster.c core/api/etcd/handlers/snapshot.c core/api/etcd/handlers/auth.c
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)
 libdkvetcd_a_CPPFLAGS = $(ETCD_CPPFLAGS)
 libdkvetcd_a_CFLAGS = $(PLUGIN_CFLAGS)

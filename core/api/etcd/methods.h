@@ -2,7 +2,7 @@
 #ifndef API_ETCD_METHODS_H
 #define API_ETCD_METHODS_H
 
-#include "api/etcd/rpc.h"
+#include "api/etcd/wire/rpc.h"
 
 /* NULL if there is none.  A URL of the gateway comes without /v3, /v3beta or /v3alpha. */
 const struct rpc_method *etcd_method_of_path(struct dkv_slice path);

@@ -2,9 +2,9 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
-#include "api/etcd/counts.h"
-#include "api/etcd/gateway.h"
-#include "api/etcd/grpc.h"
+#include "api/etcd/handlers/counts.h"
+#include "api/etcd/wire/gateway.h"
+#include "api/etcd/wire/grpc.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
 #include "build_id.h"

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "api/conflict.h"
+#include "api/rest/conflict.h"
 #include "api/native/snapshot.h"
 #include "api/native/stats.h"
-#include "api/reply.h"
-#include "api/routes.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/clock.h"

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "api/call.h"
+#include "api/rest/call.h"
 
 /* done() answers the call; status as in struct request, and with DKV_OK a view that is borrowed until it returns.  The
  * call's state is freed first. */

@@ -1,7 +1,7 @@
 /* GET /config. */
 #include "api/native/stats.h"
-#include "api/reply.h"
-#include "api/routes.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
 #include "base/shown_conf.h"
 
 void route_config(struct call *call, struct dkv_slice rest)

@@ -1,9 +1,9 @@
 /* GET /kv/?count=1&prefix=&revision=: how many keys there are, and the revision of the newest. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 
-#include "api/reply.h"
+#include "api/rest/reply.h"
 #include "base/mem.h"
 #include "service/keys.h"
 

@@ -1,11 +1,11 @@
 /* DELETE /kv/?prefix=: all keys that begin so. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/params.h"
-#include "api/reply.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "service/txn.h"

@@ -1,11 +1,11 @@
 /* /livez, /readyz, /health: the checks of service/health.h, as etcd and Kubernetes know them. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/native/stats.h"
-#include "api/reply.h"
+#include "api/rest/reply.h"
 #include "base/mem.h"
 #include "service/health.h"
 

@@ -1,14 +1,14 @@
 /* GET, HEAD, PUT and DELETE /kv/{key}: raw bytes, revisions as ETags, conditions as headers. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <string.h>
 #include <strings.h>
 
 #include "base/assert.h"
 #include "base/blob.h"
-#include "api/params.h"
-#include "api/reply.h"
-#include "api/write.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
+#include "api/rest/write.h"
 #include "service/keys.h"
 
 /* --- reading --- */

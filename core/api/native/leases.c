@@ -1,14 +1,14 @@
 /* /leases, /leases/ID and /leases/ID/renew. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/fields.h"
-#include "api/json_bytes.h"
-#include "api/params.h"
+#include "api/rest/fields.h"
+#include "api/rest/json_bytes.h"
+#include "api/rest/params.h"
 #include "base/mem.h"
 #include "service/leases.h"
 

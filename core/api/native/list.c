@@ -3,14 +3,14 @@
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
  * value_b64, and the cursor as next_b64, which goes back as after_b64. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/params.h"
-#include "api/reply.h"
-#include "api/text.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
+#include "base/text.h"
 #include "base/mem.h"
 #include "service/keys.h"
 

@@ -1,12 +1,12 @@
 /* POST and DELETE /lock/{key}. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/params.h"
-#include "api/reply.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
 #include "base/mem.h"
 #include "service/lock.h"
 

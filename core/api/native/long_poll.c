@@ -2,12 +2,12 @@
  *
  * The change that ends the wait has the answer, so a thousand clients that wait for one key cost no
  * further read.  That is linearizable: the key had this state at a time during the request. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 
-#include "api/params.h"
-#include "api/reply.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "service/keys.h"

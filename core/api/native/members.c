@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/body.h"
+#include "api/rest/body.h"
 #include "api/native/cluster.h"
-#include "api/reply.h"
-#include "api/routes.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
 #include "base/mem.h"
 
 static const char *const nothing[] = {NULL};

@@ -2,7 +2,7 @@
 #ifndef API_NATIVE_MEMBERS_H
 #define API_NATIVE_MEMBERS_H
 
-#include "api/call.h"
+#include "api/rest/call.h"
 #include "service/members.h"
 
 /* done() answers the call, whose state is then the struct service_change. */

@@ -4,9 +4,9 @@
 
 #include "api/meter.h"
 #include "api/native/stats.h"
-#include "api/reply.h"
-#include "api/routes.h"
-#include "base/exposition.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
+#include "api/exposition.h"
 #include "base/refusals.h"
 #include "replica/stats.h"
 

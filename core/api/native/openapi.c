@@ -1,8 +1,8 @@
 /* GET /openapi.json: the files of core/api/openapi, merged into one document. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
-#include "api/embedded.h"
-#include "api/reply.h"
+#include "api/rest/embedded.h"
+#include "api/rest/reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/siphash.h"

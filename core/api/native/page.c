@@ -1,10 +1,10 @@
 /* GET /ui/: the files of the web page. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <string.h>
 
-#include "api/embedded.h"
-#include "api/reply.h"
+#include "api/rest/embedded.h"
+#include "api/rest/reply.h"
 
 static bool is_reading(const struct http_request *request)
 {

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "access/timestamp.h"
-#include "api/routes.h"
-#include "api/text.h"
+#include "api/rest/routes.h"
+#include "base/text.h"
 #include "base/mem.h"
 
 static const struct {

@@ -2,7 +2,7 @@
 #ifndef API_NATIVE_SNAPSHOT_H
 #define API_NATIVE_SNAPSHOT_H
 
-#include "api/reply.h"
+#include "api/rest/reply.h"
 #include "service/backup.h"
 
 /* Answers with the problem for a failed operation of service/backup.h, and frees the call. */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/reply.h"
-#include "api/routes.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
 #include "base/mem.h"
 #include "base/slowlog.h"
 #include "replica/stats.h"

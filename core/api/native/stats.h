@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "api/call.h"
+#include "api/rest/call.h"
 
 /* What the storage plugin says of its size; 0 where it says nothing. */
 struct storage_size {

@@ -3,14 +3,14 @@
  * All tokens are one document under one key.  A change is made of what this node has once it is as far as the
  * cluster, and written only if nobody else has written meanwhile; else it is made again.  The answer waits until
  * this node knows the change, so that a token is valid where it was made as soon as it is shown. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "access/change.h"
-#include "api/body.h"
-#include "api/reply.h"
+#include "api/rest/body.h"
+#include "api/rest/reply.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/name.h"

@@ -1,12 +1,12 @@
 /* POST /txn: conditions and two branches in JSON, and the results of the branch that ran. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/json_bytes.h"
+#include "api/rest/json_bytes.h"
 #include "api/native/txn_body.h"
-#include "api/params.h"
+#include "api/rest/params.h"
 #include "base/mem.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/body.h"
+#include "api/rest/body.h"
 #include "base/assert.h"
 #include "base/mem.h"
 

@@ -2,7 +2,7 @@
 #ifndef API_NATIVE_TXN_BODY_H
 #define API_NATIVE_TXN_BODY_H
 
-#include "api/fields.h"
+#include "api/rest/fields.h"
 #include "service/txn.h"
 
 enum { TXN_PAGE_ITEMS = 1000 };

@@ -1,5 +1,5 @@
 /* GET /watch: one line for each revision, as JSON lines or as server-sent events. */
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,9 +7,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "api/json_bytes.h"
-#include "api/params.h"
-#include "api/reply.h"
+#include "api/rest/json_bytes.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
 #include "base/mem.h"
 #include "service/revisions.h"
 #include "service/watch.h"

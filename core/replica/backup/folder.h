@@ -10,7 +10,7 @@
 #define REPLICA_BACKUP_FOLDER_H
 
 #include "base/fs.h"
-#include "kv/backup.h"
+#include "kv/files/backup.h"
 
 #define BACKUP_DEFAULT_DIR "backup"
 #define STAGE_DIR          "restore"

@@ -11,8 +11,8 @@
 #define REPLICA_BACKUP_STATE_H
 
 #include "base/codec.h"
-#include "kv/backup_io.h"
-#include "kv/restore.h"
+#include "kv/files/backup_io.h"
+#include "kv/files/restore.h"
 #include "replica/backup/api.h"
 #include "replica/backup/folder.h"
 

@@ -7,7 +7,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "replica/history/segment.h"
 
 enum {

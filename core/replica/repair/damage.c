@@ -20,7 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "kv/snapshot.h"
+#include "kv/files/snapshot.h"
 #include "replica/client/api.h"
 #include "replica/snapshot/api.h"
 

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
-#include "kv/snapshot.h"
+#include "kv/files/snapshot.h"
 
 void snapshot__path(char to[SNAPSHOT_PATH_MAX], const struct snapshot_file *file)
 {

@@ -1,9 +1,9 @@
 /* A node that needs content, and has a damaged snapshot file, says what is intact in it.  The leader then
- * sends a patch in place of its whole file (kv/snapshot_patch.h).  After any error the node asks for the
+ * sends a patch in place of its whole file (kv/files/snapshot_patch.h).  After any error the node asks for the
  * whole file. */
 #include "replica/snapshot/state.h"
 
-#include "kv/snapshot_patch.h"
+#include "kv/files/snapshot_patch.h"
 
 enum { SUMMARY_BYTE_US = 32 }; /* 250 kbit/s */
 

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/site.h"
-#include "kv/snapshot_patch.h"
+#include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
 
 enum { SYNC_BYTES = 512 << 10 };

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "kv/snapshot_patch.h"
+#include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
 
 enum { RESEND_US = 1000 * 1000, PATCH_WAIT_US = 6 * 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "access/change.h"
-#include "api/body.h"
+#include "api/rest/body.h"
 
 enum { NOW_S = 1800000000 };
 

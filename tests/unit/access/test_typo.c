@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "access/change.h"
-#include "api/body.h"
+#include "api/rest/body.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

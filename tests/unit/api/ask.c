@@ -13,7 +13,7 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "http/http.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "replica/history/history.h"
 
 static struct ask *ask_of(struct service_backend *backend)

@@ -1,7 +1,7 @@
 /* Who gets in with which token, and what the others get as an answer. */
 #include "token_world.h"
 
-#include "api/routes.h"
+#include "api/rest/routes.h"
 
 /* --- every route --- */
 

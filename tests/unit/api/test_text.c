@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "api/text.h"
+#include "base/text.h"
 
 static void assert_go(const void *data, size_t len, const char *expected)
 {

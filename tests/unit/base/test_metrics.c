@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "api/meter.h"
-#include "base/exposition.h"
+#include "api/exposition.h"
 #include "base/slowlog.h"
 
 static void test_a_bound_belongs_to_its_bucket(void **state)

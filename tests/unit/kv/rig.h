@@ -13,7 +13,7 @@
 
 #include "base/blob.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "kv/txn_run.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))

@@ -8,7 +8,7 @@
 #include <openssl/sha.h>
 
 #include "base/codec.h"
-#include "kv/backup_format.h"
+#include "kv/files/backup_format.h"
 
 enum { REVISION = 9 };
 

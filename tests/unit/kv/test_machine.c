@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "fake_store.h"
 #include "kv/command.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 
 enum { ENTRIES_MAX = 64 };
 

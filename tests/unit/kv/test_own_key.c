@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 
 #define TOKENS ((struct dkv_slice){KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1})
 

@@ -13,7 +13,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "fake_store.h"
-#include "kv/snapshot.h"
+#include "kv/files/snapshot.h"
 #include "kv/state.h"
 
 enum { KEYS = 300 };

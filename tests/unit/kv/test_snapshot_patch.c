@@ -13,8 +13,8 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "fs_mem.h"
-#include "kv/snapshot_format.h"
-#include "kv/snapshot_patch.h"
+#include "kv/files/snapshot_format.h"
+#include "kv/files/snapshot_patch.h"
 #include "kv/state.h"
 
 enum { KEYS = 2000, VALUE_BYTES = 60, CHUNK_BYTES = 2048 };

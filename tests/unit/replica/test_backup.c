@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "kv/backup_io.h"
+#include "kv/files/backup_io.h"
 #include "restores.h"
 
 enum { KEYS = 30, INTERVAL_S = 5, KEEP = 2 };

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "kv/restore.h"
+#include "kv/files/restore.h"
 #include "kv/txn.h"
 #include "replica/history/history.h"
 #include "replica/internal.h"

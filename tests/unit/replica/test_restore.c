@@ -9,7 +9,7 @@
 
 #include "access/table.h"
 #include "kv/lease.h"
-#include "kv/restore.h"
+#include "kv/files/restore.h"
 #include "replica/backup/state.h"
 #include "replica/internal.h"
 #include "restores.h"

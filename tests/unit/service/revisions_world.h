@@ -15,7 +15,7 @@
 #include "base/blob.h"
 #include "base/rng.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "service/backend.h"
 #include "service/keys.h"
 #include "service/rights.h"

@@ -1,7 +1,7 @@
 /* Locks have one holder, hand over with one attempt, and leave nothing behind. */
 #include "watch_world.h"
 
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "service/lock.h"
 #include "service/watch_private.h"
 

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 #include "service/backend.h"
 #include "service/health.h"
 #include "service/keys.h"

@@ -2,7 +2,7 @@
 
 #include "base/blob.h"
 #include "fake_store.h"
-#include "kv/machine.h"
+#include "kv/machine/machine.h"
 
 struct world world;
 

@@ -1,0 +1,356 @@
+/* KV/Range and KV/RangeStream. */
+#include "api/etcd/handlers/range.h"
+
+#include <event2/buffer.h>
+
+#include "api/etcd/handlers/counts.h"
+#include "api/etcd/methods.h"
+
+enum {
+    STREAM_MESSAGE_BYTES = 1 << 20,
+    RANGE_RESPONSE_FIELD = 1, /* of RangeStreamResponse */
+    SORTED_PER_TURN = 2000,
+    KEYS_PER_PROGRESS = 128,
+    REMEMBERED_REST_MIN = 64
+};
+
+static struct range_read *read_of(struct service_op *op)
+{
+    return rpc_of(op)->state;
+}
+
+static struct dkv_slice slice_of(const struct buf *bytes)
+{
+    return (struct dkv_slice){bytes->len > 0 ? (const void *)bytes->data : "", bytes->len};
+}
+
+static void set_bytes(struct buf *to, struct dkv_slice bytes)
+{
+    buf_reset(to);
+    buf_add(to, bytes.data, bytes.len);
+}
+
+static int authorize(const struct range_read *read)
+{
+    struct service_op *op = &read->rpc->op;
+    unsigned rights = ACCESS_READ;
+    int status = host.service_refresh_caller(op);
+
+    if (read->keys.kind != KV_RANGE_KEY)
+        rights = ACCESS_LIST | (selection_needs_values(read->request) ? ACCESS_READ : 0);
+    return status == DKV_OK ? host.service_check_range(op, rights, &read->keys) : status;
+}
+
+static void on_selected(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    if (!rpc_goes_on(read->rpc, status))
+        return;
+    if (!selection_pack(&read->selection, SORTED_PER_TURN)) {
+        rpc_note_progress(read->rpc);
+        host.service_fill_turn(op->service);
+        host.service_defer(op, on_selected);
+    } else if (rpc_goes_on(read->rpc, authorize(read))) {
+        read->count = read->selection.taken + read->rest;
+        read->done(read);
+    }
+}
+
+/* --- counting the keys after a page --- */
+
+static bool is_page(const struct range_read *read)
+{
+    return read->last.len > 0 && read->request->range_end.len > 0;
+}
+
+/* With a known count, only the keys between its key and the page's last are read. */
+static bool is_known_before_page_end(const struct range_read *read)
+{
+    return read->known_key.len > 0 &&
+           host.kv_key_compare(slice_of(&read->known_key), slice_of(&read->last)) < 0;
+}
+
+static bool count_key(struct service_range *range, struct dkv_slice key,
+                      const struct kv_record *record)
+{
+    struct range_read *read = container_of(range, struct range_read, range);
+    const struct buf *until = is_known_before_page_end(read) ? &read->last : &read->known_key;
+
+    (void)record;
+    if (until->len > 0 && host.kv_key_compare(key, slice_of(until)) > 0)
+        return false;
+    if (++read->rest % KEYS_PER_PROGRESS == 0)
+        rpc_note_progress(read->rpc);
+    return true;
+}
+
+static void on_counted(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    if (!rpc_goes_on(read->rpc, status))
+        return;
+    read->rest = is_known_before_page_end(read) ? read->known_rest - read->rest
+                                                : read->known_rest + read->rest;
+    if (is_page(read) && read->rest >= REMEMBERED_REST_MIN)
+        rest_counts_keep(&read->rpc->server->counts, read->revision,
+                         message_slice(read->request->range_end), slice_of(&read->last),
+                         read->rest);
+    on_selected(op, DKV_OK);
+}
+
+/* Clients spread their pages over the nodes, so the known count need not be the last page's. */
+static void count_rest(struct range_read *read)
+{
+    struct service_range *range = &read->range;
+    ProtobufCBinaryData *range_end = &read->request->range_end;
+    const struct rest_count *known = NULL;
+
+    set_bytes(&read->last, slice_of(&range->after));
+    if (is_page(read))
+        known =
+            rest_counts_find(read->rpc->server->counts, read->revision, message_slice(*range_end));
+    if (known != NULL) {
+        set_bytes(&read->known_key, slice_of(&known->after));
+        read->known_rest = known->count;
+    } else {
+        range->expected = 0;
+    }
+    if (is_known_before_page_end(read)) {
+        ProtobufCBinaryData first = message_bytes(slice_of(&read->known_key));
+
+        range->keys = etcd_keys(&first, range_end, KV_KEY_BYTES_MAX);
+        set_bytes(&range->after, slice_of(&read->known_key));
+    }
+    range->keys_only = true;
+    range->item = count_key;
+    host.service_read_range(&read->rpc->op, range, on_counted);
+}
+
+/* --- reading the records --- */
+
+static bool is_stream(const struct range_read *read)
+{
+    return read->rpc->method->kind == RPC_SERVER_STREAM;
+}
+
+/* A record beyond the limit belongs to no message, and must end the stream with this one. */
+static bool is_message_full(const struct range_read *read)
+{
+    return is_stream(read) && selection_bytes(&read->selection) >= STREAM_MESSAGE_BYTES &&
+           read->selection.selected != (uint64_t)read->request->limit;
+}
+
+static bool take_record(struct service_range *range, struct dkv_slice key,
+                        const struct kv_record *record)
+{
+    struct range_read *read = container_of(range, struct range_read, range);
+    struct selection *selection = &read->selection;
+
+    if (is_message_full(read) || !selection_offer(selection, key, record))
+        return false;
+    rpc_set_state_bytes(read->rpc, read->other_bytes + selection_bytes(selection));
+    if (selection->taken % KEYS_PER_PROGRESS == 0)
+        rpc_note_progress(read->rpc);
+    if (!rpc_may_hold(read->rpc, 0))
+        read->status = DKV_ENOMEM;
+    return read->status == DKV_OK;
+}
+
+static void send_in_stream(struct rpc *rpc, struct evbuffer *range_response)
+{
+    struct evbuffer *fields = message_buffer_new();
+
+    message_begin_field(fields, RANGE_RESPONSE_FIELD, evbuffer_get_length(range_response));
+    message_move(fields, range_response);
+    rpc_set_state_bytes(rpc, 0);
+    rpc_send(rpc, NULL, fields);
+    evbuffer_free(fields);
+}
+
+static void on_records(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    if (!rpc_goes_on(read->rpc, status == DKV_OK ? read->status : status))
+        return;
+    if (!read->range.has_more) {
+        on_selected(op, DKV_OK);
+    } else if (!is_message_full(read)) {
+        count_rest(read);
+    } else if (rpc_goes_on(read->rpc, authorize(read))) {
+        send_in_stream(read->rpc, read->selection.kvs);
+        rpc_await_room(read->rpc);
+    }
+}
+
+static void read_records(struct rpc *rpc)
+{
+    struct range_read *read = rpc->state;
+
+    host.service_read_range(&rpc->op, &read->range, on_records);
+}
+
+static void on_key(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+
+    if (status == DKV_OK && !read->rpc->has_ended)
+        read->rest = !take_record(&read->range, read->keys.key, op->record);
+    on_selected(op, status == DKV_OK || status == DKV_ENOENT ? read->status : status);
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    struct range_read *read = read_of(op);
+    const Pb__RangeRequest *request = read->request;
+
+    if (status == DKV_OK && request->revision > 0 &&
+        (uint64_t)request->revision < host.service_compacted_revision(op->service))
+        status = SERVICE_ECOMPACTED;
+    if (!rpc_goes_on(read->rpc, status))
+        return;
+    read->newest = op->revision;
+    read->revision = request->revision > 0 ? (uint64_t)request->revision : op->revision;
+    read->range = (struct service_range){.keys = read->keys,
+                                         .revision = read->revision,
+                                         .keys_only = !selection_needs_values(request),
+                                         .expected = selection_read_limit(request),
+                                         .item = take_record};
+    /* Nothing was written yet, and to the reads revision 0 would mean the present. */
+    if (read->revision == 0)
+        on_selected(op, DKV_OK);
+    else if (read->keys.kind == KV_RANGE_KEY)
+        host.service_read_key(op, read->keys.key, read->revision, on_key);
+    else if (request->count_only)
+        count_rest(read);
+    else
+        read_records(read->rpc);
+}
+
+void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consistency consistency,
+                void (*done)(struct range_read *read))
+{
+    struct range_read *read = rpc->state;
+
+    dkv_assert(read->done == NULL);
+    read->rpc = rpc;
+    read->request = request;
+    read->done = done;
+    read->keys =
+        etcd_keys(&request->key, &request->range_end, host.service_key_max(rpc->op.service));
+    selection_init(&read->selection, request);
+    if (rpc_goes_on(rpc, authorize(read)))
+        host.service_await_revision(&rpc->op,
+                                    request->revision > 0 ? (uint64_t)request->revision : 0,
+                                    consistency, on_readable);
+}
+
+void range_read_fini(struct range_read *read)
+{
+    selection_fini(&read->selection);
+    host.service_range_fini(&read->range);
+    buf_fini(&read->last);
+    buf_fini(&read->known_key);
+    *read = (struct range_read){0};
+}
+
+/* --- the methods --- */
+
+static void fini(struct rpc *rpc)
+{
+    range_read_fini(rpc->state);
+}
+
+static void respond(struct range_read *read)
+{
+    struct evbuffer *response = message_buffer_new();
+    struct rpc *rpc = read->rpc;
+    Pb__Header header;
+
+    selection_finish(&read->selection,
+                     rpc_header(rpc, read->newest > 0 ? read->newest : 1, &header), read->count,
+                     response);
+    if (is_stream(read)) {
+        send_in_stream(rpc, response);
+        rpc_end(rpc, DKV_OK);
+    } else {
+        rpc_send(rpc, NULL, response);
+    }
+    evbuffer_free(response);
+}
+
+static void begin(struct rpc *rpc, enum service_consistency consistency)
+{
+    static const struct rpc_hooks hooks = {.has_room = read_records, .fini = fini};
+
+    (void)rpc_add_state(rpc, sizeof(struct range_read), &hooks);
+    range_read(rpc, rpc->request, consistency, respond);
+}
+
+static enum service_consistency consistency_of(const Pb__RangeRequest *request)
+{
+    return request->serializable ? SERVICE_STALE : SERVICE_LINEARIZABLE;
+}
+
+/* A record is the key's state at its own revision too.  Nothing tells since when a key is absent, so
+ * that needs a read at a revision. */
+static void on_got(struct service_op *op, int status)
+{
+    Pb__RangeResponse response = PB__RANGE_RESPONSE__INIT;
+    struct rpc *rpc = rpc_of(op);
+    const Pb__RangeRequest *request = rpc->request;
+    Pb__KeyValue kv, *one = &kv;
+    Pb__Header header;
+
+    if (status == DKV_OK && !rpc_may_hold(rpc, op->record->value.len))
+        status = DKV_ENOMEM;
+    if (!rpc_goes_on(rpc, status == DKV_ENOENT ? DKV_OK : status))
+        return;
+    if (status == DKV_ENOENT) {
+        begin(rpc, SERVICE_STALE);
+        return;
+    }
+    (void)etcd_key_value(message_slice(request->key), op->record, &kv);
+    response.header = rpc_header(
+        rpc, op->record->revision > op->revision ? op->record->revision : op->revision, &header);
+    response.n_kvs = 1;
+    response.kvs = &one;
+    response.count = 1;
+    rpc_send(rpc, &response, NULL);
+}
+
+static bool is_plain_get(const struct rpc *rpc, const Pb__RangeRequest *request)
+{
+    return request->range_end.len == 0 && request->revision <= 0 && !request->keys_only &&
+           !request->count_only && !selection_has_filters(request) &&
+           request->key.len <= host.service_key_max(rpc->op.service) &&
+           !kv_key_is_own(message_slice(request->key));
+}
+
+void etcd_range(struct rpc *rpc)
+{
+    const Pb__RangeRequest *request = rpc->request;
+    struct dkv_slice key = message_slice(request->key);
+
+    if (!rpc_goes_on(rpc, selection_check(request)))
+        return;
+    if (!is_plain_get(rpc, request))
+        begin(rpc, consistency_of(request));
+    else if (rpc_goes_on(rpc, host.service_authorize(&rpc->op, ACCESS_READ, key)))
+        host.service_get(&rpc->op, key, consistency_of(request), on_got);
+}
+
+void etcd_range_stream(struct rpc *rpc)
+{
+    const Pb__RangeRequest *request = rpc->request;
+    int status = selection_check(request);
+
+    if (status == DKV_OK && selection_is_sorted(request))
+        status = ETCD_ESTREAM_ORDER;
+    if (status == DKV_OK && selection_has_filters(request))
+        status = ETCD_ESTREAM_FILTER;
+    if (rpc_goes_on(rpc, status))
+        begin(rpc, consistency_of(request));
+}

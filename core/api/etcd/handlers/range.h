@@ -1,0 +1,39 @@
+/* Reads what a RangeRequest asks for, in pieces over several turns, and checks its rights.
+ *
+ * The caller owns the struct, which starts zeroed, until the op of its call is released.  After an
+ * error the call has ended, and done() does not run.  On the thread of the server. */
+#ifndef API_ETCD_HANDLERS_RANGE_H
+#define API_ETCD_HANDLERS_RANGE_H
+
+#include "api/etcd/wire/rpc.h"
+#include "api/etcd/handlers/selection.h"
+
+struct range_read {
+    struct rpc *rpc;
+    Pb__RangeRequest *request;
+    struct kv_range keys;
+    void (*done)(struct range_read *read);
+    size_t other_bytes; /* that the call holds beside this read */
+
+    /* Results. */
+    struct selection selection;
+    uint64_t count;
+    uint64_t newest; /* the revision of the node when the read began */
+
+    /* Its own. */
+    struct service_range range;
+    uint64_t revision;
+    int status;      /* that has made it decline a record */
+    uint64_t rest;   /* keys after the selection's last */
+    struct buf last; /* that key */
+    struct buf known_key;
+    uint64_t known_rest; /* after known_key, from an earlier page */
+};
+
+/* The first member of rpc->state is the struct.  `request` has passed selection_check. */
+void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consistency consistency,
+                void (*done)(struct range_read *read));
+/* It may be used again afterwards. */
+void range_read_fini(struct range_read *read);
+
+#endif

@@ -1,0 +1,256 @@
+#include "api/etcd/handlers/selection.h"
+
+#include <event2/buffer.h>
+#include <stdlib.h>
+
+#include "api/etcd/errors.h"
+#include "api/etcd/host.h"
+#include "base/mem.h"
+
+/* Key and value follow it. */
+struct candidate {
+    struct dkv_slice key;
+    struct kv_record record;
+};
+
+/* --- the request --- */
+
+int selection_check(const Pb__RangeRequest *request)
+{
+    if (request->key.len == 0)
+        return SERVICE_EKEY_EMPTY;
+    return (unsigned)request->sort_order > PB__SORT_ORDER__DESCEND ||
+                   (unsigned)request->sort_target > PB__SORT_TARGET__VALUE
+               ? ETCD_ESORT
+               : DKV_OK;
+}
+
+bool selection_has_filters(const Pb__RangeRequest *request)
+{
+    return request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
+           request->min_create_revision != 0 || request->max_create_revision != 0;
+}
+
+bool selection_is_sorted(const Pb__RangeRequest *request)
+{
+    return request->sort_target != PB__SORT_TARGET__KEY ||
+           request->sort_order == PB__SORT_ORDER__DESCEND;
+}
+
+bool selection_needs_values(const Pb__RangeRequest *request)
+{
+    return !request->count_only &&
+           (!request->keys_only || request->sort_target == PB__SORT_TARGET__VALUE);
+}
+
+/* With a target but no order, etcd sorts only the first keys too. */
+uint64_t selection_read_limit(const Pb__RangeRequest *request)
+{
+    if (request->limit <= 0 || selection_has_filters(request) ||
+        (selection_is_sorted(request) && request->sort_order != PB__SORT_ORDER__NONE))
+        return 0;
+    return (uint64_t)request->limit + 1;
+}
+
+static bool is_within(uint64_t revision, int64_t min, int64_t max)
+{
+    return (int64_t)revision >= min && (max == 0 || (int64_t)revision <= max);
+}
+
+static bool passes_filters(const Pb__RangeRequest *request, const struct kv_record *record)
+{
+    return is_within(record->revision, request->min_mod_revision, request->max_mod_revision) &&
+           is_within(record->create_revision, request->min_create_revision,
+                     request->max_create_revision);
+}
+
+/* --- the heap --- */
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_targets(Pb__SortTarget target, const struct candidate *a,
+                           const struct candidate *b)
+{
+    if (target == PB__SORT_TARGET__VERSION)
+        return compare_numbers(a->record.changes, b->record.changes);
+    if (target == PB__SORT_TARGET__CREATE)
+        return compare_numbers(a->record.create_revision, b->record.create_revision);
+    if (target == PB__SORT_TARGET__MOD)
+        return compare_numbers(a->record.revision, b->record.revision);
+    return target == PB__SORT_TARGET__VALUE ? host.kv_key_compare(a->record.value, b->record.value)
+                                            : host.kv_key_compare(a->key, b->key);
+}
+
+/* Records with equal targets stay in the order of their keys. */
+static bool comes_after(const struct selection *s, const struct candidate *a,
+                        const struct candidate *b)
+{
+    int order = compare_targets(s->request->sort_target, a, b);
+
+    if (order == 0)
+        return host.kv_key_compare(a->key, b->key) > 0;
+    return (order > 0) != (s->request->sort_order == PB__SORT_ORDER__DESCEND);
+}
+
+static struct candidate **heap_of(const struct selection *s)
+{
+    return (struct candidate **)(void *)s->heap.data;
+}
+
+static size_t heap_len(const struct selection *s)
+{
+    return s->heap.len / sizeof(void *);
+}
+
+static size_t size_of(const struct candidate *candidate)
+{
+    return sizeof(*candidate) + candidate->key.len + candidate->record.value.len;
+}
+
+static void push(struct selection *s, const struct candidate *given)
+{
+    struct candidate *copy = xmalloc(size_of(given)), **heap;
+    uint8_t *bytes = (uint8_t *)(copy + 1);
+    size_t at = heap_len(s);
+
+    *copy = *given;
+    copy->key.data = memcpy(bytes, given->key.data, given->key.len);
+    copy->record.value.data = bytes + given->key.len;
+    if (given->record.value.len > 0)
+        memcpy(bytes + given->key.len, given->record.value.data, given->record.value.len);
+    s->heap_bytes += size_of(copy);
+    (void)buf_reserve(&s->heap, sizeof(void *));
+    s->heap.len += sizeof(void *);
+    for (heap = heap_of(s); at > 0 && comes_after(s, copy, heap[(at - 1) / 2]); at = (at - 1) / 2)
+        heap[at] = heap[(at - 1) / 2];
+    heap[at] = copy;
+}
+
+/* Gives the top. */
+static struct candidate *pop(struct selection *s)
+{
+    struct candidate **heap = heap_of(s), *top = heap[0];
+    size_t len = heap_len(s) - 1, at = 0;
+
+    for (size_t child = 1; child < len; at = child, child = 2 * at + 1) {
+        child += child + 1 < len && comes_after(s, heap[child + 1], heap[child]);
+        if (!comes_after(s, heap[child], heap[len]))
+            break;
+        heap[at] = heap[child];
+    }
+    heap[at] = heap[len];
+    s->heap.len -= sizeof(void *);
+    s->heap_bytes -= size_of(top);
+    return top;
+}
+
+/* --- selecting --- */
+
+void selection_init(struct selection *selection, const Pb__RangeRequest *request)
+{
+    *selection = (struct selection){.request = request, .kvs = message_buffer_new()};
+}
+
+void selection_fini(struct selection *selection)
+{
+    for (size_t i = 0; i < heap_len(selection); i++)
+        free(heap_of(selection)[i]);
+    buf_fini(&selection->heap);
+    if (selection->kvs != NULL)
+        evbuffer_free(selection->kvs);
+    *selection = (struct selection){0};
+}
+
+static void pack(const struct selection *s, const struct candidate *candidate, struct evbuffer *to)
+{
+    Pb__RangeResponse response = PB__RANGE_RESPONSE__INIT;
+    Pb__KeyValue kv, *one = etcd_key_value(candidate->key, &candidate->record, &kv);
+
+    if (s->request->keys_only)
+        kv.value.len = 0;
+    response.n_kvs = 1;
+    response.kvs = &one;
+    message_add(to, &response);
+}
+
+static bool select_record(struct selection *s, const struct candidate *candidate)
+{
+    bool is_full = s->request->limit > 0 && s->selected == (uint64_t)s->request->limit;
+
+    s->has_more |= is_full;
+    s->selected += !is_full;
+    if (!selection_is_sorted(s->request)) {
+        if (!is_full)
+            pack(s, candidate, s->kvs);
+        return !is_full;
+    }
+    if (is_full && comes_after(s, candidate, heap_of(s)[0]))
+        return true;
+    if (is_full)
+        free(pop(s));
+    push(s, candidate);
+    return true;
+}
+
+bool selection_offer(struct selection *selection, struct dkv_slice key,
+                     const struct kv_record *record)
+{
+    const Pb__RangeRequest *request = selection->request;
+    uint64_t read_limit = selection_read_limit(request);
+
+    if (request->count_only || (read_limit != 0 && selection->taken == read_limit))
+        return false;
+    if (passes_filters(request, record) &&
+        !select_record(selection, &(struct candidate){key, *record}))
+        return false;
+    selection->taken++;
+    return true;
+}
+
+size_t selection_bytes(const struct selection *selection)
+{
+    return evbuffer_get_length(selection->kvs) + selection->heap.cap + selection->heap_bytes;
+}
+
+/* The heap gives the last record first, so each batch goes before the earlier ones. */
+bool selection_pack(struct selection *selection, size_t most)
+{
+    size_t len = heap_len(selection), count = len < most ? len : most;
+    struct candidate **heap = heap_of(selection);
+    struct evbuffer *batch;
+    int failed;
+
+    if (len == 0)
+        return true;
+    for (size_t i = 1; i <= count; i++) {
+        struct candidate *top = pop(selection);
+
+        heap[len - i] = top;
+    }
+    batch = message_buffer_new();
+    for (size_t i = len - count; i < len; i++) {
+        pack(selection, heap[i], batch);
+        free(heap[i]);
+    }
+    failed = evbuffer_prepend_buffer(selection->kvs, batch);
+    dkv_assert(failed == 0);
+    evbuffer_free(batch);
+    return count == len;
+}
+
+void selection_finish(struct selection *selection, Pb__Header *header, uint64_t count,
+                      struct evbuffer *to)
+{
+    Pb__RangeResponse head = PB__RANGE_RESPONSE__INIT, tail = PB__RANGE_RESPONSE__INIT;
+
+    (void)selection_pack(selection, SIZE_MAX);
+    head.header = header;
+    tail.more = selection->has_more;
+    tail.count = (int64_t)count;
+    message_add(to, &head);
+    message_move(to, selection->kvs);
+    message_add(to, &tail);
+}

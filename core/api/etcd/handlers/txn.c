@@ -1,0 +1,242 @@
+/* KV/Txn: runs the plan, and packs the response of each step that ran. */
+#include <event2/buffer.h>
+
+#include "api/etcd/methods.h"
+#include "api/etcd/handlers/plan.h"
+#include "api/etcd/handlers/range.h"
+#include "api/etcd/handlers/write.h"
+
+enum { RESPONSES_FIELD = 3 }; /* of TxnResponse */
+
+struct txn {
+    struct range_read past; /* range.h wants it first */
+    struct service_txn request;
+    struct kv_txn_visitor visitor;
+    struct plan plan;
+    struct buf ran;   /* pointers to the steps that have a response, in their order */
+    size_t past_step; /* in `ran` */
+    size_t bytes;     /* of the responses */
+
+    /* The visitor's place. */
+    const struct plan_branch *branches[KV_TXN_DEPTH_MAX];
+    size_t depth;
+    struct selection selection;
+    bool has_changed; /* an earlier step has written a key */
+};
+
+static struct plan_step *ran_step(const struct txn *t, size_t i)
+{
+    return ((struct plan_step **)(void *)t->ran.data)[i];
+}
+
+static size_t ran_count(const struct txn *t)
+{
+    return t->ran.len / sizeof(void *);
+}
+
+static bool has_succeeded(const struct txn *t)
+{
+    return kv_result_outcome(&t->request.result) != KV_OUTCOME_ELSE;
+}
+
+/* A step's header has only the revision of the state that the step has left. */
+static Pb__Header *step_header(const struct txn *t, Pb__Header *header_out)
+{
+    uint64_t revision = t->request.result.revision - (t->plan.writes && !t->has_changed);
+
+    *header_out = (Pb__Header)PB__HEADER__INIT;
+    header_out->revision = revision > 0 ? (int64_t)revision : 1;
+    return header_out;
+}
+
+/* --- the visitor --- */
+
+static struct plan_step *step_of(const struct txn *t, const struct kv_txn_op *op)
+{
+    const struct plan_branch *branch =
+        t->depth == 0 ? &t->plan.root.branches[has_succeeded(t)] : t->branches[t->depth - 1];
+
+    dkv_assert(op >= branch->ops && op < branch->ops + branch->count);
+    return &branch->steps[op - branch->ops];
+}
+
+static void begin_step(void *ctx, const struct kv_txn_op *op, bool succeeded)
+{
+    struct txn *t = ctx;
+    struct plan_step *step = step_of(t, op);
+
+    step->response = message_buffer_new();
+    buf_add(&t->ran, (const void *)&step, sizeof(void *));
+    if (op->kind == KV_TXN_INNER) {
+        dkv_assert(t->depth < KV_TXN_DEPTH_MAX);
+        step->succeeded = succeeded;
+        t->branches[t->depth++] = &step->inner->branches[succeeded];
+    } else if (op->kind == KV_TXN_GET && !step->is_past) {
+        selection_init(&t->selection, step->request->request_range);
+    }
+}
+
+static bool take_record(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
+                        const struct kv_record *record)
+{
+    struct txn *t = ctx;
+    const struct plan_step *step = step_of(t, op);
+
+    if (op->kind != KV_TXN_GET)
+        etcd_add_previous(step->response, op, key, record);
+    else if (!step->is_past)
+        (void)selection_offer(&t->selection, key, record);
+    return true;
+}
+
+static void end_step(void *ctx, const struct kv_txn_op *op, const struct kv_op_result *result)
+{
+    Pb__DeleteResponse write = PB__DELETE_RESPONSE__INIT;
+    struct txn *t = ctx;
+    struct plan_step *step;
+    Pb__Header header;
+
+    t->depth -= op->kind == KV_TXN_INNER;
+    step = step_of(t, op);
+    t->has_changed |= op->kind == KV_TXN_PUT || (op->kind == KV_TXN_DELETE && result->count > 0);
+    if (op->kind == KV_TXN_GET && !step->is_past) {
+        selection_finish(&t->selection, step_header(t, &header), result->count, step->response);
+        selection_fini(&t->selection);
+    } else if (op->kind == KV_TXN_PUT || op->kind == KV_TXN_DELETE) {
+        /* The header is the first field of the response of a put too. */
+        write.header = step_header(t, &header);
+        write.deleted = op->kind == KV_TXN_DELETE ? (int64_t)result->count : 0;
+        message_add(step->response, &write);
+    }
+    t->bytes += evbuffer_get_length(step->response);
+}
+
+/* --- the response --- */
+
+static void add_block(struct evbuffer *to, const struct plan_block *block, bool succeeded,
+                      Pb__Header *header)
+{
+    const struct plan_branch *branch = &block->branches[succeeded];
+    Pb__TxnResponse head = PB__TXN_RESPONSE__INIT;
+
+    head.header = header;
+    head.succeeded = succeeded;
+    message_add(to, &head);
+    for (size_t i = 0; i < branch->count; i++) {
+        const struct plan_step *step = &branch->steps[i];
+        /* ResponseOp has the numbers of RequestOp. */
+        unsigned kind = step->request->op_case;
+        Pb__Header empty = PB__HEADER__INIT;
+        size_t len;
+
+        dkv_assert(step->response != NULL);
+        if (step->inner != NULL)
+            add_block(step->response, step->inner, step->succeeded, &empty);
+        len = evbuffer_get_length(step->response);
+        message_begin_field(to, RESPONSES_FIELD, message_field_size(kind, len));
+        message_begin_field(to, kind, len);
+        message_move(to, step->response);
+    }
+}
+
+static void respond(struct rpc *rpc)
+{
+    const struct txn *t = rpc->state;
+    uint64_t revision = t->request.result.revision;
+    struct evbuffer *response = message_buffer_new();
+    Pb__Header header;
+
+    add_block(response, &t->plan.root, has_succeeded(t),
+              rpc_header(rpc, revision > 0 ? revision : 1, &header));
+    rpc_send(rpc, NULL, response);
+    evbuffer_free(response);
+}
+
+/* --- ranges at a revision, which no later write can change --- */
+
+static void read_past(struct rpc *rpc);
+
+static void on_turn(struct service_op *op, int status)
+{
+    struct txn *t = rpc_of(op)->state;
+
+    if (!rpc_goes_on(rpc_of(op), status))
+        return;
+    range_read_fini(&t->past);
+    read_past(rpc_of(op));
+}
+
+/* A read may end before its function returns, and thousands of them must not nest. */
+static void on_past(struct range_read *read)
+{
+    struct txn *t = read->rpc->state;
+    struct evbuffer *response = ran_step(t, t->past_step++)->response;
+    Pb__Header header;
+
+    selection_finish(&read->selection, step_header(t, &header), read->count, response);
+    t->bytes += evbuffer_get_length(response);
+    host.service_defer(&read->rpc->op, on_turn);
+}
+
+static void read_past(struct rpc *rpc)
+{
+    struct txn *t = rpc->state;
+
+    while (t->past_step < ran_count(t) && !ran_step(t, t->past_step)->is_past)
+        t->past_step++;
+    if (t->past_step == ran_count(t)) {
+        respond(rpc);
+        return;
+    }
+    t->past.other_bytes = t->bytes;
+    range_read(rpc, ran_step(t, t->past_step)->request->request_range, SERVICE_STALE, on_past);
+}
+
+/* --- the method --- */
+
+static void on_done(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+    const struct txn *t = rpc->state;
+
+    /* The call has been given room for a short response, and a write cannot be undone. */
+    if (status == DKV_OK && t->bytes > RPC_SHORT_RESPONSE_BYTES && !rpc_may_hold(rpc, t->bytes))
+        status = t->plan.writes ? ETCD_ETIMED_OUT : DKV_ENOMEM;
+    if (status == DKV_OK && !t->request.has_results)
+        status = ETCD_ETIMED_OUT;
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, t->request.result.revision, status)))
+        return;
+    if (t->plan.reads_past)
+        rpc_set_state_bytes(rpc, t->bytes);
+    read_past(rpc);
+}
+
+static void fini(struct rpc *rpc)
+{
+    struct txn *t = rpc->state;
+
+    for (size_t i = 0; i < ran_count(t); i++)
+        evbuffer_free(ran_step(t, i)->response);
+    buf_fini(&t->ran);
+    selection_fini(&t->selection);
+    range_read_fini(&t->past);
+    host.service_txn_fini(&t->request);
+}
+
+void etcd_txn(struct rpc *rpc)
+{
+    static const struct rpc_hooks hooks = {.fini = fini};
+    struct txn *t = rpc_add_state(rpc, sizeof(*t), &hooks);
+    int status =
+        plan_txn(rpc->request, &rpc->arena, host.service_key_max(rpc->op.service), &t->plan);
+
+    if (!rpc_goes_on(rpc, status == DKV_OK ? rpc_check_request_bytes(rpc) : status))
+        return;
+    t->visitor = (struct kv_txn_visitor){begin_step, take_record, end_step, t};
+    t->request.txn.block = t->plan.root.kv;
+    t->request.consistency = t->plan.is_serializable ? SERVICE_STALE : SERVICE_LINEARIZABLE;
+    t->request.awaits_apply = true;
+    t->request.visitor = &t->visitor;
+    t->request.read_bytes_max = ETCD_TXN_READ_BYTES_MAX;
+    host.service_txn(&rpc->op, &t->request, on_done);
+}

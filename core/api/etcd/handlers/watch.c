@@ -1,0 +1,477 @@
+/* Watch/Watch: the watches of one stream.
+ *
+ * They share the op of the call, and have no queue: a stream whose client is slow pauses them.  Each
+ * response may end the call, which frees all of its watches. */
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include <event2/buffer.h>
+
+#include "api/etcd/handlers/events.h"
+#include "api/etcd/handlers/keys.h"
+#include "api/etcd/methods.h"
+#include "base/mem.h"
+
+enum {
+    NO_WATCH_ID = -1,
+    /* Each of the stream's watches may add one revision to an output that is full. */
+    OUTPUT_BYTES_MAX = 16 << 20,
+    PROGRESS_REQUESTS_MAX = 64
+};
+
+/* In service_watch.options, above the form of its events. */
+enum { WANTS_PROGRESS = EVENTS_FORMS, MAY_FRAGMENT = 2 * EVENTS_FORMS };
+
+struct watch {
+    struct service_watch base;
+    struct kv_table_link link;
+    int64_t id;
+    uint64_t resumes_after; /* where its client would resume without a notice */
+};
+
+struct stream {
+    struct rpc *rpc;
+    struct kv_table watches; /* by id */
+    int64_t next_id;
+    struct buf paused;        /* ids */
+    uint64_t barrier_input;   /* A barrier has followed the requests in so many bytes of input. */
+    uint64_t asked_input;     /* the same for the barrier that is under way */
+    uint64_t notice_revision; /* of the newest progress notice */
+
+    struct list in_awaiting; /* while progress requests wait */
+    unsigned progress_requests;
+    uint64_t progress_revision;  /* that all watches must have reached */
+    const struct watch *laggard; /* one that had not, or NULL */
+};
+
+/* Of all threads, because one connection may have nearly all of them. */
+static atomic_size_t watch_count;
+
+static struct watch *watch_of(struct service_watch *base)
+{
+    return container_of(base, struct watch, base);
+}
+
+static struct stream *stream_of(const struct watch *watch)
+{
+    return rpc_of(watch->base.op)->state;
+}
+
+static Pb__WatchResponse response_for(const struct rpc *rpc, int64_t id, uint64_t revision,
+                                      Pb__Header *header)
+{
+    Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
+
+    response.header = rpc_header(rpc, revision, header);
+    response.watch_id = id;
+    return response;
+}
+
+/* --- the table --- */
+
+static struct dkv_slice id_of(const struct kv_table_link *link)
+{
+    return (struct dkv_slice){&container_of(link, const struct watch, link)->id, sizeof(int64_t)};
+}
+
+static uint64_t hash_of(const struct stream *s, int64_t id)
+{
+    return host.kv_table_hash(&s->watches, (struct dkv_slice){&id, sizeof(id)});
+}
+
+static struct watch *find(const struct stream *s, int64_t id)
+{
+    struct kv_table_link *link =
+        host.kv_table_find(&s->watches, hash_of(s, id), (struct dkv_slice){&id, sizeof(id)});
+
+    return link == NULL ? NULL : container_of(link, struct watch, link);
+}
+
+static void free_watch(struct kv_table_link *link)
+{
+    struct watch *watch = container_of(link, struct watch, link);
+
+    host.service_watch_cancel(&watch->base);
+    stream_of(watch)->laggard = NULL;
+    atomic_fetch_sub(&watch_count, 1);
+    free(watch);
+}
+
+static void remove_watch(struct stream *s, struct watch *watch)
+{
+    host.kv_table_remove(&s->watches, &watch->link);
+    free_watch(&watch->link);
+}
+
+/* --- progress --- */
+
+/* Clients resume after the revision of a notice, so it is never below the start of a watch. */
+static bool has_reached(const struct watch *watch, uint64_t least, uint64_t newest)
+{
+    uint64_t position = host.service_watch_position(&watch->base);
+
+    return position > 0 && position >= least && position <= newest;
+}
+
+static void send_notice(struct stream *s, int64_t id, uint64_t revision)
+{
+    Pb__Header header;
+    Pb__WatchResponse notice = response_for(s->rpc, id, revision, &header);
+
+    s->notice_revision = revision;
+    rpc_send(s->rpc, &notice, NULL);
+}
+
+static void tell_progress(struct watch *watch)
+{
+    struct stream *s = stream_of(watch);
+
+    if (has_reached(watch, s->notice_revision, host.service_newest_revision(s->rpc->op.service)))
+        send_notice(s, watch->id, host.service_watch_position(&watch->base));
+}
+
+static void on_progress(struct service_watch *base, uint64_t revision)
+{
+    (void)revision;
+    if ((base->options & WANTS_PROGRESS) != 0 && !rpc_is_output_full(rpc_of(base->op)))
+        tell_progress(watch_of(base));
+}
+
+/* The revision that all watches have reached, or 0 while one is behind. */
+static uint64_t common_position(struct stream *s)
+{
+    uint64_t newest = host.service_newest_revision(s->rpc->op.service), common = newest;
+    uint64_t least =
+        s->progress_revision > s->notice_revision ? s->progress_revision : s->notice_revision;
+
+    if (s->laggard != NULL && !has_reached(s->laggard, least, newest))
+        return 0;
+    for (size_t i = 0; i < s->watches.bucket_count; i++) {
+        for (struct kv_table_link *at = s->watches.buckets[i]; at != NULL; at = at->next) {
+            s->laggard = container_of(at, struct watch, link);
+            if (!has_reached(s->laggard, least, newest))
+                return 0;
+            if (host.service_watch_position(&s->laggard->base) < common)
+                common = host.service_watch_position(&s->laggard->base);
+        }
+    }
+    return common;
+}
+
+void etcd_watch_answer_progress(struct etcd_server *server)
+{
+    struct list awaiting, *node;
+
+    list_init(&awaiting);
+    list_splice(&awaiting, &server->awaiting_progress);
+    while ((node = list_pop(&awaiting)) != NULL) {
+        struct stream *s = container_of(node, struct stream, in_awaiting);
+        uint64_t revision = common_position(s);
+
+        /* etcd does not answer for a stream without watches either. */
+        if (s->watches.count == 0)
+            s->progress_requests = 0;
+        for (; revision != 0 && s->progress_requests > 0; s->progress_requests--)
+            send_notice(s, NO_WATCH_ID, revision);
+        if (s->progress_requests > 0)
+            list_push(&server->awaiting_progress, node);
+    }
+}
+
+static void request_progress(struct stream *s)
+{
+    struct etcd_server *server = s->rpc->server;
+
+    if (s->watches.count == 0)
+        return;
+    if (list_is_empty(&s->in_awaiting)) {
+        s->progress_revision = host.service_newest_revision(server->service);
+        list_push(&server->awaiting_progress, &s->in_awaiting);
+    }
+    s->progress_requests += s->progress_requests < PROGRESS_REQUESTS_MAX;
+}
+
+/* --- events, and the end of a watch --- */
+
+/* A revision that is larger than the limit must get through too. */
+static bool has_room(const struct rpc *rpc, size_t len)
+{
+    size_t half = rpc->server->limits.response_bytes_max / 2;
+
+    return evbuffer_get_length(rpc->output) < OUTPUT_BYTES_MAX &&
+           rpc_may_hold(rpc, len < half ? len : half);
+}
+
+static enum service_delivery on_changes(struct service_watch *base, struct service_changes *changes)
+{
+    struct watch *watch = watch_of(base);
+    struct stream *s = stream_of(watch);
+    struct dkv_slice events;
+    int64_t id = watch->id;
+
+    if (!has_room(s->rpc, changes->bytes))
+        return SERVICE_NOT_TAKEN;
+    events = events_pack(changes, base->options % EVENTS_FORMS);
+    if (events.len > 0)
+        watch->resumes_after = changes->revision;
+    events_send(s->rpc, id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
+    if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
+        return SERVICE_TAKEN;
+    buf_add(&s->paused, &id, sizeof(id));
+    rpc_await_room(s->rpc);
+    return SERVICE_TAKEN_PAUSE;
+}
+
+static void resume(struct rpc *rpc)
+{
+    struct stream *s = rpc->state;
+
+    for (size_t at = 0; at < s->paused.len; at += sizeof(int64_t)) {
+        struct watch *watch;
+        int64_t id;
+
+        memcpy(&id, s->paused.data + at, sizeof(id));
+        watch = find(s, id);
+        if (watch != NULL)
+            host.service_watch_resume(&watch->base);
+    }
+    buf_fini(&s->paused);
+}
+
+static uint64_t first_possible_revision(const struct service *service)
+{
+    uint64_t first = host.service_oldest_revision(service) + 1;
+    uint64_t compacted = host.service_compacted_revision(service);
+
+    return compacted > first ? compacted : first;
+}
+
+/* `reason` may be NULL.  NO_WATCH_ID refuses a watch that was never created. */
+static void send_canceled(struct rpc *rpc, int64_t id, bool is_compacted, const char *reason)
+{
+    Pb__Header header;
+    Pb__WatchResponse response = response_for(rpc, id, 0, &header);
+
+    response.created = id == NO_WATCH_ID;
+    response.canceled = true;
+    if (is_compacted)
+        response.compact_revision = (int64_t)first_possible_revision(rpc->op.service);
+    if (reason != NULL)
+        response.cancel_reason = message_borrow(reason);
+    rpc_send(rpc, &response, NULL);
+}
+
+/* clientv3 compares the reason with the text of Go's error. */
+static void cancel_for(struct rpc *rpc, int64_t id, int status)
+{
+    struct etcd_error error = rpc_error_of(rpc, status);
+    char reason[RPC_TEXT_MAX];
+
+    (void)snprintf(reason, sizeof(reason), "rpc error: code = %s desc = %s",
+                   etcd_code_name(error.code), error.text);
+    send_canceled(rpc, id, false, reason);
+}
+
+/* After `no leader` a client gives up its watches, and after `server stopped` it resumes them. */
+static void end_stream(struct rpc *rpc, int status)
+{
+    bool is_leaderless = rpc->requires_leader && etcd_server_is_leaderless(rpc->server);
+
+    if (status != SERVICE_EUNAUTHENTICATED)
+        status = is_leaderless ? DKV_EUNAVAIL : DKV_ECANCELED;
+    rpc_end(rpc, status);
+}
+
+/* A stopping node ends one watch after the other.  The stream ends after the last notice. */
+static void on_ended(struct service_watch *base, int status)
+{
+    struct watch *watch = watch_of(base);
+    struct stream *s = stream_of(watch);
+    int64_t id = watch->id;
+
+    /* clientv3 3.4 resumes at the revision of a notice, and would get its events again. */
+    if (status == DKV_ECANCELED && host.service_watch_position(base) > watch->resumes_after)
+        tell_progress(watch);
+    if (s->rpc->has_ended)
+        return;
+    remove_watch(s, watch);
+    if (status == SERVICE_ECOMPACTED)
+        send_canceled(s->rpc, id, true, NULL);
+    else if (status == SERVICE_EFORBIDDEN)
+        cancel_for(s->rpc, id, status);
+    else if (status != DKV_ECANCELED || s->watches.count == 0)
+        end_stream(s->rpc, status);
+}
+
+/* --- creating a watch --- */
+
+static uint8_t options_of(const Pb__WatchCreate *request)
+{
+    unsigned form = request->prev_kv ? EVENTS_PREVIOUS : 0;
+
+    for (size_t i = 0; i < request->n_filters; i++) {
+        form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NOPUT ? EVENTS_NO_PUT : 0;
+        form |= request->filters[i] == PB__WATCH_CREATE__FILTER__NODELETE ? EVENTS_NO_DELETE : 0;
+    }
+    return (uint8_t)(form | (request->progress_notify ? WANTS_PROGRESS : 0) |
+                     (request->fragment ? MAY_FRAGMENT : 0));
+}
+
+static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
+{
+    static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
+    struct watch *watch = xcalloc(1, sizeof(*watch));
+
+    watch->base =
+        (struct service_watch){.op = &s->rpc->op, .ops = &ops, .options = options_of(request)};
+    for (watch->id = request->watch_id; request->watch_id == 0;) {
+        watch->id = s->next_id++;
+        if (find(s, watch->id) == NULL)
+            break;
+    }
+    host.kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
+    atomic_fetch_add(&watch_count, 1);
+    return watch;
+}
+
+static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
+{
+    struct service *service = s->rpc->op.service;
+    uint64_t newest = host.service_newest_revision(service);
+    uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
+    struct watch *watch = add_watch(s, request);
+    int status = after + 1 < host.service_compacted_revision(service)
+                     ? SERVICE_ECOMPACTED
+                     : host.service_watch_start(&watch->base,
+                                                &(struct service_watch_scope){.keys = keys}, after);
+    Pb__Header header;
+    Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
+
+    watch->resumes_after = after;
+    if (status != DKV_OK)
+        remove_watch(s, watch);
+    if (status != DKV_OK && status != SERVICE_ECOMPACTED) {
+        end_stream(s->rpc, status);
+        return;
+    }
+    response.created = true;
+    rpc_send(s->rpc, &response, NULL);
+    if (status == SERVICE_ECOMPACTED)
+        send_canceled(s->rpc, response.watch_id, true, NULL);
+}
+
+/* In etcd's words; NULL if the request is valid. */
+static const char *fault_of(const struct stream *s, const Pb__WatchCreate *request)
+{
+    struct dkv_slice end = message_slice(request->range_end);
+
+    if (request->start_revision < 0)
+        return etcd_error_of(SERVICE_ECOMPACTED).text;
+    if (end.len > 0 && (end.len > 1 || request->range_end.data[0] != 0) &&
+        host.kv_key_compare(message_slice(request->key), end) >= 0)
+        return "mvcc: watcher range is empty";
+    if (request->watch_id == NO_WATCH_ID)
+        return "dkv: the watch ID -1 stands for all watches of a stream";
+    if (request->watch_id != 0 && find(s, request->watch_id) != NULL)
+        return "mvcc: duplicate watch ID provided on the WatchStream";
+    return NULL;
+}
+
+static void on_barrier(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+    struct stream *s = rpc->state;
+
+    if (!rpc_goes_on(rpc, DKV_OK))
+        return;
+    s->barrier_input = s->asked_input;
+    if (status == DKV_OK)
+        etcd_watch(rpc);
+    else
+        end_stream(rpc, status);
+}
+
+/* False: it waits for a barrier, which serves all requests that have arrived by now. */
+static bool create(struct stream *s, Pb__WatchCreate *request)
+{
+    struct rpc *rpc = s->rpc;
+    const char *fault = fault_of(s, request);
+    struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
+    int status = host.service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
+
+    if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
+        status = ETCD_ETOO_MANY_WATCHES;
+    if (status == SERVICE_ETOKENS_BEHIND) {
+        end_stream(rpc, status);
+    } else if (status != DKV_OK) {
+        cancel_for(rpc, NO_WATCH_ID, status);
+    } else if (fault != NULL) {
+        send_canceled(rpc, NO_WATCH_ID, false, fault);
+    } else if (rpc->input_taken <= s->barrier_input) {
+        start(s, request, keys);
+    } else {
+        s->asked_input = rpc->input_received;
+        host.service_barrier(&rpc->op, on_barrier);
+        return false;
+    }
+    return true;
+}
+
+/* --- the stream --- */
+
+static void cancel(struct stream *s, int64_t id)
+{
+    struct watch *watch = find(s, id);
+
+    if (watch == NULL)
+        return;
+    remove_watch(s, watch);
+    send_canceled(s->rpc, id, false, NULL);
+}
+
+static void stop(struct rpc *rpc)
+{
+    struct stream *s = rpc->state;
+
+    host.kv_table_clear(&s->watches, free_watch);
+    list_remove(&s->in_awaiting);
+}
+
+static void fini(struct rpc *rpc)
+{
+    struct stream *s = rpc->state;
+
+    host.kv_table_fini(&s->watches);
+    buf_fini(&s->paused);
+}
+
+static struct stream *open_stream(struct rpc *rpc)
+{
+    static const struct rpc_hooks hooks = {.has_room = resume, .stop = stop, .fini = fini};
+    struct stream *s = rpc_add_state(rpc, sizeof(*s), &hooks);
+    uint64_t hash_key[2];
+    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
+
+    dkv_assert(got == sizeof(hash_key));
+    s->rpc = rpc;
+    host.kv_table_init(&s->watches, hash_key, id_of);
+    list_init(&s->in_awaiting);
+    return s;
+}
+
+void etcd_watch(struct rpc *rpc)
+{
+    const Pb__WatchRequest *request = rpc->request;
+    struct stream *s = rpc->state != NULL ? rpc->state : open_stream(rpc);
+
+    if (request->kind_case == PB__WATCH_REQUEST__KIND_CANCEL_REQUEST)
+        cancel(s, request->cancel_request->watch_id);
+    else if (request->kind_case == PB__WATCH_REQUEST__KIND_PROGRESS_REQUEST)
+        request_progress(s);
+    else if (request->kind_case == PB__WATCH_REQUEST__KIND_CREATE_REQUEST &&
+             !create(s, request->create_request))
+        return;
+    rpc_next(rpc);
+}

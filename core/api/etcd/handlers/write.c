@@ -1,0 +1,190 @@
+/* KV/Put, KV/DeleteRange and KV/Compact.  Each is answered when this node has applied it. */
+#include "api/etcd/handlers/write.h"
+
+#include <event2/buffer.h>
+
+#include "api/etcd/methods.h"
+#include "api/etcd/handlers/plan.h"
+
+/* A put uses only the transaction of `request`. */
+struct write {
+    struct service_delete request;
+    struct kv_txn_op put;
+    struct kv_txn_visitor visitor;
+    struct evbuffer *previous; /* NULL without prev_kv */
+    bool lacks_memory;
+};
+
+void etcd_add_previous(struct evbuffer *to, const struct kv_txn_op *op, struct dkv_slice key,
+                       const struct kv_record *record)
+{
+    Pb__PutResponse put = PB__PUT_RESPONSE__INIT;
+    Pb__DeleteResponse removal = PB__DELETE_RESPONSE__INIT;
+    Pb__KeyValue kv;
+
+    put.prev_kv = etcd_key_value(key, record, &kv);
+    removal.n_prev_kvs = 1;
+    removal.prev_kvs = &put.prev_kv;
+    message_add(to, op->kind == KV_TXN_PUT ? &put.base : &removal.base);
+}
+
+int etcd_check_applied(const struct service_op *op, uint64_t revision, int status)
+{
+    return status == DKV_OK && revision > host.service_newest_revision(op->service)
+               ? ETCD_ETIMED_OUT
+               : status;
+}
+
+static bool keep_previous(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
+                          const struct kv_record *record)
+{
+    struct rpc *rpc = ctx;
+    struct write *write = rpc->state;
+
+    write->lacks_memory |= !rpc_may_hold(rpc, kv_change_size(key, record));
+    if (!write->lacks_memory)
+        etcd_add_previous(write->previous, op, key, record);
+    rpc_set_state_bytes(rpc, evbuffer_get_length(write->previous));
+    return true;
+}
+
+static void fini(struct rpc *rpc)
+{
+    struct write *write = rpc->state;
+
+    host.service_txn_fini(&write->request.step);
+    if (write->previous != NULL)
+        evbuffer_free(write->previous);
+}
+
+static struct write *begin(struct rpc *rpc, bool wants_previous)
+{
+    static const struct rpc_hooks hooks = {.fini = fini};
+    struct write *write = rpc_add_state(rpc, sizeof(*write), &hooks);
+
+    write->request.step.awaits_apply = true;
+    if (wants_previous) {
+        write->previous = message_buffer_new();
+        write->visitor = (struct kv_txn_visitor){.record = keep_previous, .ctx = rpc};
+        write->request.step.visitor = &write->visitor;
+        write->request.step.read_bytes_max = ETCD_TXN_READ_BYTES_MAX;
+    }
+    return write;
+}
+
+/* --- Put --- */
+
+static void on_applied(struct service_op *op, int status)
+{
+    if (rpc_goes_on(rpc_of(op), etcd_check_applied(op, service_write_result(op)->revision, status)))
+        rpc_send_header(rpc_of(op), service_write_result(op)->revision);
+}
+
+static void on_written(struct service_op *op, int status)
+{
+    if (rpc_goes_on(rpc_of(op), status))
+        host.service_await_applied(op, service_write_result(op)->revision, on_applied);
+}
+
+/* A plain write is a shorter entry than a transaction, and needs no memory here. */
+static void put_plainly(struct rpc *rpc, const struct kv_txn_op *put)
+{
+    const struct kv_command command = {.op = KV_OP_PUT, .key = put->range.key, .value = put->value};
+    struct service_op *op = &rpc->op;
+    int status = host.service_authorize(op, ACCESS_WRITE, command.key);
+
+    if (kv_key_is_own(command.key))
+        status = SERVICE_EKEY_RESERVED;
+    if (command.key.len > host.service_key_max(op->service) ||
+        command.value.len > host.service_value_max(op->service))
+        status = DKV_ETOOBIG;
+    op->is_write = true;
+    if (rpc_goes_on(rpc, status))
+        host.service_write(op, &command, on_written);
+}
+
+static void on_put(struct service_op *op, int status)
+{
+    Pb__PutResponse response = PB__PUT_RESPONSE__INIT;
+    struct rpc *rpc = rpc_of(op);
+    const struct write *write = rpc->state;
+    const struct service_txn *txn = &write->request.step;
+    Pb__Header header;
+
+    if (status == DKV_OK && write->previous != NULL && (!txn->has_results || write->lacks_memory))
+        status = ETCD_ETIMED_OUT;
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, txn->result.revision, status)))
+        return;
+    response.header = rpc_header(rpc, txn->result.revision, &header);
+    rpc_send(rpc, &response, write->previous);
+}
+
+void etcd_put(struct rpc *rpc)
+{
+    struct kv_txn_op put;
+    struct write *write;
+
+    if (!rpc_goes_on(rpc, plan_put(rpc->request, &put)))
+        return;
+    if (put.flags == 0 && put.lease == 0) {
+        put_plainly(rpc, &put);
+        return;
+    }
+    write = begin(rpc, (put.flags & KV_OP_PREVIOUS) != 0);
+    write->put = put;
+    write->request.step.txn.block = (struct kv_txn_block){.then_ops = &write->put, .then_count = 1};
+    host.service_txn(&rpc->op, &write->request.step, on_put);
+}
+
+/* --- DeleteRange --- */
+
+static void on_deleted(struct service_op *op, int status)
+{
+    Pb__DeleteResponse response = PB__DELETE_RESPONSE__INIT;
+    struct rpc *rpc = rpc_of(op);
+    const struct write *write = rpc->state;
+    Pb__Header header;
+
+    /* Any other error would say that no key was deleted. */
+    if (status == DKV_OK ? write->request.lacks_results || write->lacks_memory
+                         : write->request.deleted > 0)
+        status = ETCD_ETIMED_OUT;
+    if (!rpc_goes_on(rpc, etcd_check_applied(op, write->request.revision, status)))
+        return;
+    response.header = rpc_header(rpc, write->request.revision, &header);
+    response.deleted = (int64_t)write->request.deleted;
+    rpc_send(rpc, &response, write->previous);
+}
+
+void etcd_delete_range(struct rpc *rpc)
+{
+    Pb__DeleteRequest *request = rpc->request;
+    struct write *write;
+
+    if (!rpc_goes_on(rpc, request->key.len == 0 ? SERVICE_EKEY_EMPTY : DKV_OK))
+        return;
+    write = begin(rpc, request->prev_kv);
+    write->request.range =
+        etcd_keys(&request->key, &request->range_end, host.service_key_max(rpc->op.service));
+    write->request.wants_previous = request->prev_kv;
+    host.service_delete_range(&rpc->op, &write->request, on_deleted);
+}
+
+/* --- Compact --- */
+
+static void on_compacted(struct service_op *op, int status)
+{
+    unsigned outcome = status == DKV_OK ? kv_result_outcome(service_write_result(op)) : 0;
+
+    if (outcome == KV_OUTCOME_COMPACTED)
+        status = SERVICE_ECOMPACTED;
+    on_written(op, outcome == KV_OUTCOME_FUTURE ? SERVICE_EFUTURE : status);
+}
+
+void etcd_compact(struct rpc *rpc)
+{
+    const Pb__CompactRequest *request = rpc->request;
+
+    host.service_compact(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
+                         on_compacted);
+}

@@ -1,0 +1,389 @@
+#include "api/etcd/wire/gateway.h"
+
+#include <event2/buffer.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/etcd/wire/json.h"
+#include "api/etcd/methods.h"
+#include "base/mem.h"
+
+enum { PIECE_BYTES = 256 << 10, TXN_BODY_ROOM = 512 << 10, STREAM_REQUESTS_MAX = 1024 };
+
+static const char content_type[] = "application/json";
+
+/* The channel of a call.  It is freed when the request has been answered. */
+struct exchange {
+    struct http_request *request;
+    struct json_writer writer;
+    bool waits_for_drain;
+    bool is_replying; /* The server is being called, and may call back. */
+    bool has_lost_client;
+};
+
+/* --- errors --- */
+
+/* Patroni reads `error`, and newer clients read `message`.  Streams have an object there. */
+static void add_error(struct buf *to, enum grpc_code code, const char *text, bool is_stream)
+{
+    buf_add_text(to, "{\"error\":");
+    if (is_stream)
+        buf_addf(to, "{\"grpc_code\":%d,\"http_code\":%d", code, etcd_code_http_status(code));
+    else
+        host.text_add_go_string(to, text, strlen(text));
+    buf_addf(to, ",\"code\":%d,\"message\":", code);
+    host.text_add_go_string(to, text, strlen(text));
+    buf_add_text(to, is_stream ? "}}\n" : "}");
+}
+
+/* For a request that has no call.  `extra` has further header lines, or is NULL. */
+static void refuse(struct http_request *request, int http_status, struct etcd_error error,
+                   const char *extra)
+{
+    const struct http_reply_fields fields = {.content_type = content_type, .extra = extra};
+    struct buf body = {0};
+
+    add_error(&body, error.code, error.text, false);
+    host.http_reply(request, http_status != 0 ? http_status : etcd_code_http_status(error.code),
+                    &fields, body.data, body.len);
+    buf_fini(&body);
+}
+
+int gateway_error_status(void *server, const struct http_error *error)
+{
+    (void)server;
+    return error->status == 413 ? 400 : error->status;
+}
+
+const char *gateway_error_body(void *server, const struct http_error *error, struct buf *body)
+{
+    struct etcd_error said = {error->status >= 500 ? GRPC_UNAVAILABLE : GRPC_INVALID_ARGUMENT,
+                              error->detail};
+
+    (void)server;
+    if (error->status == 413 || error->status == 429)
+        said = etcd_error_of(error->status == 413 ? DKV_ETOOBIG : DKV_ENOMEM);
+    add_error(body, said.code, said.text, false);
+    return content_type;
+}
+
+/* --- responses --- */
+
+static bool is_stream(const struct rpc *rpc)
+{
+    return rpc->method->kind != RPC_UNARY;
+}
+
+/* Gives the request, which the caller answers. */
+static struct http_request *detach(struct rpc *rpc)
+{
+    struct exchange *x = rpc->channel;
+    struct http_request *request = x->request;
+
+    request->on_abort = NULL;
+    request->on_drain = NULL;
+    rpc_detach(rpc);
+    free(x);
+    return request;
+}
+
+static void reset(struct rpc *rpc)
+{
+    struct http_request *request = detach(rpc);
+
+    if (rpc->has_begun_response)
+        host.http_reply_abort(request);
+    else
+        refuse(request, 0, etcd_error_of(DKV_ECANCELED), NULL);
+}
+
+static void reply_whole(struct rpc *rpc, const struct buf *body)
+{
+    const struct http_reply_fields fields = {.content_type = content_type};
+    int status = rpc->http_status != 0 ? rpc->http_status : etcd_code_http_status(rpc->code);
+
+    host.http_reply(detach(rpc), status, &fields, body->data, body->len);
+}
+
+static void send_chunk(struct rpc *rpc, const struct buf *chunk)
+{
+    const struct http_reply_fields fields = {.content_type = content_type};
+    struct exchange *x = rpc->channel;
+    int status;
+
+    x->is_replying = true;
+    if (!rpc->has_begun_response)
+        host.http_reply_start(x->request, 200, &fields, HTTP_LENGTH_CHUNKED);
+    rpc->has_begun_response = true;
+    status = host.http_reply_chunk(x->request, chunk->data, chunk->len);
+    x->is_replying = false;
+    x->waits_for_drain = status == DKV_PENDING;
+    if (status == DKV_ECANCELED || x->has_lost_client)
+        reset(rpc);
+}
+
+/* Some clients parse a stream chunk by chunk, so each of its messages is one piece. */
+static void write_piece(struct rpc *rpc, struct buf *to)
+{
+    struct json_writer *writer = &((struct exchange *)rpc->channel)->writer;
+
+    if (writer->depth == 0) {
+        uint8_t prefix[RPC_PREFIX_BYTES];
+
+        (void)evbuffer_remove(rpc->output, prefix, sizeof(prefix));
+        buf_add_text(to, is_stream(rpc) ? "{\"result\":" : "");
+        json_writer_begin(writer, rpc->method->response, rpc_message_len(prefix), to);
+    }
+    json_writer_run(writer, rpc->output, to, is_stream(rpc) ? SIZE_MAX : PIECE_BYTES);
+    buf_add_text(to, is_stream(rpc) ? "}\n" : "");
+    rpc_output_taken(rpc);
+}
+
+static void write_end(struct rpc *rpc, struct buf *scratch)
+{
+    buf_reset(scratch);
+    if (rpc->code != GRPC_OK)
+        add_error(scratch, rpc->code, rpc->text, is_stream(rpc) && rpc->input_received > 0);
+    if (!rpc->has_begun_response) {
+        reply_whole(rpc, scratch);
+        return;
+    }
+    if (scratch->len > 0)
+        send_chunk(rpc, scratch);
+    if (rpc->transport != NULL)
+        host.http_reply_end(detach(rpc));
+}
+
+/* False: it goes on after a drain, or in a later turn. */
+static bool may_write(struct rpc *rpc, size_t written)
+{
+    const struct exchange *x = rpc->channel;
+
+    if (written >= PIECE_BYTES && !x->waits_for_drain)
+        rpc_schedule(rpc);
+    return written < PIECE_BYTES && !x->waits_for_drain;
+}
+
+static void write_output(struct rpc *rpc)
+{
+    struct buf piece = {0};
+    size_t written = 0;
+
+    while (rpc->transport != NULL && evbuffer_get_length(rpc->output) > 0 &&
+           may_write(rpc, written)) {
+        buf_reset(&piece);
+        write_piece(rpc, &piece);
+        written += piece.len;
+        if (!is_stream(rpc) && !rpc->has_begun_response && evbuffer_get_length(rpc->output) == 0)
+            reply_whole(rpc, &piece);
+        else
+            send_chunk(rpc, &piece);
+    }
+    if (rpc->transport != NULL && rpc->has_ended && evbuffer_get_length(rpc->output) == 0)
+        write_end(rpc, &piece);
+    buf_fini(&piece);
+}
+
+static void on_drain(struct http_request *request)
+{
+    struct rpc *rpc = request->user;
+
+    ((struct exchange *)rpc->channel)->waits_for_drain = false;
+    rpc_schedule(rpc);
+}
+
+/* Only a watch would wait without end for a client that has closed its socket. */
+static void on_abort(struct http_request *request, enum http_abort why)
+{
+    struct rpc *rpc = request->user;
+    struct exchange *x = rpc->channel;
+
+    if (why != HTTP_ABORT_GONE && !rpc->method->outlives_input)
+        return;
+    x->has_lost_client = true;
+    if (!x->is_replying)
+        reset(rpc);
+}
+
+static const struct http_request *request_of(const struct rpc *rpc)
+{
+    return ((const struct exchange *)rpc->channel)->request;
+}
+
+static const char *peer(const struct rpc *rpc)
+{
+    return host.http_request_peer(request_of(rpc));
+}
+
+static const char *identity(const struct rpc *rpc)
+{
+    return host.http_request_identity(request_of(rpc));
+}
+
+/* An answer can hand over the connection's next request, which must not begin inside the service's
+ * callback.  So the output is written in a turn of its own. */
+static const struct rpc_transport transport = {
+    .wake = rpc_schedule, .turn = write_output, .reset = reset, .peer = peer, .identity = identity};
+
+/* --- requests --- */
+
+static bool is_page(struct dkv_slice path)
+{
+    return slice_is(path, "/health") || slice_is(path, "/version");
+}
+
+bool gateway_is_probe(void *server, const struct http_request *request)
+{
+    (void)server;
+    return is_page(request->path);
+}
+
+/* What follows the version; empty if the path has none. */
+static struct dkv_slice url_of(struct dkv_slice path)
+{
+    static const char *const versions[] = {"/v3/", "/v3beta/", "/v3alpha/"};
+
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+        size_t len = strlen(versions[i]) - 1;
+        struct dkv_slice url = {(const char *)path.data + len, path.len - len};
+
+        if (slice_begins_with(path, versions[i]) && !is_page(url))
+            return url;
+    }
+    return (struct dkv_slice){"", 0};
+}
+
+static void refuse_path(struct http_request *request)
+{
+    const char *advice = etcd_advice_for(url_of(request->path));
+    char text[RPC_TEXT_MAX];
+
+    (void)snprintf(text, sizeof(text), "dkv: %s",
+                   advice != NULL ? advice
+                                  : "this port has etcd's v3 API (docs/etcd.md); dkv's own API, "
+                                    "/readyz, /metrics and /ui/ are on http.listen");
+    refuse(request, 0,
+           (struct etcd_error){advice != NULL ? GRPC_UNIMPLEMENTED : GRPC_NOT_FOUND, text}, NULL);
+}
+
+/* NULL: the request has been answered. */
+static const struct rpc_method *route(const struct etcd_server *server,
+                                      struct http_request *request)
+{
+    bool is_get = request->method == HTTP_GET || request->method == HTTP_HEAD;
+    bool wants_page = is_page(request->path);
+    const struct rpc_method *method =
+        etcd_method_of_url(wants_page ? request->path : url_of(request->path));
+
+    if (!wants_page && !host.api_allows_request(server->api, request))
+        refuse(request, 0,
+               (struct etcd_error){
+                   GRPC_PERMISSION_DENIED,
+                   "dkv: http.allowed_hosts or http.allowed_origins does not allow this request"},
+               NULL);
+    else if (method == NULL)
+        refuse_path(request);
+    else if (wants_page ? !is_get : request->method != HTTP_POST)
+        refuse(request, 405, (struct etcd_error){GRPC_UNIMPLEMENTED, "Method Not Allowed"},
+               wants_page ? "Allow: GET, HEAD\r\n" : "Allow: POST\r\n");
+    else
+        return method;
+    return NULL;
+}
+
+static void take_metadata(struct rpc *rpc, const struct http_request *request)
+{
+    rpc_set_secret(rpc, host.http_request_field(request, HTTP_AUTHORIZATION));
+    rpc_set_secret(rpc, host.http_request_header(request, "Grpc-Metadata-Token"));
+    rpc->requires_leader =
+        slice_is(host.http_request_header(request, "Grpc-Metadata-Hasleader"), "true");
+}
+
+/* NULL: the request has been answered. */
+static struct rpc *begin_call(struct etcd_server *server, struct http_request *request)
+{
+    const struct rpc_method *method = route(server, request);
+    struct exchange *x;
+    struct rpc *rpc;
+
+    if (method == NULL)
+        return NULL;
+    etcd_server_want_sweep(server);
+    x = xcalloc(1, sizeof(*x));
+    x->request = request;
+    rpc = rpc_new(server, &transport, x, NULL);
+    dkv_assert(rpc != NULL); /* Each connection may have one call. */
+    request->user = rpc;
+    request->on_abort = on_abort;
+    request->on_drain = on_drain;
+    take_metadata(rpc, request);
+    if (rpc_begin(rpc, method))
+        return rpc;
+    write_output(rpc);
+    return NULL;
+}
+
+/* The caller is admitted before its body is read, so that one without rights takes no memory. */
+uint64_t gateway_body_limit(void *server, struct http_request *request)
+{
+    struct rpc *rpc = begin_call(server, request);
+    uint64_t limit = RPC_SMALL_REQUEST_MAX;
+
+    if (rpc == NULL)
+        return 0;
+    if (rpc->method->has_values)
+        limit = TXN_BODY_ROOM + 2 * (uint64_t)host.service_value_max(rpc->op.service);
+    /* Without a method the call is not counted. */
+    rpc->method = NULL;
+    (void)detach(rpc);
+    rpc_end(rpc, DKV_OK);
+    return limit;
+}
+
+/* Appends the requests of the body as gRPC messages.  An empty body is one empty request. */
+static int read_body(const struct rpc *rpc, struct dkv_slice body, struct buf *to, char *why)
+{
+    size_t most = rpc->method->kind == RPC_BIDIRECTIONAL ? STREAM_REQUESTS_MAX : 1;
+
+    for (size_t count = 0;; count++) {
+        size_t at = to->len;
+        int status;
+
+        buf_add(to, "\0\0\0\0", RPC_PREFIX_BYTES);
+        status = json_read_message(&body, rpc->method->request, to, why);
+        if (status == DKV_ENOENT) {
+            to->len = count > 0 ? at : to->len;
+            return DKV_OK;
+        }
+        if (status != DKV_OK)
+            return status;
+        if (count == most) {
+            (void)snprintf(why, JSON_WHY_MAX, "this path takes at most %zu JSON object%s", most,
+                           most > 1 ? "s" : "");
+            return DKV_EINVAL;
+        }
+        rpc_put_prefix(to->data + at, to->len - at - RPC_PREFIX_BYTES);
+    }
+}
+
+void gateway_request(void *server, struct http_request *request)
+{
+    struct rpc *rpc = begin_call(server, request);
+    struct buf messages = {0};
+    char why[JSON_WHY_MAX];
+    int status;
+
+    if (rpc == NULL)
+        return;
+    status = read_body(rpc, request->body, &messages, why);
+    if (status == DKV_OK && rpc->method->outlives_input && !host.http_request_park(request))
+        status = DKV_ENOMEM;
+    if (rpc->method->kind == RPC_SERVER_STREAM)
+        host.http_request_set_lengthy(request);
+    if (status == DKV_EINVAL)
+        rpc_fail(rpc, GRPC_INVALID_ARGUMENT, "dkv: %s", why);
+    else if (rpc_goes_on(rpc, status))
+        rpc_receive(rpc, messages.data, messages.len);
+    rpc_end_input(rpc);
+    buf_fini(&messages);
+}

@@ -1,0 +1,257 @@
+#include "api/etcd/wire/grpc.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+
+enum {
+    STREAMS_MAX = 4096,
+    /* The usual 64 kB slow a large put down. */
+    STREAM_WINDOW_BYTES = 1 << 20,
+    CONNECTION_WINDOW_BYTES = 4 << 20,
+    WRITES_PER_FLUSH = 4,
+    READ_BYTES_MAX = 256 << 10,
+    /* Each frame of a client can ask for one of ours, which waits in nghttp2 until it reads. */
+    QUEUED_FRAMES_MAX = 1024
+};
+
+/* --- the end of a connection --- */
+
+static void free_connection(struct grpc_connection *c)
+{
+    while (!list_is_empty(&c->rpcs))
+        rpc_detach(container_of(c->rpcs.next, struct rpc, in_channel));
+    nghttp2_session_del(c->session);
+    list_remove(&c->link);
+    list_remove(&c->in_dirty);
+    free(c);
+}
+
+static void on_lost(void *connection)
+{
+    free_connection(connection);
+}
+
+static void close_connection(struct grpc_connection *c)
+{
+    host.http_tunnel_close(c->tunnel);
+    free_connection(c);
+}
+
+/* --- writing --- */
+
+void grpc__mark(struct grpc_connection *connection)
+{
+    if (list_is_empty(&connection->in_dirty))
+        list_push(&connection->server->dirty, &connection->in_dirty);
+}
+
+static size_t unsent_bytes(const struct grpc_connection *c)
+{
+    return evbuffer_get_length(bufferevent_get_output(c->bev));
+}
+
+/* The callback that appends DATA frames pauses nghttp2 when the output is full. */
+static bool take_frames(struct grpc_connection *c)
+{
+    size_t before = unsent_bytes(c);
+    ssize_t len = 1;
+
+    while (len > 0 && unsent_bytes(c) < GRPC_OUTPUT_HIGH) {
+        const uint8_t *data;
+
+        len = nghttp2_session_mem_send(c->session, &data);
+        if (len > 0)
+            message_add_bytes(bufferevent_get_output(c->bev), data, (size_t)len);
+    }
+    c->queued += unsent_bytes(c) - before;
+    return len >= 0;
+}
+
+static void pace_reading(struct grpc_connection *c)
+{
+    bool is_clogged = unsent_bytes(c) >= GRPC_OUTPUT_HIGH &&
+                      nghttp2_session_get_outbound_queue_size(c->session) > QUEUED_FRAMES_MAX;
+
+    if (is_clogged != c->is_paused)
+        (void)(is_clogged ? bufferevent_disable : bufferevent_enable)(c->bev, EV_READ);
+    c->is_paused = is_clogged;
+}
+
+/* False: the socket would take more, but others have their turn first. */
+static bool flush_connection(struct grpc_connection *c)
+{
+    bool is_full = true;
+
+    for (int i = 0; i < WRITES_PER_FLUSH && is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH; i++) {
+        if (!take_frames(c)) {
+            close_connection(c);
+            return true;
+        }
+        is_full = unsent_bytes(c) >= GRPC_OUTPUT_HIGH;
+        host.http_tunnel_flush(c->tunnel);
+    }
+    if (!nghttp2_session_want_read(c->session) && !nghttp2_session_want_write(c->session) &&
+        unsent_bytes(c) == 0) {
+        close_connection(c);
+        return true;
+    }
+    pace_reading(c);
+    if (!is_full || unsent_bytes(c) >= GRPC_OUTPUT_HIGH)
+        return true;
+    grpc__mark(c);
+    return false;
+}
+
+void grpc_flush(struct etcd_server *server)
+{
+    struct list dirty, *node;
+    bool is_done = true;
+
+    list_init(&dirty);
+    list_splice(&dirty, &server->dirty);
+    while ((node = list_pop(&dirty)) != NULL)
+        is_done &= flush_connection(container_of(node, struct grpc_connection, in_dirty));
+    if (!is_done)
+        etcd_server_want_turn(server);
+}
+
+/* --- callbacks of the bufferevent --- */
+
+static void on_read(struct bufferevent *bev, void *arg)
+{
+    struct grpc_connection *c = arg;
+    struct evbuffer *input = bufferevent_get_input(bev);
+    struct evbuffer_iovec piece;
+
+    c->server->now_us = host.clock_now_us();
+    host.http_tunnel_pace(c->tunnel);
+    while (evbuffer_peek(input, -1, NULL, &piece, 1) > 0 && piece.iov_len > 0) {
+        if (nghttp2_session_mem_recv(c->session, piece.iov_base, piece.iov_len) < 0) {
+            close_connection(c);
+            return;
+        }
+        (void)evbuffer_drain(input, piece.iov_len);
+    }
+    grpc__mark(c);
+}
+
+static void on_write(struct bufferevent *bev, void *arg)
+{
+    (void)bev;
+    grpc__mark(arg);
+}
+
+static void on_event(struct bufferevent *bev, short what, void *arg)
+{
+    (void)bev;
+    if ((what & BEV_EVENT_CONNECTED) == 0)
+        close_connection(arg);
+}
+
+/* --- the beginning of a connection --- */
+
+/* Clients repeat the calls that come after it on another connection, also writes. */
+static void say_goaway(struct grpc_connection *c)
+{
+    (void)nghttp2_submit_goaway(c->session, NGHTTP2_FLAG_NONE,
+                                nghttp2_session_get_last_proc_stream_id(c->session),
+                                NGHTTP2_NO_ERROR, NULL, 0);
+    grpc__mark(c);
+}
+
+void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent *bev)
+{
+    static const struct http_tunnel_ops ops = {.lost = on_lost};
+    static const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES}};
+    struct grpc_connection *c = xcalloc(1, sizeof(*c));
+    int failed;
+
+    c->server = server;
+    c->tunnel = tunnel;
+    c->bev = bev;
+    list_init(&c->in_dirty);
+    list_init(&c->rpcs);
+    list_push(&c->server->connections, &c->link);
+    etcd_server_want_sweep(server);
+    c->active_us = c->written_us = c->server->now_us;
+    failed =
+        nghttp2_session_server_new2(&c->session, c->server->callbacks, c, c->server->options) ||
+        nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings,
+                                sizeof(settings) / sizeof(settings[0])) ||
+        nghttp2_session_set_local_window_size(c->session, NGHTTP2_FLAG_NONE, 0,
+                                              CONNECTION_WINDOW_BYTES);
+    dkv_assert(!failed); /* These fail only when memory is out. */
+    if (c->server->draining_us != 0)
+        say_goaway(c);
+    host.http_tunnel_bind(tunnel, &ops, c);
+    /* Nothing stays in the input, so it may be read in larger pieces than that of HTTP/1.1. */
+    (void)bufferevent_set_max_single_read(bev, READ_BYTES_MAX);
+    bufferevent_setcb(bev, on_read, on_write, on_event, c);
+    on_read(bev, c);
+}
+
+/* --- all connections --- */
+
+static bool is_overdue(struct grpc_connection *c)
+{
+    const struct etcd_limits *limits = &c->server->limits;
+    uint64_t now_us = c->server->now_us, written = c->queued - unsent_bytes(c);
+
+    if (written != c->written || unsent_bytes(c) == 0)
+        c->written_us = now_us;
+    c->written = written;
+    if (!list_is_empty(&c->rpcs))
+        c->active_us = now_us;
+    if (now_us - c->written_us >= limits->write_timeout_us)
+        return true;
+    if (!c->has_settings || c->server->draining_us != 0)
+        return now_us - c->active_us >= limits->header_timeout_us;
+    return now_us - c->active_us >= limits->idle_timeout_us;
+}
+
+void grpc_sweep(struct etcd_server *server)
+{
+    for (struct list *at = server->connections.next, *next; at != &server->connections; at = next) {
+        struct grpc_connection *c = container_of(at, struct grpc_connection, link);
+
+        next = at->next;
+        if (!is_overdue(c))
+            continue;
+        say_goaway(c);
+        (void)take_frames(c);
+        close_connection(c);
+    }
+}
+
+void grpc_drain(struct etcd_server *server)
+{
+    for (struct list *at = server->connections.next; at != &server->connections; at = at->next)
+        say_goaway(container_of(at, struct grpc_connection, link));
+}
+
+void grpc_open(struct etcd_server *server)
+{
+    int failed =
+        nghttp2_session_callbacks_new(&server->callbacks) || nghttp2_option_new(&server->options);
+
+    dkv_assert(!failed);
+    list_init(&server->connections);
+    list_init(&server->dirty);
+    grpc__set_callbacks(server->callbacks);
+    /* etcdctl 3.4 and 3.5 send an :authority that nghttp2 would refuse. */
+    nghttp2_option_set_no_http_messaging(server->options, 1);
+    nghttp2_option_set_no_auto_window_update(server->options, 1);
+    nghttp2_option_set_no_closed_streams(server->options, 1);
+}
+
+void grpc_close(struct etcd_server *server)
+{
+    dkv_assert(list_is_empty(&server->connections));
+    nghttp2_session_callbacks_del(server->callbacks);
+    nghttp2_option_del(server->options);
+}

@@ -1,0 +1,200 @@
+#include "api/etcd/wire/message.h"
+
+#include <event2/buffer.h>
+#include <stdlib.h>
+
+#include "api/etcd/errors.h"
+#include "base/assert.h"
+#include "base/list.h"
+#include "base/mem.h"
+
+enum {
+    CHUNK_BYTES = 8 << 10,
+    /* The structs of the largest transaction, beside its keys and values. */
+    STRUCT_BYTES_MAX = 8 << 20,
+    STRUCT_BYTES_PER_BYTE = 128,
+    /* Each level of a transaction copies the inner ones. */
+    COPIES_MAX = 3,
+    SMALL_MESSAGE_BYTES = 512
+};
+
+struct message_chunk {
+    struct message_chunk *next;
+    uint64_t bytes[];
+};
+
+/* --- requests --- */
+
+void message_arena_reset(struct message_arena *arena, size_t request_len)
+{
+    size_t structs = STRUCT_BYTES_PER_BYTE * request_len + CHUNK_BYTES;
+
+    while (arena->chunks != NULL) {
+        struct message_chunk *chunk = arena->chunks;
+
+        arena->chunks = chunk->next;
+        free(chunk);
+    }
+    arena->at = (uint8_t *)arena->room;
+    arena->left = sizeof(arena->room);
+    arena->bytes = 0;
+    arena->bytes_max =
+        COPIES_MAX * request_len + (structs < STRUCT_BYTES_MAX ? structs : STRUCT_BYTES_MAX);
+    arena->is_exhausted = false;
+}
+
+static void *add_chunk(struct message_arena *arena, size_t len)
+{
+    struct message_chunk *chunk =
+        len <= arena->bytes_max - arena->bytes ? mem_try(sizeof(*chunk) + len) : NULL;
+
+    if (chunk == NULL) {
+        arena->is_exhausted = true;
+        return NULL;
+    }
+    chunk->next = arena->chunks;
+    arena->chunks = chunk;
+    arena->bytes += len;
+    return chunk->bytes;
+}
+
+void *message_arena_alloc(struct message_arena *arena, size_t count, size_t size)
+{
+    size_t len;
+    uint8_t *at;
+
+    if (__builtin_mul_overflow(count, size, &len) || len > SIZE_MAX / 2)
+        len = SIZE_MAX / 2;
+    len = (len + 7) & ~(size_t)7;
+    if (len > arena->left) {
+        if (len > CHUNK_BYTES / 4)
+            return add_chunk(arena, len);
+        at = add_chunk(arena, CHUNK_BYTES);
+        if (at == NULL)
+            return NULL;
+        arena->at = at;
+        arena->left = CHUNK_BYTES;
+    }
+    at = arena->at;
+    arena->at += len;
+    arena->left -= len;
+    return at;
+}
+
+static void *allocate(void *arena, size_t size)
+{
+    return message_arena_alloc(arena, 1, size);
+}
+
+static void keep(void *arena, void *memory)
+{
+    (void)arena;
+    (void)memory;
+}
+
+int message_unpack(struct message_arena *arena, const ProtobufCMessageDescriptor *type,
+                   struct dkv_slice bytes, void **message_out)
+{
+    ProtobufCAllocator allocator = {allocate, keep, arena};
+
+    *message_out = protobuf_c_message_unpack(type, &allocator, bytes.len, bytes.data);
+    if (*message_out != NULL)
+        return DKV_OK;
+    return arena->is_exhausted ? DKV_ETOOBIG : ETCD_EMALFORMED;
+}
+
+/* --- responses --- */
+
+struct evbuffer *message_buffer_new(void)
+{
+    struct evbuffer *buffer = evbuffer_new();
+
+    dkv_assert(buffer != NULL);
+    return buffer;
+}
+
+void message_add_bytes(struct evbuffer *to, const void *data, size_t len)
+{
+    int failed = len > 0 ? evbuffer_add(to, data, len) : 0;
+
+    dkv_assert(failed == 0);
+}
+
+void message_move(struct evbuffer *to, struct evbuffer *from)
+{
+    int failed = evbuffer_add_buffer(to, from);
+
+    dkv_assert(failed == 0);
+}
+
+struct appender {
+    ProtobufCBuffer base;
+    struct evbuffer *to;
+};
+
+static void append(ProtobufCBuffer *base, size_t len, const uint8_t *data)
+{
+    message_add_bytes(container_of(base, struct appender, base)->to, data, len);
+}
+
+/* Reserving space for a long message would leave up to half of each block of the buffer unused. */
+void message_add(struct evbuffer *to, const void *message)
+{
+    struct appender appender = {{append}, to};
+    uint8_t small[SMALL_MESSAGE_BYTES];
+
+    if (protobuf_c_message_get_packed_size(message) <= sizeof(small))
+        message_add_bytes(to, small, protobuf_c_message_pack(message, small));
+    else
+        (void)protobuf_c_message_pack_to_buffer(message, &appender.base);
+}
+
+void message_add_to_buf(struct buf *to, const void *message)
+{
+    uint8_t *at = buf_reserve(to, protobuf_c_message_get_packed_size(message));
+
+    to->len += protobuf_c_message_pack(message, at);
+}
+
+size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value)
+{
+    size_t len = 0;
+
+    for (; value >= 0x80; value >>= 7)
+        to[len++] = (uint8_t)(value | 0x80);
+    to[len] = (uint8_t)value;
+    return len + 1;
+}
+
+size_t message_get_varint(const uint8_t *from, uint64_t *value_out)
+{
+    size_t len = 0;
+
+    *value_out = 0;
+    do {
+        dkv_assert(len < VARINT_BYTES_MAX);
+        *value_out |= (uint64_t)(from[len] & 0x7f) << (7 * len);
+    } while (from[len++] >= 0x80);
+    return len;
+}
+
+static size_t put_field_head(uint8_t to[2 * VARINT_BYTES_MAX], unsigned number, size_t len)
+{
+    size_t used = message_put_varint(to, (uint64_t)number << WIRE_TYPE_BITS | WIRE_BYTES);
+
+    return used + message_put_varint(to + used, len);
+}
+
+void message_begin_field(struct evbuffer *to, unsigned number, size_t len)
+{
+    uint8_t head[2 * VARINT_BYTES_MAX];
+
+    message_add_bytes(to, head, put_field_head(head, number, len));
+}
+
+size_t message_field_size(unsigned number, size_t len)
+{
+    uint8_t head[2 * VARINT_BYTES_MAX];
+
+    return put_field_head(head, number, len) + len;
+}

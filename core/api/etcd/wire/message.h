@@ -1,0 +1,86 @@
+/* Protocol buffers: requests are unpacked into an arena, and responses are packed in parts.
+ *
+ * Two packed messages of one type, one after the other, are a message with the fields of both.  So
+ * a long list is packed item by item, and never exists as structs.  Any thread. */
+#ifndef API_ETCD_WIRE_MESSAGE_H
+#define API_ETCD_WIRE_MESSAGE_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "api/etcd/etcd.pb-c.h"
+#include "base/buf.h"
+
+struct evbuffer;
+
+enum { WIRE_VARINT = 0, WIRE_BYTES = 2, WIRE_TYPE_BITS = 3, VARINT_BYTES_MAX = 10 };
+
+/* The memory of one request.  It has a limit, because two bytes on the wire can become a struct. */
+struct message_arena {
+    uint8_t *at;
+    size_t left;
+    size_t bytes, bytes_max; /* on the heap */
+    struct message_chunk *chunks;
+    bool is_exhausted;
+    uint64_t room[128];
+};
+
+/* Frees what it has, and sets the limit for a request of this length.  `chunks` is NULL at first. */
+void message_arena_reset(struct message_arena *arena, size_t request_len);
+/* Not zeroed.  NULL: the limit is reached. */
+void *message_arena_alloc(struct message_arena *arena, size_t count, size_t size);
+
+/* DKV_OK, DKV_ETOOBIG at the arena's limit, or ETCD_EMALFORMED. */
+int message_unpack(struct message_arena *arena, const ProtobufCMessageDescriptor *type,
+                   struct dkv_slice bytes, void **message_out);
+
+/* Each appends any generated struct. */
+void message_add(struct evbuffer *to, const void *message);
+void message_add_to_buf(struct buf *to, const void *message);
+
+/* Begins a field whose `len` bytes the caller appends, and says how long such a field is in all. */
+void message_begin_field(struct evbuffer *to, unsigned number, size_t len);
+size_t message_field_size(unsigned number, size_t len);
+
+/* Both return the number of bytes.  The reader is only for what the module has packed. */
+size_t message_put_varint(uint8_t to[VARINT_BYTES_MAX], uint64_t value);
+size_t message_get_varint(const uint8_t *from, uint64_t *value_out);
+
+/* These two end the process when memory is out, as xmalloc does. */
+struct evbuffer *message_buffer_new(void);
+void message_add_bytes(struct evbuffer *to, const void *data, size_t len);
+/* Empties `from`. */
+void message_move(struct evbuffer *to, struct evbuffer *from);
+
+static inline bool slice_begins_with(struct dkv_slice bytes, const char *text)
+{
+    return bytes.len >= strlen(text) && memcmp(bytes.data, text, strlen(text)) == 0;
+}
+
+static inline bool slice_is(struct dkv_slice bytes, const char *text)
+{
+    return bytes.len == strlen(text) && slice_begins_with(bytes, text);
+}
+
+static inline struct dkv_slice message_slice(ProtobufCBinaryData bytes)
+{
+    return (struct dkv_slice){bytes.len > 0 ? (const void *)bytes.data : "", bytes.len};
+}
+
+/* protobuf-c has no const in its structs, and packing changes nothing. */
+static inline void *message_borrow(const void *data)
+{
+    union {
+        const void *given;
+        void *taken;
+    } pointer = {data};
+
+    return pointer.taken;
+}
+
+static inline ProtobufCBinaryData message_bytes(struct dkv_slice slice)
+{
+    return (ProtobufCBinaryData){slice.len, message_borrow(slice.data)};
+}
+
+#endif

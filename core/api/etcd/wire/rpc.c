@@ -1,0 +1,579 @@
+/* The life of a call, its responses, and the memory that they hold. */
+#include "api/etcd/wire/rpc.h"
+
+#include <event2/buffer.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "api/etcd/methods.h"
+#include "base/mem.h"
+
+enum {
+    SPARE_MAX = 256,
+    /* The struct, what nghttp2 has for a stream, and a short request. */
+    CALL_BYTES = sizeof(struct rpc) + (5 << 10),
+    /* Each connection may hold this much even if others have used up etcd.max_response_bytes. */
+    CONNECTION_SHARE_BYTES = 128 << 10,
+    DRAIN_STREAMS_US = 2 * 1000 * 1000,
+    TURN_US = 2 * 1000
+};
+
+/* Of all threads, because one connection may need nearly all of the limit. */
+static atomic_size_t held_bytes;
+
+/* --- memory --- */
+
+void rpc__count_bytes(struct rpc *rpc)
+{
+    size_t held = CALL_BYTES + evbuffer_get_length(rpc->output) + rpc->state_bytes;
+    size_t request = rpc->input.cap + rpc->arena.bytes;
+
+    if (rpc->transport == NULL && rpc->is_released)
+        held = 0;
+    if (held != rpc->held_bytes)
+        atomic_fetch_add_explicit(&held_bytes, held - rpc->held_bytes, memory_order_relaxed);
+    if (rpc->share != NULL)
+        rpc->share->held_bytes += held - rpc->held_bytes;
+    rpc->held_bytes = held;
+    rpc->server->request_bytes += request - rpc->request_bytes;
+    rpc->request_bytes = request;
+}
+
+static bool may_hold(const struct etcd_server *server, size_t own_bytes, size_t len)
+{
+    return own_bytes + len <= CONNECTION_SHARE_BYTES ||
+           atomic_load_explicit(&held_bytes, memory_order_relaxed) + len <=
+               server->limits.response_bytes_max;
+}
+
+bool rpc_may_hold(const struct rpc *rpc, size_t len)
+{
+    return may_hold(rpc->server, rpc->share != NULL ? rpc->share->held_bytes : rpc->held_bytes,
+                    len);
+}
+
+void rpc_set_state_bytes(struct rpc *rpc, size_t len)
+{
+    rpc->state_bytes = len;
+    rpc__count_bytes(rpc);
+}
+
+void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight)
+{
+    rpc->server->calls += (size_t)is_in_flight - (size_t)rpc->is_in_flight;
+    rpc->is_in_flight = is_in_flight;
+}
+
+/* --- what the service asks --- */
+
+static const struct rpc *owner_of(const struct service_op *op)
+{
+    return container_of(op, const struct rpc, op);
+}
+
+static struct service_credentials credentials(const struct service_op *op)
+{
+    const struct rpc *rpc = owner_of(op);
+    const char *name = rpc->transport != NULL ? rpc->transport->identity(rpc) : "";
+
+    if (rpc->secret_kind != CREDENTIALS_NONE)
+        return (struct service_credentials){rpc->secret_kind, {rpc->secret, rpc->secret_len}, ""};
+    return (struct service_credentials){
+        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE, .certificate = name};
+}
+
+static const char *peer(const struct service_op *op)
+{
+    const struct rpc *rpc = owner_of(op);
+
+    return rpc->transport != NULL ? rpc->transport->peer(rpc) : "";
+}
+
+static bool is_connected(const struct service_op *op)
+{
+    return owner_of(op)->transport != NULL && !owner_of(op)->has_ended;
+}
+
+static uint64_t age_us(const struct service_op *op)
+{
+    return host.clock_now_us() - owner_of(op)->since_us;
+}
+
+static void retire_if_over(struct rpc *rpc)
+{
+    rpc__count_bytes(rpc);
+    if (rpc->transport != NULL || !rpc->is_released)
+        return;
+    list_remove(&rpc->in_due);
+    list_remove(&rpc->link);
+    list_push(&rpc->server->over, &rpc->link);
+}
+
+static void release(struct service_op *op)
+{
+    struct rpc *rpc = rpc_of(op);
+
+    if (rpc->hooks != NULL && rpc->hooks->fini != NULL)
+        rpc->hooks->fini(rpc);
+    rpc->hooks = NULL;
+    rpc->state_bytes = 0;
+    message_arena_reset(&rpc->arena, 0);
+    buf_fini(&rpc->input);
+    rpc->input_offset = 0;
+    rpc__set_in_flight(rpc, false);
+    rpc->is_released = true;
+    retire_if_over(rpc);
+}
+
+static const struct service_front_end front_end = {.credentials = credentials,
+                                                   .peer = peer,
+                                                   .is_connected = is_connected,
+                                                   .age_us = age_us,
+                                                   .release = release};
+
+/* --- the beginning --- */
+
+/* Otherwise clients without a token could take the memory of those that have one. */
+static bool may_open(const struct etcd_server *server, const struct rpc_share *share)
+{
+    if (share == NULL || share->held_bytes + CALL_BYTES <= CONNECTION_SHARE_BYTES)
+        return true;
+    return (share->is_authenticated || !host.service_requires_tokens(server->service)) &&
+           may_hold(server, share->held_bytes, CALL_BYTES);
+}
+
+struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
+                    void *channel, struct rpc_share *share)
+{
+    struct rpc *rpc;
+
+    if (!may_open(server, share))
+        return NULL;
+    if (server->spare_count > 0) {
+        rpc = container_of(list_pop(&server->spare), struct rpc, link);
+        server->spare_count--;
+    } else {
+        rpc = xmalloc(sizeof(*rpc));
+        rpc->output = message_buffer_new();
+        rpc->arena.chunks = NULL;
+        message_arena_reset(&rpc->arena, 0);
+    }
+    memset(rpc, 0, offsetof(struct rpc, op));
+    rpc->server = server;
+    rpc->transport = transport;
+    rpc->channel = channel;
+    rpc->share = share;
+    rpc->began_us = rpc->since_us = rpc->input_us = server->now_us;
+    list_init(&rpc->in_due);
+    list_init(&rpc->in_channel);
+    list_push(&server->rpcs, &rpc->link);
+    host.service_op_init(&rpc->op, server->service, &front_end);
+    rpc__count_bytes(rpc);
+    return rpc;
+}
+
+void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
+{
+    static const char scheme[] = "bearer ";
+    size_t skipped = sizeof(scheme) - 1;
+
+    if (secret.len < skipped || strncasecmp(secret.data, scheme, skipped) != 0)
+        skipped = 0;
+    /* clientv3 sends an empty token where authentication is off. */
+    if (secret.len == 0)
+        return;
+    explicit_bzero(rpc->secret, rpc->secret_len);
+    rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
+    rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
+    memcpy(rpc->secret, (const char *)secret.data + skipped, rpc->secret_len);
+}
+
+bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
+{
+    dkv_assert(rpc->method == NULL);
+    rpc->method = method;
+    if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
+        return rpc_goes_on(rpc, DKV_EUNAVAIL);
+    /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
+    if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
+        rpc->share->is_authenticated = host.service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
+    if (!rpc_goes_on(rpc, host.service_admit(&rpc->op, method->needs)))
+        return false;
+    if (rpc->share != NULL && method->needs != NEEDS_NOTHING)
+        rpc->share->is_authenticated = true;
+    return true;
+}
+
+void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks)
+{
+    dkv_assert(rpc->state == NULL && !rpc->is_closed);
+    rpc->hooks = hooks;
+    rpc->state = xcalloc(1, size);
+    return rpc->state;
+}
+
+/* --- the end --- */
+
+static void keep_if_slow(const struct rpc *rpc, uint64_t elapsed_us)
+{
+    const char *path = rpc->method->path != NULL ? rpc->method->path : rpc->method->url;
+    uint64_t slow_us = rpc->server->limits.slow_request_us;
+    struct slow_entry entry;
+
+    if (slow_us == 0 || elapsed_us < slow_us)
+        return;
+    entry = (struct slow_entry){
+        .kind = SLOW_REQUEST,
+        .duration_us = elapsed_us,
+        .bytes = rpc->input_received,
+        .request = {.method = "POST",
+                    .status = rpc->code == GRPC_CANCELED ? 0 : etcd_code_http_status(rpc->code)}};
+    host.slowlog_set_path(&entry.request, (const uint8_t *)path, strlen(path));
+    host.slowlog_add(&entry);
+}
+
+static void count_call(const struct rpc *rpc)
+{
+    const struct rpc_method *method = rpc->method;
+    uint64_t elapsed_us = UINT64_MAX;
+
+    if (method->kind == RPC_UNARY) {
+        elapsed_us = host.clock_now_us() - rpc->began_us;
+        keep_if_slow(rpc, elapsed_us);
+    }
+    host.api_count_etcd_call(rpc->server->api, etcd_method_index(method), rpc->code,
+                             method->is_data, rpc->op.is_write, elapsed_us);
+}
+
+/* An operation that is under way brings the call here again, through rpc_goes_on. */
+static void close_op(struct rpc *rpc)
+{
+    if (!rpc->is_closed && rpc->hooks != NULL && rpc->hooks->stop != NULL)
+        rpc->hooks->stop(rpc);
+    if (rpc->is_closed || rpc->op.done != NULL)
+        return;
+    rpc->is_closed = true;
+    host.service_op_close(&rpc->op);
+}
+
+static void end_with(struct rpc *rpc, enum grpc_code code)
+{
+    if (!rpc->has_ended) {
+        rpc->has_ended = true;
+        rpc->code = code;
+        if (rpc->method != NULL)
+            count_call(rpc);
+        if (rpc->transport != NULL)
+            rpc->transport->wake(rpc);
+    }
+    close_op(rpc);
+}
+
+void rpc_fail(struct rpc *rpc, enum grpc_code code, const char *format, ...)
+{
+    va_list arguments;
+
+    dkv_assert(code != GRPC_OK);
+    va_start(arguments, format);
+    if (!rpc->has_ended)
+        (void)vsnprintf(rpc->text, sizeof(rpc->text), format, arguments);
+    va_end(arguments);
+    end_with(rpc, code);
+}
+
+struct etcd_error rpc_error_of(const struct rpc *rpc, int status)
+{
+    enum service_credentials_kind shown;
+
+    if (status == DKV_EUNCERTAIN && rpc->op.is_write)
+        return etcd_error_of(ETCD_ETIMED_OUT);
+    if (status != SERVICE_EUNAUTHENTICATED)
+        return etcd_error_of(status);
+    /* To etcd the name in a certificate is a user, who may lack all rights. */
+    shown = credentials(&rpc->op).kind;
+    if (shown == CREDENTIALS_CERTIFICATE)
+        return etcd_error_of(SERVICE_EFORBIDDEN);
+    return etcd_error_of(shown == CREDENTIALS_NONE ? ETCD_ENO_USER : status);
+}
+
+void rpc_end(struct rpc *rpc, int status)
+{
+    struct etcd_error error;
+
+    if (status == DKV_OK) {
+        end_with(rpc, GRPC_OK);
+        return;
+    }
+    /* Clients resume a watch after `server stopped`, but never after status 8. */
+    if (status == DKV_ENOMEM && rpc->method != NULL && rpc->method->outlives_input)
+        status = DKV_ECANCELED;
+    error = rpc_error_of(rpc, status);
+    rpc_fail(rpc, error.code, "%s", error.text);
+}
+
+bool rpc_goes_on(struct rpc *rpc, int status)
+{
+    if (status == DKV_OK && !rpc->has_ended && rpc->transport != NULL)
+        return true;
+    rpc_end(rpc, rpc->transport == NULL || rpc->has_ended ? SERVICE_EGONE : status);
+    return false;
+}
+
+void rpc_detach(struct rpc *rpc)
+{
+    dkv_assert(rpc->transport != NULL);
+    if (rpc->share != NULL)
+        rpc->share->held_bytes -= rpc->held_bytes;
+    rpc->share = NULL;
+    rpc->transport = NULL;
+    rpc->channel = NULL;
+    list_remove(&rpc->in_channel);
+    (void)evbuffer_drain(rpc->output, evbuffer_get_length(rpc->output));
+    if (!rpc->has_ended)
+        rpc_schedule(rpc);
+    retire_if_over(rpc);
+}
+
+/* --- responses --- */
+
+Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out)
+{
+    struct service_header known;
+
+    host.service_header(rpc->op.service, &known);
+    if (revision == 0)
+        revision = host.service_newest_revision(rpc->op.service);
+    pb__header__init(header_out);
+    header_out->cluster_id = known.cluster_id;
+    header_out->member_id = known.member_id;
+    /* Clients take 0 for "the newest". */
+    header_out->revision = revision > 0 ? (int64_t)revision : 1;
+    header_out->raft_term = known.term;
+    return header_out;
+}
+
+/* False: the call has ended.  Otherwise the caller appends the rest of the message. */
+static bool begin_message(struct rpc *rpc, const void *message, size_t rest_len)
+{
+    size_t len = rest_len + (message != NULL ? protobuf_c_message_get_packed_size(message) : 0);
+    uint8_t prefix[RPC_PREFIX_BYTES];
+
+    if (!rpc_goes_on(rpc, len <= INT32_MAX ? DKV_OK : DKV_ENOMEM))
+        return false;
+    if (evbuffer_get_length(rpc->output) == 0)
+        rpc->output_us = rpc->server->now_us;
+    rpc_put_prefix(prefix, len);
+    message_add_bytes(rpc->output, prefix, sizeof(prefix));
+    if (message != NULL)
+        message_add(rpc->output, message);
+    return true;
+}
+
+static void end_message(struct rpc *rpc)
+{
+    if (rpc->method->kind == RPC_UNARY) {
+        rpc->state_bytes = 0;
+        end_with(rpc, GRPC_OK);
+    } else {
+        rpc->transport->wake(rpc);
+    }
+    rpc__count_bytes(rpc);
+}
+
+void rpc_send(struct rpc *rpc, const void *message, struct evbuffer *fields)
+{
+    if (!begin_message(rpc, message, fields != NULL ? evbuffer_get_length(fields) : 0))
+        return;
+    if (fields != NULL)
+        message_move(rpc->output, fields);
+    end_message(rpc);
+}
+
+void rpc_send_with_bytes(struct rpc *rpc, const void *message, struct dkv_slice fields)
+{
+    if (!begin_message(rpc, message, fields.len))
+        return;
+    message_add_bytes(rpc->output, fields.data, fields.len);
+    end_message(rpc);
+}
+
+void rpc_send_header(struct rpc *rpc, uint64_t revision)
+{
+    Pb__HeaderResponse response = PB__HEADER_RESPONSE__INIT;
+    Pb__Header header;
+
+    response.header = rpc_header(rpc, revision, &header);
+    rpc_send(rpc, &response, NULL);
+}
+
+/* --- waiting --- */
+
+bool rpc_is_output_full(const struct rpc *rpc)
+{
+    return evbuffer_get_length(rpc->output) >= RPC_OUTPUT_HIGH;
+}
+
+void rpc_schedule(struct rpc *rpc)
+{
+    if (!list_is_empty(&rpc->in_due) || (rpc->transport == NULL && rpc->is_released))
+        return;
+    list_push(&rpc->server->due, &rpc->in_due);
+    etcd_server_want_turn(rpc->server);
+}
+
+void rpc_await_room(struct rpc *rpc)
+{
+    rpc->awaits_room = true;
+    /* A client that does not read must not take the places of others. */
+    if (rpc->op.done == NULL)
+        rpc__set_in_flight(rpc, false);
+    if (!rpc_is_output_full(rpc))
+        rpc_schedule(rpc);
+}
+
+/* The end of the input waits for room as its requests do. */
+static bool has_input(const struct rpc *rpc)
+{
+    return rpc->input.len > 0 || (rpc->has_input_ended && !rpc->method->outlives_input);
+}
+
+void rpc_output_taken(struct rpc *rpc)
+{
+    rpc->output_us = rpc->server->now_us;
+    rpc__count_bytes(rpc);
+    if (!rpc->has_ended && !rpc_is_output_full(rpc) &&
+        (rpc->awaits_room || (has_input(rpc) && !rpc->is_busy)))
+        rpc_schedule(rpc);
+}
+
+void rpc_note_progress(struct rpc *rpc)
+{
+    rpc->since_us = host.clock_now_us();
+}
+
+static void run(struct rpc *rpc)
+{
+    if (rpc->transport != NULL && rpc->transport->turn != NULL)
+        rpc->transport->turn(rpc);
+    if (rpc->has_ended || !rpc_goes_on(rpc, DKV_OK))
+        return;
+    if (rpc->awaits_room && !rpc_is_output_full(rpc)) {
+        rpc->awaits_room = false;
+        rpc__set_in_flight(rpc, rpc->is_busy);
+        rpc_note_progress(rpc);
+        rpc->hooks->has_room(rpc);
+    }
+    rpc__take_input(rpc);
+}
+
+/* Calls that schedule themselves again wait for the next turn. */
+void rpc_run_due(struct etcd_server *server)
+{
+    uint64_t until_us = server->now_us + TURN_US;
+    struct list due, *node;
+
+    list_init(&due);
+    list_splice(&due, &server->due);
+    while ((node = list_pop(&due)) != NULL) {
+        run(container_of(node, struct rpc, in_due));
+        if (host.clock_now_us() >= until_us)
+            break;
+    }
+    list_splice(&due, &server->due);
+    list_splice(&server->due, &due);
+    if (!list_is_empty(&server->due))
+        etcd_server_want_turn(server);
+}
+
+/* --- time --- */
+
+/* A watcher may pause as long as it likes, unless memory is scarce. */
+static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
+{
+    const struct etcd_server *server = rpc->server;
+
+    if (evbuffer_get_length(rpc->output) == 0 ||
+        server->now_us - rpc->output_us < server->limits.write_timeout_us)
+        return false;
+    return rpc->has_ended || kind != RPC_BIDIRECTIONAL ||
+           atomic_load(&held_bytes) > server->limits.response_bytes_max / 2 ||
+           (rpc->input.len > 0 && server->request_bytes > server->limits.request_bytes_max / 2);
+}
+
+static void sweep_call(struct rpc *rpc, bool is_leaderless)
+{
+    const struct etcd_server *server = rpc->server;
+    enum rpc_kind kind = rpc->method != NULL ? rpc->method->kind : RPC_UNARY;
+    bool is_drained =
+        server->draining_us != 0 && server->now_us - server->draining_us >= DRAIN_STREAMS_US;
+
+    if (rpc->transport == NULL)
+        return;
+    if (is_output_late(rpc, kind) || (is_drained && rpc->has_ended))
+        rpc->transport->reset(rpc);
+    else if (rpc->has_ended)
+        return;
+    else if (rpc__is_input_late(rpc))
+        rpc_end(rpc, ETCD_ESLOW_REQUEST);
+    else if (kind == RPC_BIDIRECTIONAL && rpc->requires_leader && is_leaderless)
+        rpc_end(rpc, DKV_EUNAVAIL);
+    else if (kind == RPC_BIDIRECTIONAL ? server->draining_us != 0 : is_drained && !rpc->op.is_write)
+        rpc_end(rpc, DKV_ECANCELED);
+}
+
+void rpc_sweep(struct etcd_server *server)
+{
+    bool is_leaderless = etcd_server_is_leaderless(server);
+    struct list unseen, *node;
+
+    list_init(&unseen);
+    list_splice(&unseen, &server->rpcs);
+    while ((node = list_pop(&unseen)) != NULL) {
+        list_push(&server->rpcs, node);
+        sweep_call(container_of(node, struct rpc, link), is_leaderless);
+    }
+}
+
+/* --- freeing --- */
+
+static void free_call(struct rpc *rpc)
+{
+    evbuffer_free(rpc->output);
+    free(rpc);
+}
+
+void rpc_recycle(struct etcd_server *server)
+{
+    for (struct list *at = server->over.next, *next; at != &server->over; at = next) {
+        struct rpc *rpc = container_of(at, struct rpc, link);
+
+        next = at->next;
+        list_remove(at);
+        explicit_bzero(rpc->secret, rpc->secret_len);
+        free(rpc->state);
+        if (server->spare_count == SPARE_MAX) {
+            free_call(rpc);
+            continue;
+        }
+        server->spare_count++;
+        list_push_front(&server->spare, at);
+    }
+}
+
+void rpc_close_all(struct etcd_server *server)
+{
+    struct list *node;
+
+    while ((node = list_pop(&server->due)) != NULL)
+        run(container_of(node, struct rpc, in_due));
+    dkv_assert(list_is_empty(&server->rpcs));
+    rpc_recycle(server);
+    for (struct list *at = server->spare.next, *next; at != &server->spare; at = next) {
+        next = at->next;
+        free_call(container_of(at, struct rpc, link));
+    }
+}

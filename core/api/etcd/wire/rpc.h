@@ -1,0 +1,195 @@
+/* One call of a method, between a transport (gRPC or the gateway) and the method's handler.
+ *
+ * Both directions are gRPC messages, each behind five bytes with its length.  A call is over when
+ * the transport has detached and the service has released the op.  Its memory stays until the next
+ * flush, so no function here frees it under its caller.  All runs on the thread of the server. */
+#ifndef API_ETCD_WIRE_RPC_H
+#define API_ETCD_WIRE_RPC_H
+
+#include "api/etcd/errors.h"
+#include "api/etcd/wire/message.h"
+#include "api/etcd/server.h"
+
+enum {
+    RPC_PREFIX_BYTES = 5,
+    RPC_SMALL_REQUEST_MAX = 64 << 10,
+    RPC_OUTPUT_HIGH = 256 << 10, /* A stream pauses while so much of it is unsent. */
+    RPC_SHORT_RESPONSE_BYTES = 4 << 10,
+    RPC_SECRET_MAX = 256,
+    RPC_TEXT_MAX = 256
+};
+
+struct rpc;
+
+/* What the calls of one connection share.  It starts zeroed. */
+struct rpc_share {
+    size_t held_bytes;
+    bool is_authenticated; /* One of its calls had a valid token. */
+};
+
+enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDIRECTIONAL };
+
+struct rpc_method {
+    const char *name;
+    const char *path; /* of gRPC, or NULL */
+    const char *url;  /* of the gateway, or NULL */
+    const ProtobufCMessageDescriptor *request, *response;
+    /* Gets rpc->request.  It ends the call, or on a bidirectional stream calls rpc_next. */
+    void (*handle)(struct rpc *rpc);
+    enum needs needs;
+    enum rpc_kind kind;
+    bool has_values;     /* Its request may be as large as an entry of the log. */
+    bool is_data;        /* It counts as a read or a write of keys. */
+    bool outlives_input; /* The stream goes on when the client has nothing more to send. */
+};
+
+struct rpc_transport {
+    /* The output has grown, or the call has ended. */
+    void (*wake)(struct rpc *rpc);
+    /* So many bytes of input have been processed.  May be NULL. */
+    void (*consumed)(struct rpc *rpc, size_t len);
+    /* After rpc_schedule, in a later turn.  May be NULL. */
+    void (*turn)(struct rpc *rpc);
+    /* Drops the output, tells the client that it is incomplete, and detaches. */
+    void (*reset)(struct rpc *rpc);
+    const char *(*peer)(const struct rpc *rpc);
+    const char *(*identity)(const struct rpc *rpc);
+};
+
+/* What a handler that has state does on events.  Each may be NULL. */
+struct rpc_hooks {
+    /* After rpc_await_room. */
+    void (*has_room)(struct rpc *rpc);
+    /* The call has ended, however that came.  It runs again after each operation that was under way
+     * or that it starts. */
+    void (*stop)(struct rpc *rpc);
+    /* The service has released the op; `state` is freed afterwards. */
+    void (*fini)(struct rpc *rpc);
+};
+
+struct rpc {
+    /* All up to `op` starts zeroed. */
+    struct etcd_server *server;
+    const struct rpc_method *method;
+    struct list link, in_due;
+
+    /* The transport's. */
+    const struct rpc_transport *transport; /* NULL once it has detached */
+    void *channel;                         /* its connection or request */
+    struct rpc_share *share;               /* NULL if the connection has one call at a time */
+    struct list in_channel;
+    int32_t stream_id;
+    bool has_begun_response;
+    bool requires_leader; /* the metadata `hasleader` */
+
+    /* The handler's. */
+    void *request; /* valid until the call ends, or until rpc_next */
+    void *state;
+    const struct rpc_hooks *hooks;
+    size_t state_bytes;                   /* of a response that is being built */
+    int http_status;                      /* for a page of the gateway; 0: that of `code` */
+    uint64_t input_received, input_taken; /* bytes, since the call began */
+
+    enum grpc_code code; /* once has_ended */
+    bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
+    enum service_credentials_kind secret_kind;
+    size_t secret_len;
+    struct buf input; /* that waits, from input_offset on */
+    size_t input_offset;
+    size_t held_bytes, request_bytes; /* as last counted */
+    uint64_t began_us;
+    uint64_t since_us;  /* of the present request, or of its last progress */
+    uint64_t input_us;  /* of the last bytes from the client */
+    uint64_t output_us; /* since when the output has not moved */
+
+    struct service_op op;
+    struct evbuffer *output;
+    struct message_arena arena;
+    char secret[RPC_SECRET_MAX];
+    char text[RPC_TEXT_MAX]; /* of the error */
+};
+
+static inline struct rpc *rpc_of(struct service_op *op)
+{
+    return container_of(op, struct rpc, op);
+}
+
+/* --- for transports --- */
+
+static inline size_t rpc_message_len(const uint8_t prefix[RPC_PREFIX_BYTES])
+{
+    return (size_t)prefix[1] << 24 | (size_t)prefix[2] << 16 | (size_t)prefix[3] << 8 | prefix[4];
+}
+
+static inline void rpc_put_prefix(uint8_t prefix[RPC_PREFIX_BYTES], size_t len)
+{
+    prefix[0] = 0;
+    for (size_t i = RPC_PREFIX_BYTES - 1; i > 0; i--, len >>= 8)
+        prefix[i] = (uint8_t)len;
+}
+
+/* NULL if this connection has its share of memory, and memory is exhausted or it has shown no token. */
+struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
+                    void *channel, struct rpc_share *share);
+/* Takes a token, with or without "Bearer ". */
+void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
+/* After the metadata.  False: the caller is refused, and the call has ended. */
+bool rpc_begin(struct rpc *rpc, const struct rpc_method *method);
+void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len);
+void rpc_end_input(struct rpc *rpc);
+/* After bytes were removed from rpc->output. */
+void rpc_output_taken(struct rpc *rpc);
+void rpc_schedule(struct rpc *rpc);
+/* The transport forgets the call.  If it has not ended, it is canceled in the next turn. */
+void rpc_detach(struct rpc *rpc);
+
+/* --- for handlers; after the end of a call these do nothing --- */
+
+/* Gives the call zeroed memory, which is freed with it. */
+void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks);
+/* First in each done() of the service.  False: the call has ended, now or before. */
+bool rpc_goes_on(struct rpc *rpc, int status);
+/* The error that a status means for this call. */
+struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
+/* DKV_OK ends a stream. */
+void rpc_end(struct rpc *rpc, int status);
+void rpc_fail(struct rpc *rpc, enum grpc_code code, const char *format, ...) DKV_PRINTF(3, 4);
+
+/* Fills in a header; revision 0 stands for the newest. */
+Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out);
+/* One message, made of a generated struct and packed fields, which it takes.  Either may be NULL.
+ * That ends a unary call. */
+void rpc_send(struct rpc *rpc, const void *message, struct evbuffer *fields);
+void rpc_send_with_bytes(struct rpc *rpc, const void *message, struct dkv_slice fields);
+void rpc_send_header(struct rpc *rpc, uint64_t revision);
+
+/* Whether the call may hold so many more bytes (etcd.max_response_bytes). */
+bool rpc_may_hold(const struct rpc *rpc, size_t len);
+/* After the arena has grown.  DKV_ENOMEM: requests hold more than http.max_bytes_in_flight. */
+int rpc_check_request_bytes(struct rpc *rpc);
+void rpc_set_state_bytes(struct rpc *rpc, size_t len);
+bool rpc_is_output_full(const struct rpc *rpc);
+/* has_room() follows in a later turn, when the output is not full. */
+void rpc_await_room(struct rpc *rpc);
+/* A long read moves on, so its time-out starts again. */
+void rpc_note_progress(struct rpc *rpc);
+/* The handler of a bidirectional stream is ready for the next request. */
+void rpc_next(struct rpc *rpc);
+
+/* --- for module.c --- */
+
+void rpc_run_due(struct etcd_server *server);
+/* Ends the calls whose time is over, and those that a stopping node does not wait for. */
+void rpc_sweep(struct etcd_server *server);
+void rpc_recycle(struct etcd_server *server);
+void rpc_close_all(struct etcd_server *server);
+
+/* --- between rpc.c and rpc_input.c --- */
+
+/* Brings the sums of memory up to date. */
+void rpc__count_bytes(struct rpc *rpc);
+void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
+void rpc__take_input(struct rpc *rpc);
+bool rpc__is_input_late(const struct rpc *rpc);
+
+#endif

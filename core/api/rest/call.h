@@ -1,0 +1,74 @@
+/* Private to core/api: one request on its way through the API.
+ *
+ * Calls are pooled, because a GET may not cost an allocation.  Who answers a call frees it, also when
+ * its client has left meanwhile. */
+#ifndef API_REST_CALL_H
+#define API_REST_CALL_H
+
+#include "api/api.h"
+#include "base/buf.h"
+#include "http/http.h"
+#include "service/barrier.h"
+
+struct api {
+    struct service *service;
+    const struct api_access *origins;
+    struct meter *meter;
+    struct embedded_file *openapi; /* made at the first request for it */
+    struct list free_calls;
+    size_t free_count, live_count;
+};
+
+struct call {
+    struct list link; /* in free_calls */
+    struct api *api;
+    struct http_request *request;
+    struct service_op op;
+    uint8_t key[KV_KEY_BYTES_MAX];
+    size_t key_len;
+    char stale_lines[96]; /* header lines about a stale read */
+    uint64_t lease;       /* for Dkv-Lease; 0: none */
+    bool is_replayed;     /* for Dkv-Replayed */
+    const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
+    /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */
+    void (*end_stream)(struct call *call, const void *document, size_t len);
+    void *state; /* of a route that needs more; freed by cleanup */
+    void (*cleanup)(struct call *call);
+};
+
+static inline struct call *call_of(struct service_op *op)
+{
+    return container_of(op, struct call, op);
+}
+
+struct call *call_new(struct api *api, struct http_request *request);
+/* The storage may still have a read of the call: then cleanup runs when that has ended. */
+void call_free(struct call *call);
+struct dkv_slice call_key(const struct call *call);
+
+/* Decodes the rest of the path after a literal prefix into call->key, exactly once.  On a bad key
+ * answers 400 and returns false. */
+bool call_take_key(struct call *call, struct dkv_slice rest);
+bool call_has_control_bytes(struct dkv_slice key); /* which no key may have */
+
+/* From ?consistency.  On a bad one answers 400 and returns false. */
+bool call_take_consistency(struct call *call, enum service_consistency *consistency_out);
+
+/* Header lines about the state that a stale answer comes from; NULL for any other. */
+const char *call_stale_lines(struct call *call);
+
+/* Whether there is If-Match or If-None-Match.  What has no ETag refuses them: they could only be ignored, and the
+ * client would take the answer for its proof. */
+bool call_has_condition(const struct call *call);
+
+/* Whether all of the query is known to the route: each parameter is one of the names, once.  Else
+ * answers 400 and returns false. */
+bool call_check_query(struct call *call, const char *const *names);
+
+/* Value of a query parameter, undecoded; data NULL if absent. */
+struct dkv_slice call_query(const struct call *call, const char *name);
+/* The same, decoded once into `to`; false (and *is_bad_out) if it does not decode or fit. */
+bool call_query_decoded(const struct call *call, const char *name, struct buf *to,
+                        bool *is_bad_out);
+
+#endif

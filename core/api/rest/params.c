@@ -1,0 +1,149 @@
+#include "api/rest/params.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/rest/reply.h"
+#include "conf/units.h"
+#include "kv/lease.h"
+
+enum { TEXT_SIZE = 64, TTL_MS_MIN = 100, IDEMPOTENCY_KEY_BYTES_MAX = 255 };
+
+/* Gives "" for a text that is too long or has a NUL, so that each parser refuses it. */
+static const char *terminated(struct dkv_slice text, char room[TEXT_SIZE])
+{
+    if (text.len == 0 || text.len >= TEXT_SIZE || memchr(text.data, '\0', text.len) != NULL)
+        return "";
+    memcpy(room, text.data, text.len);
+    room[text.len] = '\0';
+    return room;
+}
+
+const char *params_parse_duration(struct dkv_slice text, uint64_t *ms_out)
+{
+    char room[TEXT_SIZE];
+    uint64_t us = 0;
+    const char *wrong = units_parse_duration(terminated(text, room), &us);
+
+    *ms_out = (us + 999) / 1000;
+    return wrong;
+}
+
+const char *params_parse_ttl(struct dkv_slice text, uint64_t *ms_out)
+{
+    const char *wrong = params_parse_duration(text, ms_out);
+
+    if (wrong != NULL)
+        return wrong;
+    if (*ms_out < TTL_MS_MIN)
+        return "is too short; the least is 100ms";
+    return *ms_out > KV_TTL_MS_MAX ? "is too long; the most is 9000000000s" : NULL;
+}
+
+const char *params_parse_lease(struct dkv_slice text, uint64_t *lease_out)
+{
+    char room[TEXT_SIZE];
+    const char *digits = terminated(text, room);
+    size_t count = 0;
+
+    while (isxdigit((unsigned char)digits[count]))
+        count++;
+    *lease_out =
+        count == text.len && count == PARAMS_LEASE_TEXT_SIZE - 1 ? strtoull(digits, NULL, 16) : 0;
+    return *lease_out != 0 ? NULL
+                           : "is not a lease id; write the 16 hexadecimal digits that POST /leases "
+                             "gave";
+}
+
+const char *params_format_lease(uint64_t lease, char text[PARAMS_LEASE_TEXT_SIZE])
+{
+    (void)snprintf(text, PARAMS_LEASE_TEXT_SIZE, "%016" PRIx64, lease);
+    return text;
+}
+
+static const char *parse_number(struct dkv_slice text, uint64_t *number_out)
+{
+    char room[TEXT_SIZE];
+    int64_t number = 0;
+    const char *wrong = units_parse_int(terminated(text, room), &number);
+
+    *number_out = (uint64_t)number;
+    return wrong == NULL && number < 0 ? "is negative" : wrong;
+}
+
+static bool take(struct call *call, const char *name, const struct problem *problem,
+                 const char *(*parse)(struct dkv_slice text, uint64_t *value_out),
+                 uint64_t *value_out)
+{
+    struct dkv_slice raw = call_query(call, name), text = raw;
+    char room[TEXT_SIZE];
+    const char *wrong;
+    size_t len = 0;
+
+    *value_out = 0;
+    if (raw.data == NULL)
+        return true;
+    if (raw.len <= sizeof(room) && http_query_decode(raw, room, &len) == DKV_OK)
+        text = (struct dkv_slice){room, len};
+    wrong = parse(text, value_out);
+    if (wrong != NULL)
+        reply_problem(call, problem, "%s: \"%.*s\" %s", name, params_quoted_len(raw),
+                      (const char *)raw.data, wrong);
+    return wrong == NULL;
+}
+
+bool params_take_duration(struct call *call, const char *name, uint64_t max_ms, uint64_t *ms_out)
+{
+    char most[UNITS_TEXT_SIZE];
+
+    if (!take(call, name, &problem_bad_query, params_parse_duration, ms_out))
+        return false;
+    if (*ms_out <= max_ms)
+        return true;
+    reply_problem(call, &problem_bad_query, "%s is too long; the most is %s", name,
+                  units_format_duration(max_ms * 1000, most));
+    return false;
+}
+
+bool params_take_number(struct call *call, const char *name, uint64_t *number_out,
+                        bool *is_there_out)
+{
+    *is_there_out = call_query(call, name).data != NULL;
+    return take(call, name, &problem_bad_query, parse_number, number_out);
+}
+
+bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out)
+{
+    return take(call, name, &problem_bad_lease, params_parse_lease, lease_out);
+}
+
+bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out)
+{
+    if (!params_take_lease_id(call, "lease", lease_out) ||
+        !take(call, "ttl", &problem_bad_ttl, params_parse_ttl, ttl_ms_out))
+        return false;
+    if (*lease_out == 0 || *ttl_ms_out == 0)
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "lease and ttl exclude each other; ttl makes a lease of its own");
+    return false;
+}
+
+bool params_take_idempotency_key(struct call *call, struct dkv_slice *key_out)
+{
+    struct dkv_slice key = http_request_field(call->request, HTTP_IDEMPOTENCY_KEY);
+    const char *text = key.data;
+
+    if (key.len >= 2 && text[0] == '"' && text[key.len - 1] == '"')
+        key = (struct dkv_slice){text + 1, key.len - 2};
+    *key_out = key;
+    if (text == NULL || (key.len > 0 && key.len <= IDEMPOTENCY_KEY_BYTES_MAX))
+        return true;
+    reply_problem(call, &problem_bad_header,
+                  "Idempotency-Key takes 1 to %d bytes that no other request has, such as a UUID",
+                  IDEMPOTENCY_KEY_BYTES_MAX);
+    return false;
+}

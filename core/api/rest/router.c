@@ -1,0 +1,328 @@
+/* One table: which path goes where.  Paths are compared as they come, before any decoding, so that
+ * an encoded slash never becomes a path separator. */
+#include "api/api.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/rest/auth.h"
+#include "api/rest/call.h"
+#include "api/meter.h"
+#include "api/rest/reply.h"
+#include "api/rest/routes.h"
+#include "base/mem.h"
+#include "service/watch.h"
+
+enum {
+    HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
+    TXN_BODY_ROOM = 512 << 10,   /* the same for three full lists */
+    LEASE_BODY_MAX = 4 << 10,
+    TOKEN_BODY_MAX = 128 << 10, /* 64 rules with the longest keys */
+    MEMBER_BODY_MAX = 4 << 10   /* two names and an address */
+};
+
+enum {
+    UNSAFE_METHODS = 1 << HTTP_PUT | 1 << HTTP_POST | 1 << HTTP_DELETE,
+    ALL_METHODS = UNSAFE_METHODS | 1 << HTTP_GET | 1 << HTTP_HEAD | 1 << HTTP_OPTIONS
+};
+
+static void refuse_path(struct call *call)
+{
+    struct dkv_slice path = call->request->path;
+
+    if (path.len > 3 && memcmp(path.data, "/v3", 3) == 0) {
+        reply_problem(call, &problem_no_route,
+                      "etcd's API has a port of its own, etcd.listen (docs/etcd.md)");
+        return;
+    }
+    reply_problem(call, &problem_no_route,
+                  "there is nothing at this path; keys are under /kv/; /node, /cluster, "
+                  "/readyz tell of the node (docs/rest.md)");
+}
+
+/* OPTIONS / is HAProxy's health check by default: it asks whether the node answers. */
+static void route_root(struct call *call, struct dkv_slice rest)
+{
+    (void)rest;
+    if (call->request->method == HTTP_OPTIONS)
+        reply_empty(call, 204, 0);
+    else if (route_page_is_wanted(call->request))
+        route_page_redirect(call);
+    else
+        refuse_path(call);
+}
+
+static void route_keys(struct call *call, struct dkv_slice rest)
+{
+    if (call->request->method == HTTP_DELETE)
+        route_delete_prefix(call);
+    else
+        route_list(call, rest);
+}
+
+/* Probes and static files reveal no data, so they need nothing, whatever the Host and Origin. */
+static const struct route routes[] = {
+    {"/", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
+    {"*", ROUTE_EXACT, route_root, .reading = NEEDS_NOTHING},
+    {"/kv/", ROUTE_EXACT, route_keys, NEEDS_LIST, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS},
+    {"/kv/", ROUTE_PREFIX, route_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_values = 1},
+    /* The rights of a transaction follow from its body. */
+    {"/txn", ROUTE_EXACT, route_txn, NEEDS_TOKEN, NEEDS_TOKEN, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_max = TXN_BODY_ROOM, .body_values = 2},
+    {"/leases", ROUTE_PARTS, route_leases, NEEDS_LEASES, NEEDS_LEASES, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_max = LEASE_BODY_MAX},
+    {"/watch", ROUTE_EXACT, route_watch, .reading = NEEDS_TOKEN},
+    {"/lock/", ROUTE_PREFIX, route_lock, NEEDS_WRITE, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .repeatable = UNSAFE_METHODS, .body_values = 1},
+    {"/node", ROUTE_EXACT, route_node, .reading = NEEDS_TOKEN},
+    {"/cluster", ROUTE_EXACT, route_cluster, .reading = NEEDS_TOKEN},
+    {"/cluster/members", ROUTE_PARTS, route_members, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/replace", ROUTE_EXACT, route_replace, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/leader", ROUTE_EXACT, route_leader, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = MEMBER_BODY_MAX},
+    {"/cluster/conflict", ROUTE_EXACT, route_conflict, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS},
+    {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
+     .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
+    {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
+    {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
+    {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .streams_put = true},
+    {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
+    {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
+    {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},
+    {"/openapi.json", ROUTE_EXACT, route_openapi, .reading = NEEDS_NOTHING},
+    {"/ui", ROUTE_PARTS, route_page, .reading = NEEDS_NOTHING},
+    /* A JSON body of hraftd's holds a value with escapes.  All of it is read in one go on this thread, so
+     * a value that would be little but escapes, of six bytes each, has to come in another way. */
+    {"/key", ROUTE_PREFIX, route_hraftd_key, NEEDS_READ, NEEDS_WRITE, .writes = UNSAFE_METHODS,
+     .repeatable = 1 << HTTP_DELETE, .body_max = HRAFTD_BODY_ROOM, .body_values = 2},
+    {"/join", ROUTE_EXACT, route_hraftd_join, .writing = NEEDS_ADMIN_OF_ALL, .writes = ALL_METHODS,
+     .body_max = MEMBER_BODY_MAX},
+    {"/status", ROUTE_EXACT, route_hraftd_status, .reading = NEEDS_TOKEN},
+};
+enum { ROUTES = sizeof(routes) / sizeof(routes[0]) };
+_Static_assert((int)ROUTES < (int)METER_ROUTES, "each route has a label, and 0 stands for none");
+
+const struct route *route_at(size_t i)
+{
+    return i < ROUTES ? &routes[i] : NULL;
+}
+
+static bool is_for_all(const struct route *route)
+{
+    return route != NULL && route->reading == NEEDS_NOTHING;
+}
+
+/* If the caller may not use the route, it answers. */
+static bool admit(struct call *call, const struct route *route)
+{
+    struct service_op *op = &call->op;
+
+    op->is_write = (route->writes >> call->request->method & 1) != 0;
+    call->request->label = (uint8_t)(route - routes + 1);
+    if (route->takes_anonymous && auth_credentials(call->request).kind == CREDENTIALS_NONE)
+        return call_succeeded(call, service_admit(op, NEEDS_NOTHING));
+    return call_succeeded(call, service_admit(op, op->is_write ? route->writing : route->reading));
+}
+
+static bool matches(const struct route *route, struct dkv_slice path)
+{
+    size_t len = strlen(route->path);
+
+    if (path.len < len || memcmp(path.data, route->path, len) != 0)
+        return false;
+    if (path.len == len || route->kind == ROUTE_PREFIX)
+        return true;
+    return route->kind == ROUTE_PARTS && ((const char *)path.data)[len] == '/';
+}
+
+static const struct route *find_route(struct dkv_slice path)
+{
+    for (size_t i = 0; i < ROUTES; i++) {
+        if (matches(&routes[i], path))
+            return &routes[i];
+    }
+    return NULL;
+}
+
+struct api *api_new(struct service *service, const struct api_access *origins)
+{
+    struct api *api = xcalloc(1, sizeof(*api));
+
+    api->service = service;
+    api->origins = origins;
+    api->meter = meter_acquire();
+    list_init(&api->free_calls);
+    return api;
+}
+
+void api_free(struct api **api)
+{
+    struct list *node;
+
+    if (*api == NULL)
+        return;
+    while ((node = list_pop(&(*api)->free_calls)) != NULL)
+        free(container_of(node, struct call, link));
+    meter_release(&(*api)->meter);
+    free((*api)->openapi);
+    free(*api);
+    *api = NULL;
+}
+
+/* The headers are searched only for a name that this node does not know. */
+static bool is_host_allowed(const struct api *api, const struct http_request *request)
+{
+    const struct api_access *access = api->origins;
+    struct api_signs signs;
+
+    if (api_access_knows_host(access, http_request_field(request, HTTP_HOST)))
+        return true;
+    if (api_access_is_narrow(access))
+        return false;
+    signs.accept_language = http_request_header(request, "Accept-Language");
+    signs.user_agent = http_request_header(request, "User-Agent");
+    signs.fetch_mode = http_request_header(request, "Sec-Fetch-Mode");
+    signs.fetch_site = http_request_header(request, "Sec-Fetch-Site");
+    return !api_access_is_browser(&signs);
+}
+
+static bool is_origin_allowed(const struct api *api, const struct http_request *request)
+{
+    struct dkv_slice origin = http_request_field(request, HTTP_ORIGIN);
+
+    return origin.data == NULL || api_access_allows_origin(api->origins, origin) ||
+           api_access_is_own_origin(api->origins, origin, http_request_field(request, HTTP_HOST),
+                                    http_request_header(request, "Sec-Fetch-Site"));
+}
+
+bool api_allows_request(const struct api *api, const struct http_request *request)
+{
+    return is_host_allowed(api, request) && is_origin_allowed(api, request);
+}
+
+static void refuse_caller(struct call *call)
+{
+    struct dkv_slice origin = http_request_field(call->request, HTTP_ORIGIN);
+    struct dkv_slice host = http_request_field(call->request, HTTP_HOST);
+
+    if (is_host_allowed(call->api, call->request))
+        reply_problem(
+            call, &problem_origin,
+            "web pages of %.*s may not use this node; http.allowed_origins says which may",
+            (int)(origin.len < 100 ? origin.len : 100), (const char *)origin.data);
+    else
+        reply_problem(call, &problem_host,
+                      "this node does not go by the name %.*s; if that name is right, add it to "
+                      "http.allowed_hosts",
+                      (int)(host.len < 100 ? host.len : 100), (const char *)host.data);
+}
+
+/* Whoever sends it takes a repetition for safe, so it must not be overlooked. */
+static bool wants_idempotency(const struct http_request *request)
+{
+    return request->method != HTTP_GET && request->method != HTTP_HEAD &&
+           http_request_field(request, HTTP_IDEMPOTENCY_KEY).data != NULL;
+}
+
+void api_handle(void *ctx, struct http_request *request)
+{
+    struct call *call = call_new(ctx, request);
+    const struct route *route = find_route(request->path);
+    size_t len;
+
+    if (!api_allows_request(call->api, request) && !is_for_all(route)) {
+        refuse_caller(call);
+        return;
+    }
+    if (route == NULL) {
+        refuse_path(call);
+        return;
+    }
+    if (wants_idempotency(request) && (route->repeatable >> request->method & 1) == 0) {
+        reply_problem(
+            call, &problem_idempotency,
+            "a repetition would not be recognized here, so leave Idempotency-Key out; it works for "
+            "keys under /kv/, for /txn, /leases and /lock/");
+        return;
+    }
+    if (!admit(call, route))
+        return;
+    len = strlen(route->path);
+    route->handle(
+        call, (struct dkv_slice){(const char *)request->path.data + len, request->path.len - len});
+}
+
+void api_handle_metrics(void *ctx, struct http_request *request)
+{
+    struct call *call = call_new(ctx, request);
+    const struct route *route = find_route(request->path);
+
+    if (!api_allows_request(call->api, request))
+        refuse_caller(call);
+    else if (route == NULL || route->handle != route_metrics)
+        reply_problem(call, &problem_no_route, "this port serves only /metrics");
+    else
+        route_metrics(call, (struct dkv_slice){NULL, 0});
+}
+
+static bool is_about_keys(const struct route *route)
+{
+    return route->reading == NEEDS_READ || route->reading == NEEDS_LIST || route->body_values > 0;
+}
+
+void api_count(void *ctx, const struct http_request *request, int status, uint64_t elapsed_us)
+{
+    const struct route *route = request->label == 0 ? NULL : &routes[request->label - 1];
+    struct api *api = ctx;
+
+    meter_count(api->meter, request->label, request->method, status, elapsed_us);
+    if (route != NULL && is_about_keys(route))
+        meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
+}
+
+void api_count_connections(struct api *api, uint64_t connections)
+{
+    meter_set_gauges(api->meter, connections, service_watch_count(api->service));
+}
+
+bool api_is_probe(void *ctx, const struct http_request *request)
+{
+    (void)ctx;
+    return is_for_all(find_route(request->path));
+}
+
+static uint64_t room_for_body(const struct api *api, const struct route *route)
+{
+    return route->body_max + (uint64_t)route->body_values * service_value_max(api->service);
+}
+
+uint64_t api_body_limit(void *ctx, struct http_request *request)
+{
+    struct api *api = ctx;
+    const struct route *route = api_allows_request(api, request) ? find_route(request->path) : NULL;
+    uint64_t room = route == NULL ? 0 : room_for_body(api, route);
+    struct call *call;
+
+    if (route != NULL && route->streams_put && request->method == HTTP_PUT) {
+        http_request_stream_body(request);
+        return 0;
+    }
+    if (room == 0) {
+        /* Nothing here takes a body, and what is wrong is not its length. */
+        api_handle(ctx, request);
+        return 0;
+    }
+    call = call_new(api, request);
+    if (!admit(call, route))
+        return 0; /* it is answered: who may not write sends no value for nothing */
+    call_free(call);
+    return room;
+}

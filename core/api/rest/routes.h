@@ -1,0 +1,77 @@
+/* Private to core/api: the handlers that the router calls.  Each answers and frees its call, now
+ * or later.  `rest` is the path after the literal prefix, not decoded. */
+#ifndef API_REST_ROUTES_H
+#define API_REST_ROUTES_H
+
+#include "api/rest/call.h"
+#include "service/rights.h"
+
+enum route_kind {
+    ROUTE_EXACT,
+    ROUTE_PREFIX, /* the rest is the handler's */
+    ROUTE_PARTS   /* the path itself, or the path and "/…" */
+};
+
+struct route {
+    const char *path;
+    enum route_kind kind;
+    void (*handle)(struct call *call, struct dkv_slice rest);
+    enum needs reading, writing;
+    unsigned writes;      /* a bit for each enum http_method whose request is a write here */
+    unsigned repeatable;  /* likewise for those that take an Idempotency-Key */
+    uint32_t body_max;    /* A body may have so many bytes, */
+    uint32_t body_values; /* and so many times cluster.value_max more. */
+    bool takes_anonymous; /* A request without any credentials is admitted too. */
+    bool streams_put;     /* The handler reads the body of a PUT, which has no limit. */
+};
+
+const struct route *route_at(size_t i); /* NULL behind the last */
+
+/* Answers a GET of one key.  The record counts only with DKV_OK. */
+void route_key_reply(struct call *call, int status, const struct kv_record *record);
+/* Whether that answer is 304 for a key with this revision. */
+bool route_key_is_unmodified(const struct call *call, uint64_t revision);
+/* Whether the body may become a value.  If not, it has answered. */
+bool route_key_takes_body(struct call *call);
+
+void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
+void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */
+void route_count(struct call *call);                       /* /kv/?count=1 */
+/* From ?revision, and 0 without it.  For a bad one it answers 400 and returns false. */
+bool route_take_revision(struct call *call, uint64_t *revision_out);
+void route_delete_prefix(struct call *call);                  /* DELETE /kv/ */
+void route_txn(struct call *call, struct dkv_slice rest);     /* /txn */
+void route_leases(struct call *call, struct dkv_slice rest);  /* /leases… */
+void route_node(struct call *call, struct dkv_slice rest);    /* /node */
+void route_cluster(struct call *call, struct dkv_slice rest); /* /cluster */
+void route_metrics(struct call *call, struct dkv_slice rest); /* /metrics */
+void route_slowlog(struct call *call, struct dkv_slice rest); /* /slowlog */
+void route_config(struct call *call, struct dkv_slice rest);  /* /config */
+void route_members(struct call *call, struct dkv_slice rest); /* /cluster/members… */
+void route_replace(struct call *call, struct dkv_slice rest); /* /cluster/replace */
+void route_conflict(struct call *call, struct dkv_slice rest);
+void route_leader(struct call *call, struct dkv_slice rest); /* /cluster/leader */
+void route_snapshot(struct call *call, struct dkv_slice rest);
+void route_livez(struct call *call, struct dkv_slice rest);      /* /livez and /livez/NAME */
+void route_readyz(struct call *call, struct dkv_slice rest);     /* /readyz and /readyz/NAME */
+void route_health(struct call *call, struct dkv_slice rest);     /* /health */
+void route_tokens(struct call *call, struct dkv_slice rest);     /* /access/tokens… */
+void route_self(struct call *call, struct dkv_slice rest);       /* /access/self */
+void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
+void route_hraftd_join(struct call *call, struct dkv_slice rest);
+void route_hraftd_status(struct call *call, struct dkv_slice rest);
+
+void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
+void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */
+/* Whether a request for / comes from a browser's address bar. */
+bool route_page_is_wanted(const struct http_request *request);
+void route_page_redirect(struct call *call);
+
+enum { ROUTE_WAIT_MAX_MS = 10 * 60 * 1000 };
+
+void route_watch(struct call *call, struct dkv_slice rest); /* /watch */
+void route_lock(struct call *call, struct dkv_slice rest);  /* /lock/{key} */
+/* GET /kv/{key}?wait=, once the key is taken and authorized. */
+void route_long_poll(struct call *call, enum service_consistency consistency);
+
+#endif

@@ -1,0 +1,115 @@
+#include "base/table.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/siphash.h"
+
+enum { BUCKETS_MIN = 256 };
+
+static struct kv_table_link **bucket_of(const struct kv_table *table, uint64_t hash)
+{
+    return &table->buckets[hash & (table->bucket_count - 1)];
+}
+
+static void link_member(struct kv_table *table, struct kv_table_link *link)
+{
+    struct kv_table_link **bucket = bucket_of(table, link->hash);
+
+    link->next = *bucket;
+    *bucket = link;
+}
+
+static void resize(struct kv_table *table, size_t bucket_count)
+{
+    struct kv_table_link **old = table->buckets;
+    size_t old_count = table->bucket_count;
+
+    table->buckets = (struct kv_table_link **)xcalloc(bucket_count, sizeof(void *));
+    table->bucket_count = bucket_count;
+    for (size_t i = 0; i < old_count; i++) {
+        for (struct kv_table_link *link = old[i], *next; link != NULL; link = next) {
+            next = link->next;
+            link_member(table, link);
+        }
+    }
+    free((void *)old);
+}
+
+void kv_table_init(struct kv_table *table, const uint64_t hash_key[2],
+                   struct dkv_slice (*key_of)(const struct kv_table_link *link))
+{
+    *table = (struct kv_table){.hash_key = {hash_key[0], hash_key[1]}, .key_of = key_of};
+    resize(table, BUCKETS_MIN);
+}
+
+void kv_table_fini(struct kv_table *table)
+{
+    free((void *)table->buckets);
+    *table = (struct kv_table){0};
+}
+
+static bool is_sparse(const struct kv_table *table)
+{
+    return table->bucket_count > BUCKETS_MIN && table->count < table->bucket_count / 8;
+}
+
+void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link *link))
+{
+    for (size_t i = 0; release != NULL && i < table->bucket_count; i++) {
+        for (struct kv_table_link *link = table->buckets[i], *next; link != NULL; link = next) {
+            next = link->next;
+            release(link);
+        }
+    }
+    if (table->count > 0)
+        memset((void *)table->buckets, 0, table->bucket_count * sizeof(void *));
+    if (is_sparse(table))
+        resize(table, table->bucket_count / 2);
+    table->count = 0;
+}
+
+uint64_t kv_table_hash(const struct kv_table *table, struct dkv_slice key)
+{
+    return siphash13(key.data, key.len, table->hash_key);
+}
+
+struct kv_table_link *kv_table_find(const struct kv_table *table, uint64_t hash,
+                                    struct dkv_slice key)
+{
+    for (struct kv_table_link *link = *bucket_of(table, hash); link != NULL; link = link->next) {
+        struct dkv_slice other;
+
+        if (link->hash != hash)
+            continue;
+        other = table->key_of(link);
+        if (other.len == key.len && memcmp(other.data, key.data, key.len) == 0)
+            return link;
+    }
+    return NULL;
+}
+
+void kv_table_add(struct kv_table *table, uint64_t hash, struct kv_table_link *link)
+{
+    if (table->count++ == table->bucket_count)
+        resize(table, 2 * table->bucket_count);
+    link->hash = hash;
+    link_member(table, link);
+}
+
+void kv_table_remove(struct kv_table *table, struct kv_table_link *link)
+{
+    struct kv_table_link **at = bucket_of(table, link->hash);
+
+    while (*at != link) {
+        dkv_assert(*at != NULL);
+        at = &(*at)->next;
+    }
+    *at = link->next;
+    table->count--;
+    if (is_sparse(table))
+        resize(table, table->bucket_count / 2);
+}

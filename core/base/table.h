@@ -1,0 +1,36 @@
+/* An intrusive hash table with chaining, keyed by bytes that its members hold.  Clients choose the
+ * keys, so the hash is keyed too. */
+#ifndef BASE_TABLE_H
+#define BASE_TABLE_H
+
+#include <stdint.h>
+
+#include "dkv/types.h"
+
+struct kv_table_link {
+    struct kv_table_link *next;
+    uint64_t hash;
+};
+
+struct kv_table {
+    struct kv_table_link **buckets;
+    size_t bucket_count, count;
+    uint64_t hash_key[2];
+    struct dkv_slice (*key_of)(const struct kv_table_link *link);
+};
+
+void kv_table_init(struct kv_table *table, const uint64_t hash_key[2],
+                   struct dkv_slice (*key_of)(const struct kv_table_link *link));
+void kv_table_fini(struct kv_table *table);
+/* Empties it.  release() gets each member, and may be NULL. */
+void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link *link));
+
+uint64_t kv_table_hash(const struct kv_table *table, struct dkv_slice key);
+/* NULL if there is none. */
+struct kv_table_link *kv_table_find(const struct kv_table *table, uint64_t hash,
+                                    struct dkv_slice key);
+/* The key is not in the table. */
+void kv_table_add(struct kv_table *table, uint64_t hash, struct kv_table_link *link);
+void kv_table_remove(struct kv_table *table, struct kv_table_link *link);
+
+#endif

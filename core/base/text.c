@@ -1,0 +1,155 @@
+#include "base/text.h"
+
+#include <string.h>
+
+#include "base/utf8.h"
+
+static const char base64_digits[] =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+bool text_is_utf8(const void *data, size_t len)
+{
+    const uint8_t *at = data, *end = at + len;
+
+    while (at < end) {
+        size_t step = *at < 0x80 ? 1 : utf8_len(at, (size_t)(end - at));
+
+        if (step == 0)
+            return false;
+        at += step;
+    }
+    return true;
+}
+
+void text_make_utf8(char *text)
+{
+    uint8_t *at = (uint8_t *)text, *end = at + strlen(text);
+
+    while (at < end) {
+        size_t step = utf8_len(at, (size_t)(end - at));
+
+        if (step == 0) {
+            *at = '?';
+            step = 1;
+        }
+        at += step;
+    }
+}
+
+void text_add_base64(struct buf *to, const void *data, size_t len)
+{
+    const uint8_t *at = data;
+    char *out = (char *)buf_reserve(to, (len + 2) / 3 * 4);
+    char *begin = out;
+
+    for (; len >= 3; len -= 3, at += 3) {
+        *out++ = base64_digits[at[0] >> 2];
+        *out++ = base64_digits[(at[0] & 3) << 4 | at[1] >> 4];
+        *out++ = base64_digits[(at[1] & 15) << 2 | at[2] >> 6];
+        *out++ = base64_digits[at[2] & 63];
+    }
+    if (len > 0) {
+        uint8_t second = len == 2 ? at[1] : 0;
+
+        *out++ = base64_digits[at[0] >> 2];
+        *out++ = base64_digits[(at[0] & 3) << 4 | second >> 4];
+        *out++ = len == 2 ? base64_digits[(second & 15) << 2] : '=';
+        *out++ = '=';
+    }
+    to->len += (size_t)(out - begin);
+}
+
+static int base64_value(char c)
+{
+    if (c >= 'A' && c <= 'Z')
+        return c - 'A';
+    if (c >= 'a' && c <= 'z')
+        return c - 'a' + 26;
+    if (c >= '0' && c <= '9')
+        return c - '0' + 52;
+    if (c == '+' || c == '-') /* the URL alphabet too, for cursors in query strings */
+        return 62;
+    return c == '/' || c == '_' ? 63 : -1;
+}
+
+bool text_decode_base64(struct buf *to, const char *text, size_t len)
+{
+    uint32_t bits = 0;
+    unsigned bits_count = 0;
+    uint8_t *out;
+
+    while (len > 0 && text[len - 1] == '=')
+        len--;
+    if (len % 4 == 1)
+        return false;
+    out = buf_reserve(to, len / 4 * 3 + 2);
+    for (size_t i = 0; i < len; i++) {
+        int value = base64_value(text[i]);
+
+        if (value < 0)
+            return false;
+        bits = bits << 6 | (uint32_t)value;
+        bits_count += 6;
+        if (bits_count >= 8) {
+            bits_count -= 8;
+            *out++ = (uint8_t)(bits >> bits_count);
+        }
+    }
+    to->len = (size_t)(out - to->data);
+    return true;
+}
+
+static void add_go_ascii(struct buf *to, uint8_t c)
+{
+    switch (c) {
+    case '"':
+        buf_add_text(to, "\\\"");
+        break;
+    case '\\':
+        buf_add_text(to, "\\\\");
+        break;
+    case '\b':
+        buf_add_text(to, "\\b");
+        break;
+    case '\f':
+        buf_add_text(to, "\\f");
+        break;
+    case '\n':
+        buf_add_text(to, "\\n");
+        break;
+    case '\r':
+        buf_add_text(to, "\\r");
+        break;
+    case '\t':
+        buf_add_text(to, "\\t");
+        break;
+    default:
+        if (c < 0x20 || c == '<' || c == '>' || c == '&')
+            buf_addf(to, "\\u%04x", c);
+        else
+            buf_add_u8(to, c);
+    }
+}
+
+void text_add_go_string(struct buf *to, const void *data, size_t len)
+{
+    const uint8_t *at = data, *end = at + len;
+
+    buf_add_u8(to, '"');
+    while (at < end) {
+        size_t step = utf8_len(at, (size_t)(end - at));
+
+        if (step == 0) {
+            buf_add_text(to, "\\ufffd");
+            step = 1;
+        } else if (step == 1) {
+            add_go_ascii(to, at[0]);
+        } else if (step == 3 && at[0] == 0xe2 && at[1] == 0x80 && (at[2] & 0xfe) == 0xa8) {
+            buf_addf(to, "\\u202%x", at[2] & 0x0f); /* U+2028 and U+2029 break JavaScript */
+        } else {
+            buf_add(to, at, step);
+        }
+        at += step;
+    }
+    buf_add_u8(to, '"');
+}

@@ -1,0 +1,81 @@
+/* Backup files: the content of a cluster at one revision, without anything of its members, its log
+ * or its storage. Both the writer and the reader work on a stream, in constant memory.
+ *
+ *   magic | HEAD | CHNK* | END | padding?          All numbers are little-endian.
+ *   magic:   "DKVBACK\n" | u32 version | u32 xxh3 of these 12 bytes
+ *   a block: u32 type | u32 payload_len | u32 xxh3 of these 8 bytes | payload
+ *            | u64 xxh3 of the payload, seeded with that of the block before
+ *   HEAD:    cluster_id[16] | u64 time | u64 revision | u64 clock | u16 len | cluster name
+ *            | u16 len | node name
+ *   CHNK:    { u16 key_len | u32 value_len | key | value }*
+ *   END:     u64 records | u64 keys
+ *   padding: zeros up to a multiple of 512 bytes | the SHA-256 of all before, as etcdctl expects
+ *
+ * Keys and values are those of the storage (kv/record.h), without the machine's state. Nothing here
+ * does I/O, and any thread may use an object that it has to itself. */
+#ifndef KV_FILES_BACKUP_H
+#define KV_FILES_BACKUP_H
+
+#include "base/buf.h"
+#include "kv/record.h"
+
+enum { KV_BACKUP_VERSION = 1, KV_BACKUP_NAME_MAX = 128 };
+
+/* Why a file is refused. */
+enum {
+    KV_BACKUP_EFOREIGN = -2390, /* It is no backup of dkv. */
+    KV_BACKUP_ETRUNCATED = -2391,
+    KV_BACKUP_EDAMAGED = -2392,
+    KV_BACKUP_ENEWER = -2393 /* A later version has written it. */
+};
+
+struct kv_backup_info {
+    uint8_t cluster_id[16];
+    char cluster[KV_BACKUP_NAME_MAX], node[KV_BACKUP_NAME_MAX]; /* printable ASCII */
+    uint64_t time_s;                                            /* since 1970 */
+    uint64_t revision;                                          /* No record has a higher one. */
+    uint64_t clock_ms; /* the machine's, from which the deadlines of leases count */
+
+    /* The writer ignores the rest, and the reader knows it at the end of the file. */
+    uint64_t keys, bytes;
+    uint64_t checksum; /* of the whole file without its padding */
+    bool has_tokens;
+};
+
+/* --- writing --- */
+
+struct kv_backup_writer {
+    struct buf chunk;
+    size_t chunk_bytes; /* A chunk ends when it has so many. */
+    uint64_t checksum, records, keys;
+};
+
+/* Each of the three calls appends to `out`, which the caller may empty between them. */
+void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_info *info,
+                     struct buf *out);
+/* `key` begins with its name space and `stored` with its record header. The order is free, but no
+ * key may come twice, which only a restore checks (kv/files/restore.h). */
+void kv_backup_add(struct kv_backup_writer *writer, struct dkv_slice key, struct dkv_slice stored,
+                   struct buf *out);
+void kv_backup_end(struct kv_backup_writer *writer, struct buf *out);
+/* Frees the writer, whether it has ended or not. */
+void kv_backup_writer_fini(struct kv_backup_writer *writer);
+
+/* --- reading --- */
+
+struct kv_backup_reader;
+
+/* Borrows a record of a chunk whose checksum fits. An error ends the reading, and is returned. */
+typedef int kv_backup_record_fn(void *ctx, struct dkv_slice key, struct dkv_slice stored,
+                                struct dkv_error *err);
+
+struct kv_backup_reader *kv_backup_reader_new(kv_backup_record_fn *each, void *ctx); /* or NULL */
+void kv_backup_reader_free(struct kv_backup_reader **reader);
+/* Takes the next bytes, in pieces of any size. After an error the reader can only be freed. */
+int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len,
+                   struct dkv_error *err);
+/* There are no more bytes. The file is good only if this returns DKV_OK. */
+int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *info_out,
+                     struct dkv_error *err);
+
+#endif

@@ -1,0 +1,123 @@
+#include "kv/files/backup_io.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/list.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "kv/command.h"
+
+enum { READ_BYTES = 256 << 10 };
+
+bool kv_backup_is_tokens_key(struct dkv_slice key)
+{
+    const uint8_t *space = key.data;
+
+    return key.len == sizeof(KV_KEY_TOKENS) && *space == KV_SPACE_OWN &&
+           memcmp(space + 1, KV_KEY_TOKENS, key.len - 1) == 0;
+}
+
+static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
+{
+    struct kv_export *e = container_of(read, struct kv_export, read.read);
+    const uint8_t *space = key.data;
+
+    if (key.len == 0 || key.len > KV_KEY_BYTES_MAX + KV_STORED_KEY_EXTRA ||
+        stored.len > KV_VALUE_BYTES_MAX + KV_STORED_VALUE_EXTRA) {
+        e->has_bad_record = true;
+        return 1;
+    }
+    if (!kv_space_is_replicated(*space))
+        return 0;
+    kv_digest_add(&e->digest, kv_digest_of((struct dkv_slice){space + 1, key.len - 1}, stored));
+    if (kv_backup_is_tokens_key(key))
+        buf_add(&e->tokens, stored.data, stored.len);
+    kv_backup_add(&e->writer, key, stored, e->out);
+    return 0;
+}
+
+static bool is_whole(const struct kv_export *e)
+{
+    return e->writer.keys == e->state.keys && e->digest.low == e->state.digest.low &&
+           e->digest.high == e->state.digest.high;
+}
+
+int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t bytes,
+                   struct buf *out, struct dkv_error *err)
+{
+    struct kv_export *e = export;
+    size_t wanted = out->len + bytes;
+
+    dkv_assert(bytes > 0 && !e->read.end && view->index == e->state.index);
+    if (!e->has_begun) {
+        kv_backup_begin(&e->writer, &e->info, out);
+        if (bytes < e->writer.chunk_bytes)
+            e->writer.chunk_bytes = bytes;
+        e->has_begun = true;
+    }
+    e->out = out;
+    e->read = (struct dkv_snapshot_read){.read.emit = add_record, .bytes_max = bytes};
+    while (out->len < wanted && !e->read.end && !e->has_bad_record) {
+        int status = view->store->ops->snapshot_read(view, &e->read);
+
+        if (status != DKV_OK)
+            return dkv_error_set(err, status == DKV_PENDING ? DKV_ENOTSUP : status,
+                                 "read the storage: %s", status_text(status));
+    }
+    if (e->has_bad_record || (e->read.end && !is_whole(e) && !MUTANT(832)))
+        return dkv_error_set(err, DKV_ECORRUPT, "the records in the storage do not fit its digest");
+    if (!e->read.end)
+        return DKV_PENDING;
+    kv_backup_end(&e->writer, out);
+    return DKV_OK;
+}
+
+void kv_export_fini(struct kv_export *export)
+{
+    kv_backup_writer_fini(&export->writer);
+    buf_fini(&export->tokens);
+}
+
+static int read_all(struct fs_file *file, struct kv_backup_reader *reader,
+                    const atomic_bool *is_cancelled, struct dkv_error *err)
+{
+    uint8_t *piece = xmalloc(READ_BYTES);
+    size_t len = READ_BYTES;
+    int status = DKV_OK;
+
+    for (uint64_t offset = 0; status == DKV_OK && len == READ_BYTES; offset += len) {
+        status = is_cancelled != NULL && atomic_load(is_cancelled)
+                     ? DKV_ECANCELED
+                     : file->fs->ops->read(file, piece, READ_BYTES, offset, &len);
+        if (status == DKV_OK)
+            status = kv_backup_read(reader, piece, len, err);
+        else
+            (void)dkv_error_set(err, status, "read: %s", status_text(status));
+    }
+    free(piece);
+    return status;
+}
+
+int kv_backup_read_file(struct fs *fs, const char *path, kv_backup_record_fn *each, void *ctx,
+                        const atomic_bool *is_cancelled, struct kv_backup_info *info_out,
+                        struct dkv_error *err)
+{
+    struct kv_backup_reader *reader;
+    struct fs_file *file;
+    int status = fs->ops->open(fs, path, FS_READ | FS_BULK, &file);
+
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "open %s: %s", path, status_text(status));
+    reader = kv_backup_reader_new(each, ctx);
+    status = read_all(file, reader, is_cancelled, err);
+    if (status == DKV_OK)
+        status = kv_backup_finish(reader, info_out, err);
+    kv_backup_reader_free(&reader);
+    (void)fs->ops->close(file);
+    if (status != DKV_OK)
+        (void)dkv_error_wrap(err, "%s", path);
+    return status;
+}

@@ -1,0 +1,270 @@
+#include "kv/files/restore.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "kv/files/backup_io.h"
+#include "kv/command.h"
+#include "kv/lease.h"
+#include "kv/files/snapshot_format.h"
+
+/* --- the command --- */
+
+struct blob *kv_restore_encode(const struct kv_restore *restore)
+{
+    struct buf payload = {0};
+    struct blob *command;
+
+    dkv_assert(!restore->takes_tokens || restore->tokens.len == 0);
+    buf_add_u64(&payload, restore->id);
+    buf_add_u64(&payload, restore->checksum);
+    buf_add_u64(&payload, restore->revision);
+    buf_add_u8(&payload, restore->takes_tokens);
+    buf_add_string(&payload, restore->node);
+    buf_add_string(&payload, restore->path);
+    buf_add(&payload, restore->tokens.data, restore->tokens.len);
+    command =
+        kv_command_encode_payload(KV_OP_RESTORE, (struct dkv_slice){payload.data, payload.len});
+    buf_fini(&payload);
+    return command;
+}
+
+int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_out)
+{
+    struct kv_command command;
+    struct kv_record record;
+    struct decoder d;
+
+    if (kv_command_decode(data, len, &command) != DKV_OK || command.op != KV_OP_RESTORE)
+        return DKV_EINVAL;
+    decoder_init(&d, command.payload.data, command.payload.len);
+    restore_out->id = decoder_u64(&d);
+    restore_out->checksum = decoder_u64(&d);
+    restore_out->revision = decoder_u64(&d);
+    restore_out->takes_tokens = decoder_u8(&d) != 0;
+    (void)decoder_string(&d, restore_out->node, sizeof(restore_out->node));
+    (void)decoder_string(&d, restore_out->path, sizeof(restore_out->path));
+    restore_out->tokens = (struct dkv_slice){d.at, decoder_left(&d)};
+    if (d.failed)
+        return DKV_EINVAL;
+    if (restore_out->tokens.len > 0 &&
+        (restore_out->takes_tokens || kv_record_decode(restore_out->tokens, &record) != DKV_OK))
+        return DKV_EINVAL;
+    return DKV_OK;
+}
+
+/* --- the check before the command --- */
+
+/* Later user keys are only looked up, because the keys of a storage need not fit into memory. The
+ * machine keeps leases and receipts there anyway. */
+enum { FIRST_SLOTS = 1024, USER_KEYS_MAX = 6000000 };
+
+static struct kv_digest hash_of(uint8_t space, struct dkv_slice key)
+{
+    struct kv_digest hash = kv_digest_of((struct dkv_slice){&space, 1}, key);
+
+    hash.high |= 1;
+    return hash;
+}
+
+/* Returns the slot that has the hash, or the free one for it. */
+static struct kv_digest *find_slot(const struct kv_restore_check *c, struct kv_digest hash)
+{
+    size_t at = (size_t)hash.low & (c->slots - 1);
+
+    dkv_assert(c->count < c->slots);
+    while (c->hashes[at].high != 0 &&
+           (c->hashes[at].high != hash.high || c->hashes[at].low != hash.low))
+        at = (at + 1) & (c->slots - 1);
+    return &c->hashes[at];
+}
+
+static bool grow(struct kv_restore_check *c)
+{
+    struct kv_restore_check old = *c;
+    size_t slots = old.slots == 0 ? FIRST_SLOTS : 2 * old.slots;
+    struct kv_digest *hashes = mem_try(slots * sizeof(*hashes));
+
+    if (hashes == NULL)
+        return false;
+    c->hashes = memset(hashes, 0, slots * sizeof(*hashes));
+    c->slots = slots;
+    for (size_t i = 0; i < old.slots; i++) {
+        if (old.hashes[i].high != 0)
+            *find_slot(c, old.hashes[i]) = old.hashes[i];
+    }
+    free(old.hashes);
+    return true;
+}
+
+static int contradiction(const char *what, struct dkv_error *err)
+{
+    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: %s", what);
+}
+
+int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored_key,
+                         struct dkv_slice value, struct dkv_error *err)
+{
+    const uint8_t *space = stored_key.data;
+    struct dkv_slice key = {space + 1, stored_key.len - 1};
+    struct kv_attachment attachment;
+    bool is_attachment = kv_attachment_decode(key, value, &attachment) == DKV_OK;
+    /* An attachment is noted without its lease, because a key has at most one. */
+    struct kv_digest hash = is_attachment ? hash_of(0, attachment.key) : hash_of(*space, key);
+    struct kv_digest *slot;
+
+    if (4 * check->count >= 3 * check->slots && !grow(check))
+        return dkv_error_set(err, DKV_ENOMEM, "no memory to check the keys of the backup");
+    slot = find_slot(check, hash);
+    if (slot->high != 0)
+        return contradiction(is_attachment ? "a key is attached twice" : "a key occurs twice", err);
+    if (*space == KV_SPACE_USER && check->count >= USER_KEYS_MAX)
+        return DKV_OK;
+    *slot = hash;
+    check->count++;
+    if (is_attachment)
+        buf_add_u64(&check->leases, attachment.lease);
+    return DKV_OK;
+}
+
+int kv_restore_check_finish(const struct kv_restore_check *check, struct dkv_error *err)
+{
+    for (size_t at = 0; at < check->leases.len; at += sizeof(uint64_t)) {
+        uint8_t name[KV_LEASE_KEY_BYTES];
+        struct dkv_slice key = kv_lease_key(name, get_u64(check->leases.data + at));
+
+        if (find_slot(check, hash_of(KV_SPACE_OWN, key))->high == 0)
+            return contradiction("a key is attached to a lease that it lacks", err);
+    }
+    return DKV_OK;
+}
+
+void kv_restore_check_fini(struct kv_restore_check *check)
+{
+    free(check->hashes);
+    buf_fini(&check->leases);
+    *check = (struct kv_restore_check){0};
+}
+
+/* --- the snapshot --- */
+
+/* A snapshot begins with its digest, so the backup is read twice: to count, and to write. */
+struct conversion {
+    struct fs *fs;
+    const char *from;
+    const struct kv_restore *restore;
+    const struct kv_snapshot_info *info;
+    const atomic_bool *is_cancelled;
+    struct snapshot__writer *writer; /* NULL in the first pass */
+    struct kv_state state;
+};
+
+static int put(struct conversion *c, struct dkv_slice stored_key, struct dkv_slice stored)
+{
+    const uint8_t *space = stored_key.data;
+    struct dkv_slice key = {space + 1, stored_key.len - 1};
+    int status;
+
+    if (c->writer != NULL) {
+        status = snapshot__add(c->writer, stored_key, stored);
+        return status == DKV_OK ? snapshot__sync_if_much(c->writer) : status;
+    }
+    kv_digest_add(&c->state.digest, kv_digest_of(key, stored));
+    c->state.keys += *space == KV_SPACE_USER;
+    return *space == KV_SPACE_OWN ? kv_state_count(&c->state, key, stored) : DKV_OK;
+}
+
+/* Nodes ignore a table of tokens that is older than theirs, so this one gets the new revision. */
+static int put_tokens_of_backup(struct conversion *c, struct dkv_slice key, struct dkv_slice stored)
+{
+    struct kv_record record;
+    struct buf renewed = {0};
+    int status = kv_record_decode(stored, &record);
+
+    dkv_assert(status == DKV_OK);
+    if (!MUTANT(833))
+        record.revision = c->restore->revision;
+    buf_add(&renewed, stored.data, stored.len);
+    kv_record_put_header(renewed.data, &record);
+    status = put(c, key, (struct dkv_slice){renewed.data, renewed.len});
+    buf_fini(&renewed);
+    return status;
+}
+
+static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
+                     struct dkv_error *err)
+{
+    struct conversion *c = ctx;
+    int status = DKV_OK;
+
+    if (!kv_backup_is_tokens_key(key))
+        status = put(c, key, stored);
+    else if (c->restore->takes_tokens)
+        status = put_tokens_of_backup(c, key, stored);
+    return status == DKV_OK ? DKV_OK : dkv_error_set(err, status, "%s", status_text(status));
+}
+
+static int put_all(struct conversion *c, struct dkv_error *err)
+{
+    static const char tokens_key[] = "o" KV_KEY_TOKENS;
+    struct kv_backup_info backup;
+    int status = kv_backup_read_file(c->fs, c->from, on_record, c, c->is_cancelled, &backup, err);
+
+    _Static_assert(KV_SPACE_OWN == 'o', "the key of the tokens begins with its name space");
+    if (status != DKV_OK)
+        return status;
+    if (backup.checksum != c->restore->checksum)
+        return dkv_error_set(err, KV_RESTORE_ESOURCE, "%s is another backup", c->from);
+    c->state.clock_ms = backup.clock_ms;
+    if (c->restore->tokens.len == 0)
+        return DKV_OK;
+    return put(c, (struct dkv_slice){tokens_key, sizeof(tokens_key) - 1}, c->restore->tokens);
+}
+
+static int fill(void *ctx, struct snapshot__writer *writer)
+{
+    struct conversion *c = ctx;
+    struct kv_home home = {.directory = 0};
+    uint8_t state[KV_STATE_BYTES_MAX];
+    struct dkv_error err = {0};
+    int status;
+
+    c->writer = writer;
+    status = put_all(c, &err);
+    if (status != DKV_OK)
+        return status;
+    memcpy(home.cluster_id, c->info->cluster_id, sizeof(home.cluster_id));
+    kv_state_encode(state, &c->state, &home);
+    return snapshot__add(writer, kv_state_key(),
+                         (struct dkv_slice){state, kv_state_size(&c->state)});
+}
+
+int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
+                             const struct kv_restore *restore, struct kv_snapshot_info *info,
+                             const atomic_bool *is_cancelled, struct dkv_error *err)
+{
+    struct conversion c = {
+        .fs = fs, .from = from, .restore = restore, .info = info, .is_cancelled = is_cancelled};
+    int status;
+
+    dkv_assert(restore->revision >= info->index);
+    c.state = (struct kv_state){.index = info->index,
+                                .term = info->term,
+                                .is_v2 = true,
+                                .base = restore->revision - info->index,
+                                .changed = restore->revision};
+    status = put_all(&c, err);
+    /* A lack of file descriptors or memory passes, and says nothing about the file. */
+    if (status == DKV_ECANCELED || status == DKV_EUNAVAIL || status == DKV_ENOMEM)
+        return status;
+    if (status != DKV_OK)
+        return KV_RESTORE_ESOURCE;
+    info->digest = c.state.digest;
+    info->keys = c.state.keys;
+    return snapshot__write(fs, to, info, true, fill, &c, err);
+}

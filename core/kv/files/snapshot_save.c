@@ -1,0 +1,213 @@
+#include <xxhash.h>
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/error.h"
+#include "base/list.h"
+#include "base/mutant.h"
+#include "base/site.h"
+#include "kv/files/snapshot_format.h"
+
+/* One sync of a large file would hold up those of the log, so it is synced as it grows. */
+enum { SYNC_BYTES = 512 << 10 };
+
+struct snapshot__writer {
+    struct fs_file *file;
+    uint64_t offset, synced;
+    struct buf chunk; /* chunk header and payload */
+    uint64_t chunks, records, keys;
+    struct kv_digest digest;
+    XXH3_state_t *sums;
+    size_t chunk_bytes;
+};
+
+static int write_all(struct snapshot__writer *s, const void *data, size_t len)
+{
+    /* iovec has no const; the bytes are only read. */
+    struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = len};
+    int status = s->file->fs->ops->write(s->file, &iov, 1, s->offset);
+
+    s->offset += len;
+    return status;
+}
+
+static void begin_chunk(struct snapshot__writer *s)
+{
+    buf_reset(&s->chunk);
+    (void)buf_reserve(&s->chunk, SNAPSHOT__CHUNK_HEADER);
+    s->chunk.len = SNAPSHOT__CHUNK_HEADER;
+}
+
+static int end_chunk(struct snapshot__writer *s)
+{
+    size_t len = s->chunk.len - SNAPSHOT__CHUNK_HEADER;
+    uint64_t sum;
+
+    if (len == 0)
+        return DKV_OK;
+    sum = XXH3_64bits_withSeed(s->chunk.data + SNAPSHOT__CHUNK_HEADER, len, s->chunks);
+    put_u32(s->chunk.data, SNAPSHOT__CHUNK_MAGIC);
+    put_u32(s->chunk.data + 4, (uint32_t)len);
+    put_u64(s->chunk.data + 8, sum);
+    (void)XXH3_64bits_update(s->sums, s->chunk.data + 8, 8);
+    s->chunks++;
+    return write_all(s, s->chunk.data, s->chunk.len);
+}
+
+int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value)
+{
+    const uint8_t *name = key.data;
+    int status;
+
+    if (kv_space_is_replicated(name[0]))
+        kv_digest_add(&s->digest, kv_digest_of((struct dkv_slice){name + 1, key.len - 1}, value));
+    s->keys += name[0] == KV_SPACE_USER;
+    buf_add_u16(&s->chunk, (uint16_t)key.len);
+    buf_add_u16(&s->chunk, 0);
+    buf_add_u32(&s->chunk, (uint32_t)value.len);
+    buf_add(&s->chunk, key.data, key.len);
+    buf_add(&s->chunk, value.data, value.len);
+    s->records++;
+    if (s->chunk.len < s->chunk_bytes)
+        return DKV_OK;
+    status = end_chunk(s);
+    begin_chunk(s);
+    return status;
+}
+
+static int save_header(struct snapshot__writer *s, const struct kv_snapshot_info *info)
+{
+    struct buf h = {0};
+    int status;
+
+    buf_add(&h, SNAPSHOT__MAGIC, 8);
+    buf_add_u16(&h, KV_SNAPSHOT_MAJOR);
+    buf_add_u16(&h, 0);
+    buf_add_u32(&h, SNAPSHOT__HEADER_FIXED + info->members_len + 8);
+    buf_add(&h, info->cluster_id, sizeof(info->cluster_id));
+    buf_add_u64(&h, info->index);
+    buf_add_u64(&h, info->term);
+    buf_add_u64(&h, info->digest.low);
+    buf_add_u64(&h, info->digest.high);
+    buf_add_u64(&h, info->keys);
+    buf_add_u32(&h, 0);
+    buf_add_u32(&h, info->members_len);
+    dkv_assert(h.len == SNAPSHOT__HEADER_FIXED);
+    buf_add(&h, info->members, info->members_len);
+    buf_add_u64(&h, XXH3_64bits(h.data, h.len));
+    status = write_all(s, h.data, h.len);
+    buf_fini(&h);
+    return status;
+}
+
+int snapshot__sync_if_much(struct snapshot__writer *s)
+{
+    if (s->offset - s->synced < SYNC_BYTES)
+        return DKV_OK;
+    s->synced = s->offset;
+    return s->file->fs->ops->sync(s->file);
+}
+
+static int save_end(struct snapshot__writer *s)
+{
+    uint8_t end[SNAPSHOT__END];
+
+    put_u32(end, SNAPSHOT__END_MAGIC);
+    put_u32(end + 4, 0);
+    put_u64(end + 8, s->chunks);
+    put_u64(end + 16, s->records);
+    put_u64(end + 24, XXH3_64bits_digest(s->sums));
+    return write_all(s, end, sizeof(end));
+}
+
+int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
+                    bool is_whole, snapshot__fill_fn *fill, void *ctx, struct dkv_error *err)
+{
+    struct snapshot__writer s = {.chunk_bytes = info->chunk_bytes != 0 ? info->chunk_bytes
+                                                                       : SNAPSHOT__CHUNK_TARGET};
+    int status, closed;
+
+    dkv_assert(info->members_len <= KV_SNAPSHOT_MEMBERS_MAX);
+    status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | FS_BULK, &s.file);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "create snapshot %s: %s", path, status_text(status));
+    s.sums = XXH3_createState();
+    dkv_assert(s.sums != NULL);
+    (void)XXH3_64bits_reset(s.sums);
+    begin_chunk(&s);
+    status = save_header(&s, info);
+    site_pass("snapshot.header_written");
+    if (status == DKV_OK)
+        status = fill(ctx, &s);
+    if (status == DKV_OK)
+        status = end_chunk(&s);
+    if (status == DKV_OK && is_whole &&
+        (s.keys != info->keys || s.digest.low != info->digest.low ||
+         s.digest.high != info->digest.high))
+        status = DKV_ECORRUPT; /* nobody could use it */
+    if (status == DKV_OK)
+        status = save_end(&s);
+    site_pass("snapshot.written");
+    if (status == DKV_OK && !MUTANT(149))
+        status = fs->ops->sync(s.file);
+    closed = fs->ops->close(s.file);
+    if (status == DKV_OK)
+        status = closed;
+    (void)XXH3_freeState(s.sums);
+    buf_fini(&s.chunk);
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "write snapshot %s: %s", path, status_text(status));
+    return DKV_OK;
+}
+
+/* --- the records of a storage --- */
+
+struct view_reader {
+    struct dkv_snapshot_read read;
+    struct dkv_snapshot *view;
+    const atomic_bool *is_cancelled;
+    struct snapshot__writer *writer;
+    int status;
+};
+
+static int add_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct view_reader *v = container_of(read, struct view_reader, read.read);
+
+    v->status = snapshot__add(v->writer, key, value);
+    return v->status != DKV_OK;
+}
+
+static int add_view(void *ctx, struct snapshot__writer *writer)
+{
+    struct view_reader *v = ctx;
+    int status;
+
+    v->writer = writer;
+    v->read.read.emit = add_record;
+    v->read.bytes_max = SNAPSHOT__CHUNK_TARGET;
+    do {
+        status = v->view->store->ops->snapshot_read(v->view, &v->read);
+        if (status == DKV_OK)
+            status = v->status;
+        /* Stores that answer later need an event loop on this thread; they have none yet. */
+        if (status == DKV_PENDING)
+            status = DKV_ENOTSUP;
+        if (status == DKV_OK && snapshot__is_cancelled(v->is_cancelled))
+            status = DKV_ECANCELED;
+        if (status == DKV_OK)
+            status = snapshot__sync_if_much(writer);
+    } while (status == DKV_OK && !v->read.end);
+    return status;
+}
+
+int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
+                     struct dkv_snapshot *view, const atomic_bool *is_cancelled,
+                     struct dkv_error *err)
+{
+    struct view_reader v = {.view = view, .is_cancelled = is_cancelled};
+
+    return snapshot__write(fs, path, info, true, add_view, &v, err);
+}

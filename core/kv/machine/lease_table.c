@@ -1,0 +1,105 @@
+#include "kv/machine/lease_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+static struct dkv_slice id_of(const struct kv_table_link *link)
+{
+    const struct kv_lease_entry *entry = (const struct kv_lease_entry *)link;
+
+    return (struct dkv_slice){&entry->lease.id, sizeof(entry->lease.id)};
+}
+
+static struct dkv_slice key_of(const struct kv_table_link *link)
+{
+    return kv_lease_member_key((const struct kv_lease_member *)link);
+}
+
+static void release(struct kv_table_link *link)
+{
+    free(link);
+}
+
+void kv_lease_table_init(struct kv_lease_table *table, const uint64_t hash_key[2])
+{
+    kv_table_init(&table->leases, hash_key, id_of);
+    kv_table_init(&table->members, hash_key, key_of);
+}
+
+void kv_lease_table_clear(struct kv_lease_table *table)
+{
+    kv_table_clear(&table->leases, release);
+    kv_table_clear(&table->members, release);
+}
+
+void kv_lease_table_fini(struct kv_lease_table *table)
+{
+    kv_lease_table_clear(table);
+    kv_table_fini(&table->leases);
+    kv_table_fini(&table->members);
+}
+
+struct kv_lease_entry *kv_lease_table_find(const struct kv_lease_table *table, uint64_t id)
+{
+    const struct dkv_slice key = {&id, sizeof(id)};
+
+    return (struct kv_lease_entry *)kv_table_find(&table->leases,
+                                                  kv_table_hash(&table->leases, key), key);
+}
+
+struct kv_lease_member *kv_lease_table_find_key(const struct kv_lease_table *table,
+                                                struct dkv_slice key)
+{
+    return (struct kv_lease_member *)kv_table_find(&table->members,
+                                                   kv_table_hash(&table->members, key), key);
+}
+
+struct kv_lease_entry *kv_lease_table_add(struct kv_lease_table *table,
+                                          const struct kv_lease *lease)
+{
+    struct kv_lease_entry *entry = xmalloc(sizeof(*entry) + lease->owner.len);
+
+    *entry = (struct kv_lease_entry){.lease = *lease};
+    list_init(&entry->keys);
+    if (lease->owner.len > 0)
+        memcpy(entry->owner, lease->owner.data, lease->owner.len);
+    entry->lease.owner.data = entry->owner;
+    kv_table_add(&table->leases, kv_table_hash(&table->leases, id_of(&entry->link)), &entry->link);
+    return entry;
+}
+
+void kv_lease_table_remove(struct kv_lease_table *table, struct kv_lease_entry *entry)
+{
+    dkv_assert(entry->key_count == 0 && entry->bytes == 0 && list_is_empty(&entry->keys));
+    kv_table_remove(&table->leases, &entry->link);
+    free(entry);
+}
+
+struct kv_lease_member *kv_lease_table_attach(struct kv_lease_table *table,
+                                              struct kv_lease_entry *entry, struct dkv_slice key,
+                                              uint32_t size)
+{
+    struct kv_lease_member *member = xmalloc(sizeof(*member) + key.len);
+
+    dkv_assert(key.len > 0 && key.len <= KV_KEY_BYTES_MAX);
+    *member = (struct kv_lease_member){.entry = entry, .size = size, .key_len = (uint32_t)key.len};
+    memcpy(member->key, key.data, key.len);
+    list_push(&entry->keys, &member->in_lease);
+    entry->key_count++;
+    entry->bytes += size;
+    kv_table_add(&table->members, kv_table_hash(&table->members, key), &member->link);
+    return member;
+}
+
+void kv_lease_table_detach(struct kv_lease_table *table, struct kv_lease_member *member)
+{
+    dkv_assert(member->entry->key_count > 0 && member->entry->bytes >= member->size);
+    member->entry->key_count--;
+    member->entry->bytes -= member->size;
+    list_remove(&member->in_lease);
+    kv_table_remove(&table->members, &member->link);
+    free(member);
+}

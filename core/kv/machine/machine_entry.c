@@ -1,0 +1,236 @@
+/* What each command does, except for transactions. */
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/mutant.h"
+#include "kv/machine/machine_private.h"
+
+/* --- PUT and DELETE --- */
+
+static bool condition_holds(const struct overlay_item *item, const struct kv_command *command)
+{
+    if (command->flags & KV_IF_REVISION)
+        return item->exists && (item->record.revision == command->match ||
+                                (MUTANT(61) && item->record.revision > command->match));
+    if (command->flags & KV_IF_EXISTS)
+        return item->exists;
+    if (command->flags & KV_IF_ABSENT)
+        return MUTANT(62) ? !item->existed : !item->exists;
+    return true;
+}
+
+static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *item,
+                                    const struct kv_command *command)
+{
+    bool existed = item->exists;
+
+    if (!condition_holds(item, command))
+        return (struct kv_result){KV_OUTCOME_CONDITION, existed ? item->record.revision : 0};
+    if (command->op == KV_OP_PUT) {
+        const struct kv_record record = {
+            .changes = existed ? item->record.changes + 1 : 1,
+            .create_revision = existed && !MUTANT(63) ? item->record.create_revision : m->revision,
+            .revision = m->revision,
+            .value = command->value,
+        };
+
+        machine__write(m, item, &record);
+        return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, m->revision};
+    }
+    if (!existed && !MUTANT(68))
+        return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+    machine__write(m, item, NULL);
+    return (struct kv_result){KV_OUTCOME_DELETED, m->revision};
+}
+
+static int carry_out_plain(struct kv_machine *m, const struct kv_command *command,
+                           struct kv_result *result_out)
+{
+    struct overlay_item *item;
+    int status;
+
+    if (command->is_old) {
+        *result_out = (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        return DKV_OK;
+    }
+    status = machine__read(m, command->key, &item);
+    if (status == DKV_OK)
+        *result_out = write_plain(m, item, command);
+    return status;
+}
+
+/* --- EXPIRE --- */
+
+struct expiry {
+    bool ends[KV_EXPIRE_MAX];
+    bool is_partial;
+    uint64_t keys, bytes; /* of the leases that end */
+};
+
+static bool is_due(const struct kv_machine *m, uint64_t deadline_ms)
+{
+    return m->next_state.clock_ms > deadline_ms ||
+           (MUTANT(722) && m->next_state.clock_ms == deadline_ms);
+}
+
+static int plan_lease(struct kv_machine *m, uint64_t id, struct expiry *expiry, bool *ends_out)
+{
+    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, id);
+
+    if (entry == NULL || (!is_due(m, entry->lease.deadline_ms) && !MUTANT(723)))
+        return DKV_OK;
+    if (expiry->keys > 0 && !MUTANT(724) &&
+        (expiry->keys + entry->key_count > KV_CHANGE_KEYS_MAX ||
+         expiry->bytes + entry->bytes > KV_CHANGE_BYTES_MAX)) {
+        expiry->is_partial = true;
+        return DKV_OK;
+    }
+    expiry->keys += entry->key_count;
+    expiry->bytes += entry->bytes;
+    *ends_out = true;
+    return machine__read_lease_keys(m, entry);
+}
+
+static int plan_receipt(struct kv_machine *m, const struct kv_timer *timer, bool *ends_out)
+{
+    uint8_t key[KV_RECEIPT_KEY_BYTES];
+    struct overlay_item *item;
+    struct kv_receipt receipt;
+    int status = machine__read(m, kv_receipt_key(key, timer->id), &item);
+
+    if (status != DKV_OK || !item->exists)
+        return status;
+    if (kv_receipt_decode(item->key, item->record.value, &receipt) != DKV_OK)
+        return KV_EDAMAGED;
+    *ends_out = is_due(m, receipt.deadline_ms) || MUTANT(725);
+    return DKV_OK;
+}
+
+static void expire_lease(struct kv_machine *m, const struct kv_timer *timer, bool ends)
+{
+    struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, kv_timer_lease(timer));
+
+    if (entry == NULL)
+        machine__report(m, &(struct kv_deadline){.timer = *timer});
+    else if (ends)
+        machine__end_lease(m, entry);
+    else
+        machine__report_lease(m, &entry->lease);
+}
+
+static void expire_receipt(struct kv_machine *m, const struct kv_timer *timer, bool ends)
+{
+    uint8_t key[KV_RECEIPT_KEY_BYTES];
+    struct overlay_item *item = machine__item(m, kv_receipt_key(key, timer->id));
+    struct kv_receipt receipt = {.deadline_ms = 0};
+
+    if (item->exists && ends) {
+        machine__end_receipt(m, item, timer);
+        return;
+    }
+    if (item->exists)
+        (void)kv_receipt_decode(item->key, item->record.value, &receipt);
+    machine__report(m, &(struct kv_deadline){.timer = *timer, .deadline_ms = receipt.deadline_ms});
+}
+
+static int expire(struct kv_machine *m, const struct kv_command *command, uint32_t *outcome_out)
+{
+    struct expiry expiry = {0};
+    struct kv_timer timer;
+
+    for (size_t i = 0; kv_expire_at(command, i, &timer); i++) {
+        int status = timer.kind == KV_TIMER_LEASE
+                         ? plan_lease(m, kv_timer_lease(&timer), &expiry, &expiry.ends[i])
+                         : plan_receipt(m, &timer, &expiry.ends[i]);
+
+        if (status != DKV_OK)
+            return status;
+    }
+    for (size_t i = 0; kv_expire_at(command, i, &timer); i++) {
+        if (timer.kind == KV_TIMER_LEASE)
+            expire_lease(m, &timer, expiry.ends[i]);
+        else
+            expire_receipt(m, &timer, expiry.ends[i]);
+    }
+    *outcome_out = expiry.is_partial ? KV_OUTCOME_PARTIAL : KV_OUTCOME_SUCCEEDED;
+    return DKV_OK;
+}
+
+/* --- the others of version 3 --- */
+
+static void renew(struct kv_machine *m, const struct kv_command *command)
+{
+    struct kv_renewal renewal;
+
+    for (size_t i = 0; kv_renew_at(command, i, &renewal); i++) {
+        struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, renewal.lease);
+
+        if (entry != NULL)
+            machine__renew(m, entry,
+                           machine__deadline_in(m, entry->lease.ttl_ms + renewal.extra_ms));
+    }
+}
+
+static enum kv_txn_outcome compact(struct kv_machine *m, uint64_t revision)
+{
+    if (revision <= m->next_state.compacted && !MUTANT(726))
+        return KV_OUTCOME_COMPACTED;
+    if (revision >= m->revision)
+        return KV_OUTCOME_FUTURE;
+    m->next_state.compacted = revision;
+    return KV_OUTCOME_SUCCEEDED;
+}
+
+static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
+                        struct kv_result *result_out)
+{
+    *result_out = (struct kv_result){KV_OUTCOME_SUCCEEDED, m->revision};
+    switch (command->op) {
+    case KV_OP_TXN:
+        return machine__carry_out_txn(m, command->payload, result_out);
+    case KV_OP_TICK:
+        m->next_state.clock_ms = machine__deadline_in(m, kv_tick_elapsed_ms(command));
+        return DKV_OK;
+    case KV_OP_RENEW:
+        renew(m, command);
+        return DKV_OK;
+    case KV_OP_EXPIRE:
+        return expire(m, command, &result_out->outcome);
+    case KV_OP_COMPACT:
+        result_out->outcome = compact(m, get_u64(command->payload.data));
+        return DKV_OK;
+    case KV_OP_RESTORE:
+    case KV_OP_PUT:
+    case KV_OP_DELETE:
+        break;
+    }
+    return DKV_ECORRUPT;
+}
+
+int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
+                       struct kv_result *result_out)
+{
+    struct kv_command command;
+    int status;
+
+    if (entry->type != RAFT_ENTRY_DATA)
+        return DKV_OK;
+    if (kv_command_decode(entry->data, entry->len, &command) != DKV_OK)
+        return DKV_ECORRUPT;
+    if (command.op < KV_OP_TXN)
+        status = carry_out_plain(m, &command, result_out);
+    else if (!(m->store->caps & DKV_CAP_SCAN))
+        status = DKV_ENOTSUP;
+    else
+        status = carry_out_v3(m, &command, result_out);
+    if (status != DKV_OK)
+        return status;
+    machine__end_emptied_leases(m);
+    /* A state of version 1 does not say when it last changed, so this entry stands for that. */
+    if (command.op >= KV_OP_TXN && !m->next_state.is_v2) {
+        m->next_state.is_v2 = true;
+        m->next_state.changed = m->revision;
+    }
+    dkv_assert(m->next_state.leases == m->leases.leases.count);
+    dkv_assert(m->next_state.attachments == m->leases.members.count);
+    return DKV_OK;
+}

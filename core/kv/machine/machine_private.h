@@ -1,0 +1,142 @@
+/* Private to core/kv/machine*.c.
+ *
+ * The machine carries out one entry after another on the overlay.  An entry first reads all that it
+ * needs, and writes only when nothing can fail any more.  So it can be begun again after a read was
+ * pending or has failed, and nothing is ever undone.  The entries that reach the storage together
+ * are a part; a batch has several if its records would take too much memory.
+ *
+ *   machine.c        batches and parts       machine_read.c   gets, also ahead of their entry
+ *   machine_entry.c  the commands            machine_scan.c   ranges
+ *   machine_txn.c    transactions            machine_write.c  records, digest, changes, deadlines
+ *   machine_state.c  loading
+ */
+#ifndef KV_MACHINE_MACHINE_PRIVATE_H
+#define KV_MACHINE_MACHINE_PRIVATE_H
+
+#include "base/buf.h"
+#include "kv/machine/lease_table.h"
+#include "kv/machine/machine.h"
+#include "kv/machine/overlay.h"
+#include "kv/txn_run.h"
+
+enum {
+    MACHINE__EFULL = -2211, /* the overlay has no room for this entry, which begins the next part */
+    MACHINE__PART_BYTES = KV_CHANGE_BYTES_MAX,
+    MACHINE__PART_WRITES = 32768,
+    MACHINE__OVERLAY_BYTES = 2 * MACHINE__PART_BYTES
+};
+
+/* Each buf here is an array of the type that its comment names. */
+struct machine_part {
+    size_t first;   /* its first entry in the batch */
+    size_t ahead;   /* the keys of the entries before this one have been asked for */
+    size_t bytes;   /* of old and new records that it has written */
+    size_t writes;  /* their number */
+    bool is_sealed; /* `apply` is ready, also after an error */
+    const struct overlay_item *tokens; /* if it has changed them */
+    struct buf mutations;              /* struct dkv_mutation */
+    struct buf changes;                /* struct kv_change */
+    struct dkv_apply apply;
+};
+
+struct machine_scans;
+
+/* The stored state while it is read. */
+struct machine_load {
+    struct kv_load *request; /* NULL: none is under way */
+    size_t step;
+    struct dkv_get get;
+    struct dkv_scan scan;
+    struct kv_state state, counts;
+    int status; /* of what was stored */
+};
+
+struct kv_machine {
+    struct dkv_store *store;
+    struct dkv_reader *reader; /* NULL once it is sealed */
+    struct kv_machine_config config;
+    struct kv_state state;         /* after the last batch that has succeeded */
+    struct kv_deadlines deadlines; /* up to that batch, and not taken yet */
+    struct kv_lease_table leases;
+    bool is_history_closed;
+    struct machine_load load;
+
+    /* The batch at work.  After an error all but `batch` stays, and a retry goes on from there. */
+    struct kv_batch *batch; /* NULL when idle */
+    bool is_begun;          /* an entry of it has been carried out */
+    raft_index first_index;
+    size_t cursor;              /* the entry at work */
+    struct kv_state next_state; /* after the entries before it */
+    struct kv_deadlines next_deadlines;
+    struct machine_part part;
+    struct overlay overlay;
+
+    /* The entry at work. */
+    uint64_t revision;
+    struct kv_txn *txn; /* NULL until it is decoded */
+    struct kv_source source;
+    struct kv_effects effects;
+    struct machine_scans *scans;
+    struct buf emptied; /* uint64_t: leases that may have to end because a key has left them */
+    struct buf scratch; /* for one function at a time */
+
+    size_t reads_pending, reads_max;
+    bool is_scanning, has_dropped;
+    int read_error;
+};
+
+static inline int machine__of_storage(int status)
+{
+    return status == DKV_ECORRUPT ? KV_EDAMAGED : status;
+}
+
+/* Whether a read must wait for the next part.  The first entry of a part has the limits of kv/txn.h. */
+static inline bool machine__is_full(const struct kv_machine *m)
+{
+    return m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES && m->cursor > m->part.first;
+}
+
+/* machine.c.  A get or scan that was pending has ended. */
+void machine__read_done(struct kv_machine *m);
+void machine__reset_history(struct kv_machine *m);
+
+/* machine_read.c.  DKV_OK with a known item, DKV_PENDING, MACHINE__EFULL or an error. */
+int machine__read(struct kv_machine *m, struct dkv_slice key, struct overlay_item **item_out);
+int machine__read_lease_keys(struct kv_machine *m, const struct kv_lease_entry *entry);
+/* The item of a key that the entry at work has read. */
+struct overlay_item *machine__item(struct kv_machine *m, struct dkv_slice key);
+/* Asks for more keys while a get is pending. */
+void machine__read_ahead(struct kv_machine *m);
+void machine__source_init(struct kv_machine *m);
+
+/* machine_scan.c */
+int machine__scan(struct kv_source *source, const struct kv_source_scan *scan);
+void machine__scans_rewind(struct kv_machine *m); /* before each run of a transaction */
+void machine__scans_free(struct kv_machine *m);
+
+/* machine_entry.c and machine_txn.c.  Only DKV_OK has any effect; the others are as for a read. */
+int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
+                       struct kv_result *result_out);
+int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
+                           struct kv_result *result_out);
+
+/* machine_write.c.  All write at m->revision, and cannot fail.  A record of NULL deletes. */
+void machine__write(struct kv_machine *m, struct overlay_item *item,
+                    const struct kv_record *record);
+void machine__write_receipt(struct kv_machine *m, struct overlay_item *item,
+                            const struct kv_receipt *receipt);
+void machine__end_receipt(struct kv_machine *m, struct overlay_item *item,
+                          const struct kv_timer *timer);
+void machine__grant(struct kv_machine *m, const struct kv_lease *lease);
+void machine__renew(struct kv_machine *m, struct kv_lease_entry *entry, uint64_t deadline_ms);
+/* Its keys have been read. */
+void machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry);
+void machine__end_emptied_leases(struct kv_machine *m);
+void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice stored_key,
+                     const struct dkv_slice *value);
+void machine__report(struct kv_machine *m, const struct kv_deadline *deadline);
+void machine__report_lease(struct kv_machine *m, const struct kv_lease *lease);
+/* By the clock of the entry at work; it saturates. */
+uint64_t machine__deadline_in(const struct kv_machine *m, uint64_t duration_ms);
+
+#endif

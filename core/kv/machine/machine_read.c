@@ -1,0 +1,233 @@
+/* The machine's gets.  A storage that answers at once is asked for each key when an entry needs it.
+ * When one answers later, the keys of the following entries are asked for in the same round. */
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "kv/machine/machine_private.h"
+
+enum { ROUND_READS_MIN = 8, ROUND_READS_MAX = 4096 };
+
+static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct overlay_item *item = container_of(read, struct overlay_item, get.read);
+    struct kv_machine *m = item->owner;
+
+    (void)key;
+    /* Nobody knows the size of a record before it comes, so this is where memory is bounded. */
+    if (!item->is_awaited && m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES)
+        item->is_dropped = m->has_dropped = true;
+    else
+        item->fetch_status = overlay_fill(&m->overlay, item, value);
+    return 0;
+}
+
+static int end_fetch(struct overlay_item *item, int status)
+{
+    if (status == DKV_OK)
+        status = item->fetch_status;
+    if (status == DKV_ENOENT || MUTANT(65))
+        status = DKV_OK;
+    item->state = OVERLAY_KNOWN;
+    if (status != DKV_OK || (item->is_dropped && !MUTANT(711))) {
+        item->state = OVERLAY_UNKNOWN;
+        item->exists = item->existed = false;
+    }
+    return machine__of_storage(status);
+}
+
+static void fetch_done(struct dkv_op *op, int status)
+{
+    struct overlay_item *item = container_of(op, struct overlay_item, get.read.op);
+    struct kv_machine *m = item->owner;
+
+    status = end_fetch(item, status);
+    if (status != DKV_OK)
+        m->read_error = status;
+    machine__read_done(m);
+}
+
+static int fetch(struct kv_machine *m, struct overlay_item *item, bool is_awaited)
+{
+    int status;
+
+    dkv_assert(item->state == OVERLAY_UNKNOWN);
+    item->owner = m;
+    item->state = OVERLAY_FETCHING;
+    item->is_awaited = is_awaited;
+    item->is_dropped = false;
+    item->fetch_status = DKV_OK;
+    item->get.read = (struct dkv_read){.op = {.done = fetch_done}, .emit = fetch_emit};
+    /* The first key of a range may be longer than any that the storage can hold. */
+    if (m->store->key_max != 0 && item->get.key.len > m->store->key_max)
+        return end_fetch(item, DKV_ENOENT);
+    status = m->store->ops->get(m->reader, &item->get);
+    if (status != DKV_PENDING)
+        return end_fetch(item, status);
+    m->reads_pending++;
+    return DKV_PENDING;
+}
+
+int machine__read(struct kv_machine *m, struct dkv_slice key, struct overlay_item **item_out)
+{
+    struct overlay_item *item = overlay_touch(&m->overlay, key);
+
+    dkv_assert(m->reads_pending == 0);
+    *item_out = item;
+    if (item->state == OVERLAY_KNOWN)
+        return DKV_OK;
+    return machine__is_full(m) ? MACHINE__EFULL : fetch(m, item, true);
+}
+
+struct overlay_item *machine__item(struct kv_machine *m, struct dkv_slice key)
+{
+    struct overlay_item *item = overlay_touch(&m->overlay, key);
+
+    dkv_assert(item->state == OVERLAY_KNOWN);
+    return item;
+}
+
+int machine__read_lease_keys(struct kv_machine *m, const struct kv_lease_entry *entry)
+{
+    struct overlay_item *item;
+    int status = DKV_OK;
+
+    for (struct list *at = entry->keys.next; at != &entry->keys && status == DKV_OK; at = at->next)
+        status = machine__read(m, kv_lease_member_key(kv_lease_member_at(at)), &item);
+    return status;
+}
+
+/* --- the source of kv_txn_run --- */
+
+static int source_get(struct kv_source *source, struct dkv_slice key, struct kv_record *record_out)
+{
+    struct overlay_item *item;
+    int status = machine__read(container_of(source, struct kv_machine, source), key, &item);
+
+    if (status != DKV_OK)
+        return status;
+    *record_out = item->record;
+    return item->exists ? DKV_OK : DKV_ENOENT;
+}
+
+static const struct kv_lease *source_lease(struct kv_source *source, uint64_t id)
+{
+    const struct kv_machine *m = container_of(source, struct kv_machine, source);
+    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, id);
+
+    return entry != NULL ? &entry->lease : NULL;
+}
+
+void machine__source_init(struct kv_machine *m)
+{
+    m->source = (struct kv_source){source_get, machine__scan, source_lease};
+    m->reads_max = ROUND_READS_MAX;
+}
+
+/* --- reading ahead; each function returns true when the round is full --- */
+
+static bool ask(struct kv_machine *m, struct dkv_slice key)
+{
+    struct overlay_item *item;
+    int status;
+
+    if (m->reads_pending >= m->reads_max || m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
+        m->read_error != DKV_OK)
+        return true;
+    item = overlay_touch(&m->overlay, key);
+    status = item->state == OVERLAY_UNKNOWN ? fetch(m, item, false) : DKV_OK;
+    if (status != DKV_OK && status != DKV_PENDING)
+        m->read_error = status;
+    return false;
+}
+
+static bool ask_for_lease(struct kv_machine *m, uint64_t id)
+{
+    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, id);
+
+    if (entry == NULL)
+        return false;
+    for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next) {
+        if (ask(m, kv_lease_member_key(kv_lease_member_at(at))))
+            return true;
+    }
+    return false;
+}
+
+static bool ask_for_receipt(struct kv_machine *m, const uint8_t *name)
+{
+    uint8_t key[KV_RECEIPT_KEY_BYTES];
+
+    return ask(m, kv_receipt_key(key, name));
+}
+
+static int ask_for_condition(void *ctx, const struct kv_condition *condition)
+{
+    return condition->range.kind == KV_RANGE_KEY && ask(ctx, condition->range.key);
+}
+
+static int ask_for_op(void *ctx, const struct kv_txn_op *op)
+{
+    if (op->kind == KV_TXN_REVOKE)
+        return ask_for_lease(ctx, op->lease);
+    return (op->kind == KV_TXN_PUT || op->kind == KV_TXN_DELETE) &&
+           op->range.kind == KV_RANGE_KEY && ask(ctx, op->range.key);
+}
+
+static bool ask_for_txn(struct kv_machine *m, struct dkv_slice payload)
+{
+    const struct kv_txn_walker walker = {ask_for_condition, ask_for_op, m};
+    struct kv_txn *txn;
+    bool is_full;
+
+    if (kv_txn_decode(payload, &txn) != DKV_OK)
+        return false;
+    is_full = ((txn->flags & KV_TXN_RECEIPT) && ask_for_receipt(m, txn->receipt_name)) ||
+              kv_txn_walk(txn, &walker) != 0;
+    free(txn);
+    return is_full;
+}
+
+static bool ask_for_entry(struct kv_machine *m, const struct raft_entry *entry)
+{
+    struct kv_command command;
+    struct kv_timer timer;
+
+    if (entry->type != RAFT_ENTRY_DATA ||
+        kv_command_decode(entry->data, entry->len, &command) != DKV_OK || command.is_old)
+        return false;
+    if (command.op == KV_OP_TXN)
+        return ask_for_txn(m, command.payload);
+    for (size_t i = 0; command.op == KV_OP_EXPIRE && kv_expire_at(&command, i, &timer); i++) {
+        if (timer.kind == KV_TIMER_LEASE ? ask_for_lease(m, kv_timer_lease(&timer))
+                                         : ask_for_receipt(m, timer.id))
+            return true;
+    }
+    return command.key.len > 0 && ask(m, command.key);
+}
+
+/* Large records make the rounds smaller, so that few of them are fetched only to be dropped. */
+static void size_round(struct kv_machine *m)
+{
+    if (m->has_dropped)
+        m->reads_max = ROUND_READS_MIN;
+    else if (m->reads_max < ROUND_READS_MAX)
+        m->reads_max *= 2;
+    m->has_dropped = false;
+}
+
+void machine__read_ahead(struct kv_machine *m)
+{
+    const struct kv_batch *batch = m->batch;
+
+    dkv_assert(m->reads_pending == 1);
+    if (m->is_scanning)
+        return;
+    size_round(m);
+    if (ask_for_entry(m, &batch->entries[m->cursor]))
+        return;
+    if (m->part.ahead <= m->cursor)
+        m->part.ahead = m->cursor + 1;
+    while (m->part.ahead < batch->count && !ask_for_entry(m, &batch->entries[m->part.ahead]))
+        m->part.ahead++;
+}

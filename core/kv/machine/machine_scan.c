@@ -1,0 +1,289 @@
+/* The machine's ranges.  A range is read from the storage in pieces, which grow.  Each piece enters
+ * the overlay, and the overlay's items up to the piece's last key are then the content of the range.
+ * That holds for a storage that scans in any order, and whatever earlier entries have changed. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "kv/machine/machine_private.h"
+
+enum { PIECE_KEYS_MIN = 256, PIECE_KEYS_MAX = 16384, PIECE_BYTES_PER_KEY = 1024 };
+
+/* What is known of one range of the transaction at work. */
+struct known_range {
+    const struct kv_range *range;
+    struct dkv_slice last; /* all keys up to this one are in `items`; empty: none */
+    bool is_whole;
+    size_t piece_keys;
+    struct buf items; /* struct overlay_item *, in order; all exist */
+};
+
+/* The key follows the value in the same allocation. */
+struct found {
+    struct dkv_slice key, stored;
+    void *memory;
+};
+
+struct machine_scans {
+    struct kv_machine *machine;
+    /* Every run of a transaction asks for the same ranges in the same order. */
+    struct known_range *ranges;
+    size_t count, next;
+
+    struct dkv_scan scan; /* of the newest range */
+    struct found *found;
+    size_t found_count, found_cap, found_bytes;
+    bool is_cut; /* the range has keys after all that are in `found` */
+    struct dkv_slice cut_at;
+};
+
+static struct known_range *newest(const struct machine_scans *s)
+{
+    return &s->ranges[s->count - 1];
+}
+
+/* --- one piece --- */
+
+static int compare_found(const void *a, const void *b)
+{
+    return kv_key_compare(((const struct found *)a)->key, ((const struct found *)b)->key);
+}
+
+static bool is_beyond(const struct machine_scans *s, size_t pieces)
+{
+    size_t keys = pieces * newest(s)->piece_keys;
+
+    return s->found_count > 1 &&
+           (s->found_count > keys || s->found_bytes > keys * PIECE_BYTES_PER_KEY);
+}
+
+static void drop_last(struct machine_scans *s)
+{
+    const struct found *last = &s->found[--s->found_count];
+
+    s->found_bytes -= last->stored.len;
+    free(last->memory);
+}
+
+/* Keeps the least keys that fit into a piece. */
+static void sort_and_cut(struct machine_scans *s)
+{
+    if (s->found_count > 1)
+        qsort(s->found, s->found_count, sizeof(*s->found), compare_found);
+    while (is_beyond(s, 1)) {
+        drop_last(s);
+        s->is_cut = true;
+        s->cut_at = s->found[s->found_count - 1].key;
+    }
+}
+
+static void keep(struct machine_scans *s, struct dkv_slice key, struct dkv_slice stored)
+{
+    uint8_t *memory = xmalloc(stored.len + key.len);
+
+    if (s->found_count == s->found_cap) {
+        s->found_cap = s->found_cap == 0 ? 16 : 2 * s->found_cap;
+        s->found = xreallocarray(s->found, s->found_cap, sizeof(*s->found));
+    }
+    if (stored.len > 0)
+        memcpy(memory, stored.data, stored.len);
+    memcpy(memory + stored.len, key.data, key.len);
+    s->found[s->found_count++] =
+        (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory};
+    s->found_bytes += stored.len;
+}
+
+static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
+{
+    struct machine_scans *s = container_of(read, struct machine_scans, scan.read);
+    bool is_ordered = (s->machine->store->caps & DKV_CAP_ORDERED) != 0 || MUTANT(712);
+
+    if (key.len < 2)
+        return 0;
+    key = (struct dkv_slice){(const uint8_t *)key.data + 1, key.len - 1};
+    if (!kv_range_contains(newest(s)->range, key))
+        return is_ordered; /* the scan has begun inside the range */
+    if (s->is_cut && kv_key_compare(key, s->cut_at) > 0)
+        return 0;
+    keep(s, key, stored);
+    if (is_beyond(s, is_ordered ? 1 : 2))
+        sort_and_cut(s);
+    return is_ordered && s->is_cut;
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    return kv_key_compare((*(struct overlay_item *const *)a)->key,
+                          (*(struct overlay_item *const *)b)->key);
+}
+
+/* Appends the overlay's items after known->last, up to `last` or the end of the range. */
+static void extend(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
+{
+    size_t start = known->items.len;
+
+    for (struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
+        if (item->exists && kv_range_contains(known->range, item->key) &&
+            kv_key_compare(item->key, known->last) > 0 &&
+            (known->is_whole || kv_key_compare(item->key, last) <= 0 || MUTANT(713)))
+            buf_add(&known->items, (const void *)&item, sizeof(void *));
+    }
+    if (known->items.len > start)
+        qsort(known->items.data + start, (known->items.len - start) / sizeof(void *),
+              sizeof(void *), compare_items);
+    known->last = last;
+}
+
+static int take_piece(struct machine_scans *s)
+{
+    struct kv_machine *m = s->machine;
+    struct known_range *known = newest(s);
+    struct dkv_slice last = known->last;
+
+    sort_and_cut(s);
+    for (size_t i = 0; i < s->found_count; i++) {
+        struct overlay_item *item = overlay_touch(&m->overlay, s->found[i].key);
+
+        if (item->state != OVERLAY_KNOWN &&
+            overlay_fill(&m->overlay, item, s->found[i].stored) != DKV_OK)
+            return DKV_ECORRUPT;
+        item->state = OVERLAY_KNOWN;
+        last = item->key;
+    }
+    known->is_whole = !s->is_cut;
+    extend(m, known, last);
+    if (known->piece_keys < PIECE_KEYS_MAX)
+        known->piece_keys *= 4;
+    return DKV_OK;
+}
+
+static int end_piece(struct machine_scans *s, int status)
+{
+    if (status == DKV_OK)
+        status = take_piece(s);
+    while (s->found_count > 0)
+        drop_last(s);
+    s->is_cut = s->machine->is_scanning = false;
+    return machine__of_storage(status);
+}
+
+static void scan_done(struct dkv_op *op, int status)
+{
+    struct machine_scans *s = container_of(op, struct machine_scans, scan.read.op);
+
+    s->machine->read_error = end_piece(s, status);
+    machine__read_done(s->machine);
+}
+
+/* A bound may be longer than any key that the storage can hold. */
+static int start_scan(struct machine_scans *s, struct dkv_slice after)
+{
+    struct kv_machine *m = s->machine;
+    const struct known_range *known = newest(s);
+    struct dkv_slice prefix = kv_range_prefix(known->range);
+    size_t key_max = m->store->key_max != 0 ? m->store->key_max - 1 : KV_KEY_BYTES_MAX;
+
+    if (kv_key_is_own(prefix) || prefix.len > key_max)
+        return DKV_OK;
+    s->scan = (struct dkv_scan){.read = {.op = {.done = scan_done}, .emit = scan_emit},
+                                .prefix = overlay_stored_key(&m->overlay, prefix)};
+    if (after.len > key_max)
+        after.len = key_max;
+    if (after.len > 0 && !kv_key_is_own(after))
+        s->scan.after = overlay_stored_key(&m->overlay, after);
+    /* The key beyond the piece tells that there are more. */
+    if (m->store->caps & DKV_CAP_ORDERED)
+        s->scan.limit = known->piece_keys + 1;
+    return m->store->ops->scan(m->reader, &s->scan);
+}
+
+static int read_piece(struct machine_scans *s)
+{
+    struct kv_machine *m = s->machine;
+    const struct known_range *known = newest(s);
+    struct dkv_slice after = known->last;
+    struct overlay_item *item;
+    int status;
+
+    if (machine__is_full(m))
+        return MACHINE__EFULL;
+    /* The bound of a scan is exclusive, so the first key of such a range takes a get. */
+    if (after.len == 0 && known->range->kind == KV_RANGE_BETWEEN) {
+        after = known->range->key;
+        status = after.len > 0 && kv_range_contains(known->range, after) && !MUTANT(714)
+                     ? machine__read(m, after, &item)
+                     : DKV_OK;
+        if (status != DKV_OK)
+            return status;
+    }
+    status = start_scan(s, after);
+    if (status != DKV_PENDING)
+        return end_piece(s, status);
+    m->is_scanning = true;
+    m->reads_pending++;
+    return DKV_PENDING;
+}
+
+/* --- a range --- */
+
+static struct known_range *next_range(struct kv_machine *m, const struct kv_range *range)
+{
+    struct machine_scans *s = m->scans;
+
+    if (s == NULL) {
+        s = m->scans = xcalloc(1, sizeof(*s));
+        s->machine = m;
+    }
+    if (s->next == s->count) {
+        s->ranges = xreallocarray(s->ranges, ++s->count, sizeof(*s->ranges));
+        *newest(s) = (struct known_range){.range = range, .piece_keys = PIECE_KEYS_MIN};
+    }
+    dkv_assert(s->ranges[s->next].range == range);
+    return &s->ranges[s->next++];
+}
+
+int machine__scan(struct kv_source *source, const struct kv_source_scan *scan)
+{
+    struct kv_machine *m = container_of(source, struct kv_machine, source);
+    const struct known_range *known = next_range(m, scan->range);
+    size_t offset = 0;
+    int status = DKV_OK;
+
+    while (status == DKV_OK) {
+        for (; offset < known->items.len; offset += sizeof(void *)) {
+            const struct overlay_item *item;
+
+            memcpy((void *)&item, known->items.data + offset, sizeof(void *));
+            if (!scan->each(scan->ctx, item->key, &item->record))
+                return DKV_OK;
+        }
+        if (known->is_whole)
+            break;
+        dkv_assert(known == newest(m->scans));
+        status = read_piece(m->scans);
+    }
+    return status;
+}
+
+void machine__scans_rewind(struct kv_machine *m)
+{
+    if (m->scans != NULL)
+        m->scans->next = 0;
+}
+
+void machine__scans_free(struct kv_machine *m)
+{
+    struct machine_scans *s = m->scans;
+
+    if (s == NULL)
+        return;
+    dkv_assert(s->found_count == 0);
+    for (size_t i = 0; i < s->count; i++)
+        buf_fini(&s->ranges[i].items);
+    free(s->ranges);
+    free(s->found);
+    free(s);
+    m->scans = NULL;
+}

@@ -1,0 +1,239 @@
+/* A transaction in the machine: its receipt, what kv_txn_run leaves to the machine, and the writes. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "kv/machine/machine_private.h"
+
+/* --- the limits of leases --- */
+
+struct growth {
+    uint64_t lease;
+    int64_t keys, bytes;
+};
+
+static int compare_growths(const void *a, const void *b)
+{
+    uint64_t x = ((const struct growth *)a)->lease, y = ((const struct growth *)b)->lease;
+
+    return (x > y) - (x < y);
+}
+
+static void add_growth(struct buf *growths, struct dkv_slice key, const struct kv_record *record,
+                       int64_t sign)
+{
+    const struct growth growth = {record->lease, sign, sign * (int64_t)kv_change_size(key, record)};
+
+    if (record->lease != 0)
+        buf_add(growths, &growth, sizeof(growth));
+}
+
+static bool lease_takes(const struct kv_machine *m, const struct growth *growth)
+{
+    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, growth->lease);
+    int64_t keys = entry != NULL ? entry->key_count : 0;
+    int64_t bytes = entry != NULL ? (int64_t)entry->bytes : 0;
+
+    return (growth->keys <= 0 || keys + growth->keys <= KV_CHANGE_KEYS_MAX) &&
+           (growth->bytes <= 0 || bytes + growth->bytes <= KV_CHANGE_BYTES_MAX);
+}
+
+static bool leases_take_writes(struct kv_machine *m)
+{
+    struct growth *growths;
+    size_t count;
+
+    buf_reset(&m->scratch);
+    for (size_t i = 0; i < m->effects.write_count; i++) {
+        const struct kv_write *write = &m->effects.writes[i];
+
+        if (write->existed)
+            add_growth(&m->scratch, write->key, &write->old_record, -1);
+        if (write->exists)
+            add_growth(&m->scratch, write->key, &write->record, 1);
+    }
+    growths = (void *)m->scratch.data;
+    count = m->scratch.len / sizeof(*growths);
+    if (count > 1)
+        qsort(growths, count, sizeof(*growths), compare_growths);
+    for (size_t i = 0; i < count; i++) {
+        if (i + 1 < count && growths[i + 1].lease == growths[i].lease) {
+            growths[i + 1].keys += growths[i].keys;
+            growths[i + 1].bytes += growths[i].bytes;
+        } else if (!lease_takes(m, &growths[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* --- revokes --- */
+
+/* The stored lease that the i-th lease operation revokes, or NULL. */
+static struct kv_lease_entry *revoked_by(const struct kv_machine *m, size_t i)
+{
+    const struct kv_txn_op *op = m->effects.lease_ops[i];
+
+    return op->kind == KV_TXN_REVOKE ? kv_lease_table_find(&m->leases, op->lease) : NULL;
+}
+
+/* Counts the keys of revoked leases that are not among the writes.  False: they do not fit. */
+static bool count_revoked_keys(const struct kv_machine *m, uint32_t *count_out)
+{
+    size_t keys = m->effects.write_count, bytes = 0;
+
+    for (size_t i = 0; i < m->effects.write_count; i++) {
+        const struct kv_write *write = &m->effects.writes[i];
+
+        bytes += write->existed ? kv_change_size(write->key, &write->old_record) : 0;
+    }
+    for (size_t i = 0; i < m->effects.lease_op_count && keys <= KV_CHANGE_KEYS_MAX; i++) {
+        const struct kv_lease_entry *entry = revoked_by(m, i);
+
+        if (entry == NULL)
+            continue;
+        for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next) {
+            const struct kv_lease_member *member = kv_lease_member_at(at);
+
+            if (kv_effects_find(&m->effects, kv_lease_member_key(member)) == NULL) {
+                keys++;
+                bytes += member->size;
+            }
+        }
+    }
+    *count_out = (uint32_t)(keys - m->effects.write_count);
+    return keys <= KV_CHANGE_KEYS_MAX && bytes <= KV_CHANGE_BYTES_MAX;
+}
+
+/* Completes the result of a run that was not refused, and reads what its revokes delete. */
+static int plan(struct kv_machine *m, struct kv_result *result)
+{
+    uint32_t revoked_keys = 0;
+    int status = DKV_OK;
+
+    if (!count_revoked_keys(m, &revoked_keys) && !MUTANT(727)) {
+        *result = (struct kv_result){KV_OUTCOME_TOO_MANY, m->revision};
+        return DKV_OK;
+    }
+    if (!leases_take_writes(m) && !MUTANT(728)) {
+        *result = (struct kv_result){KV_OUTCOME_LEASE_FULL, m->revision};
+        return DKV_OK;
+    }
+    if (!(m->txn->flags & KV_TXN_PLAIN))
+        result->outcome += revoked_keys << KV_RESULT_DELETED_SHIFT;
+    for (size_t i = 0; i < m->effects.lease_op_count && status == DKV_OK; i++) {
+        const struct kv_lease_entry *entry = revoked_by(m, i);
+
+        if (entry != NULL)
+            status = machine__read_lease_keys(m, entry);
+    }
+    return status;
+}
+
+/* --- the writes --- */
+
+/* A lease that would end in the revision of its grant never exists. */
+static bool outlives_entry(const struct kv_effects *effects, const struct kv_txn_op *grant)
+{
+    if (kv_effects_have(effects, KV_TXN_REVOKE, grant->lease))
+        return false;
+    for (size_t i = 0; i < effects->write_count; i++) {
+        if (effects->writes[i].exists && effects->writes[i].record.lease == grant->lease)
+            return true;
+    }
+    return !(grant->flags & KV_GRANT_UNTIL_EMPTY);
+}
+
+static void commit(struct kv_machine *m)
+{
+    const struct kv_effects *effects = &m->effects;
+
+    for (size_t i = 0; i < effects->lease_op_count; i++) {
+        const struct kv_txn_op *op = effects->lease_ops[i];
+
+        if (op->kind == KV_TXN_GRANT && outlives_entry(effects, op))
+            machine__grant(m,
+                           &(struct kv_lease){.id = op->lease,
+                                              .ttl_ms = op->ttl_ms,
+                                              .deadline_ms = machine__deadline_in(m, op->ttl_ms),
+                                              .ends_when_empty = op->flags & KV_GRANT_UNTIL_EMPTY,
+                                              .owner = m->txn->caller});
+    }
+    for (size_t i = 0; i < effects->write_count; i++) {
+        const struct kv_write *write = &effects->writes[i];
+
+        if (write->existed || write->exists)
+            machine__write(m, machine__item(m, write->key), write->exists ? &write->record : NULL);
+    }
+    for (size_t i = 0; i < effects->lease_op_count; i++) {
+        struct kv_lease_entry *entry = revoked_by(m, i);
+
+        if (entry != NULL)
+            machine__end_lease(m, entry);
+    }
+}
+
+/* --- the receipt --- */
+
+static int replay(const struct kv_machine *m, const struct overlay_item *item,
+                  struct kv_result *result_out)
+{
+    struct kv_receipt receipt;
+
+    if (kv_receipt_decode(item->key, item->record.value, &receipt) != DKV_OK)
+        return KV_EDAMAGED;
+    *result_out = receipt.result;
+    result_out->outcome |= KV_RESULT_REPLAYED;
+    if (memcmp(receipt.request, m->txn->receipt_request, sizeof(receipt.request)) != 0 &&
+        !MUTANT(729))
+        *result_out = (struct kv_result){KV_OUTCOME_KEY_REUSED, m->revision};
+    return DKV_OK;
+}
+
+static void write_receipt(struct kv_machine *m, struct overlay_item *item, struct kv_result result)
+{
+    struct kv_receipt receipt = {.result = result,
+                                 .deadline_ms = machine__deadline_in(m, m->txn->receipt_ttl_ms)};
+
+    memcpy(receipt.name, m->txn->receipt_name, sizeof(receipt.name));
+    memcpy(receipt.request, m->txn->receipt_request, sizeof(receipt.request));
+    machine__write_receipt(m, item, &receipt);
+}
+
+static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_result *result_out)
+{
+    const struct kv_txn_run run = {
+        .txn = m->txn, .source = &m->source, .revision = m->revision, .effects = &m->effects};
+    int status;
+
+    machine__scans_rewind(m);
+    status = kv_txn_run(&run, result_out);
+    if (status == DKV_OK && kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE)
+        status = plan(m, result_out);
+    if (status != DKV_OK)
+        return status;
+    if (kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE || MUTANT(709))
+        commit(m);
+    if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE &&
+        !(MUTANT(730) && m->effects.write_count == 0))
+        write_receipt(m, receipt, *result_out);
+    return DKV_OK;
+}
+
+int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
+                           struct kv_result *result_out)
+{
+    uint8_t key[KV_RECEIPT_KEY_BYTES];
+    struct overlay_item *receipt;
+    int status;
+
+    if (m->txn == NULL && kv_txn_decode(payload, &m->txn) != DKV_OK)
+        return DKV_ECORRUPT;
+    if (!(m->txn->flags & KV_TXN_RECEIPT))
+        return run(m, NULL, result_out);
+    status = machine__read(m, kv_receipt_key(key, m->txn->receipt_name), &receipt);
+    if (status != DKV_OK)
+        return status;
+    return receipt->exists ? replay(m, receipt, result_out) : run(m, receipt, result_out);
+}
