@@ -28,4 +28,6 @@ sbin_PROGRAMS += dkvd
 dkvd_SOURCES = core/main.c
 dkvd_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 dkvd_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS)
-dkvd_LDADD = $(CORE_LIBS)
+# core/node calls etcd's API, which calls the service, so the linker needs the core twice.
+DAEMON_LIBS = libdkvcore.a $(ETCD_LIBS) $(CORE_LIBS)
+dkvd_LDADD = $(DAEMON_LIBS)

@@ -4,7 +4,7 @@
 # DKV_CHECK_DEPENDENCIES.
 AC_DEFUN([DKV_ETCD],
 [AC_ARG_WITH([etcd],
-    [AS_HELP_STRING([--without-etcd], [leave out the module that serves the API of etcd])],
+    [AS_HELP_STRING([--without-etcd], [leave out the API of etcd])],
     [], [with_etcd=yes])
 AC_ARG_VAR([PROTOC_C], [the compiler of protobuf-c])
 AS_IF([test "x$with_etcd" != xno], [
@@ -19,5 +19,6 @@ AS_IF([test "x$with_etcd" != xno], [
         dkv_missing_fedora="$dkv_missing_fedora protobuf-c-compiler"])
     AS_IF([test "x$dkv_missing" != "x$dkv_missing_before"], [dkv_missing="$dkv_missing
     (--without-etcd builds without nghttp2 and protobuf-c)"])])
+AS_IF([test "x$with_etcd" != xno], [AC_DEFINE([HAVE_ETCD], [1], [dkvd serves the API of etcd.])])
 AM_CONDITIONAL([ETCD_MODULE], [test "x$with_etcd" != xno])
 ])

@@ -10,7 +10,7 @@ static int is_plugin_file(const struct dirent *entry)
 {
     size_t len = strlen(entry->d_name);
 
-    /* The module for etcd's API shares the folder, but is no plugin. */
+    /* An installation of 0.3 may have left etcd.so here, which is no plugin. */
     return len > 3 && strcmp(entry->d_name + len - 3, ".so") == 0 &&
            strcmp(entry->d_name, "etcd.so") != 0;
 }

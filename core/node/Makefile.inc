@@ -24,19 +24,6 @@ libdkvcore_a_SOURCES += \
     core/node/plugins.h core/node/plugins.c \
     core/tools/recover_alone.h core/tools/recover_alone.c \
     core/node/serve/etcd_listener.h core/node/serve/etcd_listener.c \
-    core/node/serve/etcd_module.h core/node/serve/etcd_module.c \
     core/node/serve/rest.h core/node/serve/rest.c \
     core/node/serve/status_board.h core/node/serve/status_board.c \
     core/node/serve/worker.h core/node/serve/worker.c
-
-# The daemon and etcd.so share structs, so their headers must be the same. The file is rewritten only
-# when the id changes.
-BUILT_SOURCES += build_id.h
-CLEANFILES += build_id.h
-build_id.h: $(libdkvcore_a_SOURCES) $(dkvinclude_HEADERS) config.h
-	@headers=; for file in $(libdkvcore_a_SOURCES) $(dkvinclude_HEADERS); do \
-	  case $$file in *.h) headers="$$headers $$file" ;; esac; done; \
-	  sum=$$(cd '$(srcdir)' && cat $$headers | cksum) || exit 1; \
-	  line="#define DKV_BUILD_ID \"$(PACKAGE_VERSION)-$${sum%% *}\""; \
-	  test "$$(cat $@ 2>/dev/null)" = "$$line" || echo "$$line" >$@
-core/node/serve/libdkvcore_a-etcd_module.$(OBJEXT): build_id.h

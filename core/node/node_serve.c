@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "node/node_private.h"
-#include "node/serve/etcd_listener.h"
+#include "api/etcd/module.h"
 
 static void set_etcd_url(struct node *n)
 {
@@ -23,7 +23,7 @@ int node__open_plugins(struct node *n, struct dkv_error *err)
         if (status != DKV_OK)
             return status;
         if (n->plugins.etcd_module != NULL)
-            etcd_listener_bind(n->plugins.etcd_module);
+            n->plugins.etcd_module->init();
     }
     set_etcd_url(n);
     return DKV_OK;

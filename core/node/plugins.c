@@ -9,7 +9,7 @@
 #include "kv/command.h"
 #include "kv/record.h"
 #include "node/plain_peers.h"
-#include "node/serve/etcd_module.h"
+#include "api/etcd/module.h"
 #include "plugin/loader.h"
 #include "plugin/storage.h"
 #include "plugin/transport.h"
@@ -44,13 +44,23 @@ static bool is_same(const char *name, const char *other)
     return other != NULL && strcmp(name, other) == 0;
 }
 
+static int find_etcd(const struct etcd_module **module_out, struct dkv_error *err)
+{
+    *module_out = etcd_module_get();
+    if (*module_out != NULL)
+        return DKV_OK;
+    return dkv_error_set(err, DKV_ENOENT,
+                         "this dkvd was built with --without-etcd: install a build that has "
+                         "etcd's API, or leave etcd.listen out");
+}
+
 static void check_etcd(struct conf *conf, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
     const char *transport = s->etcd.transport;
     const struct etcd_module *module;
     struct dkv_error found = {0};
-    int status = etcd_module_load(conf_plugin_dir(conf), &module, &found);
+    int status = find_etcd(&module, &found);
     uint32_t caps;
 
     if (status != DKV_OK)
@@ -99,7 +109,7 @@ const char *plugins_kind(const struct conf *conf, const char *name)
 static int open_etcd(struct conf *conf, struct plugins *p, struct dkv_error *err)
 {
     const struct settings *s = conf_settings(conf);
-    int status = etcd_module_load(conf_plugin_dir(conf), &p->etcd_module, err);
+    int status = find_etcd(&p->etcd_module, err);
 
     if (status != DKV_OK)
         return status;

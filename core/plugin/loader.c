@@ -282,24 +282,6 @@ static int load_checked(const char *folder, const char *file, const char *path, 
     return dkv_error_set(err, DKV_EINVAL, "%s: %s", path, without_path(dlerror()));
 }
 
-int plugin_load_module(const char *folder, const char *file, const char *symbol,
-                       const void **address_out, struct dkv_error *err)
-{
-    char path[4096];
-    void *handle = NULL;
-    int status;
-
-    snprintf(path, sizeof(path), "%s/%s", folder, file);
-    status = load_checked(folder, file, path, &handle, err);
-    if (status != DKV_OK)
-        return status;
-    *address_out = dlsym(handle, symbol);
-    if (*address_out == NULL)
-        return dkv_error_set(err, DKV_EINVAL, "%s: not a module of dkv: no symbol %s", path,
-                             symbol);
-    return DKV_OK;
-}
-
 int plugin_load(const char *folder, const char *name, uint32_t kind, struct plugin **plugin_out,
                 struct dkv_error *err)
 {

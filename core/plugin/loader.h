@@ -26,11 +26,6 @@ int plugin_load(const char *folder, const char *name, uint32_t kind, struct plug
                 struct dkv_error *err);
 void plugin_free(struct plugin **plugin);
 
-/* Loads a file of the daemon's own build with the same checks, and gives the address of a symbol.
- * Errors as above. */
-int plugin_load_module(const char *folder, const char *file, const char *symbol,
-                       const void **address_out, struct dkv_error *err);
-
 /* Names of what may be plugins in the folder, in alphabetical order; nothing is loaded.
  * DKV_ENOENT: the folder cannot be read. */
 int plugin_list(const char *folder, void (*each)(void *ctx, const char *name), void *ctx,

@@ -9,6 +9,7 @@
 #include <event2/event.h>
 
 #include "base/blob.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "replica/request_backup.h"
 
@@ -16,8 +17,6 @@ enum { TURNS_MAX = 100000, QUIET_TURNS = 2, BACKUP_PIECES = 3 };
 
 /* These outlast any input, so that only etcd_world_pass_time ends them. */
 #define TIMEOUT_US (600 * UINT64_C(1000000))
-
-extern const struct etcd_module dkv_etcd_module;
 
 static uint64_t passed_us;
 static unsigned backup_pieces;
@@ -87,15 +86,16 @@ static struct etcd_limits limits_of(unsigned options)
 static void open_module(struct etcd_world *w, unsigned options)
 {
     struct ask *ask = &w->node->ask;
-    const struct etcd_config config = {
-        .base = ask->base, .service = ask->service, .api = ask->api, .limits = limits_of(options)};
-    struct etcd_host functions = *etcd_host_functions();
+    const struct etcd_config config = {.base = ask->base,
+                                       .service = ask->service,
+                                       .api = ask->api,
+                                       .clock_us = now_us,
+                                       .limits = limits_of(options)};
     struct http_handler handler;
     struct http_config http;
 
-    functions.clock_now_us = now_us;
-    dkv_etcd_module.bind(&functions);
-    w->server = dkv_etcd_module.open(&config, &handler);
+    etcd_module_get()->init();
+    w->server = etcd_module_get()->open(&config, &handler);
     http_config_init(&http);
     http.header_timeout_ms = http.body_timeout_ms = http.write_timeout_ms = TIMEOUT_US / 1000;
     http.body_rate_min = 0;
@@ -127,7 +127,7 @@ struct etcd_world *etcd_world_new(unsigned options)
 static void flush(struct etcd_world *w)
 {
     service_follow_history(w->node->ask.service);
-    dkv_etcd_module.flush(w->server);
+    etcd_module_get()->flush(w->server);
     http_server_flush(w->http);
 }
 
@@ -156,7 +156,7 @@ void etcd_world_drain(struct etcd_world *w)
     w->is_draining = w->node->ask.view.is_stopping = true;
     http_server_drain(w->http, on_drained, w);
     service_drain(w->node->ask.service);
-    dkv_etcd_module.drain(w->server);
+    etcd_module_get()->drain(w->server);
 }
 
 void etcd_world_free(struct etcd_world **world)
@@ -173,7 +173,7 @@ void etcd_world_free(struct etcd_world **world)
     service_cancel(ask->service);
     kv_reader_close(&ask->backend.reader);
     http_server_free(&w->http);
-    dkv_etcd_module.close(w->server);
+    etcd_module_get()->close(w->server);
     dkv_assert(list_is_empty(&ask->asked));
     for (size_t i = 0; i < w->socket_count; i++) {
         etcd_socket_close(&w->sockets[i]);

@@ -4,6 +4,7 @@
 
 #include "api/etcd/methods.h"
 #include "api_world.h"
+#include "http/http.h"
 
 /* The first byte of an input.  The other bits are the target's. */
 enum etcd_world_option {

@@ -1,11 +1,10 @@
 #!/bin/bash
-# etcd.listen: the module is loaded only when it is wanted and fits; transports, workers and reloads.
+# etcd.listen: transports, workers and reloads.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl cc pkg-config
-[ -e "${DKV_PLUGIN_PATH:-}/etcd.so" ] || skip_all "missing: the module etcd.so is not built"
 [ -e "$DKV_PLUGIN_PATH/tls.so" ] || skip_all "missing: the plugin tls is not built"
 
 cluster_new 3 memory
@@ -28,29 +27,13 @@ fails() {
     return 1
 }
 
-# refuses_module CODE TEXT: with the module in $plugins, at the start and in --check-config.
-refuses_module() {
-    DKV_PLUGIN_PATH=$plugins fails "$@" --set etcd.listen=127.0.0.1:0 &&
-        DKV_PLUGIN_PATH=$plugins fails 78 "$2" --set etcd.listen=127.0.0.1:0 --check-config
-}
-
 # build NAME [FLAG...]: compiles standard input into $plugins.
 build() {
     cc -std=c11 -fPIC -shared -o "$plugins/$1" -x c - "${@:2}" && chmod go-w "$plugins/$1"
 }
 
-# --- the module ---
-
-check "a missing module is named" refuses_module 78 "$plugins/etcd.so, is missing"
-build etcd.so <<<'const char *dkv_etcd_module = "0.0.0-1";'
-check "one of another build is refused" refuses_module 78 'belongs to another build of dkv (0.0.0-1,'
-build etcd.so <<<'int something_else;'
-check "so is another library" refuses_module 78 'no symbol dkv_etcd_module'
-cp "$DKV_PLUGIN_PATH/etcd.so" "$plugins"
-chmod o+w "$plugins/etcd.so"
-check "and one that others may write" refuses_module 77 'etcd.so: writable by others'
-chmod o-w "$plugins/etcd.so"
-is "it is no plugin" 'memory tcp' \
+build etcd.so <<<'int left_by_release_0_3;'
+is "the etcd.so of 0.3 is not taken for a plugin" 'memory tcp' \
     "$(DKV_PLUGIN_PATH=$plugins "$DKVD" --plugin-help | sed -n 's/: .*//p' | xargs)"
 
 # --- n1 has TLS and workers, n2 a transport of ABI 1.0, and n3 no etcd.listen ---
@@ -70,9 +53,6 @@ DKV_PLUGIN_PATH=$plugins node_start 2
 node_start 3
 wait_for 60 all_ready || give_up "three nodes are ready"
 
-libraries_of() { grep -oE 'etcd\.so|libnghttp2|libprotobuf-c' "/proc/${pids[$1]}/maps" | sort -u | xargs; }
-is "with etcd.listen, the module and its libraries are loaded" 'etcd.so libnghttp2 libprotobuf-c' "$(libraries_of 2)"
-is "without it, none of them is" '' "$(libraries_of 3)"
 check "a port that workers listen on is not shared with another daemon" \
     fails 69 "${etcd[1]}" --set "etcd.listen=${etcd[1]}" --set threads.workers=2
 

@@ -1,38 +1,44 @@
-libdkvcore_a_SOURCES += core/api/etcd/module.h core/api/etcd/host.h core/api/etcd/host.c
+libdkvcore_a_SOURCES += core/api/etcd/module.h
 EXTRA_DIST += core/api/etcd/etcd.proto
 
 if ETCD_MODULE
-# The module is a library too, so that fuzz targets and unit tests can link it beside the daemon's.
+# A library of its own keeps nghttp2 and protobuf-c out of the programs that need neither.
 noinst_LIBRARIES += libdkvetcd.a
 libdkvetcd_a_SOURCES = \
-    core/api/etcd/server.h core/api/etcd/module.c \
-    core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c core/api/etcd/wire/rpc_input.c \
-    core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c core/api/etcd/wire/grpc_stream.c \
-    core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \
-    core/api/etcd/wire/json.h core/api/etcd/wire/json_read.c core/api/etcd/wire/json_write.c \
-    core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
     core/api/etcd/errors.h core/api/etcd/errors.c \
     core/api/etcd/methods.h core/api/etcd/methods.c \
-    core/api/etcd/handlers/keys.h core/api/etcd/handlers/keys.c \
-    core/api/etcd/handlers/selection.h core/api/etcd/handlers/selection.c \
+    core/api/etcd/module.c \
+    core/api/etcd/server.h
+libdkvetcd_a_SOURCES += \
+    core/api/etcd/handlers/auth.c \
+    core/api/etcd/handlers/cluster.c \
     core/api/etcd/handlers/counts.h core/api/etcd/handlers/counts.c \
+    core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c \
+    core/api/etcd/handlers/keys.h core/api/etcd/handlers/keys.c \
+    core/api/etcd/handlers/lease.c \
+    core/api/etcd/handlers/overlap.c \
+    core/api/etcd/handlers/plan.h core/api/etcd/handlers/plan.c \
     core/api/etcd/handlers/range.h core/api/etcd/handlers/range.c \
-    core/api/etcd/handlers/write.h core/api/etcd/handlers/write.c \
-    core/api/etcd/handlers/plan.h core/api/etcd/handlers/plan.c core/api/etcd/handlers/overlap.c core/api/etcd/handlers/txn.c \
-    core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c core/api/etcd/handlers/watch.c \
-    core/api/etcd/handlers/lease.c core/api/etcd/handlers/cluster.c core/api/etcd/handlers/snapshot.c core/api/etcd/handlers/auth.c
+    core/api/etcd/handlers/selection.h core/api/etcd/handlers/selection.c \
+    core/api/etcd/handlers/snapshot.c \
+    core/api/etcd/handlers/txn.c \
+    core/api/etcd/handlers/watch.c \
+    core/api/etcd/handlers/write.h core/api/etcd/handlers/write.c
+libdkvetcd_a_SOURCES += \
+    core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \
+    core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c \
+    core/api/etcd/wire/grpc_stream.c \
+    core/api/etcd/wire/json.h \
+    core/api/etcd/wire/json_read.c \
+    core/api/etcd/wire/json_write.c \
+    core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
+    core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
+    core/api/etcd/wire/rpc_input.c
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)
 libdkvetcd_a_CPPFLAGS = $(ETCD_CPPFLAGS)
-libdkvetcd_a_CFLAGS = $(PLUGIN_CFLAGS)
+libdkvetcd_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 ETCD_CPPFLAGS = $(AM_CPPFLAGS) -isystem core $(NGHTTP2_CFLAGS) $(PROTOBUF_C_CFLAGS) $(JANSSON_CFLAGS) $(CRYPTO_CFLAGS)
 ETCD_LIBS = libdkvetcd.a $(NGHTTP2_LIBS) $(PROTOBUF_C_LIBS)
-
-plugins_PROGRAMS += core/api/etcd/etcd.so
-core_api_etcd_etcd_so_SOURCES = core/api/etcd/panic.c core/base/buf.c core/base/mem.c
-core_api_etcd_etcd_so_CPPFLAGS = $(ETCD_CPPFLAGS)
-core_api_etcd_etcd_so_CFLAGS = $(PLUGIN_CFLAGS)
-core_api_etcd_etcd_so_LDFLAGS = $(PLUGIN_LINK) -Wl,-u,dkv_etcd_module
-core_api_etcd_etcd_so_LDADD = $(ETCD_LIBS) $(LIBEVENT_LIBS) $(JANSSON_LIBS) $(CRYPTO_LIBS)
 
 ETCD_GENERATED = core/api/etcd/etcd.pb-c.c core/api/etcd/etcd.pb-c.h
 CLEANFILES += $(ETCD_GENERATED)
@@ -45,5 +51,6 @@ core/api/etcd/etcd.pb-c.c: core/api/etcd/etcd.proto
 	  { echo '#pragma GCC diagnostic ignored "-Wcast-qual"'; cat $@; } >$@.tmp && mv $@.tmp $@ && \
 	  touch core/api/etcd/etcd.pb-c.h
 $(libdkvetcd_a_OBJECTS): core/api/etcd/etcd.pb-c.h
-core/api/etcd/libdkvetcd_a-module.$(OBJEXT): build_id.h
+else
+libdkvcore_a_SOURCES += core/api/etcd/disabled.c
 endif

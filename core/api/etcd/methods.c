@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "api/meter.h"
+
 #define METHOD(service, name)    #name, "/etcdserverpb." #service "/" #name
 #define TYPES(request, response) &pb__##request##__descriptor, &pb__##response##__descriptor
 
@@ -121,5 +123,5 @@ void etcd_name_methods(void)
 
     for (size_t i = 0; i < METHODS; i++)
         names[i] = methods[i].name;
-    host.meter_name_etcd_methods(names, METHODS);
+    meter_name_etcd_methods(names, METHODS);
 }

@@ -7,15 +7,13 @@
 #include "api/etcd/wire/grpc.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
-#include "build_id.h"
+#include "service/service.h"
 
 enum {
     SWEEP_US = 250 * 1000,
     /* etcd's clients drop their caches after `no leader`, which etcd says after this time. */
     LEADERLESS_MIN_US = 3 * 1000 * 1000
 };
-
-struct etcd_host host;
 
 void etcd_server_want_turn(struct etcd_server *server)
 {
@@ -31,7 +29,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    server->now_us = host.clock_now_us();
+    server->now_us = server->clock_us();
     rpc_run_due(server);
 }
 
@@ -44,7 +42,7 @@ static void arm_sweep(struct etcd_server *server)
 
 void etcd_server_want_sweep(struct etcd_server *server)
 {
-    server->now_us = host.clock_now_us();
+    server->now_us = server->clock_us();
     if (evtimer_pending(server->sweep, NULL))
         return;
     server->leader_us = server->now_us;
@@ -59,7 +57,7 @@ bool etcd_server_is_leaderless(const struct etcd_server *server)
     if (server->now_us - server->leader_us <
         (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US))
         return false;
-    host.service_header(server->service, &header);
+    service_header(server->service, &header);
     return header.leader_id == 0;
 }
 
@@ -70,20 +68,14 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    server->now_us = host.clock_now_us();
-    host.service_header(server->service, &header);
+    server->now_us = server->clock_us();
+    service_header(server->service, &header);
     if (header.leader_id != 0)
         server->leader_us = server->now_us;
     rpc_sweep(server);
     grpc_sweep(server);
     if (!list_is_empty(&server->rpcs) || !list_is_empty(&server->connections))
         arm_sweep(server);
-}
-
-static void bind_host(const struct etcd_host *functions)
-{
-    host = *functions;
-    etcd_name_methods();
 }
 
 static struct etcd_server *open_server(const struct etcd_config *config,
@@ -94,6 +86,7 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     server->base = config->base;
     server->service = config->service;
     server->api = config->api;
+    server->clock_us = config->clock_us;
     server->limits = config->limits;
     server->turn = evtimer_new(config->base, on_turn, server);
     server->sweep = evtimer_new(config->base, on_sweep, server);
@@ -145,11 +138,14 @@ static void close_server(struct etcd_server *server)
     free(server);
 }
 
-__attribute__((visibility("default")))
-const struct etcd_module dkv_etcd_module = {.build_id = DKV_BUILD_ID,
-                                            .bind = bind_host,
-                                            .open = open_server,
-                                            .set_limits = set_limits,
-                                            .flush = flush,
-                                            .drain = drain,
-                                            .close = close_server};
+const struct etcd_module *etcd_module_get(void)
+{
+    static const struct etcd_module module = {.init = etcd_name_methods,
+                                              .open = open_server,
+                                              .set_limits = set_limits,
+                                              .flush = flush,
+                                              .drain = drain,
+                                              .close = close_server};
+
+    return &module;
+}

@@ -1,17 +1,12 @@
-/* What etcd.so exports to the daemon: etcd's v3 API on one serving thread.
+/* etcd's v3 API on one serving thread, as the daemon sees it.
  *
- * This is no public ABI.  The daemon accepts only a module of its own build, and gives it the
- * functions of host.h.  All calls but bind() happen on the thread of the service. */
+ * All calls but init() happen on the thread of the service. */
 #ifndef API_ETCD_MODULE_H
 #define API_ETCD_MODULE_H
 
 #include <stdint.h>
 
-#define ETCD_MODULE_FILE   "etcd.so"
-#define ETCD_MODULE_SYMBOL "dkv_etcd_module"
-
 struct api;
-struct etcd_host;
 struct etcd_server;
 struct event_base;
 struct http_handler;
@@ -32,15 +27,16 @@ struct etcd_limits {
 struct etcd_config {
     struct event_base *base;
     struct service *service;
-    struct api
-        *api; /* the native one of this thread, for its checks of browsers and its counters */
+    /* This thread's REST API, which checks origins and counts requests for both protocols. */
+    struct api *api;
+    /* The monotonic clock, which a test may advance. */
+    uint64_t (*clock_us)(void);
     struct etcd_limits limits;
 };
 
 struct etcd_module {
-    const char *build_id; /* This member stays the first. */
     /* Once, on the main thread, before all else. */
-    void (*bind)(const struct etcd_host *host);
+    void (*init)(void);
 
     /* Fills in the handler for the HTTP server of etcd.listen. */
     struct etcd_server *(*open)(const struct etcd_config *config, struct http_handler *handler_out);
@@ -54,7 +50,7 @@ struct etcd_module {
     void (*close)(struct etcd_server *server);
 };
 
-/* In the daemon (host.c): the argument of bind(). */
-const struct etcd_host *etcd_host_functions(void);
+/* Returns NULL in a build with --without-etcd. */
+const struct etcd_module *etcd_module_get(void);
 
 #endif

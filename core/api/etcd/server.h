@@ -2,8 +2,10 @@
 #ifndef API_ETCD_SERVER_H
 #define API_ETCD_SERVER_H
 
-#include "api/etcd/host.h"
 #include "api/etcd/module.h"
+#include "base/assert.h"
+#include "base/list.h"
+#include "service/service.h"
 
 #define ETCD_VERSION "3.7.0"
 
@@ -13,6 +15,7 @@ struct etcd_server {
     struct event_base *base;
     struct service *service;
     struct api *api;
+    uint64_t (*clock_us)(void);
     struct etcd_limits limits;
     struct event *turn, *sweep;
     uint64_t now_us;      /* when the newest input or sweep began */

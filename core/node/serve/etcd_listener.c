@@ -2,6 +2,7 @@
 
 #include "api/etcd/module.h"
 #include "base/assert.h"
+#include "base/clock.h"
 
 static struct etcd_limits limits_of(const struct rest_limits *limits)
 {
@@ -17,16 +18,14 @@ static struct etcd_limits limits_of(const struct rest_limits *limits)
                                 .leaderless_max_us = 3 * limits->election_timeout_us};
 }
 
-void etcd_listener_bind(const struct etcd_module *module)
-{
-    module->bind(etcd_host_functions());
-}
-
 void etcd_listener_open(struct etcd_listener *listener, const struct rest_config *config,
                         struct service *service, struct api *api, struct http_handler *handler_out)
 {
-    const struct etcd_config etcd = {
-        .base = config->base, .service = service, .api = api, .limits = limits_of(&config->limits)};
+    const struct etcd_config etcd = {.base = config->base,
+                                     .service = service,
+                                     .api = api,
+                                     .clock_us = clock_now_us,
+                                     .limits = limits_of(&config->limits)};
 
     listener->module = config->etcd_module;
     listener->server = listener->module->open(&etcd, handler_out);

@@ -16,9 +16,6 @@ struct etcd_listener {
     struct http_server *http;
 };
 
-/* Once in a process, on the main thread, before any listener is opened. */
-void etcd_listener_bind(const struct etcd_module *module);
-
 /* Opens the module's side, and fills in the handler.  The caller makes listener->http with it. */
 void etcd_listener_open(struct etcd_listener *listener, const struct rest_config *config,
                         struct service *service, struct api *api, struct http_handler *handler_out);

@@ -10,4 +10,4 @@ check_PROGRAMS += tests/unit/node/test_peers
 tests_unit_node_test_peers_SOURCES = tests/unit/node/test_peers.c $(node_fixture)
 tests_unit_node_test_peers_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_node_test_peers_LDFLAGS = $(node_fixture_ldflags)
-tests_unit_node_test_peers_LDADD = $(UNIT_LIBS)
+tests_unit_node_test_peers_LDADD = libdkvtest.a $(DAEMON_LIBS) $(CMOCKA_LIBS)

@@ -1,10 +1,11 @@
 /* The service Auth.  A user is the name of a token, and the password is its secret. */
 #include "api/etcd/methods.h"
+#include "service/rights.h"
 
 static bool requires_tokens(struct service *service)
 {
-    host.service_refresh_tokens(service);
-    return host.service_requires_tokens(service);
+    service_refresh_tokens(service);
+    return service_requires_tokens(service);
 }
 
 /* The secret is its own token, so that it is valid on all nodes and nothing is stored. */
@@ -19,8 +20,8 @@ void etcd_authenticate(struct rpc *rpc)
         /* Neither a token in the metadata nor a certificate may stand in for an empty password. */
         rpc_set_secret(rpc, (struct dkv_slice){"Bearer ", strlen("Bearer ")});
         rpc_set_secret(rpc, (struct dkv_slice){request->password, strlen(request->password)});
-        status = host.service_authenticate(
-            &rpc->op, (struct dkv_slice){request->name, strlen(request->name)});
+        status = service_authenticate(&rpc->op,
+                                      (struct dkv_slice){request->name, strlen(request->name)});
     }
     if (!rpc_goes_on(rpc, status == SERVICE_EUNAUTHENTICATED ? ETCD_EAUTH_FAILED : status))
         return;

@@ -3,6 +3,11 @@
 #include <stdio.h>
 
 #include "api/etcd/methods.h"
+#include "service/barrier.h"
+#include "service/health.h"
+#include "service/members.h"
+#include "service/rights.h"
+#include "service/service.h"
 
 /* --- Cluster/MemberList --- */
 
@@ -36,7 +41,7 @@ static void list_members(struct service_op *op, int status)
     if (!rpc_goes_on(rpc_of(op), status))
         return;
     members = message_buffer_new();
-    host.service_known_members(op->service, &view);
+    service_known_members(op->service, &view);
     for (uint32_t i = 0; i < view.members_count; i++) {
         if (!view.members[i].is_joining)
             add_member(members, &view.members[i]);
@@ -51,7 +56,7 @@ void etcd_member_list(struct rpc *rpc)
     const Pb__MemberListRequest *request = rpc->request;
 
     if (request->linearizable)
-        host.service_await_readable(&rpc->op, SERVICE_LINEARIZABLE, list_members);
+        service_await_readable(&rpc->op, SERVICE_LINEARIZABLE, list_members);
     else
         list_members(&rpc->op, DKV_OK);
 }
@@ -71,11 +76,11 @@ void etcd_status(struct rpc *rpc)
     Pb__Header header;
     char alarm[64], *errors[2];
 
-    host.service_header(rpc->op.service, &known);
-    host.service_node_view(rpc->op.service, &view);
+    service_header(rpc->op.service, &known);
+    service_node_view(rpc->op.service, &view);
     response.header = rpc_header(rpc, 0, &header);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
-    response.dbsize = response.dbsizeinuse = (int64_t)host.service_storage_size(rpc->op.service);
+    response.dbsize = response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
     response.leader = known.leader_id;
     response.raftindex = view.commit_index;
     response.raftterm = known.term;
@@ -104,7 +109,7 @@ void etcd_alarm(struct rpc *rpc)
                  "dkv: NOSPACE begins and ends by itself; free space to end it");
         return;
     }
-    host.service_node_view(rpc->op.service, &view);
+    service_node_view(rpc->op.service, &view);
     response.header = rpc_header(rpc, 0, &header);
     alarm.memberid = header.member_id;
     alarm.alarm = PB__ALARM__TYPE__NOSPACE;
@@ -126,9 +131,9 @@ void etcd_move_leader(struct rpc *rpc)
     const Pb__MoveLeaderRequest *request = rpc->request;
     struct service_change *change = rpc_add_state(rpc, sizeof(*change), NULL);
     struct cluster_view view;
-    int status = host.service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL);
+    int status = service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL);
 
-    host.service_known_members(rpc->op.service, &view);
+    service_known_members(rpc->op.service, &view);
     for (uint32_t i = 0; i < view.members_count; i++) {
         if (view.members[i].id == request->targetid)
             memcpy(change->request.name, view.members[i].name, MEMBER_NAME_MAX);
@@ -138,7 +143,7 @@ void etcd_move_leader(struct rpc *rpc)
     change->request.action = MEMBER_LEAD;
     rpc->op.is_write = true;
     if (rpc_goes_on(rpc, status))
-        host.service_change_members(&rpc->op, change, on_moved);
+        service_change_members(&rpc->op, change, on_moved);
 }
 
 /* No storage of dkv needs it, and the cron jobs that call it keep working. */
@@ -165,7 +170,7 @@ void etcd_health_check(struct rpc *rpc)
     if (request->service[0] != '\0')
         rpc_fail(rpc, GRPC_NOT_FOUND, "unknown service");
     else
-        host.service_check_ready(&rpc->op, on_checked);
+        service_check_ready(&rpc->op, on_checked);
 }
 
 static void on_page_checked(struct service_op *op, int status)
@@ -182,7 +187,7 @@ static void on_page_checked(struct service_op *op, int status)
 
 void etcd_health_page(struct rpc *rpc)
 {
-    host.service_check_ready(&rpc->op, on_page_checked);
+    service_check_ready(&rpc->op, on_page_checked);
 }
 
 void etcd_version_page(struct rpc *rpc)

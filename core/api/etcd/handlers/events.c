@@ -1,6 +1,7 @@
 #include "api/etcd/handlers/events.h"
 
 #include "api/etcd/handlers/keys.h"
+#include "service/watch.h"
 
 enum {
     FIRST_ENCODING = SERVICE_ENCODINGS_MAX - EVENTS_FORMS,
@@ -31,7 +32,7 @@ struct dkv_slice events_pack(struct service_changes *changes, unsigned form)
     size_t cursor = 0;
 
     dkv_assert(form < EVENTS_FORMS);
-    while (!is_packed && host.service_changes_next(changes, &cursor, &change)) {
+    while (!is_packed && service_changes_next(changes, &cursor, &change)) {
         if ((form & (change.has_new ? EVENTS_NO_PUT : EVENTS_NO_DELETE)) == 0)
             add_event(packed, &change, form);
     }

@@ -3,6 +3,7 @@
 #define API_ETCD_HANDLERS_EVENTS_H
 
 #include "api/etcd/wire/rpc.h"
+#include "service/watch.h"
 
 /* The options of a watch that decide what its events are. */
 enum {

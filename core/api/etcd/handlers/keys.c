@@ -1,6 +1,6 @@
 #include "api/etcd/handlers/keys.h"
 
-#include "api/etcd/host.h"
+#include "kv/txn.h"
 
 /* Makes it the first key after all that begin with it.  False: there is none. */
 static bool step_over(ProtobufCBinaryData *prefix)
@@ -71,7 +71,7 @@ struct kv_range etcd_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *range_e
     if (is_unbounded(*range_end))
         return (struct kv_range){is_below_all ? KV_RANGE_PREFIX : KV_RANGE_BETWEEN, first, end};
     end = message_slice(*range_end);
-    if (kv_key_is_own(end) || host.kv_key_compare(first, end) >= 0)
+    if (kv_key_is_own(end) || kv_key_compare(first, end) >= 0)
         return nothing_at(first);
     if (!is_below_all && is_prefix(*key, *range_end))
         return (struct kv_range){.kind = KV_RANGE_PREFIX, .key = first};

@@ -2,6 +2,8 @@
 #include <event2/buffer.h>
 
 #include "api/etcd/methods.h"
+#include "service/leases.h"
+#include "service/rights.h"
 
 enum { TTL_MIN_S = 2, MS_PER_S = 1000 };
 
@@ -15,7 +17,7 @@ static void fini(struct rpc *rpc)
 {
     struct lease *lease = rpc->state;
 
-    host.service_lease_fini(&lease->base);
+    service_lease_fini(&lease->base);
     if (lease->items != NULL)
         evbuffer_free(lease->items);
 }
@@ -84,7 +86,7 @@ void etcd_lease_grant(struct rpc *rpc)
         return;
     lease = begin(rpc, request->id);
     lease->base.ttl_ms = ttl_s * MS_PER_S;
-    host.service_lease_grant(&rpc->op, &lease->base, on_granted);
+    service_lease_grant(&rpc->op, &lease->base, on_granted);
 }
 
 static void on_revoked(struct service_op *op, int status)
@@ -99,7 +101,7 @@ void etcd_lease_revoke(struct rpc *rpc)
 {
     const Pb__Lease *request = rpc->request;
 
-    host.service_lease_revoke(&rpc->op, &begin(rpc, request->id)->base, on_revoked);
+    service_lease_revoke(&rpc->op, &begin(rpc, request->id)->base, on_revoked);
 }
 
 /* --- keep-alive --- */
@@ -123,8 +125,8 @@ void etcd_lease_keep_alive(struct rpc *rpc)
 {
     const Pb__Lease *request = rpc->request;
 
-    if (rpc_goes_on(rpc, host.service_admit(&rpc->op, rpc->method->needs)))
-        host.service_lease_renew(&rpc->op, &begin(rpc, request->id)->base, on_renewed);
+    if (rpc_goes_on(rpc, service_admit(&rpc->op, rpc->method->needs)))
+        service_lease_renew(&rpc->op, &begin(rpc, request->id)->base, on_renewed);
 }
 
 /* --- reading --- */
@@ -165,7 +167,7 @@ void etcd_lease_time_to_live(struct rpc *rpc)
         lease->items = message_buffer_new();
         lease->base.key = add_key;
     }
-    host.service_lease_read(&rpc->op, &lease->base, on_read);
+    service_lease_read(&rpc->op, &lease->base, on_read);
 }
 
 static void add_lease(struct service_lease *base)
@@ -198,5 +200,5 @@ void etcd_lease_list(struct rpc *rpc)
 
     lease->items = message_buffer_new();
     lease->base.item = add_lease;
-    host.service_lease_list(&rpc->op, &lease->base, on_listed);
+    service_lease_list(&rpc->op, &lease->base, on_listed);
 }

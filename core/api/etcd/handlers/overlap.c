@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "api/etcd/errors.h"
-#include "api/etcd/host.h"
 #include "api/etcd/handlers/plan.h"
 #include "base/mem.h"
+#include "kv/txn.h"
 
 struct write {
     struct dkv_slice key, end; /* The end is empty for one key. */
@@ -24,7 +24,7 @@ struct writes {
 
 static int compare_puts(const void *a, const void *b)
 {
-    return host.kv_key_compare(((const struct write *)a)->key, ((const struct write *)b)->key);
+    return kv_key_compare(((const struct write *)a)->key, ((const struct write *)b)->key);
 }
 
 /* How many of the sorted puts lie below the key, or with `or_equal` not above it. */
@@ -35,7 +35,7 @@ static size_t rank_of(const struct write *puts, size_t count, struct dkv_slice k
     while (low < count) {
         size_t middle = low + (count - low) / 2;
 
-        if (host.kv_key_compare(puts[middle].key, key) < (int)or_equal)
+        if (kv_key_compare(puts[middle].key, key) < (int)or_equal)
             low = middle + 1;
         else
             count = middle;

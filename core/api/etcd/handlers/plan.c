@@ -1,8 +1,8 @@
 #include "api/etcd/handlers/plan.h"
 
 #include "api/etcd/errors.h"
-#include "api/etcd/host.h"
 #include "api/etcd/handlers/selection.h"
+#include "service/txn.h"
 
 struct planner {
     struct plan *plan;

@@ -5,6 +5,12 @@
 
 #include "api/etcd/handlers/counts.h"
 #include "api/etcd/methods.h"
+#include "kv/txn.h"
+#include "service/keys.h"
+#include "service/op.h"
+#include "service/revisions.h"
+#include "service/rights.h"
+#include "service/service.h"
 
 enum {
     STREAM_MESSAGE_BYTES = 1 << 20,
@@ -34,11 +40,11 @@ static int authorize(const struct range_read *read)
 {
     struct service_op *op = &read->rpc->op;
     unsigned rights = ACCESS_READ;
-    int status = host.service_refresh_caller(op);
+    int status = service_refresh_caller(op);
 
     if (read->keys.kind != KV_RANGE_KEY)
         rights = ACCESS_LIST | (selection_needs_values(read->request) ? ACCESS_READ : 0);
-    return status == DKV_OK ? host.service_check_range(op, rights, &read->keys) : status;
+    return status == DKV_OK ? service_check_range(op, rights, &read->keys) : status;
 }
 
 static void on_selected(struct service_op *op, int status)
@@ -49,8 +55,8 @@ static void on_selected(struct service_op *op, int status)
         return;
     if (!selection_pack(&read->selection, SORTED_PER_TURN)) {
         rpc_note_progress(read->rpc);
-        host.service_fill_turn(op->service);
-        host.service_defer(op, on_selected);
+        service_fill_turn(op->service);
+        service_defer(op, on_selected);
     } else if (rpc_goes_on(read->rpc, authorize(read))) {
         read->count = read->selection.taken + read->rest;
         read->done(read);
@@ -68,7 +74,7 @@ static bool is_page(const struct range_read *read)
 static bool is_known_before_page_end(const struct range_read *read)
 {
     return read->known_key.len > 0 &&
-           host.kv_key_compare(slice_of(&read->known_key), slice_of(&read->last)) < 0;
+           kv_key_compare(slice_of(&read->known_key), slice_of(&read->last)) < 0;
 }
 
 static bool count_key(struct service_range *range, struct dkv_slice key,
@@ -78,7 +84,7 @@ static bool count_key(struct service_range *range, struct dkv_slice key,
     const struct buf *until = is_known_before_page_end(read) ? &read->last : &read->known_key;
 
     (void)record;
-    if (until->len > 0 && host.kv_key_compare(key, slice_of(until)) > 0)
+    if (until->len > 0 && kv_key_compare(key, slice_of(until)) > 0)
         return false;
     if (++read->rest % KEYS_PER_PROGRESS == 0)
         rpc_note_progress(read->rpc);
@@ -125,7 +131,7 @@ static void count_rest(struct range_read *read)
     }
     range->keys_only = true;
     range->item = count_key;
-    host.service_read_range(&read->rpc->op, range, on_counted);
+    service_read_range(&read->rpc->op, range, on_counted);
 }
 
 /* --- reading the records --- */
@@ -189,7 +195,7 @@ static void read_records(struct rpc *rpc)
 {
     struct range_read *read = rpc->state;
 
-    host.service_read_range(&rpc->op, &read->range, on_records);
+    service_read_range(&rpc->op, &read->range, on_records);
 }
 
 static void on_key(struct service_op *op, int status)
@@ -207,7 +213,7 @@ static void on_readable(struct service_op *op, int status)
     const Pb__RangeRequest *request = read->request;
 
     if (status == DKV_OK && request->revision > 0 &&
-        (uint64_t)request->revision < host.service_compacted_revision(op->service))
+        (uint64_t)request->revision < service_compacted_revision(op->service))
         status = SERVICE_ECOMPACTED;
     if (!rpc_goes_on(read->rpc, status))
         return;
@@ -222,7 +228,7 @@ static void on_readable(struct service_op *op, int status)
     if (read->revision == 0)
         on_selected(op, DKV_OK);
     else if (read->keys.kind == KV_RANGE_KEY)
-        host.service_read_key(op, read->keys.key, read->revision, on_key);
+        service_read_key(op, read->keys.key, read->revision, on_key);
     else if (request->count_only)
         count_rest(read);
     else
@@ -238,19 +244,17 @@ void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consist
     read->rpc = rpc;
     read->request = request;
     read->done = done;
-    read->keys =
-        etcd_keys(&request->key, &request->range_end, host.service_key_max(rpc->op.service));
+    read->keys = etcd_keys(&request->key, &request->range_end, service_key_max(rpc->op.service));
     selection_init(&read->selection, request);
     if (rpc_goes_on(rpc, authorize(read)))
-        host.service_await_revision(&rpc->op,
-                                    request->revision > 0 ? (uint64_t)request->revision : 0,
-                                    consistency, on_readable);
+        service_await_revision(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
+                               consistency, on_readable);
 }
 
 void range_read_fini(struct range_read *read)
 {
     selection_fini(&read->selection);
-    host.service_range_fini(&read->range);
+    service_range_fini(&read->range);
     buf_fini(&read->last);
     buf_fini(&read->known_key);
     *read = (struct range_read){0};
@@ -325,7 +329,7 @@ static bool is_plain_get(const struct rpc *rpc, const Pb__RangeRequest *request)
 {
     return request->range_end.len == 0 && request->revision <= 0 && !request->keys_only &&
            !request->count_only && !selection_has_filters(request) &&
-           request->key.len <= host.service_key_max(rpc->op.service) &&
+           request->key.len <= service_key_max(rpc->op.service) &&
            !kv_key_is_own(message_slice(request->key));
 }
 
@@ -338,8 +342,8 @@ void etcd_range(struct rpc *rpc)
         return;
     if (!is_plain_get(rpc, request))
         begin(rpc, consistency_of(request));
-    else if (rpc_goes_on(rpc, host.service_authorize(&rpc->op, ACCESS_READ, key)))
-        host.service_get(&rpc->op, key, consistency_of(request), on_got);
+    else if (rpc_goes_on(rpc, service_authorize(&rpc->op, ACCESS_READ, key)))
+        service_get(&rpc->op, key, consistency_of(request), on_got);
 }
 
 void etcd_range_stream(struct rpc *rpc)

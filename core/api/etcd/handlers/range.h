@@ -7,6 +7,8 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "api/etcd/handlers/selection.h"
+#include "service/revisions.h"
+#include "service/barrier.h"
 
 struct range_read {
     struct rpc *rpc;

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "api/etcd/errors.h"
-#include "api/etcd/host.h"
 #include "base/mem.h"
+#include "kv/txn.h"
+#include "service/txn.h"
+#include "base/assert.h"
 
 /* Key and value follow it. */
 struct candidate {
@@ -80,8 +82,8 @@ static int compare_targets(Pb__SortTarget target, const struct candidate *a,
         return compare_numbers(a->record.create_revision, b->record.create_revision);
     if (target == PB__SORT_TARGET__MOD)
         return compare_numbers(a->record.revision, b->record.revision);
-    return target == PB__SORT_TARGET__VALUE ? host.kv_key_compare(a->record.value, b->record.value)
-                                            : host.kv_key_compare(a->key, b->key);
+    return target == PB__SORT_TARGET__VALUE ? kv_key_compare(a->record.value, b->record.value)
+                                            : kv_key_compare(a->key, b->key);
 }
 
 /* Records with equal targets stay in the order of their keys. */
@@ -91,7 +93,7 @@ static bool comes_after(const struct selection *s, const struct candidate *a,
     int order = compare_targets(s->request->sort_target, a, b);
 
     if (order == 0)
-        return host.kv_key_compare(a->key, b->key) > 0;
+        return kv_key_compare(a->key, b->key) > 0;
     return (order > 0) != (s->request->sort_order == PB__SORT_ORDER__DESCEND);
 }
 

@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include "api/etcd/methods.h"
+#include "service/backup.h"
 
 enum { BLOCK_BYTES = 512, HASH_BYTES = 32, BLOB_BYTES_MAX = 1 << 20 };
 
@@ -71,7 +72,7 @@ static void read_next(struct rpc *rpc)
 {
     struct snapshot *s = rpc->state;
 
-    host.service_backup_next(&rpc->op, &s->backup, on_piece);
+    service_backup_next(&rpc->op, &s->backup, on_piece);
 }
 
 static void on_aborted(struct service_op *op, int status)
@@ -84,7 +85,7 @@ static void stop(struct rpc *rpc)
     struct snapshot *s = rpc->state;
 
     if (rpc->op.done == NULL && s->backup.is_open)
-        host.service_backup_abort(&rpc->op, &s->backup, on_aborted);
+        service_backup_abort(&rpc->op, &s->backup, on_aborted);
 }
 
 static void fini(struct rpc *rpc)
@@ -104,5 +105,5 @@ void etcd_snapshot(struct rpc *rpc)
     if (rpc_goes_on(rpc, s->hash != NULL && EVP_DigestInit_ex(s->hash, EVP_sha256(), NULL) == 1
                              ? DKV_OK
                              : BACKUP_EFAILED))
-        host.service_backup_begin(&rpc->op, &s->backup, SERVICE_LINEARIZABLE, on_piece);
+        service_backup_begin(&rpc->op, &s->backup, SERVICE_LINEARIZABLE, on_piece);
 }

@@ -5,6 +5,9 @@
 #include "api/etcd/handlers/plan.h"
 #include "api/etcd/handlers/range.h"
 #include "api/etcd/handlers/write.h"
+#include "service/op.h"
+#include "service/service.h"
+#include "service/txn.h"
 
 enum { RESPONSES_FIELD = 3 }; /* of TxnResponse */
 
@@ -175,7 +178,7 @@ static void on_past(struct range_read *read)
 
     selection_finish(&read->selection, step_header(t, &header), read->count, response);
     t->bytes += evbuffer_get_length(response);
-    host.service_defer(&read->rpc->op, on_turn);
+    service_defer(&read->rpc->op, on_turn);
 }
 
 static void read_past(struct rpc *rpc)
@@ -220,15 +223,14 @@ static void fini(struct rpc *rpc)
     buf_fini(&t->ran);
     selection_fini(&t->selection);
     range_read_fini(&t->past);
-    host.service_txn_fini(&t->request);
+    service_txn_fini(&t->request);
 }
 
 void etcd_txn(struct rpc *rpc)
 {
     static const struct rpc_hooks hooks = {.fini = fini};
     struct txn *t = rpc_add_state(rpc, sizeof(*t), &hooks);
-    int status =
-        plan_txn(rpc->request, &rpc->arena, host.service_key_max(rpc->op.service), &t->plan);
+    int status = plan_txn(rpc->request, &rpc->arena, service_key_max(rpc->op.service), &t->plan);
 
     if (!rpc_goes_on(rpc, status == DKV_OK ? rpc_check_request_bytes(rpc) : status))
         return;
@@ -238,5 +240,5 @@ void etcd_txn(struct rpc *rpc)
     t->request.awaits_apply = true;
     t->request.visitor = &t->visitor;
     t->request.read_bytes_max = ETCD_TXN_READ_BYTES_MAX;
-    host.service_txn(&rpc->op, &t->request, on_done);
+    service_txn(&rpc->op, &t->request, on_done);
 }

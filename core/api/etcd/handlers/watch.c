@@ -13,6 +13,11 @@
 #include "api/etcd/handlers/keys.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
+#include "base/table.h"
+#include "kv/txn.h"
+#include "service/barrier.h"
+#include "service/revisions.h"
+#include "service/watch.h"
 
 enum {
     NO_WATCH_ID = -1,
@@ -78,13 +83,13 @@ static struct dkv_slice id_of(const struct kv_table_link *link)
 
 static uint64_t hash_of(const struct stream *s, int64_t id)
 {
-    return host.kv_table_hash(&s->watches, (struct dkv_slice){&id, sizeof(id)});
+    return kv_table_hash(&s->watches, (struct dkv_slice){&id, sizeof(id)});
 }
 
 static struct watch *find(const struct stream *s, int64_t id)
 {
     struct kv_table_link *link =
-        host.kv_table_find(&s->watches, hash_of(s, id), (struct dkv_slice){&id, sizeof(id)});
+        kv_table_find(&s->watches, hash_of(s, id), (struct dkv_slice){&id, sizeof(id)});
 
     return link == NULL ? NULL : container_of(link, struct watch, link);
 }
@@ -93,7 +98,7 @@ static void free_watch(struct kv_table_link *link)
 {
     struct watch *watch = container_of(link, struct watch, link);
 
-    host.service_watch_cancel(&watch->base);
+    service_watch_cancel(&watch->base);
     stream_of(watch)->laggard = NULL;
     atomic_fetch_sub(&watch_count, 1);
     free(watch);
@@ -101,7 +106,7 @@ static void free_watch(struct kv_table_link *link)
 
 static void remove_watch(struct stream *s, struct watch *watch)
 {
-    host.kv_table_remove(&s->watches, &watch->link);
+    kv_table_remove(&s->watches, &watch->link);
     free_watch(&watch->link);
 }
 
@@ -110,7 +115,7 @@ static void remove_watch(struct stream *s, struct watch *watch)
 /* Clients resume after the revision of a notice, so it is never below the start of a watch. */
 static bool has_reached(const struct watch *watch, uint64_t least, uint64_t newest)
 {
-    uint64_t position = host.service_watch_position(&watch->base);
+    uint64_t position = service_watch_position(&watch->base);
 
     return position > 0 && position >= least && position <= newest;
 }
@@ -128,8 +133,8 @@ static void tell_progress(struct watch *watch)
 {
     struct stream *s = stream_of(watch);
 
-    if (has_reached(watch, s->notice_revision, host.service_newest_revision(s->rpc->op.service)))
-        send_notice(s, watch->id, host.service_watch_position(&watch->base));
+    if (has_reached(watch, s->notice_revision, service_newest_revision(s->rpc->op.service)))
+        send_notice(s, watch->id, service_watch_position(&watch->base));
 }
 
 static void on_progress(struct service_watch *base, uint64_t revision)
@@ -142,7 +147,7 @@ static void on_progress(struct service_watch *base, uint64_t revision)
 /* The revision that all watches have reached, or 0 while one is behind. */
 static uint64_t common_position(struct stream *s)
 {
-    uint64_t newest = host.service_newest_revision(s->rpc->op.service), common = newest;
+    uint64_t newest = service_newest_revision(s->rpc->op.service), common = newest;
     uint64_t least =
         s->progress_revision > s->notice_revision ? s->progress_revision : s->notice_revision;
 
@@ -153,8 +158,8 @@ static uint64_t common_position(struct stream *s)
             s->laggard = container_of(at, struct watch, link);
             if (!has_reached(s->laggard, least, newest))
                 return 0;
-            if (host.service_watch_position(&s->laggard->base) < common)
-                common = host.service_watch_position(&s->laggard->base);
+            if (service_watch_position(&s->laggard->base) < common)
+                common = service_watch_position(&s->laggard->base);
         }
     }
     return common;
@@ -187,7 +192,7 @@ static void request_progress(struct stream *s)
     if (s->watches.count == 0)
         return;
     if (list_is_empty(&s->in_awaiting)) {
-        s->progress_revision = host.service_newest_revision(server->service);
+        s->progress_revision = service_newest_revision(server->service);
         list_push(&server->awaiting_progress, &s->in_awaiting);
     }
     s->progress_requests += s->progress_requests < PROGRESS_REQUESTS_MAX;
@@ -235,15 +240,15 @@ static void resume(struct rpc *rpc)
         memcpy(&id, s->paused.data + at, sizeof(id));
         watch = find(s, id);
         if (watch != NULL)
-            host.service_watch_resume(&watch->base);
+            service_watch_resume(&watch->base);
     }
     buf_fini(&s->paused);
 }
 
 static uint64_t first_possible_revision(const struct service *service)
 {
-    uint64_t first = host.service_oldest_revision(service) + 1;
-    uint64_t compacted = host.service_compacted_revision(service);
+    uint64_t first = service_oldest_revision(service) + 1;
+    uint64_t compacted = service_compacted_revision(service);
 
     return compacted > first ? compacted : first;
 }
@@ -292,7 +297,7 @@ static void on_ended(struct service_watch *base, int status)
     int64_t id = watch->id;
 
     /* clientv3 3.4 resumes at the revision of a notice, and would get its events again. */
-    if (status == DKV_ECANCELED && host.service_watch_position(base) > watch->resumes_after)
+    if (status == DKV_ECANCELED && service_watch_position(base) > watch->resumes_after)
         tell_progress(watch);
     if (s->rpc->has_ended)
         return;
@@ -331,7 +336,7 @@ static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
         if (find(s, watch->id) == NULL)
             break;
     }
-    host.kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
+    kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
     atomic_fetch_add(&watch_count, 1);
     return watch;
 }
@@ -339,13 +344,13 @@ static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
 static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
 {
     struct service *service = s->rpc->op.service;
-    uint64_t newest = host.service_newest_revision(service);
+    uint64_t newest = service_newest_revision(service);
     uint64_t after = request->start_revision > 0 ? (uint64_t)request->start_revision - 1 : newest;
     struct watch *watch = add_watch(s, request);
-    int status = after + 1 < host.service_compacted_revision(service)
-                     ? SERVICE_ECOMPACTED
-                     : host.service_watch_start(&watch->base,
-                                                &(struct service_watch_scope){.keys = keys}, after);
+    int status =
+        after + 1 < service_compacted_revision(service)
+            ? SERVICE_ECOMPACTED
+            : service_watch_start(&watch->base, &(struct service_watch_scope){.keys = keys}, after);
     Pb__Header header;
     Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
 
@@ -370,7 +375,7 @@ static const char *fault_of(const struct stream *s, const Pb__WatchCreate *reque
     if (request->start_revision < 0)
         return etcd_error_of(SERVICE_ECOMPACTED).text;
     if (end.len > 0 && (end.len > 1 || request->range_end.data[0] != 0) &&
-        host.kv_key_compare(message_slice(request->key), end) >= 0)
+        kv_key_compare(message_slice(request->key), end) >= 0)
         return "mvcc: watcher range is empty";
     if (request->watch_id == NO_WATCH_ID)
         return "dkv: the watch ID -1 stands for all watches of a stream";
@@ -399,7 +404,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     struct rpc *rpc = s->rpc;
     const char *fault = fault_of(s, request);
     struct kv_range keys = etcd_keys(&request->key, &request->range_end, KV_KEY_BYTES_MAX);
-    int status = host.service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
+    int status = service_watch_authorize(&(struct service_watch){.op = &rpc->op}, &keys);
 
     if (status == DKV_OK && atomic_load(&watch_count) >= rpc->server->limits.watches_max)
         status = ETCD_ETOO_MANY_WATCHES;
@@ -413,7 +418,7 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
         start(s, request, keys);
     } else {
         s->asked_input = rpc->input_received;
-        host.service_barrier(&rpc->op, on_barrier);
+        service_barrier(&rpc->op, on_barrier);
         return false;
     }
     return true;
@@ -435,7 +440,7 @@ static void stop(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
-    host.kv_table_clear(&s->watches, free_watch);
+    kv_table_clear(&s->watches, free_watch);
     list_remove(&s->in_awaiting);
 }
 
@@ -443,7 +448,7 @@ static void fini(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
-    host.kv_table_fini(&s->watches);
+    kv_table_fini(&s->watches);
     buf_fini(&s->paused);
 }
 
@@ -456,7 +461,7 @@ static struct stream *open_stream(struct rpc *rpc)
 
     dkv_assert(got == sizeof(hash_key));
     s->rpc = rpc;
-    host.kv_table_init(&s->watches, hash_key, id_of);
+    kv_table_init(&s->watches, hash_key, id_of);
     list_init(&s->in_awaiting);
     return s;
 }

@@ -5,6 +5,11 @@
 
 #include "api/etcd/methods.h"
 #include "api/etcd/handlers/plan.h"
+#include "service/keys.h"
+#include "service/revisions.h"
+#include "service/rights.h"
+#include "service/service.h"
+#include "service/txn.h"
 
 /* A put uses only the transaction of `request`. */
 struct write {
@@ -30,9 +35,8 @@ void etcd_add_previous(struct evbuffer *to, const struct kv_txn_op *op, struct d
 
 int etcd_check_applied(const struct service_op *op, uint64_t revision, int status)
 {
-    return status == DKV_OK && revision > host.service_newest_revision(op->service)
-               ? ETCD_ETIMED_OUT
-               : status;
+    return status == DKV_OK && revision > service_newest_revision(op->service) ? ETCD_ETIMED_OUT
+                                                                               : status;
 }
 
 static bool keep_previous(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
@@ -52,7 +56,7 @@ static void fini(struct rpc *rpc)
 {
     struct write *write = rpc->state;
 
-    host.service_txn_fini(&write->request.step);
+    service_txn_fini(&write->request.step);
     if (write->previous != NULL)
         evbuffer_free(write->previous);
 }
@@ -83,7 +87,7 @@ static void on_applied(struct service_op *op, int status)
 static void on_written(struct service_op *op, int status)
 {
     if (rpc_goes_on(rpc_of(op), status))
-        host.service_await_applied(op, service_write_result(op)->revision, on_applied);
+        service_await_applied(op, service_write_result(op)->revision, on_applied);
 }
 
 /* A plain write is a shorter entry than a transaction, and needs no memory here. */
@@ -91,16 +95,16 @@ static void put_plainly(struct rpc *rpc, const struct kv_txn_op *put)
 {
     const struct kv_command command = {.op = KV_OP_PUT, .key = put->range.key, .value = put->value};
     struct service_op *op = &rpc->op;
-    int status = host.service_authorize(op, ACCESS_WRITE, command.key);
+    int status = service_authorize(op, ACCESS_WRITE, command.key);
 
     if (kv_key_is_own(command.key))
         status = SERVICE_EKEY_RESERVED;
-    if (command.key.len > host.service_key_max(op->service) ||
-        command.value.len > host.service_value_max(op->service))
+    if (command.key.len > service_key_max(op->service) ||
+        command.value.len > service_value_max(op->service))
         status = DKV_ETOOBIG;
     op->is_write = true;
     if (rpc_goes_on(rpc, status))
-        host.service_write(op, &command, on_written);
+        service_write(op, &command, on_written);
 }
 
 static void on_put(struct service_op *op, int status)
@@ -133,7 +137,7 @@ void etcd_put(struct rpc *rpc)
     write = begin(rpc, (put.flags & KV_OP_PREVIOUS) != 0);
     write->put = put;
     write->request.step.txn.block = (struct kv_txn_block){.then_ops = &write->put, .then_count = 1};
-    host.service_txn(&rpc->op, &write->request.step, on_put);
+    service_txn(&rpc->op, &write->request.step, on_put);
 }
 
 /* --- DeleteRange --- */
@@ -165,9 +169,9 @@ void etcd_delete_range(struct rpc *rpc)
         return;
     write = begin(rpc, request->prev_kv);
     write->request.range =
-        etcd_keys(&request->key, &request->range_end, host.service_key_max(rpc->op.service));
+        etcd_keys(&request->key, &request->range_end, service_key_max(rpc->op.service));
     write->request.wants_previous = request->prev_kv;
-    host.service_delete_range(&rpc->op, &write->request, on_deleted);
+    service_delete_range(&rpc->op, &write->request, on_deleted);
 }
 
 /* --- Compact --- */
@@ -185,6 +189,6 @@ void etcd_compact(struct rpc *rpc)
 {
     const Pb__CompactRequest *request = rpc->request;
 
-    host.service_compact(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
-                         on_compacted);
+    service_compact(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
+                    on_compacted);
 }

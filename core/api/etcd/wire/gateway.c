@@ -7,6 +7,10 @@
 #include "api/etcd/wire/json.h"
 #include "api/etcd/methods.h"
 #include "base/mem.h"
+#include "api/api.h"
+#include "base/text.h"
+#include "http/http.h"
+#include "service/service.h"
 
 enum { PIECE_BYTES = 256 << 10, TXN_BODY_ROOM = 512 << 10, STREAM_REQUESTS_MAX = 1024 };
 
@@ -30,9 +34,9 @@ static void add_error(struct buf *to, enum grpc_code code, const char *text, boo
     if (is_stream)
         buf_addf(to, "{\"grpc_code\":%d,\"http_code\":%d", code, etcd_code_http_status(code));
     else
-        host.text_add_go_string(to, text, strlen(text));
+        text_add_go_string(to, text, strlen(text));
     buf_addf(to, ",\"code\":%d,\"message\":", code);
-    host.text_add_go_string(to, text, strlen(text));
+    text_add_go_string(to, text, strlen(text));
     buf_add_text(to, is_stream ? "}}\n" : "}");
 }
 
@@ -44,8 +48,8 @@ static void refuse(struct http_request *request, int http_status, struct etcd_er
     struct buf body = {0};
 
     add_error(&body, error.code, error.text, false);
-    host.http_reply(request, http_status != 0 ? http_status : etcd_code_http_status(error.code),
-                    &fields, body.data, body.len);
+    http_reply(request, http_status != 0 ? http_status : etcd_code_http_status(error.code), &fields,
+               body.data, body.len);
     buf_fini(&body);
 }
 
@@ -92,7 +96,7 @@ static void reset(struct rpc *rpc)
     struct http_request *request = detach(rpc);
 
     if (rpc->has_begun_response)
-        host.http_reply_abort(request);
+        http_reply_abort(request);
     else
         refuse(request, 0, etcd_error_of(DKV_ECANCELED), NULL);
 }
@@ -102,7 +106,7 @@ static void reply_whole(struct rpc *rpc, const struct buf *body)
     const struct http_reply_fields fields = {.content_type = content_type};
     int status = rpc->http_status != 0 ? rpc->http_status : etcd_code_http_status(rpc->code);
 
-    host.http_reply(detach(rpc), status, &fields, body->data, body->len);
+    http_reply(detach(rpc), status, &fields, body->data, body->len);
 }
 
 static void send_chunk(struct rpc *rpc, const struct buf *chunk)
@@ -113,9 +117,9 @@ static void send_chunk(struct rpc *rpc, const struct buf *chunk)
 
     x->is_replying = true;
     if (!rpc->has_begun_response)
-        host.http_reply_start(x->request, 200, &fields, HTTP_LENGTH_CHUNKED);
+        http_reply_start(x->request, 200, &fields, HTTP_LENGTH_CHUNKED);
     rpc->has_begun_response = true;
-    status = host.http_reply_chunk(x->request, chunk->data, chunk->len);
+    status = http_reply_chunk(x->request, chunk->data, chunk->len);
     x->is_replying = false;
     x->waits_for_drain = status == DKV_PENDING;
     if (status == DKV_ECANCELED || x->has_lost_client)
@@ -151,7 +155,7 @@ static void write_end(struct rpc *rpc, struct buf *scratch)
     if (scratch->len > 0)
         send_chunk(rpc, scratch);
     if (rpc->transport != NULL)
-        host.http_reply_end(detach(rpc));
+        http_reply_end(detach(rpc));
 }
 
 /* False: it goes on after a drain, or in a later turn. */
@@ -212,12 +216,12 @@ static const struct http_request *request_of(const struct rpc *rpc)
 
 static const char *peer(const struct rpc *rpc)
 {
-    return host.http_request_peer(request_of(rpc));
+    return http_request_peer(request_of(rpc));
 }
 
 static const char *identity(const struct rpc *rpc)
 {
-    return host.http_request_identity(request_of(rpc));
+    return http_request_identity(request_of(rpc));
 }
 
 /* An answer can hand over the connection's next request, which must not begin inside the service's
@@ -275,7 +279,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
     const struct rpc_method *method =
         etcd_method_of_url(wants_page ? request->path : url_of(request->path));
 
-    if (!wants_page && !host.api_allows_request(server->api, request))
+    if (!wants_page && !api_allows_request(server->api, request))
         refuse(request, 0,
                (struct etcd_error){
                    GRPC_PERMISSION_DENIED,
@@ -293,10 +297,10 @@ static const struct rpc_method *route(const struct etcd_server *server,
 
 static void take_metadata(struct rpc *rpc, const struct http_request *request)
 {
-    rpc_set_secret(rpc, host.http_request_field(request, HTTP_AUTHORIZATION));
-    rpc_set_secret(rpc, host.http_request_header(request, "Grpc-Metadata-Token"));
+    rpc_set_secret(rpc, http_request_field(request, HTTP_AUTHORIZATION));
+    rpc_set_secret(rpc, http_request_header(request, "Grpc-Metadata-Token"));
     rpc->requires_leader =
-        slice_is(host.http_request_header(request, "Grpc-Metadata-Hasleader"), "true");
+        slice_is(http_request_header(request, "Grpc-Metadata-Hasleader"), "true");
 }
 
 /* NULL: the request has been answered. */
@@ -332,7 +336,7 @@ uint64_t gateway_body_limit(void *server, struct http_request *request)
     if (rpc == NULL)
         return 0;
     if (rpc->method->has_values)
-        limit = TXN_BODY_ROOM + 2 * (uint64_t)host.service_value_max(rpc->op.service);
+        limit = TXN_BODY_ROOM + 2 * (uint64_t)service_value_max(rpc->op.service);
     /* Without a method the call is not counted. */
     rpc->method = NULL;
     (void)detach(rpc);
@@ -376,10 +380,10 @@ void gateway_request(void *server, struct http_request *request)
     if (rpc == NULL)
         return;
     status = read_body(rpc, request->body, &messages, why);
-    if (status == DKV_OK && rpc->method->outlives_input && !host.http_request_park(request))
+    if (status == DKV_OK && rpc->method->outlives_input && !http_request_park(request))
         status = DKV_ENOMEM;
     if (rpc->method->kind == RPC_SERVER_STREAM)
-        host.http_request_set_lengthy(request);
+        http_request_set_lengthy(request);
     if (status == DKV_EINVAL)
         rpc_fail(rpc, GRPC_INVALID_ARGUMENT, "dkv: %s", why);
     else if (rpc_goes_on(rpc, status))

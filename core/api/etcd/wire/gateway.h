@@ -5,6 +5,7 @@
 #define API_ETCD_WIRE_GATEWAY_H
 
 #include "api/etcd/wire/rpc.h"
+#include "http/http.h"
 
 void gateway_request(void *server, struct http_request *request);
 uint64_t gateway_body_limit(void *server, struct http_request *request);

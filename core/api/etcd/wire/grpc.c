@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "http/http.h"
 
 enum {
     STREAMS_MAX = 4096,
@@ -36,7 +37,7 @@ static void on_lost(void *connection)
 
 static void close_connection(struct grpc_connection *c)
 {
-    host.http_tunnel_close(c->tunnel);
+    http_tunnel_close(c->tunnel);
     free_connection(c);
 }
 
@@ -91,7 +92,7 @@ static bool flush_connection(struct grpc_connection *c)
             return true;
         }
         is_full = unsent_bytes(c) >= GRPC_OUTPUT_HIGH;
-        host.http_tunnel_flush(c->tunnel);
+        http_tunnel_flush(c->tunnel);
     }
     if (!nghttp2_session_want_read(c->session) && !nghttp2_session_want_write(c->session) &&
         unsent_bytes(c) == 0) {
@@ -126,8 +127,8 @@ static void on_read(struct bufferevent *bev, void *arg)
     struct evbuffer *input = bufferevent_get_input(bev);
     struct evbuffer_iovec piece;
 
-    c->server->now_us = host.clock_now_us();
-    host.http_tunnel_pace(c->tunnel);
+    c->server->now_us = c->server->clock_us();
+    http_tunnel_pace(c->tunnel);
     while (evbuffer_peek(input, -1, NULL, &piece, 1) > 0 && piece.iov_len > 0) {
         if (nghttp2_session_mem_recv(c->session, piece.iov_base, piece.iov_len) < 0) {
             close_connection(c);
@@ -188,7 +189,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     dkv_assert(!failed); /* These fail only when memory is out. */
     if (c->server->draining_us != 0)
         say_goaway(c);
-    host.http_tunnel_bind(tunnel, &ops, c);
+    http_tunnel_bind(tunnel, &ops, c);
     /* Nothing stays in the input, so it may be read in larger pieces than that of HTTP/1.1. */
     (void)bufferevent_set_max_single_read(bev, READ_BYTES_MAX);
     bufferevent_setcb(bev, on_read, on_write, on_event, c);

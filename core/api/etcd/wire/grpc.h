@@ -6,6 +6,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include "api/etcd/wire/rpc.h"
+#include "http/http.h"
 
 void grpc_open(struct etcd_server *server);
 /* For struct http_handler. */

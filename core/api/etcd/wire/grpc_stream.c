@@ -9,6 +9,7 @@
 
 #include "api/etcd/wire/grpc.h"
 #include "api/etcd/methods.h"
+#include "http/http.h"
 
 enum { FRAME_HEADER_BYTES = 9, HEADER_BYTES_MAX = 32 << 10, COPIED_DATA_MAX = 4 << 10 };
 
@@ -150,12 +151,12 @@ static void reset(struct rpc *rpc)
 
 static const char *peer(const struct rpc *rpc)
 {
-    return host.http_tunnel_peer(connection_of(rpc)->tunnel);
+    return http_tunnel_peer(connection_of(rpc)->tunnel);
 }
 
 static const char *identity(const struct rpc *rpc)
 {
-    return host.http_tunnel_identity(connection_of(rpc)->tunnel);
+    return http_tunnel_identity(connection_of(rpc)->tunnel);
 }
 
 static const struct rpc_transport transport = {

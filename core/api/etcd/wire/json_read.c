@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/etcd/host.h"
 #include "api/etcd/wire/json.h"
+#include "api/json_large.h"
+#include "base/text.h"
+#include "base/assert.h"
+#include "service/txn.h"
 
 enum { LENGTH_BYTES = 5, NAME_MAX_BYTES = 48 };
 
@@ -100,7 +103,7 @@ static bool add_content(struct reader *r, const ProtobufCFieldDescriptor *field,
     if (type != NULL)
         return json_is_object(json) ? add_fields(r, type, json) : refuse(r, field, "an object");
     if (field->type == PROTOBUF_C_TYPE_BYTES)
-        return (text != NULL && host.text_decode_base64(r->to, text, json_string_length(json))) ||
+        return (text != NULL && text_decode_base64(r->to, text, json_string_length(json))) ||
                refuse(r, field, "a string in base64");
     if (text == NULL)
         return refuse(r, field, "a string");
@@ -232,7 +235,7 @@ int json_read_message(struct dkv_slice *text, const ProtobufCMessageDescriptor *
     status = slice_begins_with(*text, "{") ? measure_object(*text, &len) : DKV_EINVAL;
     if (status != DKV_OK)
         return status;
-    status = host.json_large_load((struct dkv_slice){text->data, len}, &json, &error);
+    status = json_large_load((struct dkv_slice){text->data, len}, &json, &error);
     if (status == DKV_EINVAL)
         (void)snprintf(why, JSON_WHY_MAX, "the body is not valid JSON at line %d, column %d",
                        error.line, error.column);

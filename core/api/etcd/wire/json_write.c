@@ -3,8 +3,9 @@
 #include <event2/buffer.h>
 #include <stdio.h>
 
-#include "api/etcd/host.h"
 #include "api/etcd/wire/json.h"
+#include "base/text.h"
+#include "base/assert.h"
 
 static void drop(struct json_writer *w, struct evbuffer *from, size_t len)
 {
@@ -77,10 +78,10 @@ static void add_bytes(struct json_writer *w, const ProtobufCFieldDescriptor *fie
 
     dkv_assert(data != NULL);
     if (field->type == PROTOBUF_C_TYPE_STRING) {
-        host.text_add_go_string(to, data, len);
+        text_add_go_string(to, data, len);
     } else {
         buf_add_u8(to, '"');
-        host.text_add_base64(to, data, len);
+        text_add_base64(to, data, len);
         buf_add_u8(to, '"');
     }
     drop(w, from, len);

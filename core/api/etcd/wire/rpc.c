@@ -11,6 +11,12 @@
 
 #include "api/etcd/methods.h"
 #include "base/mem.h"
+#include "api/meter.h"
+#include "base/slowlog.h"
+#include "service/op.h"
+#include "service/revisions.h"
+#include "service/rights.h"
+#include "service/service.h"
 
 enum {
     SPARE_MAX = 256,
@@ -100,7 +106,7 @@ static bool is_connected(const struct service_op *op)
 
 static uint64_t age_us(const struct service_op *op)
 {
-    return host.clock_now_us() - owner_of(op)->since_us;
+    return owner_of(op)->server->clock_us() - owner_of(op)->since_us;
 }
 
 static void retire_if_over(struct rpc *rpc)
@@ -142,7 +148,7 @@ static bool may_open(const struct etcd_server *server, const struct rpc_share *s
 {
     if (share == NULL || share->held_bytes + CALL_BYTES <= CONNECTION_SHARE_BYTES)
         return true;
-    return (share->is_authenticated || !host.service_requires_tokens(server->service)) &&
+    return (share->is_authenticated || !service_requires_tokens(server->service)) &&
            may_hold(server, share->held_bytes, CALL_BYTES);
 }
 
@@ -171,7 +177,7 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     list_init(&rpc->in_due);
     list_init(&rpc->in_channel);
     list_push(&server->rpcs, &rpc->link);
-    host.service_op_init(&rpc->op, server->service, &front_end);
+    service_op_init(&rpc->op, server->service, &front_end);
     rpc__count_bytes(rpc);
     return rpc;
 }
@@ -200,8 +206,8 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
         return rpc_goes_on(rpc, DKV_EUNAVAIL);
     /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
     if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
-        rpc->share->is_authenticated = host.service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
-    if (!rpc_goes_on(rpc, host.service_admit(&rpc->op, method->needs)))
+        rpc->share->is_authenticated = service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
+    if (!rpc_goes_on(rpc, service_admit(&rpc->op, method->needs)))
         return false;
     if (rpc->share != NULL && method->needs != NEEDS_NOTHING)
         rpc->share->is_authenticated = true;
@@ -232,8 +238,8 @@ static void keep_if_slow(const struct rpc *rpc, uint64_t elapsed_us)
         .bytes = rpc->input_received,
         .request = {.method = "POST",
                     .status = rpc->code == GRPC_CANCELED ? 0 : etcd_code_http_status(rpc->code)}};
-    host.slowlog_set_path(&entry.request, (const uint8_t *)path, strlen(path));
-    host.slowlog_add(&entry);
+    slowlog_set_path(&entry.request, (const uint8_t *)path, strlen(path));
+    slowlog_add(&entry);
 }
 
 static void count_call(const struct rpc *rpc)
@@ -242,11 +248,11 @@ static void count_call(const struct rpc *rpc)
     uint64_t elapsed_us = UINT64_MAX;
 
     if (method->kind == RPC_UNARY) {
-        elapsed_us = host.clock_now_us() - rpc->began_us;
+        elapsed_us = rpc->server->clock_us() - rpc->began_us;
         keep_if_slow(rpc, elapsed_us);
     }
-    host.api_count_etcd_call(rpc->server->api, etcd_method_index(method), rpc->code,
-                             method->is_data, rpc->op.is_write, elapsed_us);
+    api_count_etcd_call(rpc->server->api, etcd_method_index(method), rpc->code, method->is_data,
+                        rpc->op.is_write, elapsed_us);
 }
 
 /* An operation that is under way brings the call here again, through rpc_goes_on. */
@@ -257,7 +263,7 @@ static void close_op(struct rpc *rpc)
     if (rpc->is_closed || rpc->op.done != NULL)
         return;
     rpc->is_closed = true;
-    host.service_op_close(&rpc->op);
+    service_op_close(&rpc->op);
 }
 
 static void end_with(struct rpc *rpc, enum grpc_code code)
@@ -344,9 +350,9 @@ Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *hea
 {
     struct service_header known;
 
-    host.service_header(rpc->op.service, &known);
+    service_header(rpc->op.service, &known);
     if (revision == 0)
-        revision = host.service_newest_revision(rpc->op.service);
+        revision = service_newest_revision(rpc->op.service);
     pb__header__init(header_out);
     header_out->cluster_id = known.cluster_id;
     header_out->member_id = known.member_id;
@@ -452,7 +458,7 @@ void rpc_output_taken(struct rpc *rpc)
 
 void rpc_note_progress(struct rpc *rpc)
 {
-    rpc->since_us = host.clock_now_us();
+    rpc->since_us = rpc->server->clock_us();
 }
 
 static void run(struct rpc *rpc)
@@ -480,7 +486,7 @@ void rpc_run_due(struct etcd_server *server)
     list_splice(&due, &server->due);
     while ((node = list_pop(&due)) != NULL) {
         run(container_of(node, struct rpc, in_due));
-        if (host.clock_now_us() >= until_us)
+        if (server->clock_us() >= until_us)
             break;
     }
     list_splice(&due, &server->due);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/etcd/wire/rpc.h"
+#include "service/rights.h"
 
 enum {
     /* Input of this size is counted with the call, and never refused. */
@@ -156,7 +157,7 @@ static int check_waiting_input(struct rpc *rpc)
     int status = DKV_OK;
 
     if (rpc->method->needs == NEEDS_NOTHING && rpc->input.cap > FREE_INPUT_BYTES)
-        status = host.service_admit(&rpc->op, NEEDS_TOKEN);
+        status = service_admit(&rpc->op, NEEDS_TOKEN);
     return status == DKV_OK ? rpc_check_request_bytes(rpc) : status;
 }
 
