@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/mutant.h"
 
 struct access_board {
     pthread_mutex_t lock; /* guards state; held for a copy only */
@@ -46,7 +45,7 @@ void access_board_put_table(struct access_board *board, struct access_table *tab
     struct access_table *other = table;
 
     (void)pthread_mutex_lock(&board->lock);
-    if (access_table_revision(table) >= access_table_revision(board->state.table) || MUTANT(409)) {
+    if (access_table_revision(table) >= access_table_revision(board->state.table)) {
         other = board->state.table;
         board->state.table = table;
         atomic_store(&board->revision, access_table_revision(table));

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/siphash.h"
 
 enum { SLOTS = 64 };
@@ -62,8 +61,7 @@ uint64_t access_guard_refresh(struct access_guard *guard)
     struct access_table *old = guard->state.table;
 
     if (access_board_look(guard->board, &guard->version, &guard->state)) {
-        if (!MUTANT(403))
-            memset(guard->slots, 0, sizeof(guard->slots));
+        memset(guard->slots, 0, sizeof(guard->slots));
         access_table_unref(old);
     }
     return guard->version;
@@ -99,17 +97,15 @@ static const struct access_token *find_secret(const struct access_guard *guard,
 
     access_hash_of(text, &hash);
     token = access_table_with_hash(guard->state.table, &hash);
-    is_first =
-        (guard->state.has_first || MUTANT(404)) && access_hash_equal(&guard->state.first, &hash);
-    return is_first ? &first_token : guard->state.is_whole || MUTANT(405) ? token : NULL;
+    is_first = guard->state.has_first && access_hash_equal(&guard->state.first, &hash);
+    return is_first ? &first_token : guard->state.is_whole ? token : NULL;
 }
 
 static const struct access_token *find_certificate(const struct access_guard *guard,
                                                    struct dkv_slice name)
 {
-    return guard->state.is_whole || MUTANT(406)
-               ? access_table_with_certificate(guard->state.table, name.data)
-               : NULL;
+    return guard->state.is_whole ? access_table_with_certificate(guard->state.table, name.data)
+                                 : NULL;
 }
 
 static const struct access_token *look_up(struct access_guard *guard, struct dkv_slice text,
@@ -121,7 +117,7 @@ static const struct access_token *look_up(struct access_guard *guard, struct dkv
 
     siphash13_wide(text.data, text.len, guard->key, hash);
     slot = &guard->slots[hash[0] % SLOTS];
-    if (slot->token == NULL || (slot->find != find && !MUTANT(407)) || slot->hash[0] != hash[0] ||
+    if (slot->token == NULL || slot->find != find || slot->hash[0] != hash[0] ||
         slot->hash[1] != hash[1]) {
         token = find(guard, text);
         if (token == NULL)
@@ -129,7 +125,7 @@ static const struct access_token *look_up(struct access_guard *guard, struct dkv
         *slot = (struct slot){{hash[0], hash[1]}, token, find};
     }
     token = slot->token;
-    return token->expires_s != 0 && token->expires_s <= now_s && !MUTANT(408) ? NULL : token;
+    return token->expires_s != 0 && token->expires_s <= now_s ? NULL : token;
 }
 
 const struct access_token *access_guard_by_secret(struct access_guard *guard, struct dkv_slice text,

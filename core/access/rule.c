@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "base/mutant.h"
-
 static const struct {
     const char *text;
     enum access_right right;
@@ -93,9 +91,9 @@ bool access_rules_allow(const struct access_rule *rules, size_t count, enum acce
     bool is_allowed = false;
 
     for (size_t i = 0; i < count; i++) {
-        if ((rules[i].right != right && !MUTANT(401)) || !begins_with(key, rules[i].prefix))
+        if (rules[i].right != right || !begins_with(key, rules[i].prefix))
             continue;
-        if (!rules[i].allows && !(is_allowed && MUTANT(400)))
+        if (!rules[i].allows)
             return false;
         is_allowed = true;
     }
@@ -106,8 +104,7 @@ bool access_rules_allow_all(const struct access_rule *rules, size_t count, enum 
                             struct dkv_slice prefix)
 {
     for (size_t i = 0; i < count; i++) {
-        if (rules[i].right == right && !rules[i].allows && begins_with(rules[i].prefix, prefix) &&
-            !MUTANT(402))
+        if (rules[i].right == right && !rules[i].allows && begins_with(rules[i].prefix, prefix))
             return false;
     }
     return access_rules_allow(rules, count, right, prefix);

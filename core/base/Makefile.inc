@@ -11,7 +11,7 @@ libdkvcore_a_SOURCES += \
     core/base/exit_codes.h core/base/exit_codes.c \
     core/base/histogram.h \
     core/base/exposure.h \
-    core/base/list.h core/base/mutant.h core/base/name.h core/base/scratch.h \
+    core/base/list.h core/base/name.h core/base/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \
     core/base/log_line.h core/base/log_line.c \

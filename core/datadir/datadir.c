@@ -15,7 +15,6 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "datadir/fs_kind.h"
 #include "datadir/internal.h"
 #include "datadir/ownership.h"
@@ -113,7 +112,7 @@ static int is_other_file(void *ctx, const char *name)
 {
     (void)ctx;
     return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 &&
-           (strcmp(name, "NODE") != 0 || MUTANT(133)) && strcmp(name, "NODE.tmp") != 0 &&
+           strcmp(name, "NODE") != 0 && strcmp(name, "NODE.tmp") != 0 &&
            strcmp(name, "FORMAT.tmp") != 0;
 }
 

@@ -9,7 +9,6 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 
 int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
@@ -26,7 +25,7 @@ int datadir__read_text(struct fs *fs, const char *name, char *to, size_t size)
     if (status == DKV_OK && len == size - 1)
         return DKV_ETOOBIG;
     /* What a disk has lost often comes back as zeros, and would end the text early. */
-    return status == DKV_OK && strlen(to) != len && !MUTANT(134) ? DKV_ECORRUPT : status;
+    return status == DKV_OK && strlen(to) != len ? DKV_ECORRUPT : status;
 }
 
 int datadir__write_text(struct fs *fs, const char *name, const char *text)
@@ -45,7 +44,7 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
         return status;
     status = fs->ops->write(file, &iov, 1, 0);
     site_pass("identity.written");
-    if (status == DKV_OK && !MUTANT(131))
+    if (status == DKV_OK)
         status = fs->ops->sync(file);
     closed = fs->ops->close(file);
     if (status == DKV_OK)
@@ -53,7 +52,7 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
     if (status == DKV_OK)
         status = fs->ops->rename(fs, temporary, name);
     site_pass("identity.renamed");
-    return status == DKV_OK && !MUTANT(132) ? fs->ops->sync_dir(fs, ".") : status;
+    return status == DKV_OK ? fs->ops->sync_dir(fs, ".") : status;
 }
 
 /* --- identity --- */

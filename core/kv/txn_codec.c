@@ -10,7 +10,6 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
-#include "base/mutant.h"
 #include "kv/txn.h"
 
 /* --- the rules --- */
@@ -50,7 +49,7 @@ static bool range_is_valid(const struct kv_range *range)
     if (range->key.len > KV_KEY_BYTES_MAX)
         return false;
     if (range->kind == KV_RANGE_KEY)
-        return range->key.len > 0 && (!kv_key_is_own(range->key) || MUTANT(700));
+        return range->key.len > 0 && !kv_key_is_own(range->key);
     return range->kind == KV_RANGE_PREFIX ||
            (range->kind == KV_RANGE_BETWEEN && range->end.len <= KV_KEY_BYTES_MAX);
 }
@@ -90,7 +89,7 @@ static bool block_fits(const struct kv_txn_block *block, unsigned depth, size_t 
         block->else_count > KV_TXN_LIST_MAX)
         return false;
     *members += block->condition_count + block->then_count + block->else_count;
-    return (depth <= KV_TXN_DEPTH_MAX || MUTANT(701)) && *members <= KV_TXN_MEMBERS_MAX;
+    return depth <= KV_TXN_DEPTH_MAX && *members <= KV_TXN_MEMBERS_MAX;
 }
 
 /* last_op is the last one of the outermost `then`, or NULL. */

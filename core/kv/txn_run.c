@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 
 enum { EREFUSED = -2210 }; /* ends a run with evaluation.refusal, and never leaves this file */
 
@@ -166,7 +165,7 @@ static bool pass_record(void *ctx, struct dkv_slice key, const struct kv_record 
         return false;
     if (pass_writes(pass, &key) || !pass->wants_more)
         return pass->wants_more;
-    if (pass->sees_writes && is_revoked(pass->e, record->lease) && !MUTANT(702))
+    if (pass->sees_writes && is_revoked(pass->e, record->lease))
         return true;
     pass->wants_more = pass->each(pass->ctx, key, record);
     /* A delete has inserted its write at the merge position. */
@@ -244,7 +243,7 @@ static bool holds_for(const struct kv_condition *condition, const struct kv_reco
         order = -order;
     if (condition->target == KV_TARGET_VALUE) {
         if (record == NULL)
-            return MUTANT(703) && condition->relation == KV_NOT_EQUAL;
+            return false;
         order = kv_key_compare(record->value, condition->value);
     }
     if (condition->relation == KV_LESS || condition->relation == KV_GREATER)
@@ -259,7 +258,7 @@ static bool judge_record(void *ctx, struct dkv_slice key, const struct kv_record
     (void)key;
     verdict->is_empty = false;
     verdict->holds = holds_for(verdict->condition, record);
-    return verdict->holds && !MUTANT(704);
+    return verdict->holds;
 }
 
 static int judge(struct evaluation *e, const struct kv_condition *condition, bool sees_writes,
@@ -282,7 +281,7 @@ static int judge_block(struct evaluation *e, const struct kv_txn_block *block, b
 
     *holds_out = true;
     for (size_t i = 0; i < block->condition_count && *holds_out && status == DKV_OK; i++)
-        status = judge(e, &block->conditions[i], MUTANT(705), holds_out);
+        status = judge(e, &block->conditions[i], false, holds_out);
     return status;
 }
 
@@ -353,7 +352,7 @@ static int run_delete(struct step *step)
 
     if (status != DKV_OK || !step->result.has_more)
         return status;
-    if (!(step->op->flags & KV_DELETE_STEP) && !MUTANT(706))
+    if (!(step->op->flags & KV_DELETE_STEP))
         return refuse(step->e, KV_OUTCOME_TOO_MANY);
     step->e->is_partial = true;
     return DKV_OK;
@@ -373,7 +372,7 @@ static int check_lease(struct evaluation *e, uint64_t id)
     lease = source->lease(source, id);
     if (lease == NULL)
         return refuse(e, KV_OUTCOME_NO_LEASE);
-    if (!kv_lease_allows(lease->owner, txn->caller, txn->flags & KV_TXN_ADMIN) && !MUTANT(707))
+    if (!kv_lease_allows(lease->owner, txn->caller, txn->flags & KV_TXN_ADMIN))
         return refuse(e, KV_OUTCOME_NOT_OWNER);
     return DKV_OK;
 }
@@ -451,7 +450,7 @@ static int run_revoke(struct evaluation *e, const struct kv_txn_op *op)
 static int run_require(struct evaluation *e, const struct kv_txn_op *op)
 {
     bool holds;
-    int status = judge(e, op->condition, !MUTANT(708), &holds);
+    int status = judge(e, op->condition, true, &holds);
 
     return status == DKV_OK && !holds ? refuse(e, KV_OUTCOME_REQUIRE) : status;
 }
@@ -566,8 +565,7 @@ int kv_txn_run(const struct kv_txn_run *run, struct kv_result *result_out)
         dkv_assert(e.refusal >= KV_OUTCOME_REQUIRE);
         *result_out = (struct kv_result){e.refusal, run->revision};
         status = DKV_OK;
-        if (!MUTANT(709))
-            e.effects->write_count = e.effects->lease_op_count = 0;
+        e.effects->write_count = e.effects->lease_op_count = 0;
     }
     kv_effects_fini(&unwanted);
     return status;

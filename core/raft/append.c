@@ -41,8 +41,6 @@ static raft_index find_conflict(const struct raft *r, const struct raft_message 
 {
     raft_index first = r->tail.base > m->index ? r->tail.base - m->index : 0;
 
-    if (MUTANT(41))
-        return 0;
     if (first == 0 && m->index <= r->commit && m->log_term != 0 &&
         raft__tail_term(&r->tail, m->index) != m->log_term)
         return m->index;
@@ -67,7 +65,7 @@ static bool contradicts(const struct raft *r, const struct raft_message *m)
             continue;
         if (e->index > r->matched)
             return false;
-        if (e->term != raft__tail_term(&r->tail, e->index) && !MUTANT(3))
+        if (e->term != raft__tail_term(&r->tail, e->index))
             return true;
     }
     return false;
@@ -103,12 +101,10 @@ static void take_entries(struct raft *r, const struct raft_message *m)
     for (uint32_t i = 0; i < m->count; i++) {
         const struct raft_entry *e = &m->entries[i];
 
-        if (e->index <= r->commit && !MUTANT(4))
+        if (e->index <= r->commit)
             continue;
         if (e->index <= r->tail.last) {
-            if (raft__tail_term(&r->tail, e->index) == e->term && !(MUTANT(4) && i == 0))
-                continue;
-            if (MUTANT(4) && e->index <= r->commit)
+            if (raft__tail_term(&r->tail, e->index) == e->term)
                 continue;
             raft__truncate(r, e->index);
         }
@@ -144,14 +140,10 @@ int raft__on_append(struct raft *r, const struct raft_message *m)
     take_entries(r, m);
     if (verified < r->commit) /* the committed prefix is verified by being committed */
         verified = r->commit;
-    if (MUTANT(3))
-        verified = r->tail.last;
     if (verified > r->matched)
         r->matched = verified;
     r->ack_due = true;
     verified = m->commit < r->matched ? m->commit : r->matched;
-    if (MUTANT(14))
-        verified = m->commit < r->tail.last ? m->commit : r->tail.last;
     if (verified > r->commit)
         r->commit = verified;
     return DKV_OK;
@@ -184,8 +176,6 @@ raft_index raft__durable_match(const struct raft *r)
 {
     raft_index durable = raft__intact_durable(r);
 
-    if (MUTANT(5))
-        return r->matched;
     return durable < r->matched ? durable : r->matched;
 }
 
@@ -211,7 +201,7 @@ void raft__follower_send(struct raft *r)
         return;
     if (r->receipt_due)
         send_receipt(r);
-    if ((!term_is_durable && !MUTANT(5)) || r->installing)
+    if (!term_is_durable || r->installing)
         return;
     if (ack > r->acked || (r->ack_due && ack == r->matched)) {
         r->acked = ack;

@@ -49,8 +49,7 @@ int raft__change(struct raft *r, const struct raft_event *event)
 
     if (r->role != RAFT_LEADER)
         return RAFT_ENOTLEADER;
-    if (r->transfer_target != 0 || (is_changing(r) && !MUTANT(44)) ||
-        (!raft__commit_is_current(r) && !MUTANT(9)))
+    if (r->transfer_target != 0 || is_changing(r) || !raft__commit_is_current(r))
         return RAFT_EBUSY;
     rc = raft_members_change(raft__members(r), event->change.changes, event->change.count, &next);
     if (rc == DKV_OK && event->change.context != NULL)
@@ -86,7 +85,7 @@ void raft__change_poll(struct raft *r)
 
     if (r->confs[r->confs_count - 1].index > r->commit || !raft__commit_is_current(r))
         return;
-    if (r->quorum.outgoing != 0 && !MUTANT(45)) {
+    if (r->quorum.outgoing != 0) {
         struct raft_members next; /* 37 KiB, which are cleared: not in every turn */
 
         raft_members_leave(raft__members(r), &next);

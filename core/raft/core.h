@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "dkv/types.h"
-#include "base/mutant.h"
 #include "base/scratch.h"
 #include "raft/quorum.h"
 #include "raft/raft.h"

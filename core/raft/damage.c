@@ -15,7 +15,7 @@ raft_index raft__intact_durable(const struct raft *r)
 {
     raft_index intact;
 
-    if (!raft__has_open_damage(r) || MUTANT(150))
+    if (!raft__has_open_damage(r))
         return r->durable;
     intact = r->damaged_first > r->commit ? r->damaged_first - 1 : r->commit;
     return intact < r->durable ? intact : r->durable;

@@ -67,10 +67,8 @@ void raft__become_follower(struct raft *r, raft_term term, raft_id leader, uint3
         r->acked = 0;
         r->ack_due = false;
         r->receipt_due = false;
-        r->receipt_seq = MUTANT(42) ? r->receipt_seq : 0;
+        r->receipt_seq = 0;
         r->receipt_sent = 0;
-    } else if (MUTANT(2) && !was_follower) {
-        r->hard.vote = 0;
     }
     if (r->role != RAFT_FOLLOWER || r->leader != leader)
         r->why = why;
@@ -105,7 +103,7 @@ bool raft__is_promotable(const struct raft *r)
 {
     const struct raft_conf *latest = &r->confs[r->confs_count - 1];
 
-    if (r->installing || (raft__has_open_damage(r) && !MUTANT(152)))
+    if (r->installing || raft__has_open_damage(r))
         return false;
     return votes_in(r, latest) ||
            (latest->index > r->commit && r->confs_count > 1 && votes_in(r, latest - 1));
@@ -170,8 +168,8 @@ static void ask_for_votes(struct raft *r, uint32_t type, raft_term term)
 static void become_leader(struct raft *r)
 {
     dkv_assert(r->role == RAFT_CANDIDATE);
-    dkv_assert(MUTANT(6) || (r->hard_durable.term == r->hard.term &&
-                             r->hard_durable.vote == r->config.self)); /* I-14 */
+    dkv_assert(r->hard_durable.term == r->hard.term &&
+               r->hard_durable.vote == r->config.self); /* I-14 */
     r->role = RAFT_LEADER;
     r->leader = r->config.self;
     r->why = RAFT_WHY_ELECTED;
@@ -226,14 +224,14 @@ void raft__election_persisted(struct raft *r)
 {
     bool is_durable = r->hard_durable.term == r->hard.term && r->hard_durable.vote == r->hard.vote;
 
-    if (r->role == RAFT_CANDIDATE && !r->vote_requested && (is_durable || MUTANT(6))) {
+    if (r->role == RAFT_CANDIDATE && !r->vote_requested && is_durable) {
         r->vote_requested = true;
         vote_for_self(r);
         ask_for_votes(r, RAFT_MSG_VOTE, r->hard.term);
         count_votes(r);
         return;
     }
-    if (r->vote_reply_to != 0 && (is_durable || MUTANT(26))) {
+    if (r->vote_reply_to != 0 && is_durable) {
         raft__send(r, (struct raft_message){.type = RAFT_MSG_VOTE_REPLY,
                                             .flags = r->vote_reply_flags,
                                             .to = r->vote_reply_to,
@@ -248,7 +246,7 @@ void raft__campaign(struct raft *r, uint32_t why)
         raft__timer_reset(r);
         return;
     }
-    if (raft__has_promised(r) && !MUTANT(55)) {
+    if (raft__has_promised(r)) {
         r->election_at_us =
             r->promised_until_us + random_between(r, 0, r->config.election_timeout_us / 4);
         return;
@@ -261,8 +259,6 @@ void raft__campaign(struct raft *r, uint32_t why)
     vote_for_self(r);
     r->campaign_forced = false;
     timer_candidate(r);
-    if (MUTANT(15))
-        r->hard = (struct raft_hard_state){.term = r->hard.term + 1};
     ask_for_votes(r, RAFT_MSG_PREVOTE, r->hard.term + 1);
     count_votes(r);
 }
@@ -280,7 +276,7 @@ static bool has_live_leader(const struct raft *r)
 {
     if (r->role == RAFT_LEADER)
         return true;
-    return (r->leader != 0 || MUTANT(33)) && !r->leader_gone &&
+    return r->leader != 0 && !r->leader_gone &&
            r->now_us < r->leader_contact_us + r->config.election_timeout_us;
 }
 
@@ -288,8 +284,6 @@ static bool log_is_good_enough(const struct raft *r, const struct raft_message *
 {
     raft_term own = raft__tail_last_term(&r->tail);
 
-    if (MUTANT(27))
-        return m->index >= r->tail.last;
     return m->log_term > own || (m->log_term == own && m->index >= r->tail.last);
 }
 
@@ -298,8 +292,7 @@ static bool log_is_good_enough(const struct raft *r, const struct raft_message *
 static bool may_grant(const struct raft *r, const struct raft_message *m, uint32_t *flags_out)
 {
     *flags_out = vote_flags(r, m->log_term, m->index);
-    return log_is_good_enough(r, m) &&
-           (*flags_out == 0 || (m->flags & RAFT_KNOWS_PARTIAL) != 0 || MUTANT(40));
+    return log_is_good_enough(r, m) && (*flags_out == 0 || (m->flags & RAFT_KNOWS_PARTIAL) != 0);
 }
 
 static void refuse_vote(struct raft *r, const struct raft_message *m, uint32_t type)
@@ -355,7 +348,7 @@ static bool is_free_for(const struct raft *r, const struct raft_message *m)
 {
     if (r->hard.vote == 0)
         return r->leader == 0;
-    return r->hard.vote == m->from && ((m->flags & RAFT_RECOVERS) == 0 || MUTANT(39));
+    return r->hard.vote == m->from && (m->flags & RAFT_RECOVERS) == 0;
 }
 
 static bool protects_leader(const struct raft *r, const struct raft_message *m)
@@ -379,8 +372,6 @@ void raft__on_vote(struct raft *r, const struct raft_message *m)
     if (m->term > r->hard.term)
         raft__become_follower(r, m->term, 0, RAFT_WHY_HIGHER_TERM);
     may_vote = is_free_for(r, m);
-    if (MUTANT(28))
-        may_vote = r->leader == 0;
     if (!may_vote || !may_grant(r, m, &flags)) {
         refuse_vote(r, m, RAFT_MSG_VOTE_REPLY);
         return;
@@ -405,10 +396,6 @@ void raft__on_vote_reply(struct raft *r, const struct raft_message *m)
     if ((m->flags & RAFT_REJECT) != 0) {
         if ((r->granted >> slot & 1) == 0)
             r->refused |= (uint64_t)1 << slot;
-    } else if (MUTANT(16)) {
-        while (slot < 63 && (r->granted >> slot & 1) != 0)
-            slot++;
-        r->granted |= (uint64_t)1 << slot;
     } else {
         note_grant(r, (uint64_t)1 << slot, m->flags);
     }

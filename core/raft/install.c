@@ -40,10 +40,6 @@ static void replace_log(struct raft *r, raft_index index, raft_term term,
     if (r->role != RAFT_FOLLOWER) /* the leader was not heard while the file was verified */
         raft__become_follower(r, r->hard.term, 0, RAFT_WHY_SNAPSHOT);
     raft__drop_range(r, r->apply_handed + 1, r->tail.last, RAFT_WHY_SNAPSHOT);
-    if (MUTANT(12) && r->tail.last > index) {
-        r->commit = index;
-        return;
-    }
     r->install_members = *members;
     r->install = (struct raft_install){index, term, &r->install_members};
     r->installing = r->restoring = true;

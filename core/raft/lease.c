@@ -28,8 +28,6 @@ uint64_t raft__promise(struct raft *r)
 
 bool raft__has_promised(const struct raft *r)
 {
-    if ((MUTANT(48) && r->leader_gone) || (MUTANT(49) && r->why == RAFT_WHY_HIGHER_TERM))
-        return false;
     return r->now_us < r->promised_until_us;
 }
 
@@ -45,7 +43,7 @@ void raft__lease_renew(struct raft *r)
         return;
     for (uint32_t i = RAFT_LEASE_ROUNDS - 1; i > 0; i--)
         rounds[i] = rounds[i - 1];
-    r->read_seq += MUTANT(50) ? 0 : 1;
+    r->read_seq++;
     r->read_seq_for_all = r->read_seq;
     rounds[0] = (struct raft_lease_round){.seq = r->read_seq, .begun_us = r->now_us};
 }
@@ -65,12 +63,12 @@ static const struct raft_lease_round *round_of(const struct raft *r, uint64_t se
 void raft__lease_extend(struct raft *r, struct raft_peer *p, const struct raft_message *m)
 {
     const struct raft_lease_round *round = round_of(r, m->read_seq);
-    uint64_t promise_us = MUTANT(51) ? r->config.election_timeout_us : m->promise_us;
+    uint64_t promise_us = m->promise_us;
     uint64_t until_us;
 
     if (round == NULL || m->read_seq > r->read_seq || promise_us > RAFT_PROMISE_MAX_US)
         return;
-    until_us = (MUTANT(18) ? r->now_us : round->begun_us) + promise_us / (MUTANT(52) ? 1 : 2);
+    until_us = round->begun_us + promise_us / 2;
     if (until_us > p->lease_until_us)
         p->lease_until_us = until_us;
 }
@@ -79,8 +77,7 @@ void raft__lease_extend(struct raft *r, struct raft_peer *p, const struct raft_m
  * hand-over was given up, so there is no lease for the rest of the term (R-L7). */
 void raft__lease_give_up(struct raft *r)
 {
-    if (!MUTANT(19))
-        r->handed_over_term = r->hard.term;
+    r->handed_over_term = r->hard.term;
 }
 
 /* Computed each time from the present members and the time of the latest event, which is not earlier than
@@ -91,11 +88,9 @@ bool raft__has_lease(const struct raft *r)
 
     if (!r->config.lease_reads)
         return false;
-    if (r->handed_over_term == r->hard.term && (!MUTANT(53) || r->transfer_target != 0))
+    if (r->handed_over_term == r->hard.term)
         return false;
     for (uint32_t i = 0; i < r->peers_count; i++)
         until_us[i] = i == r->self_slot ? RAFT_NEVER : r->peers[i].lease_until_us;
-    if (MUTANT(54))
-        return r->now_us < raft__quorum_value(r->quorum, until_us);
     return r->now_us < raft__agreed_value(r, until_us);
 }

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "dkv/types.h"
-#include "base/mutant.h"
 
 #define VERSION_PLAIN        1
 #define VERSION_WITH_CONTEXT 2
@@ -155,7 +154,7 @@ int raft_members_change(const struct raft_members *m, const struct raft_change *
     dkv_assert(!raft_members_is_joint(m));
     *next_out = *m;
     rc = change_all(next_out, changes, count);
-    if (rc != DKV_OK || count_changed_voters(m, next_out) <= 1 || MUTANT(43))
+    if (rc != DKV_OK || count_changed_voters(m, next_out) <= 1)
         return rc;
     return raft_members_enter(m, changes, count, next_out);
 }

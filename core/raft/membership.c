@@ -36,7 +36,7 @@ uint64_t raft__voters(const struct raft *r)
 static void meet(struct raft *r, struct raft_peer *p)
 {
     raft__peer_reset(r, p);
-    p->contact_us = MUTANT(46) ? 0 : r->now_us;
+    p->contact_us = r->now_us;
 }
 
 static void part(struct raft *r, struct raft_peer *p)
@@ -75,7 +75,7 @@ static void take_effect(struct raft *r)
         r->peers[i].id = m->member[i].id;
         if (m->member[i].id == r->config.self)
             r->self_slot = i;
-        if ((flags & RAFT_MEMBER_VOTER) != 0 || MUTANT(24))
+        if ((flags & RAFT_MEMBER_VOTER) != 0)
             r->quorum.incoming |= bit;
         if ((flags & RAFT_MEMBER_OUTGOING) != 0)
             r->quorum.outgoing |= bit;
@@ -163,7 +163,7 @@ void raft__conf_truncate(struct raft *r, raft_index from)
         pop(r);
         is_changed = true;
     }
-    if (is_changed && !MUTANT(29))
+    if (is_changed)
         take_effect(r);
 }
 
@@ -173,7 +173,7 @@ const struct raft_conf *raft__conf_at(const struct raft *r, raft_index index)
 
     while (i > 0 && r->confs[i].index > index)
         i--;
-    return &r->confs[MUTANT(25) ? r->confs_count - 1 : i];
+    return &r->confs[i];
 }
 
 void raft__conf_compact(struct raft *r, raft_index index)

@@ -56,7 +56,7 @@ void raft__truncate(struct raft *r, raft_index from)
     }
     if (r->durable >= from)
         r->durable = from - 1;
-    for (uint32_t i = 0; i < r->tickets_count && !MUTANT(13); i++) {
+    for (uint32_t i = 0; i < r->tickets_count; i++) {
         struct raft_ticket *t = ticket_at(r, i);
 
         if (t->claim >= from)
@@ -102,7 +102,7 @@ void raft__on_persisted(struct raft *r, uint64_t ticket)
         const struct raft_ticket *t = ticket_at(r, 0);
 
         if (t->claim > r->durable)
-            r->durable = t->claim < r->tail.last || !MUTANT(13) ? t->claim : r->tail.last;
+            r->durable = t->claim;
         r->hard_durable = t->hard;
         r->tickets_head = (r->tickets_head + 1) % r->tickets_max;
         r->tickets_count--;

@@ -13,7 +13,7 @@ void raft__check_invariants(const struct raft *r)
     dkv_assert(r->restoring || r->tail.base <= r->applied);     /* I-12 */
     dkv_assert(r->hard.term >= raft__tail_last_term(&r->tail)); /* R-P1 */
     dkv_assert(r->role != RAFT_LEADER || r->leader == r->config.self);
-    dkv_assert(r->matched <= r->tail.last || MUTANT(12));
+    dkv_assert(r->matched <= r->tail.last);
     dkv_assert(r->confs_count > 0);
 }
 

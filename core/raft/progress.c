@@ -55,7 +55,7 @@ void raft__peer_fini(struct raft_peer *p)
 
 void raft__peer_probe(struct raft_peer *p, raft_index next)
 {
-    dkv_assert(next > p->match || MUTANT(17));
+    dkv_assert(next > p->match);
     forget_inflight(p);
     raft__peer_fetch_drop(p);
     p->state = RAFT_PEER_PROBE;

@@ -1,6 +1,5 @@
 #include "raft/quorum.h"
 
-#include "base/mutant.h"
 #include "base/scratch.h"
 
 static uint32_t bits(uint64_t mask)
@@ -28,7 +27,7 @@ static uint64_t majority_value(uint64_t mask, const uint64_t *value)
             sorted[at] = sorted[at - 1];
         sorted[at] = v;
     }
-    return sorted[MUTANT(30) ? (count - 1) / 2 : count / 2];
+    return sorted[count / 2];
 }
 
 static enum raft_vote_result majority_vote(uint64_t mask, uint64_t granted, uint64_t refused)
@@ -45,7 +44,7 @@ static enum raft_vote_result majority_vote(uint64_t mask, uint64_t granted, uint
 uint64_t raft__quorum_value(struct raft_quorum q, const uint64_t *value)
 {
     uint64_t in = majority_value(q.incoming, value);
-    uint64_t out = MUTANT(10) ? UINT64_MAX : majority_value(q.outgoing, value);
+    uint64_t out = majority_value(q.outgoing, value);
 
     return in < out ? in : out;
 }

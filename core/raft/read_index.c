@@ -105,7 +105,7 @@ static void serve_first(struct raft *r, raft_index index)
 
 void raft__reads_start(struct raft *r)
 {
-    bool is_ready = raft__commit_is_current(r) || MUTANT(8);
+    bool is_ready = raft__commit_is_current(r);
 
     if (!is_ready || r->reads_assigned == r->reads_count)
         return;
@@ -114,8 +114,7 @@ void raft__reads_start(struct raft *r)
             serve_first(r, r->commit);
         return;
     }
-    if (!MUTANT(7) || r->reads_assigned == 0)
-        r->read_seq++;
+    r->read_seq++;
     for (uint32_t i = r->reads_assigned; i < r->reads_count; i++) {
         struct raft_read *read = read_at(r, i);
 
@@ -194,8 +193,6 @@ void raft__reads_confirm(struct raft *r)
     for (uint32_t i = 0; i < r->peers_count; i++)
         acked[i] = i == r->self_slot ? r->read_seq : r->peers[i].read_acked;
     confirmed = raft__agreed_value(r, acked);
-    if (MUTANT(31))
-        confirmed = r->read_seq;
     while (r->reads_assigned > 0 && read_at(r, 0)->seq <= confirmed)
         serve_first(r, read_at(r, 0)->index);
 }

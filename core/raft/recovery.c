@@ -30,7 +30,7 @@ bool raft__has_lost_votes(const struct raft *r)
 /* Is a log that ends there at least as good as the one that this node once had? */
 bool raft__covers_loss(const struct raft *r, raft_term log_term, raft_index last)
 {
-    if (!raft__is_recovering(r) || MUTANT(34))
+    if (!raft__is_recovering(r))
         return true;
     return log_term > r->hard.lost_term ||
            (log_term == r->hard.lost_term && last >= r->hard.lost_index);
@@ -65,7 +65,7 @@ void raft__check_acknowledged(struct raft *r, const struct raft_message *m)
         has_entry(r, m->index, m->log_term) && (r->installing || m->commit <= r->tail.last);
     raft_index known = m->index > m->commit ? m->index : m->commit;
 
-    if (has_all || MUTANT(35))
+    if (has_all)
         return;
     if (!raft__is_recovering(r) || (!raft__has_lost_votes(r) && known > r->hard.lost_index))
         raft__lose(r, RAFT_LOST_VOTES, known);
@@ -172,8 +172,6 @@ bool raft__peer_speaks(struct raft *r, struct raft_peer *p, const struct raft_me
 
 bool raft__peer_is_whole_again(const struct raft *r, const struct raft_peer *p)
 {
-    if (MUTANT(36))
-        return p->recovery != 0;
     return p->recovery != 0 && p->match >= p->recovery_until && r->commit >= p->recovery_until;
 }
 
@@ -183,7 +181,7 @@ static uint64_t partial_members(const struct raft *r)
 {
     uint64_t mask = 0;
 
-    for (uint32_t i = 0; i < r->peers_count && !MUTANT(37); i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         bool is_partial = i == r->self_slot ? raft__has_lost_votes(r) : r->peers[i].is_partial;
 
         mask |= (uint64_t)is_partial << i;
@@ -213,12 +211,12 @@ uint64_t raft__agreed_value(const struct raft *r, const uint64_t *value)
  * operator decides to go on without them. */
 static bool may_all_copies_be_cut(const struct raft *r)
 {
-    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON && !MUTANT(164);
+    return raft__quorum_vote(r->quorum, r->were_cut, 0) == RAFT_VOTE_WON;
 }
 
 enum raft_vote_result raft__agreed_vote(const struct raft *r)
 {
-    uint64_t partial = MUTANT(38) ? 0 : r->partial;
+    uint64_t partial = r->partial;
     enum raft_vote_result result =
         raft__quorum_vote(r->quorum, r->granted & ~partial, r->refused | partial);
 

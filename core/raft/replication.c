@@ -91,7 +91,7 @@ void raft__on_append_reply(struct raft *r, const struct raft_message *m)
     if (m->index > r->tail.last)
         return; /* not from our log */
     is_news = m->index > p->match;
-    if (is_news || MUTANT(17))
+    if (is_news)
         p->match = m->index;
     if (p->next <= p->match)
         p->next = p->match + 1;
@@ -174,12 +174,10 @@ void raft__leader_commit(struct raft *r)
 
     for (uint32_t i = 0; i < r->peers_count; i++)
         match[i] = i == r->self_slot ? r->durable : r->peers[i].match;
-    if (MUTANT(5) && r->self_slot < MEMBERS_MAX)
-        match[r->self_slot] = r->tail.last;
     index = raft__agreed_value(r, match);
     if (index <= r->commit)
         return;
-    if (raft__tail_term(&r->tail, index) != r->hard.term && !MUTANT(1))
+    if (raft__tail_term(&r->tail, index) != r->hard.term)
         return;
     for (raft_index i = r->commit + 1; i <= index && r->uncommitted_bytes > 0; i++) {
         const struct raft_entry *e = i > r->term_start ? raft__tail_at(&r->tail, i) : NULL;

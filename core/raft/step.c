@@ -175,8 +175,7 @@ static int start(struct raft *r, const struct raft_start *s)
     if (rc != DKV_OK)
         return rc;
     r->started = true;
-    if (!MUTANT(47))
-        (void)raft__promise(r); /* it may have given one just before it ended (R-L4) */
+    (void)raft__promise(r); /* it may have given one just before it ended (R-L4) */
     raft__timer_reset(r);
     if (raft__voters(r) == (uint64_t)1 << r->self_slot % 64 && r->self_slot < MEMBERS_MAX)
         r->election_at_us = r->now_us; /* nobody to wait for */

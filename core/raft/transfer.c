@@ -54,7 +54,7 @@ void raft__transfer_poll(struct raft *r)
         raft__transfer_abort(r, RAFT_WHY_MEMBERS_CHANGED);
         return;
     }
-    if (p->match != r->tail.last && !MUTANT(32))
+    if (p->match != r->tail.last)
         return;
     /* Who waits for an entry that is committed hears of it from this leader; for the others the outcome would be
      * unknown.  But a leader that hands over because nothing gets committed may not wait for long. */

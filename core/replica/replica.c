@@ -9,7 +9,6 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "replica/backup/api.h"
 #include "replica/client/api.h"
@@ -36,7 +35,7 @@ static const struct raft_entry *entry_of(void *ctx, const struct raft_message *m
 static bool confirms_too_early(const struct replica *r, const struct raft_message *m)
 {
     return m->type == RAFT_MSG_APPEND_REPLY && (m->flags & RAFT_REJECT) == 0 &&
-           wal_is_resetting(r->wal) && !MUTANT(205);
+           wal_is_resetting(r->wal);
 }
 
 static void send_messages(struct replica *r, const struct raft_output *out)

@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
@@ -106,7 +105,7 @@ static int restore_best(struct replica *r, const struct wal_recovery *recovery,
 {
     struct snapshot_file file = {0};
 
-    if (r->begins_alone && !MUTANT(255))
+    if (r->begins_alone)
         file = snapshot__find_behind(r->env->fs, recovery);
     if (file.index <= r->state.index)
         return restore_storage(r, recovery, restore, err);
@@ -164,7 +163,7 @@ static bool is_storage_ahead(const struct replica *r, const struct wal_recovery 
 static bool is_storage_past_cut(const struct replica *r, const struct wal_recovery *recovery)
 {
     return recovery->hard.cut_index != 0 && !r->begins_alone &&
-           r->state.index > recovery->base_index && !MUTANT(163) &&
+           r->state.index > recovery->base_index &&
            (r->state.index > recovery->last_index ||
             r->state.term != wal_recovery_term(recovery, r->state.index));
 }
@@ -173,8 +172,8 @@ static bool is_storage_past_cut(const struct replica *r, const struct wal_recove
  * What a killed process has left in a storage may not be synced, and a server such as Redis promises nothing. */
 static bool make_storage_durable(struct replica *r)
 {
-    return MUTANT(307) || (r->config.storage_is_durable &&
-                           r->config.ops->sync_storage(r->config.ctx) >= r->state.index);
+    return r->config.storage_is_durable &&
+           r->config.ops->sync_storage(r->config.ctx) >= r->state.index;
 }
 
 static void do_without_storage(struct replica *r, const char *why)
@@ -325,7 +324,7 @@ static void want_file_if_none(struct replica *r)
 
     raft_status(r->raft, &status);
     if (!r->config.storage_is_durable && !r->lacks_content &&
-        snapshot__newest(r)->index < status.compacted && !MUTANT(308))
+        snapshot__newest(r)->index < status.compacted)
         snapshot__want_file(r);
 }
 

@@ -1,6 +1,5 @@
 #include "service/leases.h"
 
-#include "base/mutant.h"
 #include "service/private.h"
 #include "service/rights.h"
 
@@ -72,8 +71,7 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
         return status;
     if (kv_lease_decode(key, record->value, &stored) != DKV_OK)
         return DKV_ECORRUPT;
-    if (!kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op)) &&
-        !MUTANT(826))
+    if (!kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op)))
         return SERVICE_ENOT_OWNER;
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
@@ -164,7 +162,7 @@ static void on_local_owner_read(struct service_op *op, int status)
     status = take_read(lease, status);
     if (status == DKV_OK)
         ask_renewal(lease);
-    else if ((status == SERVICE_ENO_LEASE || status == SERVICE_ENOT_OWNER) && !MUTANT(827))
+    else if (status == SERVICE_ENO_LEASE || status == SERVICE_ENOT_OWNER)
         service_await_readable(op, SERVICE_LINEARIZABLE, on_owner_readable);
     else
         finish(lease, status);
@@ -191,7 +189,7 @@ static bool may_know(const struct service_op *op, struct dkv_slice key)
 
     return service_allows_range(op, ACCESS_WRITE, &range) ||
            service_allows_range(op, ACCESS_READ, &range) ||
-           service_allows_range(op, ACCESS_LIST, &range) || MUTANT(828);
+           service_allows_range(op, ACCESS_LIST, &range);
 }
 
 static bool on_attachment(struct service_range *range, struct dkv_slice key,

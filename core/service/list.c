@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "base/mutant.h"
 #include "service/reads.h"
 
 enum { PAGE_BYTES = 1 << 20, RESTARTS_MAX = 2 };
@@ -102,7 +101,7 @@ static void on_range_done(struct service_op *op, int status)
             return;
         }
     }
-    if (is_lost && list->revision == 0 && !MUTANT(787)) {
+    if (is_lost && list->revision == 0) {
         if (list->count == 0) {
             read_despite_loss(list);
             return;

@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "service/rights.h"
 #include "service/watch_private.h"
 
@@ -82,7 +81,7 @@ static void on_turn(struct service_op *op, int status);
 static void try_if_due(struct service_lock *lock)
 {
     const struct lock_queue *queue = lock->queue;
-    bool is_first = queue->waiters.next == &lock->in_queue || MUTANT(800);
+    bool is_first = queue->waiters.next == &lock->in_queue;
 
     if (lock->is_trying || !(lock->must_try || (is_first && queue->freed > queue->taken)))
         return;
@@ -108,7 +107,7 @@ static void leave_queue(struct service_lock *lock)
     if (list_is_empty(&queue->waiters)) {
         kv_table_remove(lock->watch.op->service->lock_queues, &queue->link);
         free(queue);
-    } else if (!MUTANT(801)) {
+    } else {
         wake_first(queue);
     }
 }
@@ -247,7 +246,7 @@ static int check_owner(const struct service_lock *lock)
 
     if (status == DKV_OK)
         status = kv_lease_decode(key, op->record->value, &lease);
-    if (status != DKV_OK || MUTANT(802))
+    if (status != DKV_OK)
         return status;
     return kv_lease_allows(lease.owner, service_caller_name(op), service_is_admin_of_all(op))
                ? DKV_OK
@@ -289,7 +288,7 @@ static void propose_unlock(struct service_lock *lock, service_done_fn *done)
         .range = key, .target = KV_TARGET_CREATED, .relation = KV_EQUAL, .number = lock->fence};
     lock->ops[0] = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = key};
     lock->txn.txn.block = (struct kv_txn_block){.conditions = lock->conditions,
-                                                .condition_count = MUTANT(803) ? 0 : 1,
+                                                .condition_count = 1,
                                                 .then_ops = lock->ops,
                                                 .then_count = 1};
     service_txn(lock->watch.op, &lock->txn, done);
@@ -307,7 +306,7 @@ static bool is_orphan(const struct service_lock *lock)
 {
     const struct service_op *op = lock->watch.op;
 
-    return lock->ttl_ms != 0 && lock->idempotency_key.len == 0 && !MUTANT(804) &&
+    return lock->ttl_ms != 0 && lock->idempotency_key.len == 0 &&
            (!op->front_end->is_connected(op) ||
             (lock->queue != NULL && lock->end_status == SERVICE_EGONE));
 }

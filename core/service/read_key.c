@@ -1,5 +1,4 @@
 /* One key at a revision: what the storage has, unless the history window knows a later change. */
-#include "base/mutant.h"
 #include "replica/history/past.h"
 #include "service/keys.h"
 #include "service/reads.h"
@@ -28,7 +27,7 @@ static int undo_later_changes(struct service_op *op)
     int status;
 
     /* A record that is old enough needs no search, if it is from the same content. */
-    if (op->record != NULL && op->record->revision <= op->past.revision + MUTANT(783)) {
+    if (op->record != NULL && op->record->revision <= op->past.revision) {
         status = history_prepare(history, op->past.revision, &epoch);
         return status == DKV_OK && epoch != op->past.epoch ? SERVICE_EREPLACED : status;
     }

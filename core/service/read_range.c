@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/history/past.h"
 #include "service/reads.h"
 
@@ -68,8 +67,7 @@ static void set_predecessor(struct buf *to, struct dkv_slice key, const struct s
         return;
     }
     to->data[to->len - 1]--;
-    if (!MUTANT(784))
-        pad_key(to, range);
+    pad_key(to, range);
 }
 
 static void set_bounds(struct range_state *s)
@@ -128,7 +126,7 @@ static struct history_keys keys_of_piece(const struct range_state *s)
         keys.first = reads_slice(&s->position);
         keys.skips_first = true;
     }
-    if (s->is_cut && !MUTANT(785))
+    if (s->is_cut)
         keys.last = last_key_of_piece(s);
     return keys;
 }
@@ -147,7 +145,7 @@ static bool offer(struct service_range *range, struct dkv_slice key, struct kv_r
 /* The window has users' keys and own keys in one order. */
 static bool offer_old(struct service_range *range, const struct kv_change *change)
 {
-    if (!change->has_old || (kv_key_is_own(change->key) != range->is_own && !MUTANT(786)))
+    if (!change->has_old || kv_key_is_own(change->key) != range->is_own)
         return true;
     return offer(range, change->key, change->old_record);
 }

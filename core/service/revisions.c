@@ -1,7 +1,6 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/revisions.h"
 
-#include "base/mutant.h"
 #include "service/private.h"
 
 struct history *service_history(const struct service *service)
@@ -74,7 +73,7 @@ void service_follow_history(struct service *service)
 
 static bool is_applied(const struct service_op *op)
 {
-    return op->past.revision <= service_newest_revision(op->service) + MUTANT(781);
+    return op->past.revision <= service_newest_revision(op->service);
 }
 
 static bool is_any(const struct service_op *op)
@@ -196,7 +195,7 @@ void service__when_at(struct service_op *op, uint64_t revision,
     op->past.revision = revision;
     op->past.proceed = proceed;
     /* Another node may have given the revision, and only a barrier can rule that out. */
-    if (revision > service_newest_revision(op->service) && !MUTANT(782))
+    if (revision > service_newest_revision(op->service))
         consistency = SERVICE_LINEARIZABLE;
     service__when_readable(op, consistency, on_readable);
 }

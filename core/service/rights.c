@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mutant.h"
 #include "base/refusals.h"
 #include "service/private.h"
 
@@ -39,8 +38,8 @@ static void find_caller(struct service_op *op)
 
 static bool is_open(const struct access_guard *guard, enum needs needs)
 {
-    return needs == NEEDS_NOTHING || ((needs != NEEDS_ADMIN || MUTANT(410)) &&
-                                      needs != NEEDS_UNSAID && !access_guard_is_on(guard));
+    return needs == NEEDS_NOTHING ||
+           (needs != NEEDS_ADMIN && needs != NEEDS_UNSAID && !access_guard_is_on(guard));
 }
 
 static bool suffices(const struct access_token *caller, enum needs needs)
@@ -122,7 +121,7 @@ int service_admit(struct service_op *op, enum needs needs)
     if (op->caller == NULL)
         return refuse_caller(op);
     if (needs == NEEDS_ADMIN_OF_ALL)
-        return MUTANT(411) ? DKV_OK : service_authorize_prefix(op, ACCESS_ADMIN, all_keys);
+        return service_authorize_prefix(op, ACCESS_ADMIN, all_keys);
     if (needs == NEEDS_LEASES)
         return service_check_lease_user(op);
     if (suffices(op->caller, needs)) {
@@ -207,22 +206,22 @@ int service__reauthorize(struct service_op *op)
 {
     bool is_list = (op->rights & ACCESS_LIST) != 0;
 
-    if (op->is_free || MUTANT(412))
+    if (op->is_free)
         return DKV_OK;
     if (access_guard_refresh(guard_of(op)) == op->caller_version && !op->tokens_changed)
         return DKV_OK;
     if (!has_caller(op))
         return refuse_caller(op);
-    if (is_list && !MUTANT(413)) {
+    if (is_list) {
         int status = service_authorize_prefix(op, ACCESS_LIST, op->seen_keys);
 
         if (status != DKV_OK)
             return status;
     }
     if ((op->rights & ACCESS_READ) != 0)
-        return is_list && !MUTANT(414) ? service_authorize_prefix(op, ACCESS_READ, op->seen_keys)
-                                       : service_authorize(op, ACCESS_READ, op->seen_keys);
-    if ((op->rights & ~op->caller->rights) == 0 || MUTANT(415))
+        return is_list ? service_authorize_prefix(op, ACCESS_READ, op->seen_keys)
+                       : service_authorize(op, ACCESS_READ, op->seen_keys);
+    if ((op->rights & ~op->caller->rights) == 0)
         return DKV_OK;
     return refuse_unlogged(op, DENIED_MEANWHILE);
 }
@@ -243,8 +242,7 @@ int service_refresh_caller(struct service_op *op)
 {
     if (op->is_free)
         return DKV_OK;
-    if (!MUTANT(823))
-        (void)access_guard_refresh(guard_of(op));
+    (void)access_guard_refresh(guard_of(op));
     return has_caller(op) ? DKV_OK : refuse_caller(op);
 }
 
@@ -262,8 +260,7 @@ static bool allows_between(const struct access_token *token, enum access_right r
     for (size_t i = 0; i < token->rules_count; i++) {
         const struct access_rule *rule = &token->rules[i];
 
-        if (rule->right == right && !rule->allows && kv_range_contains(range, rule->prefix) &&
-            !MUTANT(824))
+        if (rule->right == right && !rule->allows && kv_range_contains(range, rule->prefix))
             return false;
     }
     return access_rules_allow(token->rules, token->rules_count, right, range->key) &&
@@ -343,8 +340,7 @@ int service_authorize_new_token(struct service_op *op, const struct access_token
     int status = DKV_OK;
 
     for (size_t i = 0; i < token->rules_count && status == DKV_OK; i++) {
-        if (!(i > 0 && MUTANT(416)))
-            status = service_authorize_prefix(op, ACCESS_ADMIN, token->rules[i].prefix);
+        status = service_authorize_prefix(op, ACCESS_ADMIN, token->rules[i].prefix);
     }
     return status;
 }
@@ -353,7 +349,7 @@ int service_authorize_stored_token(struct service_op *op, const struct access_to
 {
     if (!has_caller(op))
         return refuse_caller(op);
-    if (service_may_manage(op, token) || MUTANT(417))
+    if (service_may_manage(op, token))
         return DKV_OK;
     return refuse_right(op, DENIED_TOKEN, ACCESS_ADMIN,
                         (struct dkv_slice){token->name, strlen(token->name)});

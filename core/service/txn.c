@@ -1,7 +1,6 @@
 /* The course of a transaction: checks, the proposal or a read barrier, and the results.
  *
  * It runs several operations on the op in turn, and keeps the front end's done() meanwhile. */
-#include "base/mutant.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
 
@@ -29,11 +28,10 @@ static void propose(struct service_op *op, struct blob *command, service_done_fn
 
     dkv_assert(op->is_write);
     service__begin(op, done);
-    op->write =
-        (struct request_write){.head = {.kind = REQUEST_WRITE,
-                                        .tokens_revision = MUTANT(818) ? 0 : op->tokens_revision,
-                                        .done = on_proposed},
-                               .command = command};
+    op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
+                                                .tokens_revision = op->tokens_revision,
+                                                .done = on_proposed},
+                                       .command = command};
     if (command == NULL)
         service__finish(op, DKV_ENOMEM);
     else
@@ -89,7 +87,7 @@ static void on_applied(struct service_op *op, int status)
 
     if (wants_records(t)) {
         if (status == DKV_OK)
-            txn__evaluate(t, t->result.revision - (MUTANT(819) ? 0 : 1), on_results);
+            txn__evaluate(t, t->result.revision - 1, on_results);
         else
             finish(t, DKV_OK);
         return;
@@ -125,7 +123,7 @@ static int prepare_to_read(const struct service_txn *t)
         return DKV_OK;
     service_pin(t->op);
     service_node_view(t->op->service, &view);
-    if (view.storage_trouble[0] != '\0' && !MUTANT(820))
+    if (view.storage_trouble[0] != '\0')
         return SERVICE_EAWAY;
     return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : DKV_OK;
 }
@@ -136,7 +134,7 @@ static void begin_write(struct service_txn *t)
     int status = prepare_to_read(t);
 
     t->txn.flags &= KV_TXN_PLAIN;
-    if (service_is_admin_of_all(t->op) || MUTANT(821))
+    if (service_is_admin_of_all(t->op))
         t->txn.flags |= KV_TXN_ADMIN;
     if (status == DKV_OK && t->idempotency_key.len > 0)
         status = txn__add_receipt(t);
@@ -223,7 +221,7 @@ static void on_step(struct service_op *op, int status)
     }
     if (has_more)
         status = check_next_step(op);
-    if (has_more && status == DKV_OK && !MUTANT(822))
+    if (has_more && status == DKV_OK)
         service_txn(op, &request->step, on_step);
     else
         request->done(op, status);

@@ -1,5 +1,4 @@
 /* What a transaction must pass before it is proposed or evaluated: limits, then rights. */
-#include "base/mutant.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
 
@@ -93,7 +92,7 @@ int txn__validate(struct service_txn *t)
 /* The result of any operation on a range tells which keys there are. */
 static unsigned listing(const struct kv_range *range)
 {
-    return range->kind != KV_RANGE_KEY && !MUTANT(810) ? ACCESS_LIST : 0;
+    return range->kind != KV_RANGE_KEY ? ACCESS_LIST : 0;
 }
 
 static int authorize_condition(void *ctx, const struct kv_condition *condition)
@@ -101,8 +100,8 @@ static int authorize_condition(void *ctx, const struct kv_condition *condition)
     struct service_txn *t = ctx;
     const struct kv_range *range = &condition->range;
     /* A writer learns revision and existence from a conditional write too, but never a value. */
-    bool write_suffices = (condition->target != KV_TARGET_VALUE || MUTANT(811)) &&
-                          service_allows_range(t->op, ACCESS_WRITE, range);
+    bool write_suffices =
+        condition->target != KV_TARGET_VALUE && service_allows_range(t->op, ACCESS_WRITE, range);
     int status =
         service_check_range(t->op, listing(range) | (write_suffices ? 0 : ACCESS_READ), range);
 
@@ -118,7 +117,7 @@ static unsigned rights_for(const struct kv_txn_op *op)
 
     if (op->kind == KV_TXN_GET)
         return omits_values && rights != 0 ? rights : rights | ACCESS_READ;
-    if ((op->flags & KV_OP_PREVIOUS) != 0 && !MUTANT(812))
+    if ((op->flags & KV_OP_PREVIOUS) != 0)
         rights |= ACCESS_READ;
     return rights | ACCESS_WRITE;
 }
@@ -131,7 +130,7 @@ static int authorize_op(void *ctx, const struct kv_txn_op *op)
 
     if (op->kind == KV_TXN_GET || op->kind == KV_TXN_PUT || op->kind == KV_TXN_DELETE)
         status = service_check_range(t->op, rights_for(op), &op->range);
-    else if (op->kind == KV_TXN_GRANT && !MUTANT(813))
+    else if (op->kind == KV_TXN_GRANT)
         status = service_check_writer(t->op);
     else if (op->kind == KV_TXN_REVOKE)
         status = service_check_lease_user(t->op);

@@ -6,7 +6,6 @@
 
 #include "base/codec.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "service/txn_private.h"
 
 enum {
@@ -258,7 +257,7 @@ static int show(struct txn_cache *c, const struct kv_result *result)
 {
     struct service_txn *t = c->t;
     struct kv_result again;
-    int status = MUTANT(825) ? DKV_OK : txn__authorize(t);
+    int status = txn__authorize(t);
 
     if (status != DKV_OK)
         return status;

@@ -8,7 +8,6 @@
 #include "base/blob.h"
 #include "base/clock.h"
 #include "base/codec.h"
-#include "base/mutant.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
 
@@ -34,7 +33,7 @@ static void name_receipt(struct service_op *op, struct service_txn *t)
         return;
     caller = service_caller_name(op);
     buf_add_u8(&text, 0);
-    if (caller.len > 0 && !MUTANT(814)) {
+    if (caller.len > 0) {
         text.data[0] = (uint8_t)caller.len;
         buf_add(&text, caller.data, caller.len);
     }
@@ -53,7 +52,7 @@ int txn__add_receipt(struct service_txn *t)
 
     if (status != DKV_OK)
         return status;
-    hash(encoded->bytes, MUTANT(815) ? 1 : encoded->len, t->txn.receipt_request);
+    hash(encoded->bytes, encoded->len, t->txn.receipt_request);
     blob_unref(encoded);
     name_receipt(t->op, t);
     t->txn.flags |= KV_TXN_RECEIPT;
@@ -98,7 +97,6 @@ uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn)
     uint64_t id = 0;
 
     while (id == 0)
-        id = txn->idempotency_key.len > 0 && !MUTANT(816) ? derive_id(op, txn)
-                                                          : draw_id(op->service);
+        id = txn->idempotency_key.len > 0 ? derive_id(op, txn) : draw_id(op->service);
     return id;
 }

@@ -2,7 +2,6 @@
  *
  * That is a branch of puts and grants with at most one delete, whose range has none of the puts.
  * Inner transactions without conditions only group operations. */
-#include "base/mutant.h"
 #include "service/txn_private.h"
 
 struct branch {
@@ -56,7 +55,7 @@ bool txn__needs_records(const struct service_txn *t, bool succeeded)
     if (t->visitor == NULL)
         return false;
     return (t->txn.flags & KV_TXN_PLAIN) != 0 || !is_blind(branch, &delete_op) ||
-           (delete_op != NULL && puts_into(branch, &delete_op->range) && !MUTANT(817));
+           (delete_op != NULL && puts_into(branch, &delete_op->range));
 }
 
 static void show(const struct service_txn *t, struct branch branch)

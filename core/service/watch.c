@@ -3,7 +3,6 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "service/rights.h"
 #include "service/watch_private.h"
 
@@ -15,8 +14,7 @@ static unsigned rights_of(const struct service_watch *watch, const struct kv_ran
         return ACCESS_WRITE;
     if (keys->kind == KV_RANGE_KEY)
         return ACCESS_READ;
-    return watch->kind == SERVICE_WATCH_KEYS || MUTANT(790) ? ACCESS_LIST
-                                                            : ACCESS_LIST | ACCESS_READ;
+    return watch->kind == SERVICE_WATCH_KEYS ? ACCESS_LIST : ACCESS_LIST | ACCESS_READ;
 }
 
 /* A new admission also notices that the token has expired, or that access.mode has changed. */
@@ -31,7 +29,7 @@ int service_watch_authorize(struct service_watch *watch, const struct kv_range *
     if (status != DKV_OK)
         return status;
     watch->checked_version = (uint32_t)op->caller_version;
-    expires_s = op->is_free || MUTANT(791) ? 0 : op->caller->expires_s;
+    expires_s = op->is_free ? 0 : op->caller->expires_s;
     watch->expires_s = expires_s < UINT32_MAX ? (uint32_t)expires_s : UINT32_MAX;
     return DKV_OK;
 }
@@ -123,7 +121,7 @@ size_t service_watch_count(const struct service *service)
 void watch__place(struct watchers *w, struct service_watch *watch)
 {
     dkv_assert(list_is_empty(&watch->link));
-    if (watch->position >= w->position || MUTANT(792)) {
+    if (watch->position >= w->position) {
         watch->state = WATCH_SYNCED;
         list_push(&watch->group->synced, &watch->link);
     } else {
@@ -234,7 +232,7 @@ uint64_t service_watch_position(const struct service_watch *watch)
     if (watch->state != WATCH_SYNCED)
         return watch->position;
     shared = watch->op->service->watchers->position;
-    if (!list_is_empty(&watch->group->in_due) && !MUTANT(793))
+    if (!list_is_empty(&watch->group->in_due))
         shared--;
     return watch->position > shared ? watch->position : shared;
 }

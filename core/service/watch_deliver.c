@@ -4,7 +4,6 @@
  * touches, and delivers to their members, over several turns if they are many.  A watch that was
  * paused, or starts in the past, reads the window by itself until it has caught up. */
 #include "base/blob.h"
-#include "base/mutant.h"
 #include "service/watch_private.h"
 
 enum { ENCODING_KEEP_MAX = 16 << 10 };
@@ -72,7 +71,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
 
     dkv_assert(watch->position < w->changes.revision && w->current == NULL);
     watch->position = w->changes.revision - 1;
-    if (!MUTANT(794) && !watch__keeps_rights(w, watch))
+    if (!watch__keeps_rights(w, watch))
         return false;
     w->spent += WATCH_CALLBACK_COST + w->changes.bytes;
     w->changes.keys = watch__keys(watch->group);
@@ -81,7 +80,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
     if (w->current == NULL)
         return false;
     w->current = NULL;
-    if (delivery != SERVICE_NOT_TAKEN || MUTANT(795))
+    if (delivery != SERVICE_NOT_TAKEN)
         watch->position = w->changes.revision;
     if (delivery == SERVICE_TAKEN)
         return true;
@@ -144,8 +143,7 @@ static bool mark_revision(struct watchers *w, const struct blob *blob, uint64_t 
 
 static void set_up_changes(struct watchers *w, const struct watch_group *group)
 {
-    if (!MUTANT(796))
-        forget_encodings(w);
+    forget_encodings(w);
     w->changes_group = group;
     w->changes.revision = w->position;
     w->changes.blob = w->blob;
@@ -203,7 +201,7 @@ static void fall_behind(struct watchers *w)
     uint64_t missed_after = w->position;
 
     w->position = service_newest_revision(w->service);
-    for (struct list *at = w->all.next; at != &w->all && !MUTANT(797); at = at->next) {
+    for (struct list *at = w->all.next; at != &w->all; at = at->next) {
         struct service_watch *watch = container_of(at, struct service_watch, in_all);
 
         if (watch->state != WATCH_SYNCED)

@@ -1,7 +1,6 @@
 /* What time does to watches: deadlines, progress notices, expired tokens, a node that has lost
  * touch with the cluster, and one that stops. */
 #include "base/clock.h"
-#include "base/mutant.h"
 #include "service/watch_private.h"
 
 enum {
@@ -30,7 +29,7 @@ static void on_probed(struct request *request)
     if (status == DKV_OK) {
         w->healthy_us = now_us;
         w->trouble = DKV_OK;
-    } else if (now_us - w->healthy_us >= w->service->backend->request_timeout_us && !MUTANT(798)) {
+    } else if (now_us - w->healthy_us >= w->service->backend->request_timeout_us) {
         w->trouble = status;
         w->failed_probes++;
     }
@@ -65,7 +64,7 @@ static void visit(struct watchers *w, struct service_watch *watch, uint32_t now_
         watch__end(w, watch, w->trouble);
         return;
     }
-    if (!MUTANT(799) && !watch__keeps_rights(w, watch))
+    if (!watch__keeps_rights(w, watch))
         return;
     if ((int32_t)(now_ms - watch->progress_ms) < PROGRESS_MS)
         return;

@@ -12,7 +12,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -133,7 +132,7 @@ static int write_copy(struct fs_file *file, const struct wal_identity *identity,
             XXH3_64bits_withSeed(at, BASE_FIXED + base->data_len, number));
     status = wal__write(file, at, sizeof(at), number * sizeof(at));
     site_pass("compact.copy_written");
-    return status == DKV_OK && !MUTANT(114) ? file->fs->ops->sync(file) : status;
+    return status == DKV_OK ? file->fs->ops->sync(file) : status;
 }
 
 static int write_copies(struct fs *fs, const char *path, unsigned flags,
@@ -145,7 +144,7 @@ static int write_copies(struct fs *fs, const char *path, unsigned flags,
     if (status != DKV_OK)
         return status;
     for (uint64_t i = 1; i <= BASE_COPIES && status == DKV_OK; i++)
-        status = write_copy(file, identity, base, (base->newest + i + MUTANT(113)) % BASE_COPIES);
+        status = write_copy(file, identity, base, (base->newest + i) % BASE_COPIES);
     closed = fs->ops->close(file);
     return status == DKV_OK ? closed : status;
 }

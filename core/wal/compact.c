@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -64,8 +63,6 @@ static void compact_work(struct env_job *job)
     struct compaction *c = container_of(job, struct compaction, job);
     struct fs *fs = c->wal->config.env->fs;
 
-    if (MUTANT(111))
-        remove_segments(fs, c->gone, c->gone_count);
     c->status = wal__base_write(fs, &c->wal->config.identity, &c->base);
     if (c->status != DKV_OK)
         return;
@@ -106,7 +103,7 @@ static uint32_t count_gone(const struct wal *w, raft_index index)
     uint32_t count = 0;
 
     while (count + 1 < w->segments_count &&
-           w->segments[count].first + w->segments[count].count <= index + 1 + MUTANT(112))
+           w->segments[count].first + w->segments[count].count <= index + 1)
         count++;
     return count;
 }
@@ -136,8 +133,7 @@ static uint64_t slots_end(const struct wal__segment *s)
 {
     if (!s->is_own)
         return 0;
-    return wal__pad_block(WAL__ZONE_OFFSET + (uint64_t)s->slots_used * WAL__RECORD_HEADER) -
-           (MUTANT(850) ? WAL__BLOCK : 0);
+    return wal__pad_block(WAL__ZONE_OFFSET + (uint64_t)s->slots_used * WAL__RECORD_HEADER);
 }
 
 /* The pool only shrinks while the compaction runs, so what fits now fits at its end. */

@@ -8,7 +8,6 @@
 
 #include "base/blob.h"
 #include "base/error.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -75,7 +74,7 @@ void wal__keep_holes(struct wal *w, raft_index first, raft_index last)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < w->holes_count; i++) {
-        if (w->holes[i].index >= first && (w->holes[i].index <= last || MUTANT(153)))
+        if (w->holes[i].index >= first && w->holes[i].index <= last)
             w->holes[kept++] = w->holes[i];
     }
     w->holes_count = kept;
@@ -129,8 +128,7 @@ static int decode(const struct wal *w, const struct wal__hole *hole, struct blob
 
     if (!wal__record_decode(bytes->bytes, salt_of(w), 0, &r) ||
         r.data_len != bytes->len - WAL__RECORD_HEADER ||
-        (wal__payload_sum(payload, r.data_len, hole->index, hole->term, salt_of(w)) != r.data_sum &&
-         !MUTANT(154)))
+        wal__payload_sum(payload, r.data_len, hole->index, hole->term, salt_of(w)) != r.data_sum)
         return DKV_ECORRUPT;
     *entry_out = (struct raft_entry){
         .index = hole->index, .term = hole->term, .type = r.type, .len = r.data_len};
@@ -186,7 +184,7 @@ static int write_record(struct fs_file *file, const struct raft_entry *e, uint64
     if (status == DKV_OK)
         status = wal__write(file, e->data, e->len, sizeof(header));
     site_pass("repair.entry_written");
-    return status == DKV_OK && !MUTANT(155) ? file->fs->ops->sync(file) : status;
+    return status == DKV_OK ? file->fs->ops->sync(file) : status;
 }
 
 static void fill_work(struct env_job *job)

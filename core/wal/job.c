@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -66,8 +65,6 @@ static int extend_reach(struct wal__job *job)
 
     job->super.vote_gen = job->wal->vote.gen;
     wal__super_encode(block, &job->super);
-    if (MUTANT(106))
-        return job->file->fs->ops->write(job->file, &iov, 1, WAL__BLOCK);
     return job->file->fs->ops->write_sync(job->file, &iov, 1, WAL__BLOCK);
 }
 
@@ -82,14 +79,14 @@ static int name_segment(struct wal__job *job)
     site_pass("segment.written");
     status = fs->ops->rename(fs, from, to);
     site_pass("segment.renamed");
-    return status == DKV_OK && !MUTANT(103) ? fs->ops->sync_dir(fs, WAL__DIR) : status;
+    return status == DKV_OK ? fs->ops->sync_dir(fs, WAL__DIR) : status;
 }
 
 /* No segment shows that another one came after it.  Without this note, a log that has lost its newest file would
  * look whole. */
 static int note_newest(struct wal *w, uint64_t seq)
 {
-    if (seq == w->vote.newest_seq || MUTANT(250))
+    if (seq == w->vote.newest_seq)
         return DKV_OK;
     site_pass("segment.name_synced");
     w->vote.newest_seq = seq;
@@ -107,7 +104,7 @@ static int write_records(struct wal__job *job)
     int count = job->blank_bytes > 0 && !job->clears_first ? 2 : 1;
     struct iovec slots = {job->slots.data, job->slots.len};
     uint64_t slots_at = WAL__ZONE_OFFSET + (uint64_t)job->slot * WAL__RECORD_HEADER;
-    bool syncs_batch = !job->is_mark && !job->syncs_file && !MUTANT(105);
+    bool syncs_batch = !job->is_mark && !job->syncs_file;
     int status = DKV_OK;
 
     if (job->clears_first)
@@ -133,7 +130,7 @@ static int end_segment(struct wal__job *job)
         return DKV_OK;
     job->closes = NULL;
     site_pass("segment.full");
-    status = MUTANT(104) ? DKV_OK : file->fs->ops->sync(file);
+    status = file->fs->ops->sync(file);
     closed = file->fs->ops->close(file);
     site_pass("segment.closed");
     return status == DKV_OK ? closed : status;

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -52,7 +51,7 @@ int wal__write_loss(struct wal *w, const struct wal_recovery *recovery)
                  ? wal__vote_create(fs, &w->config.identity, &w->vote)
                  : wal__vote_write(&w->vote, &w->config.identity, &w->vote.hard);
     w->keeps_cut_files = w->vote.hard.cut_index != 0;
-    if (status == DKV_OK && recovery->cut[0] != '\0' && !MUTANT(156))
+    if (status == DKV_OK && recovery->cut[0] != '\0')
         status = set_aside(fs, w->next_seq);
     if (status == DKV_OK && w->base_is_lost)
         status = wal__base_create(fs, &w->config.identity);

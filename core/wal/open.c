@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -42,7 +41,7 @@ static int sync_file(struct fs *fs, const char *path)
 static int sync_copies(struct fs *fs)
 {
     static const char *const paths[] = {WAL__VOTE_PATH, WAL__BASE_PATH};
-    int status = MUTANT(119) ? DKV_OK : fs->ops->sync_dir(fs, WAL__DIR);
+    int status = fs->ops->sync_dir(fs, WAL__DIR);
 
     for (int i = 0; i < 2 && status == DKV_OK; i++) {
         status = sync_file(fs, paths[i]);
@@ -57,7 +56,7 @@ static int sync_last_segment(struct wal *w)
     const struct wal__segment *last = wal__last_segment(w);
     char path[WAL__PATH_MAX];
 
-    if (last == NULL || MUTANT(121))
+    if (last == NULL)
         return DKV_OK;
     wal__segment_path(path, &last->super);
     return sync_file(w->config.env->fs, path);

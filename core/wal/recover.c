@@ -8,7 +8,6 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "wal/scan.h"
 
 static int note_name(void *ctx, const char *name)
@@ -140,8 +139,7 @@ static struct survey survey(struct scan *s, const struct wal__names *names, size
         wal__segment_path(s->path, &super);
         if (wal__view_open(s->w->config.env->fs, s->path, &s->view) != DKV_OK)
             continue;
-        if (survey_segment(s, &super, &one) && i + 1 == names->count &&
-            (!lacks_newest(s, names) || MUTANT(251))) {
+        if (survey_segment(s, &super, &one) && i + 1 == names->count && !lacks_newest(s, names)) {
             all.last = one.index;
             all.last_term = one.term;
         }
@@ -178,7 +176,7 @@ static void end_early(struct scan *s, const struct survey *all)
     struct raft_hard_state *hard = &w->vote.hard;
 
     if (all->last > s->out->last_index)
-        wal__note_loss(hard, all->last_term, MUTANT(157) ? s->out->last_index : all->last);
+        wal__note_loss(hard, all->last_term, all->last);
     else
         wal__note_loss(hard, hard->term > 0 ? hard->term : 1, RAFT_NUMBER_MAX);
     hard->cut_index = s->out->last_index + 1;
@@ -234,7 +232,7 @@ static int judge_vote(struct scan *s, struct dkv_error *err)
 {
     struct wal__vote *vote = &s->w->vote;
     raft_term term = wal_recovery_term(s->out, s->out->last_index);
-    bool is_older = s->vote_gen > vote->gen && !MUTANT(118);
+    bool is_older = s->vote_gen > vote->gen;
 
     if (is_older && s->w->config.is_alone)
         return dkv_error_set(err, DKV_ECORRUPT,
@@ -255,11 +253,9 @@ static int judge_vote(struct scan *s, struct dkv_error *err)
     term = s->w->config.storage_term > term ? s->w->config.storage_term : term;
     vote->hard.term = term > vote->hard.term ? term : vote->hard.term;
     vote->gen = s->vote_gen > vote->gen ? s->vote_gen : vote->gen;
-    if (MUTANT(158))
-        return DKV_OK;
     wal__note_loss(&vote->hard, RAFT_LOST_VOTES, s->out->last_index);
     /* Only the vote file says which segment is the newest, so durable entries may be missing too. */
-    if (vote->hard.cut_index == 0 && !MUTANT(249))
+    if (vote->hard.cut_index == 0)
         vote->hard.cut_index = s->out->last_index + 1;
     return DKV_OK;
 }
@@ -268,7 +264,7 @@ static int judge_vote(struct scan *s, struct dkv_error *err)
  * entry of a later term than the vote file's. */
 static void note_torn_end(struct wal *w, const struct wal_recovery *found)
 {
-    if (found->tail_unknown && !w->config.is_alone && !MUTANT(120))
+    if (found->tail_unknown && !w->config.is_alone)
         wal__note_loss(&w->vote.hard, w->vote.hard.term,
                        found->torn_index == 0 ? RAFT_NUMBER_MAX : found->torn_index);
 }

@@ -14,7 +14,6 @@
 #include "base/blob.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 
 #define UNREADABLE "the disk cannot read all of this file (I/O error)"
 
@@ -126,7 +125,7 @@ struct beyond wal__scan_beyond(struct scan *s, const struct wal__super *super)
 /* Is there a record of a later batch beyond the place where the log seems to end? */
 static bool has_later_batch(const struct scan *s, const struct beyond *b)
 {
-    return !MUTANT(115) && b->batch_seq > (s->batch_left > 0 ? s->batch_seq : s->batch_seq + 1);
+    return b->batch_seq > (s->batch_left > 0 ? s->batch_seq : s->batch_seq + 1);
 }
 
 static bool is_blank(const uint8_t *header)
@@ -213,7 +212,7 @@ static void forget_from(struct scan *s, raft_index from)
  * durable.  For the same reason what is missing was a mark: it held no entry that had been synced. */
 static bool lacks_a_mark(const struct scan *s, const struct beyond *b, raft_index next)
 {
-    return s->batch_left == 0 && b->batch_seq == s->batch_seq + 2 && b->mark < next && !MUTANT(116);
+    return s->batch_left == 0 && b->batch_seq == s->batch_seq + 2 && b->mark < next;
 }
 
 static void note_torn(struct scan *s, raft_index index, raft_term term)
@@ -277,8 +276,7 @@ static int end_of_segment(struct scan *s, bool is_last)
         return wal__scan_fault(s, next, "there is something behind the seal");
     if (s->is_sealed)
         return DKV_OK;
-    if (!s->w->config.is_alone && next <= s->w->config.storage_index && has_applied_config(s) &&
-        !MUTANT(853))
+    if (!s->w->config.is_alone && next <= s->w->config.storage_index && has_applied_config(s))
         return wal__scan_fault(s, next, "a record is damaged beside an applied change of members");
     cut_off(s, &b, next);
     return DKV_OK;
@@ -356,7 +354,7 @@ int wal__scan_records(struct scan *s, bool is_last, raft_index last_needed)
  * when it got its name. */
 void wal__scan_begin(struct scan *s, const struct wal__super *super)
 {
-    if (s->mark >= super->first_index && !MUTANT(117))
+    if (s->mark >= super->first_index)
         s->mark = super->first_index - 1;
     if (super->durable > s->mark)
         s->mark = super->durable;

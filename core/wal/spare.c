@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/internal.h"
 
@@ -312,9 +311,6 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
     uint64_t reach = reach_of_spare(w, size), at = 0;
     size_t got = 0, want;
     bool is_blank = true;
-
-    if (MUTANT(122))
-        return true;
     /* Past the page cache, as it was written. */
     if (fs->ops->open(fs, path, FS_READ | FS_DIRECT, &file) != DKV_OK)
         return false;
@@ -346,7 +342,7 @@ static void note_recycled(struct wal *w, uint64_t id)
         size = 0;
     (void)fs->ops->close(file);
     for (uint32_t i = 0; i < w->segments_count; i++) {
-        if (w->segments[i].super.salt == super.salt && !MUTANT(123))
+        if (w->segments[i].super.salt == super.salt)
             return;
     }
     if (wal__is_valid_size(w, size) && wal__pool_has_room(w, &w->recycled, size))

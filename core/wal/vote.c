@@ -5,7 +5,6 @@
 
 #include "base/codec.h"
 #include "base/error.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "wal/format.h"
 
@@ -95,7 +94,7 @@ static int write_copy(struct wal__vote *vote, const uint8_t *block, int number)
     int status = ops->write(vote->file, &iov, 1, (uint64_t)number * WAL__BLOCK);
 
     site_pass("vote.copy_written");
-    return status == DKV_OK && !MUTANT(101) ? ops->sync(vote->file) : status;
+    return status == DKV_OK ? ops->sync(vote->file) : status;
 }
 
 int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
@@ -104,7 +103,7 @@ int wal__vote_write(struct wal__vote *vote, const struct wal_identity *identity,
     uint8_t block[WAL__BLOCK];
 
     for (int i = 0; i < COPIES; i++) {
-        int number = (vote->older + i + MUTANT(102)) % COPIES, status;
+        int number = (vote->older + i) % COPIES, status;
 
         encode(block, identity, vote->gen + 1, hard, number);
         encode_newest(block, vote->newest_seq, number);

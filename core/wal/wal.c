@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "wal/internal.h"
 
 /* --- small things --- */
@@ -191,7 +190,7 @@ static struct wal__job *roll(struct wal *w, struct wal__job *job, raft_index fir
 
     if (job->records_count > 0 || job->opens_segment)
         job = wal__new_job(w);
-    if (super.durable >= first_index && !MUTANT(109))
+    if (super.durable >= first_index)
         super.durable = first_index - 1;
     for (uint32_t i = 0; i < w->segments_count; i++)
         wal__segment_cut(&w->segments[i], first_index);
@@ -435,7 +434,7 @@ static void extend_reach(struct wal *w, struct wal__job *job)
     uint64_t needed = (data + WAL__ZONE_SHARE - 2) / (WAL__ZONE_SHARE - 1);
 
     needed = wal__pad_block(slots > needed ? slots : needed);
-    if (needed <= super->reach || super->reach >= wal__reach_max(super->file_bytes) || MUTANT(108))
+    if (needed <= super->reach || super->reach >= wal__reach_max(super->file_bytes))
         return;
     dkv_assert(!job->opens_segment);
     super->reach = wal__pad_block(needed + (needed < step ? needed : step));
@@ -448,15 +447,14 @@ static void extend_reach(struct wal *w, struct wal__job *job)
 static void plan_blank(const struct wal *w, struct wal__job *job)
 {
     uint64_t bytes = w->current_super.file_bytes, end = job->data_offset + job->data.len;
-    uint64_t len = MUTANT(851) ? WAL__BLOCK : WAL__BLANK_BYTES;
+    uint64_t len = WAL__BLANK_BYTES;
 
     if (w->current_is_blank || job->is_mark ||
         end + len <= wal__data_end(bytes, wal__reach_first(bytes)))
         return;
     job->blank_bytes = (uint32_t)(bytes - end < len ? bytes - end : len);
     /* Anything behind a seal is damage, so a power cut must not come between the two. */
-    job->clears_first =
-        job->records[0].type == WAL__RECORD_SEAL && job->blank_bytes > 0 && !MUTANT(852);
+    job->clears_first = job->records[0].type == WAL__RECORD_SEAL && job->blank_bytes > 0;
 }
 
 static bool has_config(const struct wal__job *job)
@@ -482,7 +480,7 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
         w->has_loose_mark = false;
         job->syncs_file = true;
         if (w->durable_index >= job->super.first_index &&
-            job->super.durable < job->super.first_index && !MUTANT(110))
+            job->super.durable < job->super.first_index)
             w->durable_index = job->super.first_index - 1;
     }
     if (job->records_count > 0) {
@@ -490,9 +488,9 @@ bool wal__prepare_job(struct wal *w, struct wal__job *job)
         extend_reach(w, job);
         plan_blank(w, job);
         /* What is on disk behind a mark that is not would look like a log with a hole. */
-        job->syncs_file = job->syncs_file || (w->has_loose_mark && !MUTANT(107));
+        job->syncs_file = job->syncs_file || w->has_loose_mark;
         /* A start must find a change of members even if its block is lost, so both headers are synced. */
-        job->syncs_file = job->syncs_file || (has_config(job) && !MUTANT(854));
+        job->syncs_file = job->syncs_file || has_config(job);
         w->has_loose_mark = job->is_mark;
     }
     return true;

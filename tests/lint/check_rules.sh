@@ -23,8 +23,6 @@ done >>"$findings"
 lint_result "comments name rules that are there"
 
 # A run takes only a tenth of the mutants, and would find this late.
-grep -rhoE --include='*.c' 'MUTANT\([0-9]+\)' core | tr -dc '0-9\n' | sort -u >"$scratch/planted"
-awk '/^[0-9]/ { print $1 }' tests/mutants/table | sort -u | comm -3 - "$scratch/planted" |
-    sed 's|^[[:space:]]*|only one of tests/mutants/table and core names the mutant |' >>"$findings"
+tests/mutants/table.py check >>"$findings" 2>&1
 lint_result "the table of mutants agrees with the code"
 lint_done

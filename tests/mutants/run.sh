@@ -1,9 +1,9 @@
 #!/bin/sh
-# Plants each mistake (core/base/mutant.h) and expects a test to fail.  Run it in a build directory, or as
-# `make mutants`.  Arguments: numbers; without any, all that the code or the table names.
+# Applies each mutant of the table to a copy, and expects a test to fail.  Run it in a build directory, or as
+# `make mutants`.  Arguments: numbers; without any, all that the table names.
 # `--tenth N` takes every tenth of those, for N from 0 to 9.
 #
-# It uses the objects of that build.  Only the files that name a mutant are compiled again, and the linker
+# It uses the objects of that build.  Only the files that a mutant edits are compiled again, and the linker
 # takes them in place of those in the library.
 set -eu
 DKV_SRCDIR=$(cd "$(dirname "$0")/../.." && pwd)
@@ -58,11 +58,10 @@ kills() {
 # plant NUMBER: leaves its objects in $work, and the folder of its code in $folder.
 plant() {
     rm -f "$work"/*.o
-    files=$(cd "$DKV_SRCDIR/core" && grep -rlF --include='*.c' "MUTANT($1)" -- *) ||
-        die "no file names mutant $1"
+    files=$("$table.py" apply "$1" "$work/copy") || die "mutant $1 cannot be applied"
     for file in $files; do
-        folder=${file%%/*}
-        eval "$compile -O0 -w -DDKV_MUTANT=$1 -c \"\$DKV_SRCDIR/core/$file\" -o \"\$work/$(echo "$file" | tr / -).o\""
+        folder=$(echo "$file" | cut -d / -f 2)
+        eval "$compile -O0 -w -c \"\$work/copy/$file\" -o \"\$work/$(echo "$file" | tr / -).o\""
     done
 }
 
@@ -77,10 +76,7 @@ candidates() {
 }
 
 all_numbers() {
-    {
-        grep -rhoE 'MUTANT\([0-9]+\)' "$DKV_SRCDIR/core" | tr -dc '0-9\n'
-        grep -oE '^[0-9]+' "$table"
-    } | sort -nu
+    grep -oE '^[0-9]+' "$table"
 }
 
 [ -f config.h ] || die "this is no build directory"
@@ -110,8 +106,7 @@ for number in $numbers; do
     count=$((count + 1))
     [ -n "$killer" ] || survivors="$survivors $number"
     mistake=$(sed -n "s/^$number  *[^ ]*  *//p" "$table")
-    printf '%6s  %-28s %7s  %s\n' "$number" "${killer:-SURVIVED}" $(($(date +%s) - began)) \
-        "${mistake:-(not in the table)}"
+    printf '%6s  %-28s %7s  %s\n' "$number" "${killer:-SURVIVED}" $(($(date +%s) - began)) "$mistake"
 done
 echo "$count mutants; survived:${survivors:- none}"
 [ -z "$survivors" ]

@@ -7,7 +7,6 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "service/txn.h"
 
 struct delete_state {
@@ -55,7 +54,7 @@ static bool take_prefix(struct call *call, struct buf *prefix)
     else if (all.data != NULL && (prefix->len > 0 || !http_query_is(all, "yes")))
         reply_problem(call, &problem_bad_query,
                       "all takes yes, and goes only with an empty prefix");
-    else if (prefix->len == 0 && all.data == NULL && !MUTANT(829))
+    else if (prefix->len == 0 && all.data == NULL)
         reply_problem(call, &problem_bad_key,
                       "the prefix is empty; to delete every key, add &all=yes");
     else

@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/command.h"
 
 enum { READ_BYTES = 256 << 10 };
@@ -67,7 +66,7 @@ int kv_export_step(struct kv_export *export, struct dkv_snapshot *view, size_t b
             return dkv_error_set(err, status == DKV_PENDING ? DKV_ENOTSUP : status,
                                  "read the storage: %s", status_text(status));
     }
-    if (e->has_bad_record || (e->read.end && !is_whole(e) && !MUTANT(832)))
+    if (e->has_bad_record || (e->read.end && !is_whole(e)))
         return dkv_error_set(err, DKV_ECORRUPT, "the records in the storage do not fit its digest");
     if (!e->read.end)
         return DKV_PENDING;

@@ -8,7 +8,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/backup_format.h"
 #include "kv/lease.h"
 #include "kv/receipt.h"
@@ -227,7 +226,7 @@ static int take_block(struct kv_backup_reader *r, struct dkv_error *err)
     int status;
 
     r->info.checksum = XXH3_64bits_withSeed(r->bytes.data, len, r->info.checksum);
-    if (r->info.checksum != get_u64(r->bytes.data + len) && !MUTANT(830))
+    if (r->info.checksum != get_u64(r->bytes.data + len))
         return damaged(r, "a wrong checksum of the block", err);
     decoder_init(&d, r->bytes.data, len);
     if (r->type == BACKUP__END) {
@@ -339,7 +338,7 @@ int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *inf
         return foreign(&r->bytes, err);
     if (bytes == 0)
         return dkv_error_set(err, KV_BACKUP_ETRUNCATED, "the backup is truncated: it is empty");
-    if (r->part != PART_PADDING && !MUTANT(831))
+    if (r->part != PART_PADDING)
         return dkv_error_set(err, KV_BACKUP_ETRUNCATED,
                              "the backup is truncated: it ends after %llu bytes, before its last "
                              "block is complete",

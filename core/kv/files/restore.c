@@ -7,7 +7,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/backup_io.h"
 #include "kv/command.h"
 #include "kv/lease.h"
@@ -187,8 +186,7 @@ static int put_tokens_of_backup(struct conversion *c, struct dkv_slice key, stru
     int status = kv_record_decode(stored, &record);
 
     dkv_assert(status == DKV_OK);
-    if (!MUTANT(833))
-        record.revision = c->restore->revision;
+    record.revision = c->restore->revision;
     buf_add(&renewed, stored.data, stored.len);
     kv_record_put_header(renewed.data, &record);
     status = put(c, key, (struct dkv_slice){renewed.data, renewed.len});

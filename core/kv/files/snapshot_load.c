@@ -7,7 +7,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "kv/machine/machine.h"
 #include "kv/files/snapshot_format.h"
@@ -119,7 +118,7 @@ static int walk_chunk(struct walk *w, const uint8_t *header, snapshot__chunk_fn 
         read_exactly(w->file, w->payload, len, w->offset + SNAPSHOT__CHUNK_HEADER, "chunk", err);
     if (status != DKV_OK)
         return status;
-    if (get_u64(header + 8) != XXH3_64bits_withSeed(w->payload, len, w->chunks) && !MUTANT(70))
+    if (get_u64(header + 8) != XXH3_64bits_withSeed(w->payload, len, w->chunks))
         return dkv_error_set(err, DKV_ECORRUPT,
                              "chunk %llu at offset %llu: checksum does not match",
                              (unsigned long long)w->chunks, (unsigned long long)w->offset);
@@ -387,7 +386,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
     }
     status = load_all(file, &l, info, header_len, err);
     site_pass("install.records_loaded");
-    if (status == DKV_OK || MUTANT(71))
+    if (status == DKV_OK)
         status = commit_restore(l.restore, err);
     else
         store->ops->restore_abort(l.restore);

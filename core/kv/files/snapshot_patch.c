@@ -10,7 +10,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/snapshot_format.h"
 #include "kv/state.h"
 
@@ -122,7 +121,7 @@ static int take_base(struct patching *p, const struct item *item)
     if (!kv_state_is_at(item->key))
         return DKV_OK;
     memcpy(home.cluster_id, p->info.cluster_id, sizeof(home.cluster_id));
-    if (kv_state_decode(item->value, &home, &state) == DKV_OK && !MUTANT(710))
+    if (kv_state_decode(item->value, &home, &state) == DKV_OK)
         p->base = state.base;
     return EFOUND;
 }
@@ -251,7 +250,7 @@ static int compare_sums(struct patching *p, const uint8_t *their_sums)
 static int add_if_missing(struct patching *p, const struct item *item)
 {
     if (is_old_key(p, item) && !is_bucket_sent(p, item)) {
-        if (item->record.revision <= p->base + p->index || MUTANT(302))
+        if (item->record.revision <= p->base + p->index)
             return DKV_OK;
         p->overwritten_count++;
     }
@@ -385,7 +384,7 @@ int kv_snapshot_apply_patch(struct fs *fs, const char *damaged, const char *patc
 
     p->damaged = damaged;
     if (status == DKV_OK)
-        status = snapshot__write(fs, repaired, &p->info, !MUTANT(303), fill_repaired, p, err);
+        status = snapshot__write(fs, repaired, &p->info, true, fill_repaired, p, err);
     patching_free(p);
     return status;
 }

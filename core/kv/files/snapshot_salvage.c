@@ -6,7 +6,6 @@
 
 #include "base/codec.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/snapshot_format.h"
 
 enum { BLOCK = 4096, MAGIC_BYTES = 4, UNREADABLE_MAX = 16 };
@@ -54,10 +53,10 @@ static bool find_ordinal(struct salvage *s, uint64_t offset, const uint8_t *payl
                          uint64_t sum)
 {
     uint32_t usual = len < SNAPSHOT__CHUNK_TARGET ? len : SNAPSHOT__CHUNK_TARGET;
-    uint64_t most = MUTANT(300) ? 0 : 1 + 2 * (offset - s->good_end) / usual;
+    uint64_t most = 1 + 2 * (offset - s->good_end) / usual;
 
     for (uint64_t left_out = 0; left_out <= most && s->bytes_to_waste > 0; left_out++) {
-        if (XXH3_64bits_withSeed(payload, len, s->ordinal + left_out) == sum || MUTANT(301)) {
+        if (XXH3_64bits_withSeed(payload, len, s->ordinal + left_out) == sum) {
             s->ordinal += left_out + 1;
             s->good_end = offset + SNAPSHOT__CHUNK_HEADER + len;
             return true;

@@ -6,7 +6,6 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/list.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "kv/files/snapshot_format.h"
 
@@ -150,7 +149,7 @@ int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_in
     if (status == DKV_OK)
         status = save_end(&s);
     site_pass("snapshot.written");
-    if (status == DKV_OK && !MUTANT(149))
+    if (status == DKV_OK)
         status = fs->ops->sync(s.file);
     closed = fs->ops->close(s.file);
     if (status == DKV_OK)

@@ -5,7 +5,6 @@
 #include "base/blob.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 struct first_load {
@@ -176,7 +175,7 @@ static int carry_out_entry(struct kv_machine *m)
     struct kv_result result = {.outcome = KV_OUTCOME_NONE};
     int status;
 
-    m->revision = (MUTANT(733) ? 0 : m->next_state.base) + entry->index;
+    m->revision = m->next_state.base + entry->index;
     status = machine__carry_out(m, entry, &result);
     if (status == DKV_PENDING) {
         machine__read_ahead(m);
@@ -191,7 +190,7 @@ static int carry_out_entry(struct kv_machine *m)
     m->batch->results[m->cursor].outcome = result.outcome;
     m->batch->results[m->cursor].revision = result.revision;
     if (m->batch->marks != NULL)
-        m->batch->marks[m->cursor] = kv_state_mark(MUTANT(170) ? &m->state : &m->next_state);
+        m->batch->marks[m->cursor] = kv_state_mark(&m->next_state);
     m->cursor++;
     return DKV_OK;
 }
@@ -277,7 +276,7 @@ static void keep_deadlines(struct kv_machine *m)
 
 static void finish(struct kv_machine *m, int status)
 {
-    if (status == DKV_OK || MUTANT(67)) {
+    if (status == DKV_OK) {
         m->state = m->next_state;
         m->is_begun = false;
         keep_deadlines(m);
@@ -298,9 +297,7 @@ static int continue_batch(struct kv_machine *m)
     while (status == DKV_OK && m->part.first < m->batch->count) {
         if (m->reader == NULL)
             return DKV_ECANCELED;
-        if (m->part.is_sealed)
-            status = MUTANT(734) ? append_changes(m) : DKV_OK;
-        else
+        if (!m->part.is_sealed)
             status = carry_out_part(m);
         if (status == DKV_OK && !m->part.is_sealed)
             status = seal_part(m);
@@ -328,7 +325,7 @@ void machine__read_done(struct kv_machine *m)
     int status = m->read_error;
 
     dkv_assert(m->reads_pending > 0);
-    if (--m->reads_pending > 0 && !MUTANT(69))
+    if (--m->reads_pending > 0)
         return;
     m->read_error = DKV_OK;
     resume(m, status);
@@ -354,7 +351,7 @@ static void begin_batch(struct kv_machine *m)
     m->first_index = batch->entries[0].index;
     m->next_state = m->state;
     m->cursor = 0;
-    while (batch->entries[m->cursor].index <= m->state.index && !MUTANT(60))
+    while (batch->entries[m->cursor].index <= m->state.index)
         m->cursor++;
     begin_part(m);
 }
@@ -377,7 +374,7 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch)
     dkv_assert(!m->is_begun ||
                (batch->entries[0].index == m->first_index && batch->count >= m->cursor));
     m->batch = batch;
-    if (!m->is_begun || MUTANT(66))
+    if (!m->is_begun)
         begin_batch(m);
     status = continue_batch(m);
     if (status != DKV_PENDING)

@@ -1,7 +1,6 @@
 /* What each command does, except for transactions. */
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 /* --- PUT and DELETE --- */
@@ -9,12 +8,11 @@
 static bool condition_holds(const struct overlay_item *item, const struct kv_command *command)
 {
     if (command->flags & KV_IF_REVISION)
-        return item->exists && (item->record.revision == command->match ||
-                                (MUTANT(61) && item->record.revision > command->match));
+        return item->exists && item->record.revision == command->match;
     if (command->flags & KV_IF_EXISTS)
         return item->exists;
     if (command->flags & KV_IF_ABSENT)
-        return MUTANT(62) ? !item->existed : !item->exists;
+        return !item->exists;
     return true;
 }
 
@@ -28,7 +26,7 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
     if (command->op == KV_OP_PUT) {
         const struct kv_record record = {
             .changes = existed ? item->record.changes + 1 : 1,
-            .create_revision = existed && !MUTANT(63) ? item->record.create_revision : m->revision,
+            .create_revision = existed ? item->record.create_revision : m->revision,
             .revision = m->revision,
             .value = command->value,
         };
@@ -36,7 +34,7 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
         machine__write(m, item, &record);
         return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, m->revision};
     }
-    if (!existed && !MUTANT(68))
+    if (!existed)
         return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
     machine__write(m, item, NULL);
     return (struct kv_result){KV_OUTCOME_DELETED, m->revision};
@@ -68,19 +66,17 @@ struct expiry {
 
 static bool is_due(const struct kv_machine *m, uint64_t deadline_ms)
 {
-    return m->next_state.clock_ms > deadline_ms ||
-           (MUTANT(722) && m->next_state.clock_ms == deadline_ms);
+    return m->next_state.clock_ms > deadline_ms;
 }
 
 static int plan_lease(struct kv_machine *m, uint64_t id, struct expiry *expiry, bool *ends_out)
 {
     const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, id);
 
-    if (entry == NULL || (!is_due(m, entry->lease.deadline_ms) && !MUTANT(723)))
+    if (entry == NULL || !is_due(m, entry->lease.deadline_ms))
         return DKV_OK;
-    if (expiry->keys > 0 && !MUTANT(724) &&
-        (expiry->keys + entry->key_count > KV_CHANGE_KEYS_MAX ||
-         expiry->bytes + entry->bytes > KV_CHANGE_BYTES_MAX)) {
+    if (expiry->keys > 0 && (expiry->keys + entry->key_count > KV_CHANGE_KEYS_MAX ||
+                             expiry->bytes + entry->bytes > KV_CHANGE_BYTES_MAX)) {
         expiry->is_partial = true;
         return DKV_OK;
     }
@@ -101,7 +97,7 @@ static int plan_receipt(struct kv_machine *m, const struct kv_timer *timer, bool
         return status;
     if (kv_receipt_decode(item->key, item->record.value, &receipt) != DKV_OK)
         return KV_EDAMAGED;
-    *ends_out = is_due(m, receipt.deadline_ms) || MUTANT(725);
+    *ends_out = is_due(m, receipt.deadline_ms);
     return DKV_OK;
 }
 
@@ -172,7 +168,7 @@ static void renew(struct kv_machine *m, const struct kv_command *command)
 
 static enum kv_txn_outcome compact(struct kv_machine *m, uint64_t revision)
 {
-    if (revision <= m->next_state.compacted && !MUTANT(726))
+    if (revision <= m->next_state.compacted)
         return KV_OUTCOME_COMPACTED;
     if (revision >= m->revision)
         return KV_OUTCOME_FUTURE;

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 enum { ROUND_READS_MIN = 8, ROUND_READS_MAX = 4096 };
@@ -26,10 +25,10 @@ static int end_fetch(struct overlay_item *item, int status)
 {
     if (status == DKV_OK)
         status = item->fetch_status;
-    if (status == DKV_ENOENT || MUTANT(65))
+    if (status == DKV_ENOENT)
         status = DKV_OK;
     item->state = OVERLAY_KNOWN;
-    if (status != DKV_OK || (item->is_dropped && !MUTANT(711))) {
+    if (status != DKV_OK || item->is_dropped) {
         item->state = OVERLAY_UNKNOWN;
         item->exists = item->existed = false;
     }

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 enum { PIECE_KEYS_MIN = 256, PIECE_KEYS_MAX = 16384, PIECE_BYTES_PER_KEY = 1024 };
@@ -98,7 +97,7 @@ static void keep(struct machine_scans *s, struct dkv_slice key, struct dkv_slice
 static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
 {
     struct machine_scans *s = container_of(read, struct machine_scans, scan.read);
-    bool is_ordered = (s->machine->store->caps & DKV_CAP_ORDERED) != 0 || MUTANT(712);
+    bool is_ordered = (s->machine->store->caps & DKV_CAP_ORDERED) != 0;
 
     if (key.len < 2)
         return 0;
@@ -127,7 +126,7 @@ static void extend(struct kv_machine *m, struct known_range *known, struct dkv_s
     for (struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
         if (item->exists && kv_range_contains(known->range, item->key) &&
             kv_key_compare(item->key, known->last) > 0 &&
-            (known->is_whole || kv_key_compare(item->key, last) <= 0 || MUTANT(713)))
+            (known->is_whole || kv_key_compare(item->key, last) <= 0))
             buf_add(&known->items, (const void *)&item, sizeof(void *));
     }
     if (known->items.len > start)
@@ -212,7 +211,7 @@ static int read_piece(struct machine_scans *s)
     /* The bound of a scan is exclusive, so the first key of such a range takes a get. */
     if (after.len == 0 && known->range->kind == KV_RANGE_BETWEEN) {
         after = known->range->key;
-        status = after.len > 0 && kv_range_contains(known->range, after) && !MUTANT(714)
+        status = after.len > 0 && kv_range_contains(known->range, after)
                      ? machine__read(m, after, &item)
                      : DKV_OK;
         if (status != DKV_OK)

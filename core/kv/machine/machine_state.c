@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/list.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 static const uint8_t tokens_key[] = {KV_SPACE_OWN, 0, 'a', 'c', 'c', 'e', 's', 's'};
@@ -75,9 +74,8 @@ static bool take_record(struct kv_machine *m, struct dkv_slice key, struct dkv_s
         return take_attachment(m, &attachment, kv_digest_of(key, stored));
     if (kv_receipt_decode(key, record.value, &receipt) != DKV_OK)
         return false;
-    if (!MUTANT(731))
-        machine__report(m, &(struct kv_deadline){.timer = kv_timer_of_receipt(receipt.name),
-                                                 .deadline_ms = receipt.deadline_ms});
+    machine__report(m, &(struct kv_deadline){.timer = kv_timer_of_receipt(receipt.name),
+                                             .deadline_ms = receipt.deadline_ms});
     m->load.counts.receipts++;
     return true;
 }
@@ -197,7 +195,7 @@ static int end_step(struct machine_load *load, int status)
     if (load->step == STEP_TOKENS && status == DKV_ENOENT)
         status = DKV_OK;
     if (status == DKV_OK && load->step == STEP_RECEIPTS &&
-        !kv_state_has_counts(&load->state, &load->counts) && !MUTANT(732))
+        !kv_state_has_counts(&load->state, &load->counts))
         load->status = KV_EDAMAGED;
     return status != DKV_OK ? status : load->status;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 /* --- the limits of leases --- */
@@ -112,11 +111,11 @@ static int plan(struct kv_machine *m, struct kv_result *result)
     uint32_t revoked_keys = 0;
     int status = DKV_OK;
 
-    if (!count_revoked_keys(m, &revoked_keys) && !MUTANT(727)) {
+    if (!count_revoked_keys(m, &revoked_keys)) {
         *result = (struct kv_result){KV_OUTCOME_TOO_MANY, m->revision};
         return DKV_OK;
     }
-    if (!leases_take_writes(m) && !MUTANT(728)) {
+    if (!leases_take_writes(m)) {
         *result = (struct kv_result){KV_OUTCOME_LEASE_FULL, m->revision};
         return DKV_OK;
     }
@@ -185,8 +184,7 @@ static int replay(const struct kv_machine *m, const struct overlay_item *item,
         return KV_EDAMAGED;
     *result_out = receipt.result;
     result_out->outcome |= KV_RESULT_REPLAYED;
-    if (memcmp(receipt.request, m->txn->receipt_request, sizeof(receipt.request)) != 0 &&
-        !MUTANT(729))
+    if (memcmp(receipt.request, m->txn->receipt_request, sizeof(receipt.request)) != 0)
         *result_out = (struct kv_result){KV_OUTCOME_KEY_REUSED, m->revision};
     return DKV_OK;
 }
@@ -213,10 +211,9 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
         status = plan(m, result_out);
     if (status != DKV_OK)
         return status;
-    if (kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE || MUTANT(709))
+    if (kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE)
         commit(m);
-    if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE &&
-        !(MUTANT(730) && m->effects.write_count == 0))
+    if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE)
         write_receipt(m, receipt, *result_out);
     return DKV_OK;
 }

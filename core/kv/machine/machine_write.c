@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/mutant.h"
 #include "kv/machine/machine_private.h"
 
 uint64_t machine__deadline_in(const struct kv_machine *m, uint64_t duration_ms)
@@ -45,7 +44,7 @@ static void add_change(struct kv_machine *m, struct dkv_slice key, const struct 
 {
     struct kv_change *change;
 
-    if (m->next_state.is_v2 || MUTANT(715))
+    if (m->next_state.is_v2)
         m->next_state.changed = m->revision;
     if (m->config.history.append == NULL)
         return;
@@ -117,7 +116,7 @@ static void detach(struct kv_machine *m, struct kv_lease_member *member)
     uint8_t name[KV_ATTACHMENT_KEY_BYTES_MAX];
 
     dkv_assert(m->next_state.attachments > 0);
-    if (lease->ends_when_empty && !MUTANT(716))
+    if (lease->ends_when_empty)
         buf_add_u64(&m->emptied, lease->id);
     delete_unread(m, kv_attachment_key(name, lease->id, kv_lease_member_key(member)),
                   member->digest);
@@ -133,9 +132,9 @@ static void move_attachment(struct kv_machine *m, const struct overlay_item *ite
     uint32_t size = lease != 0 ? (uint32_t)kv_change_size(item->key, record) : 0;
     struct kv_lease_member *member = NULL;
 
-    if (lease != 0 || (item->exists && item->record.lease != 0 && !MUTANT(717)))
+    if (lease != 0 || (item->exists && item->record.lease != 0))
         member = kv_lease_table_find_key(&m->leases, item->key);
-    if (member != NULL && member->entry->lease.id == lease && (member->size == size || MUTANT(718)))
+    if (member != NULL && member->entry->lease.id == lease && member->size == size)
         return;
     if (member != NULL)
         detach(m, member);
@@ -179,7 +178,7 @@ void machine__grant(struct kv_machine *m, const struct kv_lease *lease)
 
 void machine__renew(struct kv_machine *m, struct kv_lease_entry *entry, uint64_t deadline_ms)
 {
-    if (deadline_ms <= entry->lease.deadline_ms && !MUTANT(719))
+    if (deadline_ms <= entry->lease.deadline_ms)
         return;
     kv_digest_subtract(&m->next_state.digest, entry->digest);
     entry->lease.deadline_ms = deadline_ms;
@@ -204,8 +203,7 @@ static void delete_keys_of(struct kv_machine *m, const struct kv_lease_entry *en
     for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next)
         keys[i++] = kv_lease_member_key(kv_lease_member_at(at));
     dkv_assert(i == count);
-    if (!MUTANT(720))
-        qsort(keys, count, sizeof(*keys), compare_keys);
+    qsort(keys, count, sizeof(*keys), compare_keys);
     for (i = 0; i < count; i++) {
         struct overlay_item *item = machine__item(m, keys[i]);
 
@@ -259,7 +257,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
 
     dkv_assert(item->state == OVERLAY_KNOWN);
     move_attachment(m, item, record);
-    if (existed && (record != NULL || !MUTANT(64))) {
+    if (existed) {
         kv_digest_subtract(&state->digest, kv_digest_of(item->key, item->stored));
         state->keys -= !is_own;
         m->part.bytes += item->stored.len;
@@ -278,8 +276,6 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
         add_change(m, item->key, existed ? &old : NULL, item->exists ? &item->record : NULL);
     else if (is_tokens(item->key))
         m->part.tokens = item;
-    else if (MUTANT(721))
-        m->part.tokens = NULL;
 }
 
 void machine__write_receipt(struct kv_machine *m, struct overlay_item *item,

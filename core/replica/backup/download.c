@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/mutant.h"
 
 /* A view keeps old pages of the storage alive, so a client must not hold one for ever. */
 enum { BYTES_PER_SECOND_MIN = 256 << 10 };
@@ -135,7 +134,7 @@ static bool is_too_slow(const struct replica *r, const struct backup_download *d
 
 static void advance(struct replica *r, struct backup_download *d)
 {
-    if (!d->is_over && d->request == NULL && is_too_slow(r, d) && !MUTANT(836))
+    if (!d->is_over && d->request == NULL && is_too_slow(r, d))
         fail(d, BACKUP_EFAILED, "the client reads too slowly, or has vanished");
     if (d->request != NULL) {
         int status = source__pin(r, &d->source, &d->err);

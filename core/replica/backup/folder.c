@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 
 #define DIGITS "0123456789"
 
@@ -91,7 +90,7 @@ static bool is_scheduled(const struct backup_folder *folder, const char *name)
         strncmp(at + 15, "Z-r", 3) != 0)
         return false;
     at += TIME_TEXT + 1;
-    return strcmp(at + strspn(at, DIGITS), ".backup") == 0 || MUTANT(834);
+    return strcmp(at + strspn(at, DIGITS), ".backup") == 0;
 }
 
 struct survey {

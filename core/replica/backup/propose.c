@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/log.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -25,7 +24,7 @@ bool propose__has_majority(struct replica *r, const struct backup_order *order)
             holds = holds || order->holders[k] == r->peers[i].member.id;
         count += holds && !r->peers[i].member.is_learner;
     }
-    return 2 * count > r->voters_count || MUTANT(845);
+    return 2 * count > r->voters_count;
 }
 
 int propose__check_cluster(const struct replica *r)
@@ -109,8 +108,8 @@ static bool is_drained(const struct replica *r)
     SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
-    return (r->state.index == status.last || MUTANT(846)) && r->state.term == r->term &&
-           !r->members_are_joint && !identity__is_founding(r) && !identity__must_wait(r);
+    return r->state.index == status.last && r->state.term == r->term && !r->members_are_joint &&
+           !identity__is_founding(r) && !identity__must_wait(r);
 }
 
 static struct blob *encode(struct replica *r)
@@ -118,7 +117,7 @@ static struct blob *encode(struct replica *r)
     const struct backup_proposal *p = &r->backup->proposal;
     const struct buf *tokens = &p->saver.source.export.tokens;
     uint64_t own = r->state.base + r->state.index + 1;
-    uint64_t highest = own > p->order.revision || MUTANT(847) ? own : p->order.revision;
+    uint64_t highest = own > p->order.revision ? own : p->order.revision;
     struct kv_restore restore = {.id = p->order.id,
                                  .checksum = p->order.checksum,
                                  .revision = highest + KV_RESTORE_REVISION_GAP};
@@ -126,7 +125,7 @@ static struct blob *encode(struct replica *r)
     restore.takes_tokens =
         p->order.has_tokens && (p->order.tokens == BACKUP_TOKENS_TAKE ||
                                 (p->order.tokens == BACKUP_TOKENS_DEFAULT && tokens->len == 0));
-    if (!restore.takes_tokens && !MUTANT(848))
+    if (!restore.takes_tokens)
         restore.tokens = (struct dkv_slice){tokens->data, tokens->len};
     (void)snprintf(restore.node, sizeof(restore.node), "%s", backup__name_of(r, r->config.self));
     saver__path(r, p->saver.name, restore.path);

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "base/mutant.h"
 
 /* One sync of a large file would hold up those of the log, so each piece is synced. */
 enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
@@ -48,7 +47,7 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
         if (step != DKV_OK && step != DKV_PENDING)
             break;
         status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, offset);
-        if (status == DKV_OK && !MUTANT(837))
+        if (status == DKV_OK)
             status = file->fs->ops->sync(file);
         if (status == DKV_OK && atomic_load(&s->is_cancelled))
             status = DKV_ECANCELED;

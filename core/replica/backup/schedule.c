@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 
 #define RETRY_US SECONDS(60)
@@ -65,7 +64,7 @@ static void on_barrier(struct request *request)
 
     if (request->status == DKV_ECANCELED || r->backup->is_cancelled) {
         s->phase = SCHEDULE_IDLE;
-    } else if (request->status != DKV_OK && !MUTANT(838)) {
+    } else if (request->status != DKV_OK) {
         fail(r, "this node cannot confirm with a leader that its content is up to date");
     } else {
         s->phase = SCHEDULE_SAVING;

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "base/mutant.h"
 #include "kv/lease.h"
 
 enum { KEY_SHOWN = 40 };
@@ -42,7 +41,7 @@ static int check_limits(const struct backup_stage *s, struct dkv_slice stored_ke
         return DKV_OK; /* Every storage holds a lease and a receipt. */
     if (key.len > s->key_max && !kv_key_is_own(key))
         return exceeds(key, "key", key.len, s->key_max, err);
-    if (value.len > s->value_max && !MUTANT(839))
+    if (value.len > s->value_max)
         return exceeds(key, "value", value.len, s->value_max, err);
     return DKV_OK;
 }
@@ -117,7 +116,7 @@ static int write_piece(struct backup_stage *s, struct fs *fs)
     if (status == DKV_OK && s->piece.len > 0)
         status =
             fs->ops->write(s->file, &(struct iovec){s->piece.data, s->piece.len}, 1, s->written);
-    if (status == DKV_OK && !MUTANT(840))
+    if (status == DKV_OK)
         status = fs->ops->sync(s->file);
     if (status != DKV_OK || !s->is_last)
         return status;
@@ -126,7 +125,7 @@ static int write_piece(struct backup_stage *s, struct fs *fs)
     folder__staged_path(s->id, path);
     if (status == DKV_OK)
         status = fs->ops->rename(fs, STAGE_TMP, path);
-    return status == DKV_OK && !MUTANT(841) ? fs->ops->sync_dir(fs, STAGE_DIR) : status;
+    return status == DKV_OK ? fs->ops->sync_dir(fs, STAGE_DIR) : status;
 }
 
 static int store(struct backup_stage *s, struct fs *fs)

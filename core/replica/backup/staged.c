@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 
 #define UNUSED_US SECONDS(120)
 
@@ -106,8 +105,6 @@ static bool has_expired(struct replica *r, struct backup_staged *slot)
         slot->expires_at = 0;
         return false;
     }
-    if (MUTANT(842))
-        return true;
     if (slot->expires_at == 0 && r->leader != 0 && r->state.term == r->term) {
         raft_status(r->raft, &status);
         slot->expires_at = status.last;

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 
 void backup__open(struct replica *r)
 {
@@ -147,7 +146,7 @@ void backup__turn(struct replica *r)
 
 bool backup__blocks_writes(const struct replica *r)
 {
-    return (r->backup->proposal.phase != PROPOSAL_NONE && !MUTANT(835)) || install__is_active(r);
+    return r->backup->proposal.phase != PROPOSAL_NONE || install__is_active(r);
 }
 
 bool backup__waits_for_view(const struct replica *r)

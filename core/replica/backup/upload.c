@@ -10,7 +10,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/mutant.h"
 #include "replica/status/api.h"
 
 _Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the path");
@@ -26,7 +25,7 @@ void upload__end(struct replica *r, int status, const char *why)
                  status == DKV_EUNCERTAIN ? "the outcome of a restore is not known on this node"
                                           : "a restore was not done",
                  LOG_STR("err", why[0] != '\0' ? why : status_text(status)), LOG_END);
-    if (status != DKV_OK && (status != DKV_EUNCERTAIN || MUTANT(843))) {
+    if (status != DKV_OK && status != DKV_EUNCERTAIN) {
         /* A node that is being closed has no connections any more. */
         if (!r->backup->is_cancelled)
             spread__drop(r);
@@ -216,7 +215,7 @@ static void await_entry(struct replica *r)
     if (install__is_active(r))
         c->heard_us = r->now_us;
     /* A snapshot does not show which entries it stands for. */
-    if ((replica__cannot_judge(r) || r->is_restoring) && !MUTANT(844)) {
+    if (replica__cannot_judge(r) || r->is_restoring) {
         upload__end(r, DKV_EUNCERTAIN, "this node gets its content from the leader");
     } else if (r->state.term > c->term) {
         upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");

@@ -2,7 +2,6 @@
 #include "replica/client/state.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "kv/command.h"
 #include "replica/backup/api.h"
 #include "replica/identity/api.h"
@@ -30,7 +29,7 @@ static bool may_use_reserve(const struct request_write *write)
     struct kv_command_traits traits;
 
     return kv_command_inspect(write->command->bytes, write->command->len, &traits) == DKV_OK &&
-           (!traits.adds_data || traits.is_own || (MUTANT(753) && traits.op == KV_OP_TXN));
+           (!traits.adds_data || traits.is_own);
 }
 
 static void refuse_for_space(struct replica *r, bool has_reserve)
@@ -55,7 +54,7 @@ static bool has_reserve(const struct replica *r)
 
 static bool waits_for_identity(const struct replica *r)
 {
-    return (identity__is_founding(r) && !MUTANT(602)) || identity__must_wait(r);
+    return identity__is_founding(r) || identity__must_wait(r);
 }
 
 bool client__holds_all_writes(const struct replica *r)
@@ -80,7 +79,7 @@ static bool waits_for_state(const struct replica *r)
 {
     if ((r->state.term == r->term && !waits_for_hellos(r)) ||
         r->config.entry_version < KV_COMMAND_VERSION_TXN ||
-        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN || MUTANT(754))
+        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN)
         return false;
     for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
          at = at->next) {
@@ -114,7 +113,7 @@ static int reserve_deadlines(struct replica *r, struct request_write *write, uin
 
     if (count == 0 || write->new_deadlines != 0)
         return DKV_OK;
-    if (used + (MUTANT(755) ? 0 : r->client->new_deadlines) + count > r->config.deadlines_max)
+    if (used + r->client->new_deadlines + count > r->config.deadlines_max)
         return REQUEST_EDEADLINES;
     write->new_deadlines = count;
     r->client->new_deadlines += count;

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/command.h"
 #include "kv/timer.h"
 
@@ -221,7 +220,7 @@ static struct request_write *find_relayed(struct replica *r, uint64_t ticket)
          at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
-        if (write->ticket == ticket || MUTANT(77))
+        if (write->ticket == ticket)
             return write;
         if (write->ticket > ticket)
             return NULL;
@@ -259,8 +258,7 @@ void replica__on_forward_result(struct replica *r, raft_id from, const struct bl
 
         if (write == NULL || write->relayed_to != from)
             continue; /* answered already: its time was up */
-        if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED ||
-            (MUTANT(78) && result.status == DKV_EUNCERTAIN)) {
+        if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED) {
             /* Certainly not done there; somebody else may lead now. */
             r->client->refused_by = from;
             r->client->refused_until_us = r->now_us + r->config.heartbeat_us;
@@ -320,7 +318,7 @@ void replica__relay_lost(struct replica *r, raft_id peer)
 
         at = at->next;
         if (write->relayed_to == peer)
-            replica__fail_write(r, write, MUTANT(75) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
+            replica__fail_write(r, write, DKV_EUNCERTAIN);
     }
 }
 
@@ -334,6 +332,6 @@ void replica__expire_forwarded(struct replica *r, uint64_t now_us)
 
         at = at->next;
         if (write->head.deadline_us <= now_us)
-            replica__fail_write(r, write, MUTANT(76) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
+            replica__fail_write(r, write, DKV_EUNCERTAIN);
     }
 }

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -19,7 +18,7 @@ static void complete(struct request_barrier *barrier, int status)
 
 static bool is_fenced_off(const struct replica *r, const struct request_barrier *barrier)
 {
-    return replica_is_fenced(r) && !barrier->ignores_fence && !MUTANT(613);
+    return replica_is_fenced(r) && !barrier->ignores_fence;
 }
 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
@@ -74,7 +73,7 @@ void replica__ask_reads(struct replica *r)
 
     if (replica_is_fenced(r))
         refuse_fenced(r);
-    if (r->lacks_content || (r->is_damaged && !MUTANT(87))) { /* another node has it */
+    if (r->lacks_content || r->is_damaged) { /* another node has it */
         expire(&r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
@@ -132,7 +131,7 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 
         barrier->index = index;
-        if (index <= (MUTANT(85) ? r->commit_index : r->state.index) && !client__holds_reads(r))
+        if (index <= r->state.index && !client__holds_reads(r))
             pass(r, barrier);
         else
             wait_for(r, barrier);
@@ -161,7 +160,7 @@ void replica__release_barriers(struct replica *r)
         struct request_barrier *first =
             container_of(r->client->barriers_waiting.next, struct request_barrier, head.link);
 
-        if (first->index > r->state.index + MUTANT(86) || client__holds_reads(r))
+        if (first->index > r->state.index || client__holds_reads(r))
             return;
         pass(r, first);
     }

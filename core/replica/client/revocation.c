@@ -6,7 +6,6 @@
  * that it has not applied yet.  It compares when it knows what its log has made of the table. */
 #include "replica/client/state.h"
 
-#include "base/mutant.h"
 #include "replica/status/api.h"
 
 /* For requests that are on their way when the table changes.  A second change may have to wait for the first, and
@@ -43,7 +42,7 @@ static uint64_t newest_known(const struct replica *r)
 /* Followers hear only the leader, and the leader may be unable to apply too. */
 uint64_t replica__tokens_revision_to_tell(const struct replica *r)
 {
-    return r->role == RAFT_LEADER && !MUTANT(420) ? newest_known(r) : r->client->tokens_revision;
+    return r->role == RAFT_LEADER ? newest_known(r) : r->client->tokens_revision;
 }
 
 void replica__begin_judging(struct replica *r)
@@ -51,14 +50,14 @@ void replica__begin_judging(struct replica *r)
     struct raft_status status;
 
     raft_status(r->raft, &status);
-    r->client->tokens_unknown_index = MUTANT(425) ? 0 : status.last;
+    r->client->tokens_unknown_index = status.last;
 }
 
 /* A follower says its table together with what it has applied, so it can stand in for a leader that cannot apply. */
 static bool has_anybody_applied(const struct replica *r, raft_index index)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].applied_index >= index && !MUTANT(426))
+        if (r->peers[i].applied_index >= index)
             return true;
     }
     return r->state.index >= index;
@@ -70,16 +69,14 @@ void replica__watch_tokens(struct replica *r)
     uint64_t newest = newest_known(r);
 
     if (newest > r->client->tokens_newest.revision)
-        r->client->tokens_newest =
-            (struct tokens_news){newest, r->now_us + (MUTANT(421) ? 0 : GRACE_US)};
+        r->client->tokens_newest = (struct tokens_news){newest, r->now_us + GRACE_US};
     if (r->client->tokens_unknown_index != 0 &&
         has_anybody_applied(r, r->client->tokens_unknown_index)) {
         r->client->tokens_unknown_index = 0;
         /* No grace, because nobody knows how long ago an earlier leader made this table. */
-        if (!MUTANT(427))
-            r->client->tokens_next.due_us = r->client->tokens_newest.due_us = 0;
+        r->client->tokens_next.due_us = r->client->tokens_newest.due_us = 0;
     }
-    if (r->now_us >= r->client->tokens_next.due_us && !MUTANT(424)) {
+    if (r->now_us >= r->client->tokens_next.due_us) {
         r->client->tokens_floor = r->client->tokens_next.revision;
         r->client->tokens_next = r->client->tokens_newest;
     }
@@ -116,7 +113,7 @@ void replica__refuse_outdated(struct replica *r)
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;
-        if (replica__is_outdated(r, &write->head) && !MUTANT(422))
+        if (replica__is_outdated(r, &write->head))
             replica__fail_write(r, write, REQUEST_EOUTDATED);
     }
 }

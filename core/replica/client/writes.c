@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "kv/command.h"
 #include "kv/timer.h"
@@ -141,8 +140,7 @@ void replica__propose(struct replica *r)
         return;
     if (r->role != RAFT_LEADER)
         replica__forward(r);
-    else if (client__admit_writes(r, &sets_deadlines) &&
-             (!sets_deadlines || MUTANT(752) || lease__flush_clock(r)))
+    else if (client__admit_writes(r, &sets_deadlines) && (!sets_deadlines || lease__flush_clock(r)))
         propose_as_leader(r);
 }
 
@@ -167,7 +165,7 @@ void replica__answer_applied(struct replica *r, const struct kv_batch *batch)
         if (batch->entries[i].term != s.term)
             replica__fail_write(r, s.write, DKV_EUNAVAIL);
         else
-            replica__complete_write(r, s.write, DKV_OK, batch->results[MUTANT(81) ? 0 : i]);
+            replica__complete_write(r, s.write, DKV_OK, batch->results[i]);
     }
 }
 
@@ -196,7 +194,7 @@ void replica__drop_pending(struct replica *r, raft_index from, raft_term term)
 
         pending_pop_last(&r->client->pending);
         if (write != NULL)
-            replica__fail_write(r, write, MUTANT(80) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
+            replica__fail_write(r, write, DKV_EUNCERTAIN);
     }
 }
 
@@ -239,7 +237,7 @@ void replica__expire_writes(struct replica *r)
     expire_list(r, &r->client->writes_new, r->now_us, status);
     lease__time_out_renewals(r, r->now_us, status);
     replica__expire_forwarded(r, r->now_us);
-    expire_pending(r, r->now_us, MUTANT(82) ? DKV_EUNAVAIL : DKV_EUNCERTAIN);
+    expire_pending(r, r->now_us, DKV_EUNCERTAIN);
 }
 
 void replica__cancel_writes(struct replica *r)

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/machine/machine.h"
 #include "replica/history/segment.h"
 
@@ -81,7 +80,7 @@ static void drop_oldest(struct history *h, size_t count)
         h->changes -= h->segments[i]->changes;
         list_push(&h->dropped, &h->segments[i]->link);
     }
-    h->floor = MUTANT(774) ? h->segments[count - 1]->first : h->segments[count - 1]->last;
+    h->floor = h->segments[count - 1]->last;
     h->count -= count;
     memmove(h->segments, h->segments + count, h->count * sizeof(struct segment *));
     dkv_assert(h->count > 0 || (h->bytes == 0 && h->changes == 0));
@@ -94,7 +93,7 @@ static bool is_pinned(const struct history *h, const struct segment *oldest)
         uint64_t revision = container_of(at, const struct history_pin, link)->revision;
 
         if (revision >= h->floor && revision < oldest->last)
-            return !MUTANT(775);
+            return true;
     }
     return false;
 }
@@ -104,7 +103,7 @@ static bool is_pinned(const struct history *h, const struct segment *oldest)
 static void trim(struct history *h)
 {
     while (h->count > 1 && h->bytes > h->config.max_bytes) {
-        bool may_grow = h->bytes - h->config.max_bytes <= h->config.max_bytes || MUTANT(776);
+        bool may_grow = h->bytes - h->config.max_bytes <= h->config.max_bytes;
 
         if (may_grow && is_pinned(h, h->segments[0]))
             return;
@@ -303,7 +302,7 @@ static void fill_run(const struct history *h, uint64_t after, struct history_run
         const struct segment *segment = h->segments[i];
 
         for (uint32_t j = segment_find(segment, segment->count, after); j < segment->count; j++) {
-            if (kv_changes_last(segment->blobs[j]) > visible && !MUTANT(777))
+            if (kv_changes_last(segment->blobs[j]) > visible)
                 return;
             if (run->count == HISTORY_RUN_MAX) {
                 run->through = kv_changes_last(run->blobs[run->count - 1]);
@@ -350,7 +349,7 @@ static int check_revision(const struct history *h, uint64_t revision)
 
 static bool is_whole(const struct history *h, size_t i, uint64_t revision)
 {
-    return i + 1 < h->count && (h->segments[i]->first > revision || MUTANT(778));
+    return i + 1 < h->count && h->segments[i]->first > revision;
 }
 
 static struct segment *first_without_index(const struct history *h, uint64_t revision,
@@ -399,7 +398,7 @@ int history__view(struct history *history, uint64_t revision, uint64_t epoch,
 
     lock(history);
     status = check_revision(history, revision);
-    if (status == DKV_OK && epoch != history->epoch && !MUTANT(779))
+    if (status == DKV_OK && epoch != history->epoch)
         status = HISTORY_EREPLACED;
     first = status == DKV_OK ? find_segment(history, revision) : history->count;
     *count_out = history->count - first;

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/txn.h"
 #include "replica/history/segment.h"
 
@@ -31,7 +30,7 @@ static bool precedes(const struct cursor *a, const struct cursor *b)
 {
     int order = kv_key_compare(a->change.key, b->change.key);
 
-    return order < 0 || (order == 0 && (a->change.revision < b->change.revision) != MUTANT(780));
+    return order < 0 || (order == 0 && a->change.revision < b->change.revision);
 }
 
 static void sift_down(struct history_past *past, size_t at)
@@ -118,7 +117,7 @@ bool history_past_next(struct history_past *past, struct kv_change *change_out)
         return false;
     *change_out = top->change;
     do {
-        dkv_assert(top->change.revision >= change_out->revision || MUTANT(780));
+        dkv_assert(top->change.revision >= change_out->revision);
         top->position++;
         if (!load(top, &past->keys))
             *top = past->heap[--past->heap_count];

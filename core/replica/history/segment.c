@@ -6,7 +6,6 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/txn.h"
 
 /* The allocators of glibc and musl put a header before a block, and round its size up. */
@@ -52,8 +51,6 @@ void segment_unref(struct segment *segment)
 
 size_t segment_cost(const struct blob *changes)
 {
-    if (MUTANT(770))
-        return changes->len;
     return allocated(sizeof(*changes) + changes->len) +
            kv_changes_count(changes) * sizeof(struct segment_place);
 }
@@ -100,7 +97,7 @@ bool history_keys_begin_after(const struct history_keys *keys, struct dkv_slice 
 {
     int order = kv_key_compare(key, keys->first);
 
-    return order < 0 || (order == 0 && keys->skips_first && !MUTANT(771));
+    return order < 0 || (order == 0 && keys->skips_first);
 }
 
 struct sort_item {
@@ -120,8 +117,7 @@ static int by_key_then_age(const void *left, const void *right)
 
     if (order != 0)
         return order;
-    order = (age_rank(a->place) > age_rank(b->place)) - (age_rank(a->place) < age_rank(b->place));
-    return MUTANT(772) ? -order : order;
+    return (age_rank(a->place) > age_rank(b->place)) - (age_rank(a->place) < age_rank(b->place));
 }
 
 static bool is_among(const struct history_keys *keys, struct dkv_slice key)
@@ -140,7 +136,7 @@ static void collect(const struct segment_view *view, uint64_t revision,
              offset = next) {
             struct sort_item item = {change.key, {i, (uint32_t)offset}};
 
-            if (change.revision + MUTANT(773) > revision && is_among(keys, change.key))
+            if (change.revision > revision && is_among(keys, change.key))
                 buf_add(items, &item, sizeof(item));
         }
     }

@@ -11,7 +11,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/mutant.h"
 
 enum {
     RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
@@ -30,7 +29,7 @@ static bool is_met_within(const struct replica *r, const struct rival *rival, ui
 
 static bool has_stood_still(const struct replica *r, uint64_t now_us)
 {
-    return now_us > r->identity->turned_us + STALL_US + r->config.election_us && !MUTANT(615);
+    return now_us > r->identity->turned_us + STALL_US + r->config.election_us;
 }
 
 /* A process that was suspended reads frames that have waited in its sockets, and takes their senders
@@ -77,9 +76,9 @@ uint8_t identity__claim_state(const struct replica *r)
 /* At the last contact the rival heard that this cluster had no quorum, so it has gone on. */
 bool identity__must_wait(const struct replica *r)
 {
-    if (replica_is_fenced(r) && !MUTANT(617))
+    if (replica_is_fenced(r))
         return false; /* clients are refused, and the node's own barriers must pass */
-    for (size_t i = 0; i < RIVALS_MAX && !MUTANT(608); i++) {
+    for (size_t i = 0; i < RIVALS_MAX; i++) {
         const struct rival *rival = &r->identity->rivals[i];
 
         if (!is_met_within(r, rival, RECENT_US) || rival->is_resolved)
@@ -188,10 +187,10 @@ void identity__meet_rival(struct replica *r, const char *node, const struct clus
     if (will_hear_answer && serves && cluster_identity_is_older(&s->own, &claim->identity))
         rival.claim.state = CLAIM_FENCED;
     rival.is_resolved = serves && rival.claim.state != CLAIM_SERVING;
-    if ((rival.claim.state == CLAIM_SERVING || MUTANT(609)) && !MUTANT(610))
+    if (rival.claim.state == CLAIM_SERVING)
         fence(r, &rival, s->record.fences_lifted);
     remember(r, &rival);
-    for (size_t i = 0; i < r->peers_count && !MUTANT(611); i++) {
+    for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id != r->config.self)
             share(r, r->peers[i].member.id, &rival);
     }
@@ -249,8 +248,7 @@ void identity__record_fence(struct replica *r)
 
     if (s->reported_fenced != (fence != NULL))
         report(r, fence);
-    if (fence != &s->pending_fence || r->role != RAFT_LEADER || !s->record.is_confirmed ||
-        MUTANT(612))
+    if (fence != &s->pending_fence || r->role != RAFT_LEADER || !s->record.is_confirmed)
         return;
     record = identity__copy_record(r);
     record->fence = *fence;

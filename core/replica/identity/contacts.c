@@ -5,7 +5,6 @@
 #include "replica/identity/state.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "replica/members/api.h"
 
 void replica_claim(const struct replica *replica, struct cluster_claim *claim_out)
@@ -26,7 +25,7 @@ static bool is_foreign(const struct cluster_claim *ours, const struct replica_co
     const struct cluster_claim *without = have_ours ? theirs : ours;
 
     if (have_ours == cluster_identity_is_set(&theirs->identity))
-        return !cluster_identity_equal(&ours->identity, &theirs->identity) && !MUTANT(604);
+        return !cluster_identity_equal(&ours->identity, &theirs->identity);
     /* Only in a cluster that has adopted its identity can a member have data, and lack it. */
     return without->has_data && (!cluster_identity_is_adopted(&with->identity) ||
                                  !contact->has_same_cluster_id || contact->knows_other_data);
@@ -51,7 +50,7 @@ static bool was_emptied(const struct replica *r, const struct replica_contact *c
 {
     if (!replica_is_new(r) || !caller->claim.has_data ||
         (!caller->calls_this_name && !replica_is_related(r, caller)) ||
-        cluster_identity_is_set(&r->identity->own) || MUTANT(605))
+        cluster_identity_is_set(&r->identity->own))
         return false;
     return caller->knows_other_data || caller->calls_other_id || r->config.members_count == 1 ||
            (caller->calls_this_name && !caller->has_same_cluster_id);
@@ -111,7 +110,7 @@ bool replica_believes(const struct replica *replica, const struct cluster_claim 
     const struct cluster_identity *own = &replica->identity->own;
 
     if (cluster_identity_is_set(own))
-        return cluster_identity_equal(own, &claim->identity) || MUTANT(606);
+        return cluster_identity_equal(own, &claim->identity);
     if (!identity__has_data(replica) || !claim->is_present)
         return true;
     return claim->has_data && (!cluster_identity_is_set(&claim->identity) ||
@@ -221,7 +220,7 @@ bool identity__is_foreign(const struct replica *r, raft_id peer)
 {
     const struct claimant *claimant;
 
-    if (r->identity->foreign_count == 0 || MUTANT(607))
+    if (r->identity->foreign_count == 0)
         return false;
     claimant = identity__claimant(r, peer);
     return claimant != NULL && is_unexpected(r->identity, &claimant->identity);

@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"
 
@@ -48,8 +47,7 @@ static bool is_outdated(const struct identity_state *s)
 {
     if (!cluster_identity_is_set(&s->own) || cluster_identity_equal(&s->record.identity, &s->own))
         return false;
-    return !s->record.is_confirmed ||
-           (cluster_identity_is_older(&s->record.identity, &s->own) && !MUTANT(600));
+    return !s->record.is_confirmed || cluster_identity_is_older(&s->record.identity, &s->own);
 }
 
 void identity__follow(struct replica *r, const struct raft_members *members)
@@ -95,8 +93,6 @@ static struct cluster_identity newest_in_log(const struct replica *r)
     struct raft_status status;
     struct decoder d;
 
-    if (MUTANT(614))
-        return r->identity->record.identity;
     raft_status(r->raft, &status);
     members = raft_members_at(r->raft, status.last);
     if (members->context_len > 0) {
@@ -160,7 +156,7 @@ static bool do_all_read_it(const struct replica *r, bool is_new_cluster)
         const struct replica_peer *peer = &r->peers[i];
         raft_id id = peer->member.id;
 
-        if (id == r->config.self || (is_new_cluster && peer->entry_version == 0) || MUTANT(601))
+        if (id == r->config.self || (is_new_cluster && peer->entry_version == 0))
             continue;
         if (identity__claimant(r, id) == NULL || (!is_new_cluster && !replica__runs(r, peer)))
             return false;
@@ -237,7 +233,7 @@ void identity__fork(struct replica *r, const struct raft_members *before,
     record->identity.forked_us = wall_clock_after(r, record->identity.forked_us);
     record->is_confirmed = true;
     record->fence.is_set = false;
-    for (uint32_t i = 0; i < before->count && !MUTANT(603); i++) {
+    for (uint32_t i = 0; i < before->count; i++) {
         struct replica_member m;
 
         replica__locate_member(&r->config, &before->member[i], &m);

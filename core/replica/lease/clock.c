@@ -6,7 +6,6 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "replica/status/api.h"
 
 enum {
@@ -23,8 +22,7 @@ static bool has_unapplied_tick(const struct replica *r)
 
 static bool is_stalled(const struct replica *r)
 {
-    return has_unapplied_tick(r) && !MUTANT(745) &&
-           r->now_us >= r->lease->clock.waiting_us + r->config.election_us;
+    return has_unapplied_tick(r) && r->now_us >= r->lease->clock.waiting_us + r->config.election_us;
 }
 
 void lease__count_time(struct replica *r)
@@ -34,9 +32,9 @@ void lease__count_time(struct replica *r)
 
     dkv_assert(r->role == RAFT_LEADER && r->now_us >= c->turn_us);
     c->turn_us = r->now_us;
-    if (is_stalled(r) || (!lease__can_write(r) && !MUTANT(746)))
+    if (is_stalled(r) || !lease__can_write(r))
         return;
-    c->counted_us += passed_us < TURN_MAX_US || MUTANT(747) ? passed_us : TURN_MAX_US;
+    c->counted_us += passed_us < TURN_MAX_US ? passed_us : TURN_MAX_US;
 }
 
 uint64_t lease__projected_ms(const struct replica *r)

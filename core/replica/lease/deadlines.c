@@ -5,14 +5,13 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 
 /* A slice takes a few milliseconds. */
 enum { SLICE = 4096 };
 
 bool lease__is_current(const struct replica *r)
 {
-    return !r->lease->awaits_report && (r->lease->backlog.bytes.len == 0 || MUTANT(743));
+    return !r->lease->awaits_report && r->lease->backlog.bytes.len == 0;
 }
 
 uint64_t lease__expired(const struct replica *r)
@@ -96,8 +95,7 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report)
 
     s->awaits_report = false;
     if (report->replaces_all) {
-        if (!MUTANT(744))
-            timers_clear(&s->timers);
+        timers_clear(&s->timers);
         kv_deadlines_fini(&s->backlog);
         s->backlog = *report;
         s->backlog_at = 0;

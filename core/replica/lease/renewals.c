@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 
 static struct request_renew *renewal_at(struct list *link)
@@ -44,7 +43,7 @@ static struct timer_node *find_lease(const struct replica *r, const struct reque
 
 static bool needs_entry(const struct replica *r, const struct timer_node *lease)
 {
-    uint64_t clock_ms = MUTANT(749) ? r->state.clock_ms : lease__projected_ms(r);
+    uint64_t clock_ms = lease__projected_ms(r);
 
     return lease != NULL && timers_deadline_ms(&r->lease->timers, lease) < clock_ms + lease->ttl_ms;
 }
@@ -139,10 +138,7 @@ static void begin_barrier_round(struct replica *r, struct list *renewals)
     struct renewal_round *round = new_round(r, &r->lease->barrier_rounds, renewals);
 
     round->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = barrier_done};
-    if (MUTANT(750))
-        request_answer(&round->barrier.head, DKV_OK);
-    else
-        replica__ask_barrier(r, &round->barrier);
+    replica__ask_barrier(r, &round->barrier);
 }
 
 /* If Raft takes no entry now, the renewals stay in the list. */
@@ -152,7 +148,7 @@ static void begin_entry_round(struct replica *r, struct list *renewals, size_t c
     raft_index index;
     size_t i = 0;
 
-    if (!MUTANT(751) && !lease__flush_clock(r))
+    if (!lease__flush_clock(r))
         return;
     members = xreallocarray(NULL, count, sizeof(*members));
     for (struct list *at = renewals->next; at != renewals; at = at->next) {

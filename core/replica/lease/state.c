@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/status/api.h"
 
@@ -53,8 +52,7 @@ void lease__role_changed(struct replica *r)
     if (term == s->clock.term)
         return;
     /* Time before the election may be in the TICKs of an earlier leader. */
-    s->clock = (struct lease_clock){
-        .term = term, .turn_us = r->now_us, .counted_us = MUTANT(741) ? r->config.election_us : 0};
+    s->clock = (struct lease_clock){.term = term, .turn_us = r->now_us};
     s->expire_index = 0;
     s->expire_us = 0;
     lease__hand_back_renewals(r);
@@ -63,7 +61,7 @@ void lease__role_changed(struct replica *r)
 bool lease__can_write(const struct replica *r)
 {
     return r->role == RAFT_LEADER && !client__holds_all_writes(r) && !r->storage_is_full &&
-           !(MUTANT(742) ? replica__lacks_space(r) : replica__lacks_reserve(r));
+           !replica__lacks_reserve(r);
 }
 
 raft_index lease__propose(struct replica *r, struct blob *command)

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/siphash.h"
 
 enum { CAP_MIN = 64 };
@@ -104,7 +103,7 @@ static void sift(struct timers *t, uint32_t at, struct timer_slot slot)
         place(t, at, t->heap[(at - 1) / 2]);
         at = (at - 1) / 2;
     }
-    for (uint32_t child = 2 * at + 1; child < t->count && !MUTANT(740); child = 2 * at + 1) {
+    for (uint32_t child = 2 * at + 1; child < t->count; child = 2 * at + 1) {
         if (child + 1 < t->count && t->heap[child + 1].deadline_ms < t->heap[child].deadline_ms)
             child++;
         if (t->heap[child].deadline_ms >= slot.deadline_ms)

@@ -13,7 +13,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/name.h"
 #include "base/site.h"
 #include "replica/identity/api.h"
@@ -70,7 +69,7 @@ static bool has_lost_votes(const struct raft_status *status, raft_id id)
 {
     for (uint32_t i = 0; i < status->peers_count; i++) {
         if (status->peers[i].id == id)
-            return status->peers[i].has_lost_votes && !MUTANT(248);
+            return status->peers[i].has_lost_votes;
     }
     return false;
 }
@@ -112,7 +111,7 @@ int replica__check_quorum(struct replica *r, const struct raft_change *changes, 
             there++;
     }
     free(next);
-    if (rc != DKV_OK || 2 * there + MUTANT(90) > voters)
+    if (rc != DKV_OK || 2 * there > voters)
         return DKV_OK; /* what cannot be at all is refused by Raft */
     snprintf(why, size,
              "%u of %u voters would be left that can be reached, which is no majority; missing: %s",
@@ -130,7 +129,7 @@ int replica__propose_change(struct replica *r, const struct raft_change *changes
 
     if (!replica__all_know_changes(r))
         return DKV_ENOTSUP;
-    if (identity__is_founding(r) && !MUTANT(616))
+    if (identity__is_founding(r))
         return RAFT_EBUSY; /* with this entry, the log would no longer be that of a new cluster */
     site_pass("members.accepted");
     event.change.changes = changes;
@@ -287,7 +286,7 @@ static int check_new_address(struct replica *r, struct request_members *q,
     if (status != DKV_OK)
         return status;
     is_free = check_address_is_free(r, q) == DKV_OK;
-    if ((is_free && (m->is_learner || q->is_forced)) || MUTANT(664))
+    if (is_free && (m->is_learner || q->is_forced))
         return DKV_OK;
     status = replica__probe(r, q, m, &why);
     if (status == DKV_OK || why == NULL) {
@@ -362,7 +361,7 @@ static int demote(struct replica *r, struct request_members *q)
     if (peer->member.is_learner && peer->member.stays_learner)
         return DKV_OK;
     m = as_logged(peer);
-    m.stays_learner = !MUTANT(92);
+    m.stays_learner = true;
     m.replaces = 0;
     return put(r, q, &m, RAFT_CHANGE_LEARNER);
 }
@@ -524,6 +523,5 @@ int replica__change(struct replica *r, struct request_members *request)
     dkv_assert(request->action >= MEMBER_ADD && request->action <= MEMBER_LIFT_FENCE);
     status = steps[request->action](r, request);
     /* What is so already may not be committed yet. */
-    return status == DKV_OK && !replica_members_are_settled(r, &index) && !MUTANT(91) ? DKV_PENDING
-                                                                                      : status;
+    return status == DKV_OK && !replica_members_are_settled(r, &index) ? DKV_PENDING : status;
 }

@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/status/api.h"
 
@@ -152,7 +151,7 @@ void replica__on_change_answer(struct replica *r, raft_id from, const struct blo
         if (q->ticket != ticket)
             continue;
         /* An earlier leader cannot say that it was not done, because a later one has it too. */
-        if (status != DKV_OK && from != q->asked && !MUTANT(429))
+        if (status != DKV_OK && from != q->asked)
             return;
         memcpy(q->why, why, sizeof(why));
         /* A leader that stops has not done it; the next one may. */
@@ -200,7 +199,7 @@ static bool is_leader_too_old(struct replica *r)
 {
     const struct replica_peer *leader = replica__peer(r, r->leader);
 
-    return leader != NULL && leader->entry_version == 1 && !MUTANT(660);
+    return leader != NULL && leader->entry_version == 1;
 }
 
 static int refuse_for_old_leader(struct replica *r, struct request_members *q)
@@ -218,22 +217,20 @@ static int refuse_for_old_leader(struct replica *r, struct request_members *q)
  * A step of an earlier term does not count, because it may be lost. */
 static int change_as_leader(struct replica *r, struct request_members *q)
 {
-    bool is_admitted = q->step_term == r->term || (q->step_term != 0 && MUTANT(430));
+    bool is_admitted = q->step_term == r->term;
 
     q->asked = 0;
-    if (!is_admitted && replica__is_outdated(r, &q->head) && !MUTANT(423))
+    if (!is_admitted && replica__is_outdated(r, &q->head))
         return q->has_begun ? DKV_EUNCERTAIN : REQUEST_EOUTDATED;
     if (!is_admitted && replica__must_wait_for_tokens(r, &q->head))
         return DKV_PENDING;
-    if (MUTANT(428))
-        q->step_term = r->term;
     return replica__change(r, q);
 }
 
 /* What it waited for holds only in the turn in which this node, as leader, has found that. */
 static void forget_wait(struct request_members *q)
 {
-    if (q->if_late == DKV_PENDING || MUTANT(431))
+    if (q->if_late == DKV_PENDING)
         return;
     q->if_late = DKV_PENDING;
     q->why[0] = '\0';

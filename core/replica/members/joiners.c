@@ -11,7 +11,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 
 /* A joiner asks at least once a second. */
 enum { SILENT_US = 2 * 1000 * 1000, FORGET_US = 10 * 1000 * 1000 };
@@ -86,7 +85,7 @@ static int check_rivals(const struct replica *r, struct request_members *q,
 {
     for (const struct joiner *j = r->members->joiners.at;
          j < r->members->joiners.at + r->members->joiners.count; j++) {
-        if (j == chosen || !is_meant(r, q, j) || is_successor(chosen, j) || MUTANT(662))
+        if (j == chosen || !is_meant(r, q, j) || is_successor(chosen, j))
             continue;
         snprintf(q->why, sizeof(q->why),
                  "two nodes called %s ask to join, from %.100s and from %.100s: stop one, or give "
@@ -111,7 +110,7 @@ int replica__choose_joiner(const struct replica *r, struct request_members *q,
     for (const struct joiner *j = r->members->joiners.at;
          j < r->members->joiners.at + r->members->joiners.count; j++) {
         has_asked = has_asked || strcmp(j->member.name, q->name) == 0;
-        if (is_meant(r, q, j) && (j->seen_us >= q->since_us || MUTANT(661)) &&
+        if (is_meant(r, q, j) && j->seen_us >= q->since_us &&
             (chosen == NULL || j->seen_us > chosen->seen_us))
             chosen = j;
     }
@@ -144,7 +143,7 @@ static void let_in(struct replica *r, struct joiner *joiner)
 
     if (r->now_us < joiner->again_us || (peer != NULL && replica__runs(r, peer)))
         return;
-    joiner->again_us = MUTANT(254) ? UINT64_MAX : r->now_us + r->config.request_timeout_us;
+    joiner->again_us = r->now_us + r->config.request_timeout_us;
     q = xcalloc(1, sizeof(*q));
     q->head = (struct request){.kind = REQUEST_MEMBERS, .done = let_in_done};
     q->action = peer == NULL ? MEMBER_ADD : MEMBER_REPLACE;
@@ -202,7 +201,7 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
     joiner->member = *who;
     joiner->seen_us = r->now_us;
     r->needs_turn = true;
-    if (r->config.auto_join || MUTANT(96))
+    if (r->config.auto_join)
         let_in(r, joiner);
 }
 

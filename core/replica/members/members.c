@@ -9,7 +9,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
@@ -73,7 +72,7 @@ int replica__starting_members(const struct replica_config *config,
 {
     int status;
 
-    if (recovery->base_data_len == 0 || MUTANT(95)) {
+    if (recovery->base_data_len == 0) {
         first_members(config, members_out);
         return DKV_OK;
     }
@@ -197,7 +196,7 @@ bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_ind
     const struct replica *r = replica;
     bool may_know_more = members_index > r->members_index || r->members_index > r->commit_index;
 
-    return may_know_more && (r->leader == id || misses_leader(r)) && !MUTANT(97);
+    return may_know_more && (r->leader == id || misses_leader(r));
 }
 
 bool replica_has_old_members(const struct replica *replica, raft_index joined_index)

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 
 /* A member that has just been restarted may not listen yet, so it is called for this long. */
 enum { CALL_US = 3 * 1000 * 1000 };
@@ -69,7 +68,7 @@ int replica__probe(struct replica *r, const struct request_members *owner,
     if (p->owner == NULL || p->member.id != member->id) {
         begin(r, member);
         p->owner = owner;
-        if (member->id == r->config.self && !MUTANT(665))
+        if (member->id == r->config.self)
             ask_followers(r);
     }
     *why_out = p->why;

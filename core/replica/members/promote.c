@@ -6,7 +6,6 @@
 #include "replica/members/state.h"
 
 #include "base/log.h"
-#include "base/mutant.h"
 
 static bool has_caught_up(struct replica *r, struct replica_peer *peer,
                           const struct raft_status *status, const struct raft_peer_status *progress)
@@ -44,7 +43,7 @@ static void promote(struct replica *r, struct replica_peer *peer)
     replica__encode_member(&info, &m);
     changes[0].info = info.data;
     changes[0].info_len = (uint32_t)info.len;
-    if (old != NULL && !MUTANT(94))
+    if (old != NULL)
         changes[count++] = (struct raft_change){.id = old->member.id, .to = RAFT_CHANGE_GONE};
     if (replica__check_quorum(r, changes, count, why, sizeof(why)) == DKV_OK &&
         replica__propose_change(r, changes, count) == DKV_OK && !m.stays_learner)
@@ -68,7 +67,7 @@ void replica__promote(struct replica *r)
 
         if (peer != NULL && peer->member.is_learner &&
             (!peer->member.stays_learner || peer->member.replaces != 0) &&
-            (has_caught_up(r, peer, &status, &status.peers[i]) || MUTANT(93))) {
+            has_caught_up(r, peer, &status, &status.peers[i])) {
             promote(r, peer);
             return; /* one change at a time */
         }

@@ -9,7 +9,6 @@
 #include <limits.h>
 
 #include "base/exit_codes.h"
-#include "base/mutant.h"
 #include "kv/command.h"
 
 static unsigned version_of(const struct raft_entry *entry)
@@ -42,7 +41,7 @@ unsigned members__read_by_all(const struct replica *r)
     }
     /* All members had announced version 3 when its first entry was proposed, and no older node is
      * admitted since.  Otherwise leases would stop when a leader restarts while a member is down. */
-    if (r->state.is_v2 && least < KV_COMMAND_VERSION_TXN && !MUTANT(756))
+    if (r->state.is_v2 && least < KV_COMMAND_VERSION_TXN)
         return KV_COMMAND_VERSION_TXN;
     return least;
 }

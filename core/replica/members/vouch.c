@@ -5,8 +5,6 @@
 
 #include <string.h>
 
-#include "base/mutant.h"
-
 enum { VALID_US = 10 * 1000 * 1000 };
 
 static void send_name(struct replica *r, raft_id to, enum frame_type type, raft_id id,
@@ -63,6 +61,6 @@ void replica__on_vouch(struct replica *r, raft_id from, uint8_t type, const stru
         r->frames_refused++;
     else if (type == FRAME_VOUCH)
         *place_for(r, who.id) = who;
-    else if (known != NULL && (strcmp(known->name, who.name) == 0 || MUTANT(253)))
+    else if (known != NULL && strcmp(known->name, who.name) == 0)
         send_name(r, from, FRAME_VOUCH, who.id, who.name);
 }

@@ -19,7 +19,6 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/snapshot.h"
 #include "replica/client/api.h"
 #include "replica/snapshot/api.h"
@@ -52,8 +51,7 @@ static void purge(struct env_job *job)
     const struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
     struct fs *fs = r->env->fs;
 
-    if (!MUTANT(181))
-        snapshot__remove_before(fs, r->repair->replacement);
+    snapshot__remove_before(fs, r->repair->replacement);
     (void)fs->ops->remove(fs, DIFFERS_NOTE);
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
@@ -128,8 +126,7 @@ static void verify(struct replica *r)
 static bool is_startable_suspect(const struct replica *r)
 {
     return r->differs &&
-           (r->repair->replacement == 0 || snapshot__startable(r) < r->repair->replacement) &&
-           !MUTANT(182);
+           (r->repair->replacement == 0 || snapshot__startable(r) < r->repair->replacement);
 }
 
 void replica__replace_damaged(struct replica *r)
@@ -145,7 +142,7 @@ void replica__replace_damaged(struct replica *r)
         snapshot__note_startable(r, s->content.index);
         s->content.index = 0;
     }
-    if ((status.compacted == 0 || r->lacks_content) && (!r->differs || MUTANT(183))) {
+    if ((status.compacted == 0 || r->lacks_content) && !r->differs) {
         replica__begin_anew(r);
     } else if (snapshot__startable(r) >= status.compacted && !is_startable_suspect(r)) {
         verify(r);
@@ -182,7 +179,7 @@ static void write_notes(struct env_job *job)
 {
     const struct replica *r = container_of(job, struct repair_state, damage_job)->replica;
 
-    if (r->differs && !MUTANT(184))
+    if (r->differs)
         write_note(r->env->fs, DIFFERS_NOTE);
     write_note(r->env->fs, NOTE);
 }
@@ -256,10 +253,9 @@ bool replica__abstains(const struct replica *r, const struct raft_message *m)
     uint64_t since_us =
         r->leader_since_us > r->repair->differs_us ? r->leader_since_us : r->repair->differs_us;
 
-    if (!r->differs || MUTANT(185))
+    if (!r->differs)
         return false;
-    if (r->leader == 0 && r->now_us >= since_us + ABSTAIN_ELECTIONS * r->config.election_us &&
-        !MUTANT(186))
+    if (r->leader == 0 && r->now_us >= since_us + ABSTAIN_ELECTIONS * r->config.election_us)
         return false;
     return m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE ||
            (m->type == RAFT_MSG_TIMEOUT_NOW && m->to == r->config.self);

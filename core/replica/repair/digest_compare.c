@@ -7,7 +7,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "replica/members/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
@@ -37,7 +36,7 @@ void replica__note_marks(struct replica *r, const struct kv_batch *batch)
         c->marks[batch->entries[i].index % MARKS_MAX] =
             (struct compare_mark){batch->entries[i].term, batch->marks[i]};
     c->last = batch->entries[batch->count - 1].index;
-    if (c->last - c->first >= MARKS_MAX && !MUTANT(171))
+    if (c->last - c->first >= MARKS_MAX)
         c->first = c->last - MARKS_MAX + 1;
 }
 
@@ -59,7 +58,7 @@ static struct relay_mark mark_at(const struct replica *r, raft_index index)
 static void send_mark(struct replica *r, const struct replica_peer *to, enum frame_type type,
                       struct relay_mark own)
 {
-    if (own.mark == 0 || (!replica__knows_marks(to) && !MUTANT(172)))
+    if (own.mark == 0 || !replica__knows_marks(to))
         return;
     buf_reset(&r->frame);
     relay_mark_encode(&r->frame, &own);
@@ -107,7 +106,7 @@ static bool has_majority(const struct replica *r, uint64_t mark)
 
     for (size_t i = 0; i < r->peers_count; i++)
         count += !r->peers[i].member.is_learner && r->peers[i].compare.poll_mark == mark;
-    return 2 * count + MUTANT(173) > r->voters_count;
+    return 2 * count > r->voters_count;
 }
 
 /* A voter that has something else than this node; NULL: none has said so. */
@@ -148,7 +147,7 @@ static void lose(struct replica *r)
 static void count(struct replica *r, struct replica_peer *peer, uint64_t mark)
 {
     peer->compare.poll_mark = mark;
-    if (!has_majority(r, mark) && !(MUTANT(174) && peer->member.id == r->leader))
+    if (!has_majority(r, mark))
         return;
     if (mark == r->repair->compare.poll.mark)
         win(r);
@@ -173,8 +172,7 @@ static void end_without_majority(struct replica *r)
                   "right: start the nodes that are down, or see RECOVERY in dkvd(8)",
                   LOG_STR("peer", opponent->member.name),
                   LOG_U64("index", r->repair->compare.poll.index), LOG_END);
-        if (!MUTANT(175))
-            replica__check_soon(r);
+        replica__check_soon(r);
     }
     r->repair->compare.is_undecided = true;
     open_poll(r, r->state.index);
@@ -201,7 +199,7 @@ static void hear(struct replica *r, struct replica_peer *peer, struct relay_mark
     struct compare *c = &r->repair->compare;
     struct relay_mark own = mark_at(r, said.index);
 
-    if (own.mark == 0 || (own.term != said.term && !MUTANT(187)) || !is_other_voter(r, peer))
+    if (own.mark == 0 || own.term != said.term || !is_other_voter(r, peer))
         return;
     if (said.mark == own.mark && said.index >= c->agreed_index) {
         c->agreed_index = said.index;
@@ -217,8 +215,7 @@ static void hear(struct replica *r, struct replica_peer *peer, struct relay_mark
 static void answer(struct replica *r, struct replica_peer *peer, struct relay_mark said)
 {
     send_mark(r, peer, FRAME_DIGEST_ANSWER, mark_at(r, said.index));
-    if (!MUTANT(176))
-        hear(r, peer, said);
+    hear(r, peer, said);
 }
 
 void replica__on_digest(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
@@ -243,10 +240,9 @@ static bool is_question_due(const struct replica *r)
 {
     const struct compare *c = &r->repair->compare;
 
-    if (c->agreed_index == r->state.index && c->agreed_roles == r->roles && !MUTANT(177))
+    if (c->agreed_index == r->state.index && c->agreed_roles == r->roles)
         return false;
-    return r->now_us >= c->ask_us ||
-           (r->state.index >= c->asked_index + ASK_ENTRIES && !MUTANT(178));
+    return r->now_us >= c->ask_us || r->state.index >= c->asked_index + ASK_ENTRIES;
 }
 
 static void ask_leader(struct replica *r)
@@ -294,10 +290,9 @@ void replica__ask_witnesses(struct replica *r)
 
 bool replica__may_share(const struct replica *r, raft_index index, uint64_t asked_us)
 {
-    if ((r->differs || r->repair->compare.poll.index != 0) && !MUTANT(179))
+    if (r->differs || r->repair->compare.poll.index != 0)
         return false;
-    if (index <= r->repair->compare.agreed_index || r->now_us >= asked_us + WITNESS_US ||
-        MUTANT(180))
+    if (index <= r->repair->compare.agreed_index || r->now_us >= asked_us + WITNESS_US)
         return true;
     for (size_t i = 0; i < r->peers_count; i++) {
         if (is_witness(r, &r->peers[i]))

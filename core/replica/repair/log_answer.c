@@ -2,8 +2,6 @@
  * It says "absent" only if it is sure: the other node may give the entry up because of that. */
 #include "replica/repair/state.h"
 
-#include "base/mutant.h"
-
 enum { STRANGER_READS_MAX = 4 };
 
 /* One read of the log for each peer at a time.  A question that comes meanwhile waits for it, and a later one
@@ -45,12 +43,12 @@ static enum repair_answer judge(const struct replica *r, const struct raft_entry
     raft_status(r->raft, &status);
     if (wanted->index <= status.compacted)
         return REPAIR_COMPACTED;
-    if (raft_term_at(r->raft, wanted->index) == wanted->term || MUTANT(160)) {
+    if (raft_term_at(r->raft, wanted->index) == wanted->term) {
         if (wal_hole_from(r->wal, wanted->index) != wanted->index)
             return REPAIR_COPY;
-        return MUTANT(161) ? REPAIR_ABSENT : REPAIR_DAMAGED;
+        return REPAIR_DAMAGED;
     }
-    return may_have_lost(&status.hard, wanted) && !MUTANT(162) ? REPAIR_DAMAGED : REPAIR_ABSENT;
+    return may_have_lost(&status.hard, wanted) ? REPAIR_DAMAGED : REPAIR_ABSENT;
 }
 
 static void look_up(struct replica *r, struct replica_peer *peer);

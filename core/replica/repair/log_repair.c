@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
-#include "base/mutant.h"
 #include "replica/client/api.h"
 
 enum { PATIENCE_ELECTIONS = 5, TELL_US = 60 * 1000 * 1000 };
@@ -165,7 +164,7 @@ static bool was_never_committed(const struct replica *r)
             return false;
         if (peer->member.is_learner && !r->members_are_joint)
             continue;
-        if (answer == REPAIR_NO_ANSWER && !MUTANT(159))
+        if (answer == REPAIR_NO_ANSWER)
             return false;
         holders += answer == REPAIR_DAMAGED;
     }

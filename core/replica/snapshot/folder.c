@@ -7,7 +7,6 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "kv/files/snapshot.h"
 
@@ -64,14 +63,14 @@ int snapshot__publish(struct fs *fs, const char *temporary, const struct snapsho
     site_pass("snapshot.synced");
     status = fs->ops->rename(fs, temporary, path);
     site_pass("snapshot.renamed");
-    if (status == DKV_OK && !MUTANT(141))
+    if (status == DKV_OK)
         status = fs->ops->sync_dir(fs, SNAPSHOT_DIR);
     if (status != DKV_OK || read_folder(fs, &folder) != DKV_OK)
         return status;
     site_pass("snapshot.name_synced");
     for (size_t i = SNAPSHOT_FILES_KEPT; i < folder.count; i++) {
         snapshot__path(path, &folder.files[i]);
-        if (folder.files[i].index < keep_from || MUTANT(142))
+        if (folder.files[i].index < keep_from)
             (void)fs->ops->remove(fs, path); /* an old file too many does no harm */
     }
     return DKV_OK;
@@ -95,7 +94,7 @@ void snapshot__remove_before(struct fs *fs, raft_index index)
 static bool is_in_log(const struct snapshot_file *file, const struct wal_recovery *log)
 {
     return file->index >= log->base_index && file->index <= log->last_index &&
-           (file->term == wal_recovery_term(log, file->index) || MUTANT(143));
+           file->term == wal_recovery_term(log, file->index);
 }
 
 void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log)
@@ -110,8 +109,7 @@ void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log)
         char path[SNAPSHOT_PATH_MAX];
 
         snapshot__path(path, &folder.files[i]);
-        if (folder.files[i].index > log->base_index &&
-            (!is_in_log(&folder.files[i], log) || MUTANT(144)))
+        if (folder.files[i].index > log->base_index && !is_in_log(&folder.files[i], log))
             (void)fs->ops->remove(fs, path);
     }
 }

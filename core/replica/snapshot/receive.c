@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
@@ -97,7 +96,7 @@ static int apply_patch(struct snapshot_receiver *in)
 static int finish_file(struct snapshot_receiver *in)
 {
     struct fs *fs = in->fs;
-    int status = MUTANT(148) ? DKV_OK : fs->ops->sync(in->file);
+    int status = fs->ops->sync(in->file);
 
     (void)fs->ops->close(in->file);
     in->file = NULL;
@@ -181,8 +180,7 @@ static void finish_done(struct env_job *job)
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
     /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
-    if (!MUTANT(305))
-        snapshot__note_damaged(r, NULL);
+    snapshot__note_damaged(r, NULL);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -320,7 +318,7 @@ void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload)
         begin(r, from, &chunk);
     }
     in->term = chunk.term;
-    if ((chunk.offset == in->queued || MUTANT(200)) && in->queued - in->written < window)
+    if (chunk.offset == in->queued && in->queued - in->written < window)
         queue_chunk(in, payload, &chunk);
     else
         acknowledge(r, from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);

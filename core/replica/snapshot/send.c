@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
 
@@ -223,8 +222,7 @@ static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
 {
     const struct snapshots *all = r->snapshots;
 
-    return all->newest.index > 0 && (all->newest.index >= s->least || MUTANT(202)) &&
-           !all->newest_is_bad;
+    return all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad;
 }
 
 /* A patch needs a file that is not older than the damaged one. */
@@ -236,7 +234,7 @@ static void start_or_wait(struct replica *r, struct snapshot_sender *s)
 
     if (!is_of_use(r, s))
         all->file_wanted = true;
-    else if (all->newest.index < damaged && damaged <= r->state.index && !MUTANT(304))
+    else if (all->newest.index < damaged && damaged <= r->state.index)
         all->file_would_help = true;
     else
         start(s, &all->newest);
@@ -304,7 +302,7 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     if (s->total == 0)
         return; /* of an earlier transfer: nothing was sent yet */
     s->progress_us = r->now_us;
-    if (ack.refused == RELAY_DAMAGED && s->summary.len == 0 && !MUTANT(203)) {
+    if (ack.refused == RELAY_DAMAGED && s->summary.len == 0) {
         log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);
@@ -329,7 +327,7 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
 static void stop_waiting_for_patch(struct replica *r, struct snapshot_sender *s)
 {
     if (s->summary.len == 0 || r->now_us < s->started_us + PATCH_WAIT_US ||
-        r->snapshots->making == MAKING_FILE || MUTANT(306))
+        r->snapshots->making == MAKING_FILE)
         return;
     do_without_patch(s, "this node cannot make a new snapshot now");
     start_or_wait(r, s);

@@ -13,7 +13,6 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "base/site.h"
 #include "replica/client/api.h"
 #include "replica/repair/api.h"
@@ -152,7 +151,7 @@ static raft_index last_dispensable(const struct replica *r, raft_index safe, raf
 {
     raft_index last = least(safe, r->state.index);
 
-    last = MUTANT(204) ? last : least(last, durable); /* the own disk may be behind the storage */
+    last = least(last, durable); /* the own disk may be behind the storage */
     return least(last, replica__first_fetched(r) - 1);
 }
 
@@ -297,7 +296,7 @@ static void save_done(struct env_job *job)
              LOG_U64("index", s->info->index), LOG_U64("keys", s->info->keys), LOG_END);
     snapshot__note_startable(r, s->info->index);
     if (!r->config.storage_is_durable)
-        cut_log(r, MUTANT(145) ? s->startable : s->older);
+        cut_log(r, s->older);
     snapshot__start_waiting(r);
 }
 
@@ -346,8 +345,6 @@ static void sync_done(struct apply_job *job)
 
     r->snapshots->making = MAKING_NOTHING;
     r->snapshots->retry_us = replica__now(r) + RETRY_US / 5;
-    if (MUTANT(201))
-        cut_log(r, r->state.index);
     if (job->status == DKV_ECORRUPT)
         replica_storage_damaged(r, "a commit found a damaged page");
     if (job->status != DKV_OK)

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mutant.h"
 #include "replica/client/api.h"
 #include "replica/identity/identity.h"
 #include "replica/repair/api.h"
@@ -121,7 +120,7 @@ static bool has_news(const struct replica *r)
         r->status->info_sent_reserve == wal_is_exhausted(r->wal) ||
         r->status->info_sent_stuck != cannot_apply(r))
         return true;
-    if ((r->status->info_sent_report.health != replica__health(r) && !MUTANT(663)) ||
+    if (r->status->info_sent_report.health != replica__health(r) ||
         r->status->info_sent_report.access != access_mode(r))
         return true;
     return r->status->info_sent_index != r->state.index &&

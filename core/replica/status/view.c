@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/mutant.h"
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
@@ -66,7 +65,7 @@ bool replica_is_new(const struct replica *replica)
     struct raft_status status;
 
     raft_status(replica->raft, &status);
-    return status.last == 0 && (status.hard.cut_index == 0 || MUTANT(252));
+    return status.last == 0 && status.hard.cut_index == 0;
 }
 
 static bool only_learns(const struct replica *r)
