@@ -72,7 +72,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: dkv}
       containers:
         - name: dkv
-          image: dkv:0.3.0
+          image: dkv:0.4.0
           ports:
             - {name: https, containerPort: 8500}
             - {name: etcd, containerPort: 2379}

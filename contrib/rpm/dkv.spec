@@ -3,7 +3,7 @@
 %{!?_unitdir: %global _unitdir %{_prefix}/lib/systemd/system}
 
 Name:           dkv
-Version:        0.3.0
+Version:        0.4.0
 Release:        1%{?dist}
 Summary:        Replicated key-value store with Raft and a REST API
 License:        Apache-2.0
@@ -81,5 +81,5 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{_mandir}/man1/dkv-plugin-check.1*
 
 %changelog
-* Sat Dec 26 2026 dkv maintainers <dkv@example.org> - 0.3.0-1
+* Mon Dec 28 2026 dkv maintainers <dkv@example.org> - 0.4.0-1
 - See NEWS.md for the changes of this release.
