@@ -107,7 +107,7 @@ struct grpc_call *grpc_client_call(struct grpc_client *c, unsigned method, const
 
     if (call == NULL)
         return NULL;
-    call->method = etcd_method_of_path(slice_of(path));
+    call->method = routes_find_path(&etcd_routes, slice_of(path));
     add_field(&block, ":method", "POST");
     add_field(&block, ":path", path);
     add_field(&block, "content-type", "application/grpc");

@@ -8,7 +8,7 @@ libdkvetcd_a_SOURCES = \
     core/api/etcd/errors.h core/api/etcd/errors.c \
     core/api/etcd/methods.h core/api/etcd/methods.c \
     core/api/etcd/module.c \
-    core/api/etcd/server.h
+    core/api/etcd/server.h core/api/etcd/server.c
 libdkvetcd_a_SOURCES += \
     core/api/etcd/handlers/auth.c \
     core/api/etcd/handlers/cluster.c \
@@ -32,6 +32,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/json_read.c \
     core/api/etcd/wire/json_write.c \
     core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
+    core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
     core/api/etcd/wire/rpc_input.c
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)

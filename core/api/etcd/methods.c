@@ -1,7 +1,5 @@
 #include "api/etcd/methods.h"
 
-#include <string.h>
-
 #include "api/meter.h"
 
 #define METHOD(service, name)    #name, "/etcdserverpb." #service "/" #name
@@ -58,10 +56,7 @@ static const struct rpc_method methods[] = {
 };
 enum { METHODS = sizeof(methods) / sizeof(methods[0]) };
 
-/* The first row whose path or URL begins that of the request counts. */
-static const struct {
-    const char *path, *url, *text;
-} advice[] = {
+static const struct rpc_advice advice[] = {
     {"/etcdserverpb.Cluster/Member", "/cluster/member/",
      "members are changed with `dkvctl members`, or under /cluster/members of dkv's own API"},
     {"/etcdserverpb.Auth/Auth", "/auth/enable",
@@ -81,41 +76,8 @@ static const struct {
     {"/grpc.health.v1.Health/", "/health/", "only Health/Check and GET /health are served"},
 };
 
-const struct rpc_method *etcd_method_of_path(struct dkv_slice path)
-{
-    for (size_t i = 0; i < METHODS; i++) {
-        if (methods[i].path != NULL && slice_is(path, methods[i].path))
-            return &methods[i];
-    }
-    return NULL;
-}
-
-const struct rpc_method *etcd_method_of_url(struct dkv_slice url)
-{
-    const size_t alias_len = strlen("/kv");
-
-    if (slice_begins_with(url, "/kv/lease/"))
-        url = (struct dkv_slice){(const char *)url.data + alias_len, url.len - alias_len};
-    for (size_t i = 0; i < METHODS; i++) {
-        if (methods[i].url != NULL && slice_is(url, methods[i].url))
-            return &methods[i];
-    }
-    return NULL;
-}
-
-const char *etcd_advice_for(struct dkv_slice path)
-{
-    for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++) {
-        if (slice_begins_with(path, advice[i].path) || slice_begins_with(path, advice[i].url))
-            return advice[i].text;
-    }
-    return NULL;
-}
-
-unsigned etcd_method_index(const struct rpc_method *method)
-{
-    return (unsigned)(method - methods);
-}
+const struct rpc_routes etcd_routes = {methods, METHODS, advice,
+                                       sizeof(advice) / sizeof(advice[0])};
 
 void etcd_name_methods(void)
 {

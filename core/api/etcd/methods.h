@@ -2,15 +2,10 @@
 #ifndef API_ETCD_METHODS_H
 #define API_ETCD_METHODS_H
 
-#include "api/etcd/wire/rpc.h"
+#include "api/etcd/wire/routes.h"
 
-/* NULL if there is none.  A URL of the gateway comes without /v3, /v3beta or /v3alpha. */
-const struct rpc_method *etcd_method_of_path(struct dkv_slice path);
-const struct rpc_method *etcd_method_of_url(struct dkv_slice url);
-/* For the path or URL of a method that only etcd has: what to do instead.  Otherwise NULL. */
-const char *etcd_advice_for(struct dkv_slice path);
+extern const struct rpc_routes etcd_routes;
 
-unsigned etcd_method_index(const struct rpc_method *method);
 /* Gives the names to the metrics. */
 void etcd_name_methods(void);
 

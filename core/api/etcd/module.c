@@ -9,20 +9,6 @@
 #include "base/mem.h"
 #include "service/service.h"
 
-enum {
-    SWEEP_US = 250 * 1000,
-    /* etcd's clients drop their caches after `no leader`, which etcd says after this time. */
-    LEADERLESS_MIN_US = 3 * 1000 * 1000
-};
-
-void etcd_server_want_turn(struct etcd_server *server)
-{
-    const struct timeval at_once = {0, 0};
-
-    if (!evtimer_pending(server->turn, NULL))
-        (void)evtimer_add(server->turn, &at_once);
-}
-
 static void on_turn(evutil_socket_t fd, short what, void *arg)
 {
     struct etcd_server *server = arg;
@@ -31,34 +17,6 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
     (void)what;
     server->now_us = server->clock_us();
     rpc_run_due(server);
-}
-
-static void arm_sweep(struct etcd_server *server)
-{
-    const struct timeval pause = {0, SWEEP_US};
-
-    (void)evtimer_add(server->sweep, &pause);
-}
-
-void etcd_server_want_sweep(struct etcd_server *server)
-{
-    server->now_us = server->clock_us();
-    if (evtimer_pending(server->sweep, NULL))
-        return;
-    server->leader_us = server->now_us;
-    arm_sweep(server);
-}
-
-bool etcd_server_is_leaderless(const struct etcd_server *server)
-{
-    uint64_t max_us = server->limits.leaderless_max_us;
-    struct service_header header;
-
-    if (server->now_us - server->leader_us <
-        (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US))
-        return false;
-    service_header(server->service, &header);
-    return header.leader_id == 0;
 }
 
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
@@ -75,7 +33,7 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
     rpc_sweep(server);
     grpc_sweep(server);
     if (!list_is_empty(&server->rpcs) || !list_is_empty(&server->connections))
-        arm_sweep(server);
+        etcd_server_arm_sweep(server);
 }
 
 static struct etcd_server *open_server(const struct etcd_config *config,
@@ -86,6 +44,7 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     server->base = config->base;
     server->service = config->service;
     server->api = config->api;
+    server->routes = &etcd_routes;
     server->clock_us = config->clock_us;
     server->limits = config->limits;
     server->turn = evtimer_new(config->base, on_turn, server);

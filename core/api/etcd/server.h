@@ -10,11 +10,13 @@
 #define ETCD_VERSION "3.7.0"
 
 struct event;
+struct rpc_routes;
 
 struct etcd_server {
     struct event_base *base;
     struct service *service;
     struct api *api;
+    const struct rpc_routes *routes;
     uint64_t (*clock_us)(void);
     struct etcd_limits limits;
     struct event *turn, *sweep;
@@ -44,6 +46,8 @@ struct etcd_server {
 void etcd_server_want_turn(struct etcd_server *server);
 /* Keeps the sweeps going until there are no connections and no calls. */
 void etcd_server_want_sweep(struct etcd_server *server);
+/* For the end of a sweep that is not the last. */
+void etcd_server_arm_sweep(struct etcd_server *server);
 /* Whether calls with the metadata `hasleader` have waited long enough. */
 bool etcd_server_is_leaderless(const struct etcd_server *server);
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "api/etcd/wire/json.h"
-#include "api/etcd/methods.h"
+#include "api/etcd/wire/routes.h"
 #include "base/mem.h"
 #include "api/api.h"
 #include "base/text.h"
@@ -257,9 +257,9 @@ static struct dkv_slice url_of(struct dkv_slice path)
     return (struct dkv_slice){"", 0};
 }
 
-static void refuse_path(struct http_request *request)
+static void refuse_path(const struct etcd_server *server, struct http_request *request)
 {
-    const char *advice = etcd_advice_for(url_of(request->path));
+    const char *advice = routes_find_advice(server->routes, url_of(request->path));
     char text[RPC_TEXT_MAX];
 
     (void)snprintf(text, sizeof(text), "dkv: %s",
@@ -277,7 +277,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
     bool is_get = request->method == HTTP_GET || request->method == HTTP_HEAD;
     bool wants_page = is_page(request->path);
     const struct rpc_method *method =
-        etcd_method_of_url(wants_page ? request->path : url_of(request->path));
+        routes_find_url(server->routes, wants_page ? request->path : url_of(request->path));
 
     if (!wants_page && !api_allows_request(server->api, request))
         refuse(request, 0,
@@ -286,7 +286,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
                    "dkv: http.allowed_hosts or http.allowed_origins does not allow this request"},
                NULL);
     else if (method == NULL)
-        refuse_path(request);
+        refuse_path(server, request);
     else if (wants_page ? !is_get : request->method != HTTP_POST)
         refuse(request, 405, (struct etcd_error){GRPC_UNIMPLEMENTED, "Method Not Allowed"},
                wants_page ? "Allow: GET, HEAD\r\n" : "Allow: POST\r\n");

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "api/etcd/wire/grpc.h"
-#include "api/etcd/methods.h"
+#include "api/etcd/wire/routes.h"
 #include "http/http.h"
 
 enum { FRAME_HEADER_BYTES = 9, HEADER_BYTES_MAX = 32 << 10, COPIED_DATA_MAX = 4 << 10 };
@@ -217,8 +217,9 @@ static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice
     struct grpc_headers *headers = &connection_of(rpc)->headers;
 
     if (slice_is(name, ":path")) {
-        headers->method = etcd_method_of_path(value);
-        headers->advice = headers->method == NULL ? etcd_advice_for(value) : NULL;
+        headers->method = routes_find_path(rpc->server->routes, value);
+        headers->advice =
+            headers->method == NULL ? routes_find_advice(rpc->server->routes, value) : NULL;
     } else if (slice_is(name, ":method")) {
         headers->is_post = slice_is(value, "POST");
     } else if (slice_is(name, "content-type")) {

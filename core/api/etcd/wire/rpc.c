@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "api/etcd/methods.h"
+#include "api/etcd/wire/routes.h"
 #include "base/mem.h"
 #include "api/meter.h"
 #include "base/slowlog.h"
@@ -251,8 +251,8 @@ static void count_call(const struct rpc *rpc)
         elapsed_us = rpc->server->clock_us() - rpc->began_us;
         keep_if_slow(rpc, elapsed_us);
     }
-    api_count_etcd_call(rpc->server->api, etcd_method_index(method), rpc->code, method->is_data,
-                        rpc->op.is_write, elapsed_us);
+    api_count_etcd_call(rpc->server->api, (unsigned)(method - rpc->server->routes->methods),
+                        rpc->code, method->is_data, rpc->op.is_write, elapsed_us);
 }
 
 /* An operation that is under way brings the call here again, through rpc_goes_on. */

@@ -1,0 +1,45 @@
+#include "api/etcd/server.h"
+
+#include <event2/event.h>
+
+enum {
+    SWEEP_US = 250 * 1000,
+    /* etcd's clients drop their caches after `no leader`, which etcd says after this time. */
+    LEADERLESS_MIN_US = 3 * 1000 * 1000
+};
+
+void etcd_server_want_turn(struct etcd_server *server)
+{
+    const struct timeval at_once = {0, 0};
+
+    if (!evtimer_pending(server->turn, NULL))
+        (void)evtimer_add(server->turn, &at_once);
+}
+
+void etcd_server_arm_sweep(struct etcd_server *server)
+{
+    const struct timeval pause = {0, SWEEP_US};
+
+    (void)evtimer_add(server->sweep, &pause);
+}
+
+void etcd_server_want_sweep(struct etcd_server *server)
+{
+    server->now_us = server->clock_us();
+    if (evtimer_pending(server->sweep, NULL))
+        return;
+    server->leader_us = server->now_us;
+    etcd_server_arm_sweep(server);
+}
+
+bool etcd_server_is_leaderless(const struct etcd_server *server)
+{
+    uint64_t max_us = server->limits.leaderless_max_us;
+    struct service_header header;
+
+    if (server->now_us - server->leader_us <
+        (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US))
+        return false;
+    service_header(server->service, &header);
+    return header.leader_id == 0;
+}
