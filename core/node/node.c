@@ -147,16 +147,17 @@ static int adopt_members(struct node *n, const struct datadir_identity *configur
 {
     int status = DKV_OK;
 
-    if (n->forgets_cluster)
+    if (n->life->forgets_cluster)
         status = identity_file_note_existing(datadir_fs(n->datadir), configured->cluster_id);
-    if (status == DKV_OK && (n->forgets_cluster || n->identity.dir.is_joining))
+    if (status == DKV_OK && (n->life->forgets_cluster || n->identity.dir.is_joining))
         status = datadir_forget_cluster(n->datadir, &n->identity.dir);
-    if (status == DKV_OK && n->is_first && n->identity.dir.is_joining && !configured->is_joining)
+    if (status == DKV_OK && n->life->is_first && n->identity.dir.is_joining &&
+        !configured->is_joining)
         status = stop_joining(n, configured);
     if (status != DKV_OK)
         return dkv_error_set(err, status, "data directory %s cannot be prepared: %s",
                              datadir_path(n->datadir), status_text(status));
-    n->forgets_cluster = false;
+    n->life->forgets_cluster = false;
     status = identity_adopt_members(&n->identity, datadir_path(n->datadir), err);
     if (status != DKV_OK)
         return status;
@@ -315,7 +316,7 @@ static int open_all(struct node *n)
 
     if (status != DKV_OK)
         return status;
-    status = n->plugins.http == NULL ? plugins_check(n->conf, &err) : DKV_OK;
+    status = n->life->plugins.http == NULL ? plugins_check(n->conf, &err) : DKV_OK;
     if (status != DKV_OK)
         return fail(n, status, &err);
     /* Before the data directory is made, which holds the members from then on; and two daemons of one
@@ -336,7 +337,7 @@ static int open_all(struct node *n)
     if (status == DKV_OK)
         status = node__open_plugins(n, &err);
     if (status == DKV_OK) {
-        plain_peers_record(n->settings, n->plugins.peer_transport->caps, n->datadir);
+        plain_peers_record(n->settings, n->life->plugins.peer_transport->caps, n->datadir);
         status = node__find_storage(n, &err);
     }
     if (status == DKV_ECANCELED)
@@ -349,7 +350,7 @@ static int open_all(struct node *n)
         return fail(n, status, &err);
     n->has_from_workers = true;
     status = node__open_storage(n, &err);
-    if (n->begins_again || node__storage_is_gone(n, status, &err))
+    if (n->life->begins_again || node__storage_is_gone(n, status, &err))
         return status;
     if (status != DKV_OK)
         return fail(n, status, &err);
@@ -372,7 +373,7 @@ static int open_all(struct node *n)
 /* The next process may have other settings, or be an older version, and would vote at once. */
 static void outlast_promise(const struct node *n)
 {
-    if (n->settings->raft.lease_reads && n->replica != NULL && !n->begins_again)
+    if (n->settings->raft.lease_reads && n->replica != NULL && !n->life->begins_again)
         clock_sleep_us(raft_promise_us(n->settings->raft.election_timeout_us));
 }
 
@@ -392,14 +393,16 @@ static void close_all(struct node *n)
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);
     node__close_loop(n);
-    if (n->storage_base != NULL && n->opener == NULL && !n->is_storage_stuck)
-        event_base_free(n->storage_base);
-    conf_free(&n->reload_conf);
-    conf_free(&n->latest);
+    if (n->life->storage_base != NULL && n->life->opener == NULL && !n->is_storage_stuck) {
+        event_base_free(n->life->storage_base);
+        n->life->storage_base = NULL;
+    }
+    node__close_access(n);
+    node__close_reload(n);
     backup_dir_close(&n->backup_dir);
     datadir_close(&n->datadir);
     status_board_fini(&n->board);
-    if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->begins_again)
+    if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)
         log_info("node", "node.stopped", "stopped", LOG_END);
     log_stop(1000);
 }
@@ -425,46 +428,22 @@ static void addresses_done(struct env_job *job)
     (void)job;
 }
 
-/* What one life of the node leaves to the next, in the same process. */
-struct life {
-    struct conf *latest; /* adopted since the start */
-    uint64_t damaged_us;
-    struct access_board *access;
-    struct plugins
-        plugins; /* the transports, with the options and files that reloads have brought */
-    bool is_first, is_anew, begins_again, was_gone, forgets_cluster;
-    struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
-    bool wants_reload;     /* a SIGHUP came, and the life ended before the reload did */
-    struct opener *opener; /* of a storage that came late, with the loop that it was opened for */
-    struct event_base *storage_base;
-};
-
-static int live(struct conf *conf, const struct node_source *source, struct life *life)
+static int live(struct conf *conf, struct life *life)
 {
     struct node *n = xcalloc(1, sizeof(*n));
     int exit_code;
 
     n->conf = conf;
-    n->source = source;
+    n->life = life;
+    life->begins_again = false;
     n->settings = conf_settings(conf);
-    n->access = life->access;
-    n->plugins = life->plugins;
-    memcpy(n->keys.trouble, life->keys_trouble, sizeof(n->keys.trouble));
-    n->is_first = life->is_first;
-    n->is_anew = life->is_anew;
-    n->was_gone = life->was_gone;
-    n->forgets_cluster = life->forgets_cluster;
-    n->damaged_us = life->damaged_us;
-    n->opener = life->opener;
-    n->storage_base = life->storage_base;
     n->begun_us = clock_now_us();
     status_board_init(&n->board);
+    node__open_reload(n);
     if (open_all(n) == DKV_OK) {
         struct fs_kind kind = {.name = "none"};
 
-        if (life->latest != NULL)
-            node__keep(n, life->latest);
-        life->latest = NULL;
+        node__apply_latest_conf(n);
         (void)fs_kind_of(n->settings->node.data_dir, &kind);
         log_info("node", "node.started", "serving", LOG_STR("version", PACKAGE_VERSION),
                  LOG_STR("storage", n->settings->storage.plugin), LOG_STR("filesystem", kind.name),
@@ -479,27 +458,14 @@ static int live(struct conf *conf, const struct node_source *source, struct life
                                              &n->addresses_job);
         if (life->wants_reload)
             node__reload(n);
-        life->wants_reload = false;
         node__run_loop(n);
         notify_extend_begin();
     }
     exit_code = n->exit_code;
-    life->is_first = false;
-    life->begins_again = n->begins_again;
-    life->is_anew = n->begins_anew;
-    life->forgets_cluster = n->forgets_cluster;
-    life->was_gone = n->is_gone;
-    life->damaged_us = n->damaged_us;
-    if (n->begins_again && life->latest == NULL) {
-        life->latest = n->latest;
-        n->latest = NULL;
-    }
     close_all(n);
-    life->wants_reload = life->wants_reload || n->reload_is_wanted || n->reload_is_busy;
-    life->plugins = n->plugins;
-    memcpy(life->keys_trouble, n->keys.trouble, sizeof(life->keys_trouble));
-    life->opener = n->opener;
-    life->storage_base = n->opener == NULL ? NULL : n->storage_base;
+    life->is_first = false;
+    life->is_anew = n->begins_anew;
+    life->was_gone = n->is_gone;
     if (n->is_storage_stuck)
         _exit(exit_code); /* its plugin is still at work on another thread */
     dkv_panic_hook(NULL, NULL);
@@ -509,7 +475,8 @@ static int live(struct conf *conf, const struct node_source *source, struct life
 
 int node_run(struct conf *conf, const struct node_source *source)
 {
-    struct life life = {.access = access_board_new(), .is_first = true, .begins_again = true};
+    struct life life = {
+        .source = source, .access = access_board_new(), .is_first = true, .begins_again = true};
     int exit_code = EXIT_CODE_OK;
 
     /* Between a start, or one life and the next, and the loop that reads the file again nobody listens, and the
@@ -521,7 +488,7 @@ int node_run(struct conf *conf, const struct node_source *source)
     thread_raise_default_stack();
     notify_extend_begin();
     while (life.begins_again)
-        exit_code = live(conf, source, &life);
+        exit_code = live(conf, &life);
     plugins_close(&life.plugins);
     conf_free(&life.latest);
     access_board_free(&life.access);

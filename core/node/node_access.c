@@ -1,4 +1,5 @@
 /* Who may use this node: the mode and the first token from the configuration, the others from the storage. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "access/table.h"
@@ -6,12 +7,21 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "node/first_token.h"
 #include "node/node_private.h"
 
+struct node_access {
+    struct node *node;
+    struct request_barrier barrier;
+    uint64_t ask_us;
+    uint64_t lacks, lacks_us; /* a revision of another node's tokens, and since when */
+    bool is_asking, is_whole;
+};
+
 static struct conf *conf_in_force(const struct node *n)
 {
-    return n->latest != NULL ? n->latest : n->conf;
+    return n->life->latest != NULL ? n->life->latest : n->conf;
 }
 
 static bool asks_for_tokens(const struct node *n)
@@ -62,7 +72,7 @@ static void tell_open(const struct node *n)
 static void tell_closed(const struct node *n)
 {
     if (asks_for_tokens(n) && conf_settings(conf_in_force(n))->access.token_file[0] == '\0' &&
-        n->access_is_whole && access_board_revision(n->access) == 0)
+        n->access->is_whole && access_board_revision(n->life->access) == 0)
         log_warn("access", "access.no_first_token",
                  "this node refuses all clients, because there is no token yet and it has no "
                  "access.token_file; dkvd --make-token FILE makes the first token",
@@ -81,16 +91,24 @@ int node__open_access(struct node *n, struct dkv_error *err)
     struct access_hash hash;
     bool has_first;
 
-    if (!n->is_first)
+    n->access = xcalloc(1, sizeof(*n->access));
+    n->access->node = n;
+    if (!n->life->is_first)
         return DKV_OK;
     has_first = first_token_read(n->conf, &hash);
     if (conf_failed(n->conf))
         return dkv_error_set(err, DKV_EINVAL,
                              "access.token_file cannot be read any more; see dkvd --check-config");
-    access_board_set_mode(n->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
+    access_board_set_mode(n->life->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
                           has_first ? &hash : NULL);
     tell_open(n);
     return DKV_OK;
+}
+
+void node__close_access(struct node *n)
+{
+    free(n->access);
+    n->access = NULL;
 }
 
 /* One line for the whole table, because every change of a token leads here. */
@@ -143,15 +161,15 @@ enum { BEHIND_MAX_US = 400 * 1000 };
 
 static void barrier_done(struct request *request)
 {
-    struct node *n = container_of(request, struct node, access_barrier.head);
+    struct node *n = container_of(request, struct node_access, barrier.head)->node;
 
-    n->access_is_asking = false;
-    n->access_ask_us = clock_now_us() + ASK_AGAIN_US;
+    n->access->is_asking = false;
+    n->access->ask_us = clock_now_us() + ASK_AGAIN_US;
     /* It may have heard of a change since it has asked, or be unable to read the newest table. */
-    if (request->status != DKV_OK || access_board_revision(n->access) < n->access_lacks)
+    if (request->status != DKV_OK || access_board_revision(n->life->access) < n->access->lacks)
         return;
-    n->access_is_whole = true;
-    access_board_set_whole(n->access, true);
+    n->access->is_whole = true;
+    access_board_set_whole(n->life->access, true);
     tell_closed(n);
 }
 
@@ -159,20 +177,20 @@ static void barrier_done(struct request *request)
  * tokens that were taken back. */
 static void compare_with_others(struct node *n)
 {
-    uint64_t own = access_board_revision(n->access),
+    uint64_t own = access_board_revision(n->life->access),
              newest = replica_newest_tokens_revision(n->replica);
 
-    if (own >= n->access_lacks) {
-        n->access_lacks = newest;
-        n->access_lacks_us = newest > own ? clock_now_us() : 0;
-    } else if (n->access_lacks_us != 0 && clock_now_us() >= n->access_lacks_us + BEHIND_MAX_US) {
+    if (own >= n->access->lacks) {
+        n->access->lacks = newest;
+        n->access->lacks_us = newest > own ? clock_now_us() : 0;
+    } else if (n->access->lacks_us != 0 && clock_now_us() >= n->access->lacks_us + BEHIND_MAX_US) {
         log_warn("access", "access.behind",
                  "the tokens have changed, and this node has not applied that: until it has, it "
                  "takes only the token of access.token_file",
-                 LOG_U64("revision", own), LOG_U64("newest_revision", n->access_lacks), LOG_END);
-        n->access_lacks_us = 0;
-        n->access_is_whole = false;
-        access_board_set_whole(n->access, false);
+                 LOG_U64("revision", own), LOG_U64("newest_revision", n->access->lacks), LOG_END);
+        n->access->lacks_us = 0;
+        n->access->is_whole = false;
+        access_board_set_whole(n->life->access, false);
     }
 }
 
@@ -180,13 +198,13 @@ static void compare_with_others(struct node *n)
 void node__watch_access(struct node *n)
 {
     compare_with_others(n);
-    if (n->access_is_whole || n->access_is_asking || n->stop != NODE_RUNNING ||
-        clock_now_us() < n->access_ask_us)
+    if (n->access->is_whole || n->access->is_asking || n->stop != NODE_RUNNING ||
+        clock_now_us() < n->access->ask_us)
         return;
-    n->access_is_asking = true;
-    n->access_barrier = (struct request_barrier){
+    n->access->is_asking = true;
+    n->access->barrier = (struct request_barrier){
         .head = {.kind = REQUEST_BARRIER, .done = barrier_done}, .ignores_fence = true};
-    replica_ask(n->replica, &n->access_barrier.head);
+    replica_ask(n->replica, &n->access->barrier.head);
 }
 
 int node__check_tokens(struct dkv_slice text, struct dkv_error *err)

@@ -33,7 +33,8 @@ static void tell(struct node_keys_trouble *trouble, const struct dkv_error *err,
 
 void node__read_keys(struct node *n, struct conf *conf)
 {
-    struct transport *const transports[] = {n->plugins.http, n->plugins.peer, n->plugins.etcd};
+    struct transport *const transports[] = {n->life->plugins.http, n->life->plugins.peer,
+                                            n->life->plugins.etcd};
 
     for (size_t i = 0; i < NODE_TRANSPORTS; i++) {
         struct dkv_error err = {0};
@@ -41,7 +42,7 @@ void node__read_keys(struct node *n, struct conf *conf)
         if (transports[i] == NULL)
             continue;
         (void)transport_reload(transports[i], conf, &err);
-        tell(&n->keys.trouble[i], &err, conf != NULL);
+        tell(&n->life->keys_trouble[i], &err, conf != NULL);
         if (conf != NULL && conf_failed(conf))
             return;
     }
@@ -73,12 +74,12 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 
 void node__watch_keys(struct node *n)
 {
-    if (!transport_reloads(n->plugins.http) && !transport_reloads(n->plugins.peer) &&
-        !transport_reloads(n->plugins.etcd))
+    if (!transport_reloads(n->life->plugins.http) && !transport_reloads(n->life->plugins.peer) &&
+        !transport_reloads(n->life->plugins.etcd))
         return;
     n->keys.timer = event_new(n->base, -1, EV_PERSIST, on_time, n);
     dkv_assert(n->keys.timer != NULL);
     (void)event_add(n->keys.timer, &(struct timeval){.tv_sec = LOOK_EVERY_S});
-    if (!n->is_first) /* each life may be shorter than that time */
+    if (!n->life->is_first) /* each life may be shorter than that time */
         on_time(-1, EV_TIMEOUT, n);
 }

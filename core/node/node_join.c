@@ -120,7 +120,7 @@ static void join_instead(struct node *n, const char *why)
         "node", "node.joins_instead",
         "there is a cluster already, and this node is not the one that it knows: it asks to join",
         LOG_STR("err", why), LOG_END);
-    n->forgets_cluster = true;
+    n->life->forgets_cluster = true;
     replica_was_refused(n->replica);
     node__begin_again(n);
 }

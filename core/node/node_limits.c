@@ -7,7 +7,7 @@
 
 static const struct settings *latest_settings(const struct node *n)
 {
-    return n->latest == NULL ? n->settings : conf_settings(n->latest);
+    return n->life->latest == NULL ? n->settings : conf_settings(n->life->latest);
 }
 
 struct rest_limits node__rest_limits(const struct node *n)

@@ -72,9 +72,9 @@ static void begin_stop(struct node *n, int exit_code)
 
 void node__stop(struct node *n, int exit_code)
 {
-    bool is_first = n->stop == NODE_RUNNING || n->begins_again;
+    bool is_first = n->stop == NODE_RUNNING || n->life->begins_again;
 
-    n->begins_again = n->begins_anew = false;
+    n->life->begins_again = n->begins_anew = false;
     host_say_stopping();
     if (!is_first) {
         n->stop = NODE_STOPPED; /* asked twice: now */
@@ -89,7 +89,7 @@ void node__begin_again(struct node *n)
 {
     if (n->stop != NODE_RUNNING)
         return;
-    n->begins_again = true;
+    n->life->begins_again = true;
     begin_stop(n, EXIT_CODE_OK);
 }
 
@@ -101,7 +101,7 @@ void node__begin_anew(struct node *n)
 
     if (n->stop != NODE_RUNNING)
         return;
-    if (n->damaged_us != 0 && now_us < n->damaged_us + DAMAGED_TWICE_US) {
+    if (n->life->damaged_us != 0 && now_us < n->life->damaged_us + DAMAGED_TWICE_US) {
         log_fatal(
             "storage", "storage.damaged_again",
             "the storage is damaged again, soon after it was rebuilt: look for errors of the disk "
@@ -111,7 +111,7 @@ void node__begin_anew(struct node *n)
         node__stop(n, EXIT_CODE_DAMAGE);
         return;
     }
-    n->damaged_us = now_us;
+    n->life->damaged_us = now_us;
     n->begins_anew = true;
     node__begin_again(n);
 }
@@ -209,7 +209,7 @@ static void arm_timer(struct node *n, uint64_t deadline_us)
 /* The mail that was taken last may have brought a new table of tokens. */
 static void turn_replica(struct node *n)
 {
-    replica_set_tokens_revision(n->replica, access_board_revision(n->access));
+    replica_set_tokens_revision(n->replica, access_board_revision(n->life->access));
     replica_turn(n->replica);
 }
 
@@ -265,7 +265,7 @@ void node__hear_signals(struct node *n)
 static bool is_asked_to_stop_instead(struct node *n)
 {
     node__hear_signals(n);
-    if (n->begins_again)
+    if (n->life->begins_again)
         return false;
     mask_signals(SIG_UNBLOCK);
     return true;
@@ -276,7 +276,7 @@ void node__run_loop(struct node *n)
     do {
         while (n->stop != NODE_STOPPED)
             turn(n);
-    } while (n->begins_again && is_asked_to_stop_instead(n));
+    } while (n->life->begins_again && is_asked_to_stop_instead(n));
 }
 
 /* --- opening and closing --- */
@@ -319,18 +319,18 @@ void node__watch_mail(struct node *n)
     n->mail_events[1] = watch(n, mailbox_fd(applier_mailbox(n->applier)));
     n->mail_events[2] = watch(n, mailbox_fd(&n->from_workers));
     if (n->is_storage_away)
-        n->opener_event = watch(n, opener_fd(n->opener));
+        n->opener_event = watch(n, opener_fd(n->life->opener));
 }
 
 void node__close_loop(struct node *n)
 {
     sigset_t pending;
 
-    if (n->begins_again)
+    if (n->life->begins_again)
         mask_signals(SIG_BLOCK);
     /* The end of its event lets SIGHUP be ignored again, and that drops one that waits. */
     if (conf_has_file(n->conf) && sigpending(&pending) == 0 && sigismember(&pending, SIGHUP))
-        n->reload_is_wanted = true;
+        n->life->wants_reload = true;
     for (size_t i = 0; i < sizeof(n->mail_events) / sizeof(n->mail_events[0]); i++) {
         if (n->mail_events[i] != NULL)
             event_free(n->mail_events[i]);
@@ -345,6 +345,6 @@ void node__close_loop(struct node *n)
         event_free(n->keys.timer);
     if (n->timer != NULL)
         event_free(n->timer);
-    if (n->base != NULL && n->base != n->storage_base)
+    if (n->base != NULL && n->base != n->life->storage_base)
         event_base_free(n->base);
 }

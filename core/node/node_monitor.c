@@ -178,7 +178,7 @@ void node__open_monitor(struct node *n)
         started_us = n->begun_us;
         start_time_s = (uint64_t)clock_wall_s() - (clock_now_us() - started_us) / 1000000;
     }
-    storage_repairs += n->is_anew;
+    storage_repairs += n->life->is_anew;
     m->data_dir = n->datadir == NULL ? NULL : datadir_path(n->datadir);
     system_stats_read(m->data_dir, &m->system);
     pthread_mutex_init(&m->lock, NULL);

@@ -233,7 +233,7 @@ static bool was_member(const struct node *n, const struct net_hello *hello)
 /* Where names are not proved, a caller could as well use that of a member. */
 static bool is_believed(const struct node *n, const struct net_hello *hello)
 {
-    if ((n->plugins.peer_transport->caps & DKV_CAP_PEER_NAME) == 0)
+    if ((n->life->plugins.peer_transport->caps & DKV_CAP_PEER_NAME) == 0)
         return true;
     if (replica_has_old_members(n->replica, n->identity.dir.joined_index) && was_member(n, hello))
         return true;
@@ -346,7 +346,7 @@ static void on_greet(void *ctx, const struct net_hello *hello, struct net_hello_
     answer_out->has_cluster = !n->identity.is_joining && !replica_is_new(n->replica);
     if (hello->to == 0) {
         node__greet_joiner(n, hello, answer_out);
-    } else if (n->identity.is_joining || n->forgets_cluster) {
+    } else if (n->identity.is_joining || n->life->forgets_cluster) {
         node__join_caller(n, hello);
         answer_out->verdict = NET_LATER;
     } else {
@@ -544,7 +544,7 @@ int node__open_peers(struct node *n, struct dkv_error *err)
     const struct settings *s = n->settings;
     struct links_config config = {.env = daemon_env_base(n->env),
                                   .base = n->base,
-                                  .transport = n->plugins.peer_transport,
+                                  .transport = n->life->plugins.peer_transport,
                                   .listen_address = s->peer.listen.text,
                                   .queue_bytes_max = s->peer.queue_max,
                                   .connect_timeout_us = s->peer.connect_timeout_us,

@@ -53,7 +53,33 @@ struct node_cluster {
     uint64_t calls_version; /* of the configuration whose former members are called */
 };
 
+struct node_keys_trouble {
+    bool is_reported;
+    char text[512];
+};
+
+/* What outlasts an in-process restart. A node restarts after it has joined, and when its storage
+ * was corrupted, has lost data or has opened late. Each such life has a new struct node. */
+struct life {
+    const struct node_source *source;
+    struct conf *latest; /* of the last reload; NULL: there was none */
+    struct access_board *access;
+    struct plugins plugins; /* the transports, with their reloaded options and files */
+    struct node_keys_trouble keys_trouble[NODE_TRANSPORTS];
+    struct opener *opener;           /* kept only if the storage has opened late */
+    struct event_base *storage_base; /* the loop that the opener opens it for */
+    uint64_t damaged_us;             /* when the storage was last corrupted; 0: never */
+
+    bool is_first;
+    bool is_anew;         /* the stored data is set aside when the storage is opened */
+    bool was_gone;        /* the previous life lost its storage during the start */
+    bool begins_again;    /* another life follows this one */
+    bool forgets_cluster; /* the next life asks to join an existing cluster */
+    bool wants_reload;    /* a SIGHUP waits for the running reload, or for the next life */
+};
+
 struct node {
+    struct life *life;
     struct conf *conf;
     const struct settings *settings;
     struct identity identity;
@@ -64,10 +90,7 @@ struct node {
 
     struct datadir *datadir; /* NULL with --dev */
     struct backup_dir backup_dir;
-    struct plugins plugins;
     /* The storage, or what stands in for it until the opener has it. */
-    struct opener *opener;
-    struct event_base *storage_base; /* the loop that the opener opens it for */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */
     struct daemon_env *env;
@@ -83,13 +106,8 @@ struct node {
     struct mailbox from_workers; /* of struct request */
     bool has_from_workers;
     struct status_board board;
-    struct node_header header;   /* the replica writes it, and any thread reads it */
-    struct access_board *access; /* of all lives */
-    struct request_barrier access_barrier;
-    uint64_t access_ask_us;
-    uint64_t access_lacks,
-        access_lacks_us; /* a revision of another node's tokens, and since when */
-    bool access_is_asking, access_is_whole;
+    struct node_header header; /* the replica writes it, and any thread reads it */
+    struct node_access *access;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;
@@ -108,43 +126,25 @@ struct node {
     struct env_job addresses_job;
     atomic_bool addresses_are_left; /* the node closes */
 
-    /* SIGHUP. */
-    const struct node_source *source;
-    struct env_job reload_job;
-    struct access_hash reload_first; /* of access.token_file, if there is one */
-    bool reload_has_first;
-    struct conf *reload_conf, *latest; /* being judged; the last that was adopted, NULL: n->conf */
-    bool reload_is_wanted, reload_is_busy;
+    struct node_reload *reload;
 
     /* Of the transports; see node_certificates.c. */
     struct node_keys {
         struct env_job job;
         struct event *timer;
         bool is_busy;
-        struct node_keys_trouble {
-            bool is_reported;
-            char text[512];
-        } trouble[NODE_TRANSPORTS];
     } keys;
 
-    /* Where the content of the storage is damaged or gone, or the storage comes late, the node closes
-     * everything and opens it anew, in the same process. */
     atomic_int verdict; /* as kv_reader_open's; on any thread */
-    bool is_first;      /* life of this process */
-    bool is_anew;       /* what is stored is set aside when it is opened */
     bool has_guests;    /* nodes that are no members here are still called, or known */
     uint64_t strangers[NODE_STRANGERS_MAX]; /* those of them that this node has never known */
     uint32_t strangers_count;
-    bool is_held;         /* no leader is elected yet */
-    bool forgets_cluster; /* in the next life, because there is another one, which it joins */
+    bool is_held;                /* no leader is elected yet */
     struct env_job identity_job; /* writes what has changed in identity.dir */
     bool identity_is_busy;
-    bool begins_again; /* when it has stopped */
-    bool begins_anew;  /* and then sets aside what is stored */
-    bool was_gone;     /* the storage, as soon as it was open, in the life before */
-    bool is_gone;      /* the same in this one */
+    bool begins_anew; /* is_anew of the next life */
+    bool is_gone;     /* was_gone of the next life */
     uint64_t begun_us;
-    uint64_t damaged_us; /* when that happened last; 0: never */
 
     enum node_stop stop;
     uint64_t stop_deadline_us;
@@ -201,6 +201,7 @@ void node__wake_followers(struct node *n); /* each turn of the loop */
 
 /* node_access.c */
 int node__open_access(struct node *n, struct dkv_error *err);
+void node__close_access(struct node *n);      /* after the replica */
 void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
 void node__watch_access(struct node *n);      /* each turn of the loop */
 /* As kv_machine_config.tokens; ctx is the board. */
@@ -208,10 +209,11 @@ void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value);
 int node__check_tokens(struct dkv_slice text, struct dkv_error *err); /* of a backup */
 
 /* node_reload.c */
-void node__reload(struct node *n);       /* answers in the log, later */
-void node__show_conf(struct conf *conf); /* at GET /config */
-void node__keep(struct node *n,
-                struct conf *latest); /* what an earlier life has adopted; takes it */
+void node__open_reload(struct node *n);
+void node__close_reload(struct node *n);      /* after the env */
+void node__reload(struct node *n);            /* answers in the log, later */
+void node__show_conf(struct conf *conf);      /* at GET /config */
+void node__apply_latest_conf(struct node *n); /* what an earlier life has reloaded */
 void node__set_log_levels(const struct conf_log_levels *levels);
 
 /* node_certificates.c */

@@ -16,6 +16,17 @@
 
 enum { ERRORS_SHOWN_MAX = 8, NAMES_MAX = 400 };
 
+struct node_reload {
+    struct node *node;
+    struct env_job job;
+    bool is_busy;
+
+    /* The job owns these while is_busy. */
+    struct conf *conf;
+    struct access_hash first; /* of access.token_file */
+    bool has_first;
+};
+
 /* --- what is wrong with it --- */
 
 static char *report_of(struct conf *conf)
@@ -70,9 +81,9 @@ static bool is_taken_over(const struct node *n, const char *key)
 {
     const struct settings *s = n->settings;
 
-    return (transport_reloads(n->plugins.http) && is_option_of(key, s->http.transport)) ||
-           (transport_reloads(n->plugins.peer) && is_option_of(key, s->peer.transport)) ||
-           (transport_reloads(n->plugins.etcd) && is_option_of(key, s->etcd.transport));
+    return (transport_reloads(n->life->plugins.http) && is_option_of(key, s->http.transport)) ||
+           (transport_reloads(n->life->plugins.peer) && is_option_of(key, s->peer.transport)) ||
+           (transport_reloads(n->life->plugins.etcd) && is_option_of(key, s->etcd.transport));
 }
 
 static void add_name(void *ctx, const char *key, bool is_reloadable)
@@ -128,12 +139,12 @@ void node__show_conf(struct conf *conf)
 /* What needs a restart is logged at each reload until the node restarts. */
 static void adopt(struct node *n, struct conf *conf)
 {
-    struct conf *old = n->latest, *before = old != NULL ? old : n->conf;
+    struct conf *old = n->life->latest, *before = old != NULL ? old : n->conf;
     struct names applied = {.node = n, .wants_reloadable = true}, waiting = {.node = n};
 
     conf_diff(before, conf, add_name, &applied);
     conf_diff(n->conf, conf, add_name, &waiting);
-    n->latest = conf;
+    n->life->latest = conf;
     node__show_conf(conf);
     node__adopt_limits(n);
     core_dumps_allow(conf_settings(conf)->node.core_dumps);
@@ -143,44 +154,46 @@ static void adopt(struct node *n, struct conf *conf)
     conf_free(&old);
 }
 
-void node__keep(struct node *n, struct conf *latest)
+void node__apply_latest_conf(struct node *n)
 {
-    n->latest = latest;
+    if (n->life->latest == NULL)
+        return;
     node__adopt_limits(n);
-    node__set_log_levels(&conf_settings(latest)->log.level);
+    node__set_log_levels(&conf_settings(n->life->latest)->log.level);
 }
 
 /* --- reading it: a disk that hangs must not stop the loop --- */
 
 static void reload_work(struct env_job *job)
 {
-    struct node *n = container_of(job, struct node, reload_job);
+    struct node *n = container_of(job, struct node_reload, job)->node;
 
-    n->reload_conf = n->source->load(n->source->ctx);
-    n->reload_has_first = first_token_read(n->reload_conf, &n->reload_first);
-    if (!conf_failed(n->reload_conf)) /* all of it is taken over, or nothing */
-        node__read_keys(n, n->reload_conf);
+    n->reload->conf = n->life->source->load(n->life->source->ctx);
+    n->reload->has_first = first_token_read(n->reload->conf, &n->reload->first);
+    if (!conf_failed(n->reload->conf)) /* all of it is taken over, or nothing */
+        node__read_keys(n, n->reload->conf);
 }
 
 static void reload_done(struct env_job *job)
 {
-    struct node *n = container_of(job, struct node, reload_job);
-    struct conf *conf = n->reload_conf;
+    struct node *n = container_of(job, struct node_reload, job)->node;
+    struct conf *conf = n->reload->conf;
 
-    n->reload_conf = NULL;
-    n->reload_is_busy = false;
+    n->reload->conf = NULL;
+    n->reload->is_busy = false;
     if (conf_failed(conf)) {
         tell_errors(conf);
         conf_free(&conf);
     } else {
-        access_board_set_mode(n->access, conf_settings(conf)->access.mode == SETTINGS_ACCESS_TOKEN,
-                              n->reload_has_first ? &n->reload_first : NULL);
+        access_board_set_mode(n->life->access,
+                              conf_settings(conf)->access.mode == SETTINGS_ACCESS_TOKEN,
+                              n->reload->has_first ? &n->reload->first : NULL);
         adopt(n, conf);
         node__tell_access(n);
     }
     if (n->stop == NODE_RUNNING)
         notify_ready();
-    if (n->reload_is_wanted)
+    if (n->life->wants_reload)
         node__reload(n);
 }
 
@@ -188,11 +201,26 @@ void node__reload(struct node *n)
 {
     struct env *env = daemon_env_base(n->env);
 
-    n->reload_is_wanted = n->reload_is_busy || n->stop != NODE_RUNNING;
-    if (n->reload_is_wanted)
+    n->life->wants_reload = n->reload->is_busy || n->stop != NODE_RUNNING;
+    if (n->life->wants_reload)
         return; /* after this one, or in the next life */
-    n->reload_is_busy = true;
-    n->reload_job = (struct env_job){.work = reload_work, .done = reload_done};
+    n->reload->is_busy = true;
+    n->reload->job = (struct env_job){.work = reload_work, .done = reload_done};
     notify_reloading();
-    env->ops->submit(env, ENV_QUEUE_NAMES, &n->reload_job);
+    env->ops->submit(env, ENV_QUEUE_NAMES, &n->reload->job);
+}
+
+void node__open_reload(struct node *n)
+{
+    n->reload = xcalloc(1, sizeof(*n->reload));
+    n->reload->node = n;
+}
+
+void node__close_reload(struct node *n)
+{
+    if (n->reload->is_busy)
+        n->life->wants_reload = true;
+    conf_free(&n->reload->conf);
+    free(n->reload);
+    n->reload = NULL;
 }

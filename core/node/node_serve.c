@@ -7,7 +7,7 @@
 static void set_etcd_url(struct node *n)
 {
     const struct conf_address *advertise = &n->settings->etcd.advertise;
-    const struct dkv_transport *transport = n->plugins.etcd_transport;
+    const struct dkv_transport *transport = n->life->plugins.etcd_transport;
 
     if (transport != NULL && advertise->host != NULL)
         (void)snprintf(n->etcd_url, sizeof(n->etcd_url), "%s://%s",
@@ -17,13 +17,13 @@ static void set_etcd_url(struct node *n)
 
 int node__open_plugins(struct node *n, struct dkv_error *err)
 {
-    if (n->plugins.http == NULL) {
-        int status = plugins_open(n->conf, &n->plugins, err);
+    if (n->life->plugins.http == NULL) {
+        int status = plugins_open(n->conf, &n->life->plugins, err);
 
         if (status != DKV_OK)
             return status;
-        if (n->plugins.etcd_module != NULL)
-            n->plugins.etcd_module->init();
+        if (n->life->plugins.etcd_module != NULL)
+            n->life->plugins.etcd_module->init();
     }
     set_etcd_url(n);
     return DKV_OK;
@@ -37,12 +37,12 @@ static int open_workers(struct node *n, struct dkv_error *err)
                                    .storage_verdict = &n->verdict,
                                    .history = n->history,
                                    .header = &n->header,
-                                   .transport = n->plugins.http_transport,
-                                   .peer_transport = n->plugins.peer_transport,
-                                   .etcd_transport = n->plugins.etcd_transport,
-                                   .etcd_module = n->plugins.etcd_module,
+                                   .transport = n->life->plugins.http_transport,
+                                   .peer_transport = n->life->plugins.peer_transport,
+                                   .etcd_transport = n->life->plugins.etcd_transport,
+                                   .etcd_module = n->life->plugins.etcd_module,
                                    .to_raft = &n->from_workers,
-                                   .access = n->access,
+                                   .access = n->life->access,
                                    .connections_max = n->connections_max,
                                    .ctx = n,
                                    .node_view = node__node_view,
@@ -72,12 +72,12 @@ int node__open_rest(struct node *n, struct dkv_error *err)
                                  .storage_verdict = &n->verdict,
                                  .history = n->history,
                                  .header = &n->header,
-                                 .transport = n->plugins.http_transport,
-                                 .peer_transport = n->plugins.peer_transport,
-                                 .etcd_transport = n->plugins.etcd_transport,
-                                 .etcd_module = n->plugins.etcd_module,
+                                 .transport = n->life->plugins.http_transport,
+                                 .peer_transport = n->life->plugins.peer_transport,
+                                 .etcd_transport = n->life->plugins.etcd_transport,
+                                 .etcd_module = n->life->plugins.etcd_module,
                                  .ops = &node__local_ops,
-                                 .access = n->access,
+                                 .access = n->life->access,
                                  .has_company = true,
                                  .serves_metrics = true,
                                  .connections_max = n->connections_max,

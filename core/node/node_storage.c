@@ -23,22 +23,22 @@ static int open_opener(struct node *n, struct dkv_error *err)
     const struct settings *s = n->settings;
     struct opener_config config = {.conf = n->conf,
                                    .name = s->storage.plugin,
-                                   .is_patient = !n->is_first,
-                                   .begins_late = n->was_gone};
+                                   .is_patient = !n->life->is_first,
+                                   .begins_late = n->life->was_gone};
 
     for (size_t i = 0; i < sizeof(n->identity.dir.cluster_id); i++)
         (void)snprintf(n->cluster_text + 2 * i, 3, "%02x", n->identity.dir.cluster_id[i]);
-    n->storage_base = node__new_base();
+    n->life->storage_base = node__new_base();
     config.storage =
-        (struct storage_config){.home = n->storage_base,
+        (struct storage_config){.home = n->life->storage_base,
                                 .cluster = n->cluster_text,
                                 .node = s->node.name,
                                 /* With --dev nothing is kept, also not where the storage could. */
-                                .is_anew = n->is_anew || (s->dev && n->is_first),
+                                .is_anew = n->life->is_anew || (s->dev && n->life->is_first),
                                 /* the name-space byte, and the header of every record */
                                 .key_max = (uint32_t)s->cluster.key_max + 1,
                                 .value_max = s->cluster.value_max + KV_RECORD_HEADER_BYTES};
-    return opener_open(&config, &n->opener, err);
+    return opener_open(&config, &n->life->opener, err);
 }
 
 static bool holds(uint64_t limit, uint64_t wanted, uint64_t least)
@@ -96,15 +96,16 @@ static void warn_if_without_leases(const struct node *n)
 
 int node__find_storage(struct node *n, struct dkv_error *err)
 {
-    int status = n->opener == NULL ? open_opener(n, err) : DKV_OK;
+    int status = n->life->opener == NULL ? open_opener(n, err) : DKV_OK;
 
     if (status == DKV_OK)
-        status = opener_wait(n->opener, OPEN_WAIT_US, err);
+        status = opener_wait(n->life->opener, OPEN_WAIT_US, err);
     if (status != DKV_OK && status != DKV_PENDING)
         return status;
     n->is_storage_away = status == DKV_PENDING;
-    n->store = n->is_storage_away ? absent_store_new() : opener_store(n->opener);
-    n->base = n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->storage_base;
+    n->store = n->is_storage_away ? absent_store_new() : opener_store(n->life->opener);
+    n->base =
+        n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->life->storage_base;
     warn_if_without_leases(n);
     return DKV_OK;
 }
@@ -115,7 +116,7 @@ static int begin_without(struct node *n, const struct dkv_error *err)
     log_error("storage", "storage.damaged",
               "the storage is damaged; it is set aside, and the content is rebuilt",
               LOG_STR("err", err->text), LOG_END);
-    n->begins_again = n->begins_anew = true;
+    n->life->begins_again = n->begins_anew = true;
     n->stop = NODE_STOPPED;
     return err->status;
 }
@@ -131,7 +132,7 @@ bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *e
         "the storage was there and is away again before the node could begin; it is tried again",
         LOG_STR("storage", n->settings->storage.plugin), LOG_STR("err", err->text), LOG_END);
     node__hear_signals(n);
-    n->begins_again = n->is_gone = n->stop == NODE_RUNNING;
+    n->life->begins_again = n->is_gone = n->stop == NODE_RUNNING;
     n->stop = NODE_STOPPED;
     return true;
 }
@@ -139,12 +140,12 @@ bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *e
 int node__open_storage(struct node *n, struct dkv_error *err)
 {
     struct env *env = daemon_env_base(n->env);
-    bool is_folded = n->base == n->storage_base || n->is_storage_away;
+    bool is_folded = n->base == n->life->storage_base || n->is_storage_away;
     struct applier_config config = {.store = n->store,
                                     .env = env,
                                     .verdict = &n->verdict,
                                     .is_folded = is_folded,
-                                    .home = is_folded ? n->base : n->storage_base};
+                                    .home = is_folded ? n->base : n->life->storage_base};
     int status;
 
     for (int i = 0; i < 2; i++)
@@ -154,12 +155,12 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     config.machine.home.directory = n->identity.dir.incarnation;
     config.machine.reports_deadlines = true;
     config.machine.tokens = node__take_tokens;
-    config.machine.tokens_ctx = n->access;
+    config.machine.tokens_ctx = n->life->access;
     node__open_history(n, &config.machine.history);
     status = applier_open(&config, &n->applier, &n->state, err);
-    if (status == DKV_ECORRUPT && !n->is_anew)
+    if (status == DKV_ECORRUPT && !n->life->is_anew)
         return begin_without(n, err);
-    if (status == DKV_OK && !n->is_storage_away && opener_began_anew(n->opener) &&
+    if (status == DKV_OK && !n->is_storage_away && opener_began_anew(n->life->opener) &&
         n->state.index != 0)
         return dkv_error_set(
             err, DKV_ECORRUPT,
@@ -193,7 +194,7 @@ int node__restore(void *ctx, const char *path, struct kv_state *state_out, struc
 static void look_whether_it_is_there(struct node *n)
 {
     struct dkv_error err = {0};
-    int status = opener_status(n->opener, &err);
+    int status = opener_status(n->life->opener, &err);
 
     if (status != DKV_OK && status != DKV_PENDING) {
         log_fatal("storage", "storage.misconfigured",
@@ -245,12 +246,12 @@ void node__close_storage(struct node *n)
         replica_leave_storage(n->replica);
     if (n->is_storage_away)
         n->store->ops->close(n->store);
-    if (n->opener != NULL && n->is_storage_away && n->begins_again &&
-        opener_status(n->opener, &err) == DKV_OK) {
+    if (n->life->opener != NULL && n->is_storage_away && n->life->begins_again &&
+        opener_status(n->life->opener, &err) == DKV_OK) {
         applier_close(&n->applier);
         return;
     }
-    if (!opener_close(&n->opener)) {
+    if (!opener_close(&n->life->opener)) {
         n->is_storage_stuck = true;
         log_warn("storage", "storage.stuck",
                  "the plugin of the storage does not return; it is left", LOG_END);

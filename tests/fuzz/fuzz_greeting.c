@@ -376,13 +376,13 @@ static bool play(uint8_t act)
     n = world.f.n;
     node_fixture_turn(&world.f);
     dkv_assert(world.f.e.exit_code == 0 || world.f.e.why[0] != '\0');
-    if (world.f.e.exit_code != 0 || n->forgets_cluster) {
-        dkv_assert(!n->forgets_cluster || replica_is_new(n->replica));
+    if (world.f.e.exit_code != 0 || n->life->forgets_cluster) {
+        dkv_assert(!n->life->forgets_cluster || replica_is_new(n->replica));
         return false;
     }
-    if (n->stop != NODE_RUNNING && !n->begins_again)
+    if (n->stop != NODE_RUNNING && !n->life->begins_again)
         return false;
-    if (n->begins_again) {
+    if (n->life->begins_again) {
         raft_id self = n->identity.self;
 
         restart(0);

@@ -108,11 +108,13 @@ static int start(struct node_fixture *f, struct dkv_error *err)
 
     env_test_init(&f->e, f->fs, 1);
     f->e.now_us = now_us;
+    f->life = (struct life){0};
+    n->life = &f->life;
     n->conf = conf_of(f);
     n->settings = conf_settings(n->conf);
     n->env = (struct daemon_env *)f;
     n->datadir = (struct datadir *)f;
-    n->plugins.peer_transport = &f->transport;
+    n->life->plugins.peer_transport = &f->transport;
     n->base = node__new_base();
     n->store = &fake_store_new()->base;
     status = open_data(f, err);

@@ -24,6 +24,7 @@ struct node_fixture {
     bool listens; /* with an empty log it waits for calls, as the daemon does */
 
     struct node *n; /* NULL between a stop and a start */
+    struct life life;
     struct env_test e;
     struct fs *fs;
     struct dkv_transport transport;

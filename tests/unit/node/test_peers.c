@@ -237,7 +237,7 @@ static void test_an_empty_node_that_is_called_in_time_joins(void **state)
     f.e.now_us += (uint64_t)LINK_RETRY_MAX_MS * 1000;
     node_fixture_turn(&f);
     assert_int_equal(call_as_older_cluster(), NET_LATER);
-    assert_true(f.n->forgets_cluster && f.n->begins_again);
+    assert_true(f.n->life->forgets_cluster && f.n->life->begins_again);
 }
 
 static void test_a_node_that_is_called_too_late_is_fenced(void **state)
@@ -249,7 +249,7 @@ static void test_a_node_that_is_called_too_late_is_fenced(void **state)
     node_fixture_turn(&f);
     assert_int_equal(call_as_older_cluster(), NET_CONFLICT);
     assert_int_equal(answer.claim.state, CLAIM_FENCED);
-    assert_false(f.n->forgets_cluster);
+    assert_false(f.n->life->forgets_cluster);
     restart();
     assert_true(replica_is_fenced(f.n->replica));
     assert_int_equal(ask_to_join("n3", 3, "h:3"), NET_ASKED);
