@@ -1,8 +1,7 @@
 nodist_libdkvcore_a_SOURCES =
 libdkvcore_a_SOURCES += \
-    core/api/api.h \
     core/api/exposition.h core/api/exposition.c \
-    core/api/hraftd.c \
+    core/api/hraftd/hraftd.c \
     core/api/json_large.h core/api/json_large.c \
     core/api/meter.h core/api/meter.c \
     core/api/origins.h core/api/origins.c
@@ -29,6 +28,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/watch.c
 libdkvcore_a_SOURCES += \
+    core/api/rest/api.h \
     core/api/rest/auth.h core/api/rest/auth.c \
     core/api/rest/body.h core/api/rest/body.c \
     core/api/rest/call.h core/api/rest/call.c \

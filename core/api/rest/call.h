@@ -5,7 +5,7 @@
 #ifndef API_REST_CALL_H
 #define API_REST_CALL_H
 
-#include "api/api.h"
+#include "api/rest/api.h"
 #include "base/buf.h"
 #include "http/http.h"
 #include "service/barrier.h"

@@ -1,6 +1,6 @@
 /* One table: which path goes where.  Paths are compared as they come, before any decoding, so that
  * an encoded slash never becomes a path separator. */
-#include "api/api.h"
+#include "api/rest/api.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/api.h"
+#include "api/rest/api.h"
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/clock.h"

@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "api/api.h"
+#include "api/rest/api.h"
 #include "fake_store.h"
 #include "service/backend.h"
 

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 #include <event2/event.h>
 
-#include "api/api.h"
+#include "api/rest/api.h"
 #include "base/blob.h"
 #include "http/http.h"
 #include "service/backend.h"

@@ -7,7 +7,7 @@
 #include "api/etcd/wire/json.h"
 #include "api/etcd/wire/routes.h"
 #include "base/mem.h"
-#include "api/api.h"
+#include "api/rest/api.h"
 #include "base/text.h"
 #include "http/http.h"
 #include "service/service.h"

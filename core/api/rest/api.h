@@ -2,8 +2,8 @@
  *
  * One instance for each thread that serves REST.  It borrows the service and the origins.  A request whose client
  * has left is finished all the same: what was proposed still takes effect. */
-#ifndef API_API_H
-#define API_API_H
+#ifndef API_REST_API_H
+#define API_REST_API_H
 
 #include "api/origins.h"
 #include "service/service.h"
