@@ -3,7 +3,6 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#include "api/rest/call.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -154,10 +153,9 @@ void meter_name_etcd_methods(const char *const *names, unsigned count)
     etcd_method_count = count;
 }
 
-void api_count_etcd_call(struct api *api, unsigned method, unsigned grpc_status, bool is_data,
-                         bool is_write, uint64_t elapsed_us)
+void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_status, bool is_data,
+                           bool is_write, uint64_t elapsed_us)
 {
-    struct meter *meter = api->meter;
     struct etcd_counters *counters = atomic_load_explicit(&meter->etcd, memory_order_relaxed);
 
     dkv_assert(method < etcd_method_count && grpc_status < METER_GRPC_CODES);

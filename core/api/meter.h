@@ -12,7 +12,6 @@
 enum { METER_ROUTES = 64, METER_METHODS = 6, METER_CODES = 1 + 4 * 32 };
 enum { METER_ETCD_METHODS = 32, METER_GRPC_CODES = 17 };
 
-struct api;
 struct meter;
 
 struct meter_route {
@@ -45,8 +44,8 @@ struct meter_etcd_method {
 void meter_name_etcd_methods(const char *const *names, unsigned count);
 /* method is an index into those names. is_data: the call counts as a read or as a write.
  * elapsed_us UINT64_MAX: the call is not timed. */
-void api_count_etcd_call(struct api *api, unsigned method, unsigned grpc_status, bool is_data,
-                         bool is_write, uint64_t elapsed_us);
+void meter_count_etcd_call(struct meter *meter, unsigned method, unsigned grpc_status, bool is_data,
+                           bool is_write, uint64_t elapsed_us);
 /* Returns the name of the method, or NULL if it has had no call. */
 const char *meter_sum_etcd_method(unsigned method, struct meter_etcd_method *sum_out);
 

@@ -12,9 +12,13 @@ struct api;
 struct buf;
 struct http_error;
 struct http_request;
+struct meter;
 
 struct api *api_new(struct service *service, const struct api_access *origins);
 void api_free(struct api **api); /* nothing may be pending in the service */
+
+/* Borrows this thread's meter, which counts the requests of all protocols. */
+struct meter *api_meter(const struct api *api);
 
 /* Whether Host and Origin permit an answer: the defence against web pages of other sites. */
 bool api_allows_request(const struct api *api, const struct http_request *request);

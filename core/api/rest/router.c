@@ -288,6 +288,11 @@ void api_count(void *ctx, const struct http_request *request, int status, uint64
         meter_count_data_request(api->meter, (route->writes >> request->method & 1) != 0);
 }
 
+struct meter *api_meter(const struct api *api)
+{
+    return api->meter;
+}
+
 void api_count_connections(struct api *api, uint64_t connections)
 {
     meter_set_gauges(api->meter, connections, service_watch_count(api->service));

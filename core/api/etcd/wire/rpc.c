@@ -12,6 +12,7 @@
 #include "api/etcd/wire/routes.h"
 #include "base/mem.h"
 #include "api/meter.h"
+#include "api/rest/api.h"
 #include "base/slowlog.h"
 #include "service/op.h"
 #include "service/revisions.h"
@@ -251,8 +252,9 @@ static void count_call(const struct rpc *rpc)
         elapsed_us = rpc->server->clock_us() - rpc->began_us;
         keep_if_slow(rpc, elapsed_us);
     }
-    api_count_etcd_call(rpc->server->api, (unsigned)(method - rpc->server->routes->methods),
-                        rpc->code, method->is_data, rpc->op.is_write, elapsed_us);
+    meter_count_etcd_call(api_meter(rpc->server->api),
+                          (unsigned)(method - rpc->server->routes->methods), rpc->code,
+                          method->is_data, rpc->op.is_write, elapsed_us);
 }
 
 /* An operation that is under way brings the call here again, through rpc_goes_on. */
