@@ -36,18 +36,18 @@ static void finish(struct service_lease *lease, int status)
     done(lease->op, status);
 }
 
-static int authorize(struct service_op *op)
+static int authorize(struct service_op *op, const struct service_lease *lease)
 {
     int status = service_refresh_caller(op);
 
-    return status == DKV_OK ? service_check_lease_user(op) : status;
+    return status == DKV_OK && !lease->is_public ? service_check_lease_user(op) : status;
 }
 
 /* False: the operation has failed. */
 static bool begin(struct service_op *op, struct service_lease *lease, bool is_write,
                   service_done_fn *done)
 {
-    int status = op->is_held ? SERVICE_EAWAY : authorize(op);
+    int status = op->is_held ? SERVICE_EAWAY : authorize(op, lease);
 
     dkv_assert(done != NULL && lease->done == NULL && op->done == NULL);
     op->compound = lease;
@@ -65,13 +65,15 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
 {
     struct service_op *op = lease->op;
     struct kv_lease stored;
-    int status = authorize(op);
+    int status = authorize(op, lease);
 
     if (status != DKV_OK)
         return status;
     if (kv_lease_decode(key, record->value, &stored) != DKV_OK)
         return DKV_ECORRUPT;
-    if (!kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op)))
+    lease->is_foreign =
+        !kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op));
+    if (lease->is_foreign && !lease->is_public)
         return SERVICE_ENOT_OWNER;
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
@@ -201,6 +203,10 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
     lease->status = kv_attachment_decode(key, record->value, &attachment) == DKV_OK
                         ? service_refresh_caller(lease->op)
                         : DKV_ECORRUPT;
+    if (lease->status == DKV_OK && lease->is_foreign &&
+        !service_allows_range(lease->op, ACCESS_READ,
+                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = attachment.key}))
+        lease->status = SERVICE_ENOT_OWNER;
     if (lease->status == DKV_OK && may_know(lease->op, attachment.key))
         lease->key(lease, attachment.key);
     return lease->status == DKV_OK;

@@ -20,6 +20,9 @@ struct service_lease {
     /* Read: gets the attached keys on which the caller has any right; NULL if they are not wanted.
      * The key is borrowed.  Keys count only if the status is DKV_OK. */
     void (*key)(struct service_lease *lease, struct dkv_slice key);
+    /* Read: any token may ask.  One that does not own the lease needs read on each attached key, if
+     * the keys are wanted. */
+    bool is_public;
 
     /* List: begins after `id`, and calls item() with the first three fields set. */
     void (*item)(struct service_lease *lease);
@@ -35,7 +38,8 @@ struct service_lease {
     uint8_t own_key[KV_LEASE_KEY_BYTES];
     uint64_t clock_ms; /* of the barrier */
     uint64_t count;
-    int status; /* that has ended the range */
+    bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */
+    int status;      /* that has ended the range */
 };
 
 void service_lease_grant(struct service_op *op, struct service_lease *lease, service_done_fn *done);

@@ -194,7 +194,7 @@ def lease_owners(node):
             owner.call("Put", key=b"app/leased", lease=lease)
             node.grpc.call("Put", key=b"hidden", lease=lease)
             equal(list(owner.call("LeaseTimeToLive", ID=lease, keys=True).keys), [b"app/leased"])
-            for name in "LeaseKeepAlive", "LeaseTimeToLive", "LeaseRevoke":
+            for name in "LeaseKeepAlive", "LeaseRevoke":
                 equal(refusal(other, name, ID=lease), DENIED, name)
             equal(refusal(other, "Put", key=b"app/x", lease=lease), DENIED)
             equal([lease in [item.ID for item in client.call("LeaseLeases").leases]
@@ -330,6 +330,20 @@ def not_enabled(node):
                   etcd_error(9, "authentication is not enabled"))
             assert not client.call("AuthStatus").enabled
             client.call("Put", key=b"open")
+
+
+@check("tokens")
+def time_to_live_of_others(node):
+    """any token gets the TTL of a lease, and its keys if it may read them all"""
+    secret = node.token("resolver", ["allow read dns/"])
+    for kind in KINDS:
+        lease = node.grpc.call("LeaseGrant", TTL=3600).ID
+        node.grpc.call("Put", key=b"dns/web", lease=lease)
+        with node.client(kind, secret) as reader:
+            equal(list(reader.call("LeaseTimeToLive", ID=lease, keys=True).keys), [b"dns/web"])
+            node.grpc.call("Put", key=b"private", lease=lease)
+            equal(refusal(reader, "LeaseTimeToLive", ID=lease, keys=True), DENIED)
+            equal(reader.call("LeaseTimeToLive", ID=lease).grantedTTL, 3600)
 
 
 if __name__ == "__main__":

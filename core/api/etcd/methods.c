@@ -28,7 +28,7 @@ static const struct rpc_method methods[] = {
     {METHOD(Lease, LeaseKeepAlive), "/lease/keepalive", TYPES(lease, lease_response),
      etcd_lease_keep_alive, NEEDS_LEASES, .kind = RPC_BIDIRECTIONAL},
     {METHOD(Lease, LeaseTimeToLive), "/lease/timetolive",
-     TYPES(time_to_live_request, lease_response), etcd_lease_time_to_live, .needs = NEEDS_LEASES},
+     TYPES(time_to_live_request, lease_response), etcd_lease_time_to_live, .needs = NEEDS_TOKEN},
     {METHOD(Lease, LeaseLeases), "/lease/leases", TYPES(empty, leases_response), etcd_lease_list,
      .needs = NEEDS_LEASES},
     {METHOD(Cluster, MemberList), "/cluster/member/list",

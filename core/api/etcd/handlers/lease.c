@@ -163,6 +163,7 @@ void etcd_lease_time_to_live(struct rpc *rpc)
     const Pb__TimeToLiveRequest *request = rpc->request;
     struct lease *lease = begin(rpc, request->id);
 
+    lease->base.is_public = true;
     if (request->keys) {
         lease->items = message_buffer_new();
         lease->base.key = add_key;
