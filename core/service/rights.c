@@ -171,6 +171,24 @@ static bool has_caller(struct service_op *op)
     return op->caller != NULL;
 }
 
+/* For a request that has waited: its token may have expired or changed, or access.mode may have
+ * been turned on.  The last case lets the holder of any valid token finish this one request. */
+int service_refresh_caller(struct service_op *op)
+{
+    (void)access_guard_refresh(guard_of(op));
+    if (op->is_free) {
+        bool needs_token = op->rights != 0 && access_guard_is_on(guard_of(op));
+
+        return needs_token && find_caller_at(op, clock_wall_s()) == NULL ? refuse_caller(op)
+                                                                         : DKV_OK;
+    }
+    if (has_caller(op) && op->caller->expires_s != 0 && op->caller->expires_s <= clock_wall_s()) {
+        op->caller = NULL;
+        op->tokens_changed = true;
+    }
+    return op->caller != NULL ? DKV_OK : refuse_caller(op);
+}
+
 static int grant(struct service_op *op, enum access_right right, struct dkv_slice keys)
 {
     op->rights |= right;
@@ -205,16 +223,12 @@ int service_authorize_prefix(struct service_op *op, enum access_right right,
 int service__reauthorize(struct service_op *op)
 {
     bool is_list = (op->rights & ACCESS_LIST) != 0;
+    int status = service_refresh_caller(op);
 
-    if (op->is_free)
-        return DKV_OK;
-    if (access_guard_refresh(guard_of(op)) == op->caller_version && !op->tokens_changed)
-        return DKV_OK;
-    if (!has_caller(op))
-        return refuse_caller(op);
+    if (status != DKV_OK || !op->tokens_changed)
+        return status;
     if (is_list) {
-        int status = service_authorize_prefix(op, ACCESS_LIST, op->seen_keys);
-
+        status = service_authorize_prefix(op, ACCESS_LIST, op->seen_keys);
         if (status != DKV_OK)
             return status;
     }
@@ -229,7 +243,7 @@ int service__reauthorize(struct service_op *op)
 bool service_may_write_now(struct service_op *op, struct dkv_slice key)
 {
     if (op->is_free)
-        return true;
+        return service_refresh_caller(op) == DKV_OK;
     op->caller_version = access_guard_refresh(guard_of(op));
     find_caller(op);
     return op->caller != NULL &&
@@ -237,14 +251,6 @@ bool service_may_write_now(struct service_op *op, struct dkv_slice key)
 }
 
 /* --- transactions and leases --- */
-
-int service_refresh_caller(struct service_op *op)
-{
-    if (op->is_free)
-        return DKV_OK;
-    (void)access_guard_refresh(guard_of(op));
-    return has_caller(op) ? DKV_OK : refuse_caller(op);
-}
 
 static const struct access_token *current_caller(const struct service_op *op)
 {
