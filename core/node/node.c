@@ -357,6 +357,7 @@ static int open_all(struct node *n)
     status = open_replica(n);
     if (status != DKV_OK)
         return status;
+    node__open_urls(n);
     node__open_monitor(n);
     node__watch_mail(n);
     node__watch_keys(n);
@@ -386,6 +387,7 @@ static void close_all(struct node *n)
     atomic_store(&n->addresses_are_left, true);
     daemon_env_close(&n->env);
     node__close_monitor(n);
+    client_urls_close(&n->urls);
     node__close_storage(n);
     node__close_history(n);
     outlast_promise(n);

@@ -229,6 +229,7 @@ static void turn(struct node *n)
     node__publish(n);
     node__wake_followers(n);
     node__tell_role(n);
+    node__store_urls(n);
     node__monitor(n);
     known_peers_tick(&n->known);
     flush(n);

@@ -11,6 +11,7 @@
 #include "node/storage/applier.h"
 #include "node/backup_dir.h"
 #include "node/daemon_env.h"
+#include "datadir/client_urls.h"
 #include "datadir/datadir.h"
 #include "node/identity.h"
 #include "datadir/known_peers.h"
@@ -113,6 +114,8 @@ struct node {
     size_t workers_count;
     uint32_t connections_max;      /* of clients, for each server */
     char etcd_url[MEMBER_URL_MAX]; /* "" without etcd.listen */
+    struct client_urls urls;
+    uint64_t urls_due_us;
 
     struct known_peers known;
     uint32_t key_max, value_max; /* of writes; every member that was met holds them */
@@ -172,6 +175,10 @@ void node__begin_again(struct node *n); /* it has lost something, or is there at
 int node__open_plugins(struct node *n, struct dkv_error *err);
 int node__open_rest(struct node *n, struct dkv_error *err);
 void node__close_rest(struct node *n);
+
+/* node_urls.c */
+void node__open_urls(struct node *n);  /* before the first hello */
+void node__store_urls(struct node *n); /* each turn of the loop */
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);

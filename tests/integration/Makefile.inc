@@ -64,6 +64,7 @@ dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
-    tests/integration/etcd_ranges.sh
+    tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
 endif
-EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py
+EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
+    tests/integration/etcd_members.py
