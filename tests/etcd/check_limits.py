@@ -45,9 +45,9 @@ def field(number, payload):
     return bytes(head) + bytes([length]) + payload
 
 
-def nested(depth):
+def nested(depth, value=b""):
     """A TxnRequest with that many levels, of which the innermost has a put."""
-    txn = pb.TxnRequest(success=[{"request_put": {"key": b"nested"}}]).SerializeToString()
+    txn = pb.TxnRequest(success=[{"request_put": {"key": b"nested", "value": value}}]).SerializeToString()
     for _ in range(depth - 1):
         txn = field(2, field(4, txn))
     return txn
@@ -71,7 +71,7 @@ def nesting(node):
             body = '{"success":[{"request_txn":' * depth + "{}" + "}]}" * depth
             equal(gateway.http("POST", "/v3/kv/txn", body)[0], 400, depth)
         equal(node.grpc.call("Range", key=b"nested").count, 0)
-        equal(connection.call("Txn", framed(nested(NESTING_MAX))).status(), OK)
+        equal(connection.call("Txn", framed(nested(NESTING_MAX, bytes(2 * MIB)))).status(), OK)
         equal(node.grpc.call("Range", key=b"nested").count, 1)
 
 

@@ -152,20 +152,13 @@ static int plan_block(struct planner *p, const Pb__TxnRequest *request, struct a
 static int plan_inner(struct planner *p, struct plan_step *step, struct allowance left,
                       struct kv_txn_op *op_out)
 {
-    void *request;
-    int status;
-
     if (left.levels == 0)
         return SERVICE_ETOO_DEEP;
-    status = message_unpack(p->arena, &pb__txn_request__descriptor,
-                            message_slice(step->request->request_txn), &request);
-    if (status != DKV_OK)
-        return status;
     step->inner = message_arena_alloc(p->arena, 1, sizeof(*step->inner));
     if (step->inner == NULL)
         return DKV_ETOOBIG;
     *op_out = (struct kv_txn_op){.kind = KV_TXN_INNER, .inner = &step->inner->kv};
-    return plan_block(p, request, left, step->inner);
+    return plan_block(p, step->request->request_txn, left, step->inner);
 }
 
 static int plan_step(struct planner *p, struct plan_step *step, struct allowance left,

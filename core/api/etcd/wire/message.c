@@ -7,14 +7,17 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "service/txn.h"
 
 enum {
     CHUNK_BYTES = 8 << 10,
     /* The structs of the largest transaction, beside its keys and values. */
     STRUCT_BYTES_MAX = 8 << 20,
     STRUCT_BYTES_PER_BYTE = 128,
-    /* Each level of a transaction copies the inner ones. */
-    COPIES_MAX = 3,
+    /* A chunk may stay a quarter empty. */
+    BYTES_PER_BYTE = 2,
+    /* Each level of a transaction has itself and an operation. */
+    DEPTH_MAX = 2 * KV_TXN_DEPTH_MAX + 2,
     SMALL_MESSAGE_BYTES = 512
 };
 
@@ -39,7 +42,7 @@ void message_arena_reset(struct message_arena *arena, size_t request_len)
     arena->left = sizeof(arena->room);
     arena->bytes = 0;
     arena->bytes_max =
-        COPIES_MAX * request_len + (structs < STRUCT_BYTES_MAX ? structs : STRUCT_BYTES_MAX);
+        BYTES_PER_BYTE * request_len + (structs < STRUCT_BYTES_MAX ? structs : STRUCT_BYTES_MAX);
     arena->is_exhausted = false;
 }
 
@@ -92,11 +95,78 @@ static void keep(void *arena, void *memory)
     (void)memory;
 }
 
+static bool take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value_out)
+{
+    *value_out = 0;
+    for (unsigned i = 0; i < VARINT_BYTES_MAX && *at < end; i++) {
+        uint8_t byte = *(*at)++;
+
+        *value_out |= (uint64_t)(byte & 0x7f) << (7 * i);
+        if (byte < 0x80)
+            return true;
+    }
+    return false;
+}
+
+/* Gives the number of a field, and the length of what is left of it. */
+static bool take_field_head(const uint8_t **at, const uint8_t *end, unsigned *number_out,
+                            uint64_t *len_out)
+{
+    uint64_t tag, ignored;
+
+    if (!take_varint(at, end, &tag) || tag > UINT32_MAX)
+        return false;
+    *number_out = (unsigned)(tag >> WIRE_TYPE_BITS);
+    switch (tag % (1 << WIRE_TYPE_BITS)) {
+    case WIRE_VARINT:
+        *len_out = 0;
+        return take_varint(at, end, &ignored);
+    case WIRE_FIXED64:
+        *len_out = sizeof(uint64_t);
+        return true;
+    case WIRE_FIXED32:
+        *len_out = sizeof(uint32_t);
+        return true;
+    case WIRE_BYTES:
+        return take_varint(at, end, len_out);
+    default:
+        return false;
+    }
+}
+
+/* protobuf-c limits neither its recursion nor the number of fields, and so not its time. */
+static int check_shape(const ProtobufCMessageDescriptor *type, struct dkv_slice bytes,
+                       unsigned depth, size_t *fields)
+{
+    const uint8_t *at = bytes.data, *end = at + bytes.len;
+    int status = depth < DEPTH_MAX ? DKV_OK : SERVICE_ETOO_DEEP;
+
+    while (at < end && status == DKV_OK) {
+        const ProtobufCFieldDescriptor *field;
+        unsigned number;
+        uint64_t len;
+
+        if (!take_field_head(&at, end, &number, &len) || len > (size_t)(end - at))
+            return ETCD_EMALFORMED;
+        if (++*fields > MESSAGE_FIELDS_MAX)
+            return DKV_ETOOBIG;
+        field = protobuf_c_message_descriptor_get_field(type, number);
+        if (field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE)
+            status = check_shape(field->descriptor, (struct dkv_slice){at, len}, depth + 1, fields);
+        at += len;
+    }
+    return status;
+}
+
 int message_unpack(struct message_arena *arena, const ProtobufCMessageDescriptor *type,
                    struct dkv_slice bytes, void **message_out)
 {
     ProtobufCAllocator allocator = {allocate, keep, arena};
+    size_t fields = 0;
+    int status = check_shape(type, bytes, 0, &fields);
 
+    if (status != DKV_OK)
+        return status;
     *message_out = protobuf_c_message_unpack(type, &allocator, bytes.len, bytes.data);
     if (*message_out != NULL)
         return DKV_OK;

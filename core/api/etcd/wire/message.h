@@ -13,7 +13,13 @@
 
 struct evbuffer;
 
-enum { WIRE_VARINT = 0, WIRE_BYTES = 2, WIRE_TYPE_BITS = 3, VARINT_BYTES_MAX = 10 };
+enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
+enum {
+    WIRE_TYPE_BITS = 3,
+    VARINT_BYTES_MAX = 10,
+    /* Of a request, at all levels: 16 for each member of the largest transaction. */
+    MESSAGE_FIELDS_MAX = 1 << 18
+};
 
 /* The memory of one request.  It has a limit, because two bytes on the wire can become a struct. */
 struct message_arena {
@@ -30,7 +36,7 @@ void message_arena_reset(struct message_arena *arena, size_t request_len);
 /* Not zeroed.  NULL: the limit is reached. */
 void *message_arena_alloc(struct message_arena *arena, size_t count, size_t size);
 
-/* DKV_OK, DKV_ETOOBIG at the arena's limit, or ETCD_EMALFORMED. */
+/* DKV_OK, DKV_ETOOBIG at the limit of the arena or of fields, SERVICE_ETOO_DEEP, or ETCD_EMALFORMED. */
 int message_unpack(struct message_arena *arena, const ProtobufCMessageDescriptor *type,
                    struct dkv_slice bytes, void **message_out);
 
