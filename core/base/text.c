@@ -59,17 +59,22 @@ void text_add_base64(struct buf *to, const void *data, size_t len)
     to->len += (size_t)(out - begin);
 }
 
+/* Negative if it is no digit.  The URL alphabet counts too, for cursors in query strings.  A table,
+ * because branches on random digits are mispredicted. */
 static int base64_value(char c)
 {
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    if (c == '+' || c == '-') /* the URL alphabet too, for cursors in query strings */
-        return 62;
-    return c == '/' || c == '_' ? 63 : -1;
+    static const uint8_t values_plus_one[256] = {
+        /* clang-format off */
+        ['+'] = 63, ['-'] = 63, ['/'] = 64, ['_'] = 64,
+        ['0'] = 53, 54, 55, 56, 57, 58, 59, 60, 61, 62,
+        ['A'] = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13,
+                14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26,
+        ['a'] = 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39,
+                40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52
+        /* clang-format on */
+    };
+
+    return values_plus_one[(uint8_t)c] - 1;
 }
 
 bool text_decode_base64(struct buf *to, const char *text, size_t len)
