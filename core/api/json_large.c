@@ -82,8 +82,7 @@ static size_t add_escape(struct buf *to, const uint8_t *at, size_t left)
     return 12;
 }
 
-/* Decodes from `at`, and returns where it stopped: at the closing quote, or at what is not valid. */
-static size_t add_string(struct buf *to, struct dkv_slice text, size_t at)
+size_t json_large_add_string(struct buf *to, struct dkv_slice text, size_t at)
 {
     const uint8_t *bytes = text.data;
 
@@ -115,7 +114,7 @@ static bool is_name(struct dkv_slice text, size_t after)
 static size_t split_string(struct split *split, struct dkv_slice text, size_t first)
 {
     const uint8_t *bytes = text.data;
-    size_t before = split->strings.len, stop = add_string(&split->strings, text, first);
+    size_t before = split->strings.len, stop = json_large_add_string(&split->strings, text, first);
     const struct lifted lifted = {split->rest.len, stop - first, split->strings.len - before};
     bool is_valid = stop < text.len && bytes[stop] == '"';
 

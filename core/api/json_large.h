@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "dkv/types.h"
+#include "base/buf.h"
 
 /* What the text may have besides the content of its string values. */
 enum { JSON_LARGE_REST_BYTES_MAX = 512 << 10 };
@@ -16,5 +16,9 @@ enum { JSON_LARGE_REST_BYTES_MAX = 512 << 10 };
  * DKV_EINVAL: the error has a line, a column and a code.  DKV_ETOOBIG: beyond the limit above.
  * DKV_ENOMEM.  The caller has limited the depth of the text. */
 int json_large_load(struct dkv_slice text, json_t **json_out, json_error_t *error_out);
+
+/* Appends the decoded content of a string, from `at` on.  Returns where it stopped: at the closing
+ * quote, at what is not valid, or at the end. */
+size_t json_large_add_string(struct buf *to, struct dkv_slice text, size_t at);
 
 #endif

@@ -147,5 +147,37 @@ def browsers(node):
     equal(post(node, "/v3/kv/put", put, {"Origin": "https://console.example", "Host": "kv.example"})[0], 200)
 
 
+@check("gateway")
+def numbers(node):
+    """an integer may have a fraction of zeros and an exponent, in a string too, and is never rounded"""
+    for text, value in (("1e3", 1000), ("1.50E+3", 1500), ("170000e-2", 1700), ("0.019e5", 1900),
+                        ("9007199254740993.0", 2**53 + 1), ("9.223372036854775807e18", 2**63 - 1),
+                        (str(-2**63), -2**63), ("-0", 0), ("0e99999999999999999999", 0)):
+        for form in text, f'"{text}"':
+            status, answer = post(node, "/v3/lease/timetolive", b'{"ID":%s}' % form.encode())
+            equal((status, answer.get("ID", "0")), (200, str(value)), form)
+    for text in "1e-1", "01", "+1", "-", "", "1.", ".1", "1e", "0x1", "1e999", str(2**63), str(-2**63 - 1):
+        for form in text, f'"{text}"':
+            equal(post(node, "/v3/lease/timetolive", b'{"ID":%s}' % form.encode())[0], 400, form)
+    equal([post(node, "/v3/maintenance/alarm", {"memberID": n})[0] for n in (2**64 - 1, 2**64, -1)], [200, 400, 400])
+
+
+@check("gateway")
+def members_of_objects(node):
+    """a field or a oneof is set once, unknown members may be any JSON, and base64 may have line breaks"""
+    for members, status in ((b'"range_end":"Yg==","rangeEnd":"Yg=="', 400), (b'"limit":null,"limit":1', 400),
+                            (b'"x":1e999,"x":[{},true,"\\n"],"\\u0000":123456789012345678901234567890', 200),
+                            (b'"x":"\\ud800"', 400), (b'"x":[1,]', 400), (b"", 400), (b'"l\\u0069mit":[]', 400),
+                            (b'"range_end":"Yg="', 400), (b'"sort_order":"ASCEND\\u0000"', 400)):
+        equal(post(node, "/v3/kv/range", b'{"key":"YQ==",%s}' % members)[0], status, members)
+    key = {"key": b64(b"oneof")}
+    for txn, status in (({"success": [{"request_put": key, "request_range": key}]}, 400),
+                        ({"success": [{"request_put": None, "request_range": key}]}, 200),
+                        ({"compare": [{**key, "version": 0, "value": ""}]}, 400), ({"success": [None]}, 400)):
+        equal(post(node, "/v3/kv/txn", txn)[0], status, txn)
+    post(node, "/v3/kv/put", {**key, "value": base64.encodebytes(bytes(range(200))).decode()})
+    equal(node.grpc.call("Range", key=b"oneof").kvs[0].value, bytes(range(200)))
+
+
 if __name__ == "__main__":
     tap.main(Cluster)

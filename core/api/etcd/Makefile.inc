@@ -29,6 +29,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c \
     core/api/etcd/wire/grpc_stream.c \
     core/api/etcd/wire/json.h \
+    core/api/etcd/wire/json_number.c \
     core/api/etcd/wire/json_read.c \
     core/api/etcd/wire/json_write.c \
     core/api/etcd/wire/message.h core/api/etcd/wire/message.c \

@@ -7,14 +7,20 @@
 
 enum {
     JSON_WHY_MAX = 200,
+    JSON_VALUES_MAX = 1 << 17, /* in a request, which bounds the time to read it */
     JSON_DEPTH_MAX = 64 /* Each of a transaction's 16 levels has an object, a list and an item. */
 };
 
 /* Takes the next object from *text, and appends it as a packed message of the type.
  * DKV_ENOENT: only blanks are left.  DKV_EINVAL: `why` has the cause.  SERVICE_ETOO_DEEP,
- * DKV_ETOOBIG, DKV_ENOMEM. */
+ * DKV_ETOOBIG. */
 int json_read_message(struct dkv_slice *text, const ProtobufCMessageDescriptor *type,
                       struct buf *to, char why[JSON_WHY_MAX]);
+
+/* The length of the number with which the text begins; 0 if there is none. */
+size_t json_number_len(struct dkv_slice text);
+/* False unless the whole text is a number without a fraction that fits int64_t or uint64_t. */
+bool json_number_to_integer(struct dkv_slice text, bool is_signed, uint64_t *value_out);
 
 /* Writes one message that the module has packed, in as many pieces as the caller likes. */
 struct json_writer {

@@ -1,128 +1,234 @@
-/* From JSON to a packed message.  Unknown names and nulls are ignored. */
-#include <errno.h>
+/* From JSON to a packed message, by the JSON mapping of proto3.  Unknown names are ignored.
+ *
+ * It is one pass without a tree.  jansson cannot hold an unsigned number of 64 bits, and its tree of
+ * a large transaction would hold up the thread.  A read that returns false has set the status. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "api/etcd/wire/json.h"
 #include "api/json_large.h"
-#include "base/text.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "service/txn.h"
 
-enum { LENGTH_BYTES = 5, NAME_MAX_BYTES = 48 };
+enum { LENGTH_BYTES = 5, END_OF_TEXT = -1 };
 
 struct reader {
+    const char *text;
+    size_t len, at;
+    size_t depth, values;
+    struct buf string; /* the last one, decoded */
     struct buf *to;
+    int status;
     char *why;
 };
 
-static bool refuse(struct reader *r, const ProtobufCFieldDescriptor *field, const char *wanted)
+/* An object that is being read. */
+struct object {
+    const ProtobufCMessageDescriptor *type; /* NULL: it is skipped */
+    uint64_t named, set;                    /* a bit for each field; null does not set one */
+};
+
+/* --- errors --- */
+
+static bool fail(struct reader *r, int status)
 {
-    (void)snprintf(r->why, JSON_WHY_MAX, "the field \"%s\" takes %s", field->name, wanted);
+    r->status = status;
     return false;
 }
+
+static bool refuse_field(struct reader *r, const ProtobufCFieldDescriptor *field, const char *fault)
+{
+    (void)snprintf(r->why, JSON_WHY_MAX, "the field \"%s\" %s", field->name, fault);
+    return fail(r, DKV_EINVAL);
+}
+
+static bool refuse_syntax(struct reader *r)
+{
+    (void)snprintf(r->why, JSON_WHY_MAX, "the body is not valid JSON at byte %zu", r->at + 1);
+    return fail(r, DKV_EINVAL);
+}
+
+/* --- tokens --- */
+
+static struct dkv_slice rest(const struct reader *r)
+{
+    return (struct dkv_slice){r->text + r->at, r->len - r->at};
+}
+
+/* Skips blanks, and returns the byte after them. */
+static int next_byte(struct reader *r)
+{
+    for (; r->at < r->len; r->at++) {
+        uint8_t byte = (uint8_t)r->text[r->at];
+
+        if (byte != ' ' && byte != '\t' && byte != '\r' && byte != '\n')
+            return byte;
+    }
+    return END_OF_TEXT;
+}
+
+/* Takes the token if it is next.  Its absence is no error. */
+static bool take(struct reader *r, const char *token)
+{
+    if (next_byte(r) != token[0] || (token[1] != '\0' && !slice_begins_with(rest(r), token)))
+        return false;
+    r->at += strlen(token);
+    return true;
+}
+
+static bool expect(struct reader *r, const char *token)
+{
+    return take(r, token) || refuse_syntax(r);
+}
+
+/* The result is valid until the next string. */
+static bool read_string(struct reader *r, struct dkv_slice *string_out)
+{
+    if (!expect(r, "\""))
+        return false;
+    buf_reset(&r->string);
+    r->at = json_large_add_string(&r->string, (struct dkv_slice){r->text, r->len}, r->at);
+    if (r->at == r->len || r->text[r->at] != '"')
+        return refuse_syntax(r);
+    r->at++;
+    *string_out = message_slice((ProtobufCBinaryData){r->string.len, r->string.data});
+    return true;
+}
+
+/* Empty if no number is next. */
+static struct dkv_slice take_number(struct reader *r)
+{
+    struct dkv_slice number = {r->text + r->at, json_number_len(rest(r))};
+
+    r->at += number.len;
+    return number;
+}
+
+/* --- numbers, strings and bytes --- */
 
 static void add_varint(struct buf *to, uint64_t value)
 {
     to->len += message_put_varint(buf_reserve(to, VARINT_BYTES_MAX), value);
 }
 
-/* --- numbers --- */
-
-static bool parse_integer(const json_t *json, bool is_signed, uint64_t *value_out)
+static bool parse_enum(const ProtobufCEnumDescriptor *type, struct dkv_slice text, bool is_name,
+                       uint64_t *value_out)
 {
-    const char *text = json_string_value(json);
-    double real = json_real_value(json);
-    char *end;
-
-    if (json_is_integer(json)) {
-        *value_out = (uint64_t)json_integer_value(json);
-        return is_signed || json_integer_value(json) >= 0;
+    if (!is_name)
+        return json_number_to_integer(text, true, value_out) &&
+               (int64_t)*value_out == (int32_t)*value_out;
+    for (unsigned i = 0; i < type->n_values; i++) {
+        *value_out = (uint64_t)type->values[i].value;
+        if (slice_is(text, type->values[i].name))
+            return true;
     }
-    /* Some libraries write every number with a fraction. */
-    if (json_is_real(json) && real > -0x1p53 && real < 0x1p53) {
-        int64_t whole = (int64_t)real;
-
-        *value_out = (uint64_t)whole;
-        return !(real < (double)whole || real > (double)whole) && (is_signed || whole >= 0);
-    }
-    if (text == NULL || !((text[0] >= '0' && text[0] <= '9') || (is_signed && text[0] == '-')))
-        return false;
-    errno = 0;
-    *value_out = is_signed ? (uint64_t)strtoll(text, &end, 10) : strtoull(text, &end, 10);
-    return errno == 0 && end == text + json_string_length(json);
+    return false;
 }
 
-static bool parse_enum(const json_t *json, const ProtobufCEnumDescriptor *type, uint64_t *value_out)
+static bool read_number(struct reader *r, const ProtobufCFieldDescriptor *field,
+                        uint64_t *value_out)
 {
-    const ProtobufCEnumValue *named;
-
-    if (!json_is_string(json))
-        return parse_integer(json, true, value_out) && (int64_t)*value_out == (int32_t)*value_out;
-    named = protobuf_c_enum_descriptor_get_value_by_name(type, json_string_value(json));
-    *value_out = named != NULL ? (uint64_t)named->value : 0;
-    return named != NULL;
-}
-
-static bool add_number(struct reader *r, const ProtobufCFieldDescriptor *field, const json_t *json)
-{
-    uint64_t value = json_is_true(json);
+    bool is_string = next_byte(r) == '"';
+    struct dkv_slice text;
 
     if (field->type == PROTOBUF_C_TYPE_BOOL) {
-        if (!json_is_boolean(json))
-            return refuse(r, field, "true or false");
-    } else if (field->type == PROTOBUF_C_TYPE_ENUM) {
-        if (!parse_enum(json, field->descriptor, &value))
-            return refuse(r, field, "the name of one of its values, in capitals, or its number");
-    } else if (!parse_integer(json, field->type == PROTOBUF_C_TYPE_INT64, &value)) {
-        return refuse(r, field, "an integer of 64 bits");
+        *value_out = take(r, "true");
+        return *value_out != 0 || take(r, "false") || refuse_field(r, field, "takes true or false");
     }
-    add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_VARINT);
-    add_varint(r->to, value);
+    text = take_number(r);
+    if (is_string && !read_string(r, &text))
+        return false;
+    if (field->type == PROTOBUF_C_TYPE_ENUM)
+        return parse_enum(field->descriptor, text, is_string, value_out) ||
+               refuse_field(r, field,
+                            "takes the name of one of its values, in capitals, or its number");
+    return json_number_to_integer(text, field->type == PROTOBUF_C_TYPE_INT64, value_out) ||
+           refuse_field(r, field, "takes an integer of 64 bits");
+}
+
+/* The padding is complete or absent. */
+static bool decode_base64(struct buf *to, const char *text, size_t len)
+{
+    if (len > 0 && text[len - 1] == '=' && (len % 4 != 0 || text[len - 3] == '='))
+        return false;
+    return text_decode_base64(to, text, len);
+}
+
+/* Most strings have no escape, and are decoded where they are. */
+static bool take_plain_base64(struct reader *r)
+{
+    const char *first = r->text + r->at + 1, *quote = memchr(first, '"', r->len - r->at - 1);
+
+    if (quote == NULL || memchr(first, '\\', (size_t)(quote - first)) != NULL ||
+        !decode_base64(r->to, first, (size_t)(quote - first)))
+        return false;
+    r->at = (size_t)(quote + 1 - r->text);
     return true;
 }
 
-/* --- fields with a length --- */
-
-static bool add_fields(struct reader *r, const ProtobufCMessageDescriptor *type,
-                       const json_t *object);
-
-/* NULL if the field has no message. */
-static const ProtobufCMessageDescriptor *message_type_of(const ProtobufCFieldDescriptor *field)
+/* base64(1) breaks its lines, and etcd skips the breaks. */
+static void remove_line_breaks(struct buf *text)
 {
-    if (field->type == PROTOBUF_C_TYPE_MESSAGE)
-        return field->descriptor;
-    return strcmp(field->name, "request_txn") == 0 ? &pb__txn_request__descriptor : NULL;
+    uint8_t *bytes = text->data;
+    size_t kept = 0;
+
+    for (size_t i = 0, len = text->len; i < len; i++) {
+        if (bytes[i] != '\r' && bytes[i] != '\n')
+            bytes[kept++] = bytes[i];
+    }
+    text->len = kept;
 }
 
-static bool add_content(struct reader *r, const ProtobufCFieldDescriptor *field, const json_t *json)
+static bool read_text(struct reader *r, const ProtobufCFieldDescriptor *field)
 {
-    const ProtobufCMessageDescriptor *type = message_type_of(field);
-    const char *text = json_string_value(json);
+    bool is_bytes = field->type == PROTOBUF_C_TYPE_BYTES;
+    const char *fault = is_bytes ? "takes a string in base64" : "takes a string";
+    struct dkv_slice string;
 
-    if (type != NULL)
-        return json_is_object(json) ? add_fields(r, type, json) : refuse(r, field, "an object");
-    if (field->type == PROTOBUF_C_TYPE_BYTES)
-        return (text != NULL && text_decode_base64(r->to, text, json_string_length(json))) ||
-               refuse(r, field, "a string in base64");
-    if (text == NULL)
-        return refuse(r, field, "a string");
-    buf_add(r->to, text, json_string_length(json));
-    return true;
+    if (next_byte(r) != '"')
+        return refuse_field(r, field, fault);
+    if (is_bytes && take_plain_base64(r))
+        return true;
+    if (!read_string(r, &string))
+        return false;
+    if (!is_bytes) {
+        buf_add(r->to, string.data, string.len);
+        return true;
+    }
+    remove_line_breaks(&r->string);
+    return decode_base64(r->to, string.data, r->string.len) || refuse_field(r, field, fault);
+}
+
+/* --- values; those without a field are skipped --- */
+
+static bool read_object(struct reader *r, const ProtobufCMessageDescriptor *type);
+static bool read_list(struct reader *r, const ProtobufCFieldDescriptor *field);
+
+static bool skip_value(struct reader *r)
+{
+    struct dkv_slice string;
+
+    if (take(r, "{"))
+        return read_object(r, NULL);
+    if (take(r, "["))
+        return read_list(r, NULL);
+    if (next_byte(r) == '"')
+        return read_string(r, &string);
+    return take_number(r).len > 0 || take(r, "true") || take(r, "false") || expect(r, "null");
 }
 
 /* The length is padded to a fixed size, so that it can be filled in afterwards. */
-static bool add_value(struct reader *r, const ProtobufCFieldDescriptor *field, const json_t *json)
+static bool read_delimited(struct reader *r, const ProtobufCFieldDescriptor *field)
 {
+    bool is_message = field->type == PROTOBUF_C_TYPE_MESSAGE;
     size_t at, len;
 
-    if (field->type != PROTOBUF_C_TYPE_MESSAGE && field->type != PROTOBUF_C_TYPE_BYTES &&
-        field->type != PROTOBUF_C_TYPE_STRING)
-        return add_number(r, field, json);
+    if (is_message && !take(r, "{"))
+        return refuse_field(r, field, "takes an object");
     add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_BYTES);
     at = r->to->len;
     buf_add(r->to, "\0\0\0\0", LENGTH_BYTES);
-    if (!add_content(r, field, json))
+    if (!(is_message ? read_object(r, field->descriptor) : read_text(r, field)))
         return false;
     len = r->to->len - at - LENGTH_BYTES;
     for (size_t i = 0; i < LENGTH_BYTES; i++)
@@ -131,118 +237,135 @@ static bool add_value(struct reader *r, const ProtobufCFieldDescriptor *field, c
     return true;
 }
 
-/* --- messages --- */
-
-/* By the name of the .proto, or in lowerCamelCase. */
-static const json_t *member_for(const json_t *object, const ProtobufCFieldDescriptor *field)
+static bool read_value(struct reader *r, const ProtobufCFieldDescriptor *field)
 {
-    const json_t *member = json_object_get(object, field->name);
-    char camel[NAME_MAX_BYTES], *to = camel;
+    uint64_t number = 0;
 
-    if (member != NULL)
-        return member;
-    dkv_assert(strlen(field->name) < sizeof(camel));
-    for (const char *at = field->name; *at != '\0'; at++) {
-        if (*at != '_')
-            *to++ = (char)(at > field->name && at[-1] == '_' ? *at - 'a' + 'A' : *at);
-    }
-    *to = '\0';
-    return json_object_get(object, camel);
+    if (field == NULL)
+        return skip_value(r);
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE || field->type == PROTOBUF_C_TYPE_BYTES ||
+        field->type == PROTOBUF_C_TYPE_STRING)
+        return read_delimited(r, field);
+    if (!read_number(r, field, &number))
+        return false;
+    add_varint(r->to, (uint64_t)field->id << WIRE_TYPE_BITS | WIRE_VARINT);
+    add_varint(r->to, number);
+    return true;
 }
 
-static bool add_field(struct reader *r, const ProtobufCFieldDescriptor *field, const json_t *json)
+/* --- lists and objects, after their opening bracket --- */
+
+static bool count_value(struct reader *r)
 {
+    if (r->depth > JSON_DEPTH_MAX)
+        return fail(r, SERVICE_ETOO_DEEP);
+    return ++r->values <= JSON_VALUES_MAX || fail(r, DKV_ETOOBIG);
+}
+
+static bool read_list(struct reader *r, const ProtobufCFieldDescriptor *field)
+{
+    if (take(r, "]"))
+        return true;
+    r->depth++;
+    do {
+        if (!count_value(r) || !read_value(r, field))
+            return false;
+    } while (take(r, ","));
+    r->depth--;
+    return expect(r, "]");
+}
+
+static bool is_camel_case_of(struct dkv_slice text, const char *name)
+{
+    const char *at = text.data, *end = at + text.len;
+
+    for (; at < end && *name != '\0'; at++, name++) {
+        bool begins_word = *name == '_';
+
+        name += begins_word;
+        if (*at != (begins_word ? *name - 'a' + 'A' : *name))
+            return false;
+    }
+    return at == end && *name == '\0';
+}
+
+static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type,
+                                                  struct dkv_slice name)
+{
+    for (unsigned i = 0; type != NULL && i < type->n_fields; i++) {
+        if (is_camel_case_of(name, type->fields[i].name) || slice_is(name, type->fields[i].name))
+            return &type->fields[i];
+    }
+    return NULL;
+}
+
+/* The members of a oneof share the place that says which of them is set. */
+static bool is_oneof_set(const struct object *object, const ProtobufCFieldDescriptor *field)
+{
+    if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0)
+        return false;
+    for (unsigned i = 0; i < object->type->n_fields; i++) {
+        if ((object->set >> i & 1) != 0 &&
+            object->type->fields[i].quantifier_offset == field->quantifier_offset)
+            return true;
+    }
+    return false;
+}
+
+static bool read_member(struct reader *r, struct object *object)
+{
+    const ProtobufCFieldDescriptor *field;
+    struct dkv_slice name;
+    uint64_t bit;
+
+    if (!read_string(r, &name) || !expect(r, ":"))
+        return false;
+    field = find_field(object->type, name);
+    if (field == NULL)
+        return skip_value(r);
+    bit = UINT64_C(1) << (field - object->type->fields);
+    if ((object->named & bit) != 0)
+        return refuse_field(r, field, "is given twice");
+    object->named |= bit;
+    if (take(r, "null"))
+        return true;
+    if (is_oneof_set(object, field))
+        return refuse_field(r, field, "is given beside another member of its oneof");
+    object->set |= bit;
     if (field->label != PROTOBUF_C_LABEL_REPEATED)
-        return add_value(r, field, json);
-    if (!json_is_array(json))
-        return refuse(r, field, "a list");
-    for (size_t i = 0; i < json_array_size(json); i++) {
-        if (!add_value(r, field, json_array_get(json, i)))
+        return read_value(r, field);
+    return take(r, "[") ? read_list(r, field) : refuse_field(r, field, "takes a list");
+}
+
+static bool read_object(struct reader *r, const ProtobufCMessageDescriptor *type)
+{
+    struct object object = {.type = type};
+
+    dkv_assert(type == NULL || type->n_fields <= 8 * sizeof(object.set));
+    if (take(r, "}"))
+        return true;
+    r->depth++;
+    do {
+        if (!count_value(r) || !read_member(r, &object))
             return false;
-    }
-    return true;
-}
-
-static bool add_fields(struct reader *r, const ProtobufCMessageDescriptor *type,
-                       const json_t *object)
-{
-    for (unsigned i = 0; i < type->n_fields; i++) {
-        const json_t *member = member_for(object, &type->fields[i]);
-
-        if (member != NULL && !json_is_null(member) && !add_field(r, &type->fields[i], member))
-            return false;
-    }
-    return true;
-}
-
-/* Returns the place of the quote that ends the string, or `end`. */
-static const char *skip_string(const char *at, const char *end)
-{
-    while ((at = memchr(at + 1, '"', (size_t)(end - at - 1))) != NULL) {
-        const char *before = at;
-
-        while (before[-1] == '\\')
-            before--;
-        if ((at - before) % 2 == 0)
-            return at;
-    }
-    return end;
-}
-
-/* A stream's requests follow each other in one body.  What is malformed is left to the parser. */
-static int measure_object(struct dkv_slice text, size_t *len_out)
-{
-    const char *begin = text.data, *end = begin + text.len;
-    size_t depth = 0;
-
-    *len_out = text.len;
-    for (const char *at = begin; at < end; at++) {
-        if (*at == '"' && (at = skip_string(at, end)) == end)
-            break;
-        if ((*at == '{' || *at == '[') && ++depth > JSON_DEPTH_MAX)
-            return SERVICE_ETOO_DEEP;
-        if ((*at == '}' || *at == ']') && --depth == 0) {
-            *len_out = (size_t)(at + 1 - begin);
-            break;
-        }
-    }
-    return DKV_OK;
-}
-
-static void skip(struct dkv_slice *text, size_t len)
-{
-    *text = (struct dkv_slice){(const char *)text->data + len, text->len - len};
-}
-
-static bool is_blank(char c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+    } while (take(r, ","));
+    r->depth--;
+    return expect(r, "}");
 }
 
 int json_read_message(struct dkv_slice *text, const ProtobufCMessageDescriptor *type,
                       struct buf *to, char why[JSON_WHY_MAX])
 {
-    json_error_t error;
-    json_t *json;
-    size_t len;
-    int status;
+    struct reader r = {.text = text->data, .len = text->len, .to = to, .why = why};
 
-    while (text->len > 0 && is_blank(*(const char *)text->data))
-        skip(text, 1);
-    if (text->len == 0)
+    if (next_byte(&r) == END_OF_TEXT)
         return DKV_ENOENT;
-    (void)snprintf(why, JSON_WHY_MAX, "the body is not a JSON object");
-    status = slice_begins_with(*text, "{") ? measure_object(*text, &len) : DKV_EINVAL;
-    if (status != DKV_OK)
-        return status;
-    status = json_large_load((struct dkv_slice){text->data, len}, &json, &error);
-    if (status == DKV_EINVAL)
-        (void)snprintf(why, JSON_WHY_MAX, "the body is not valid JSON at line %d, column %d",
-                       error.line, error.column);
-    if (status != DKV_OK)
-        return status;
-    skip(text, len);
-    status = add_fields(&(struct reader){to, why}, type, json) ? DKV_OK : DKV_EINVAL;
-    json_decref(json);
-    return status;
+    if (!take(&r, "{")) {
+        (void)snprintf(why, JSON_WHY_MAX, "the body is not a JSON object");
+        return DKV_EINVAL;
+    }
+    if (read_object(&r, type))
+        *text = rest(&r);
+    buf_fini(&r.string);
+    return r.status;
 }
