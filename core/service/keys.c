@@ -92,22 +92,10 @@ static void on_written(struct request *request)
     service__finish(container_of(request, struct service_op, write.head), request->status);
 }
 
-void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done)
+static void propose(struct service_op *op, const struct kv_command *command)
 {
     struct service_backend *backend = op->service->backend;
 
-    dkv_assert(op->is_write);
-    dkv_assert((op->rights & (kv_key_is_own(command->key) ? ACCESS_ADMIN : ACCESS_WRITE)) != 0);
-    service__begin(op, done);
-    /* The write names the new tokens to the leader, so they must allow it. */
-    if (op->tokens_changed && !kv_key_is_own(command->key)) {
-        int status = service_authorize(op, ACCESS_WRITE, command->key);
-
-        if (status != DKV_OK) {
-            service__finish(op, status);
-            return;
-        }
-    }
     op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
                                                 .tokens_revision = op->tokens_revision,
                                                 .done = on_written}};
@@ -116,4 +104,45 @@ void service_write(struct service_op *op, const struct kv_command *command, serv
         service__finish(op, DKV_ENOMEM);
     else
         backend->ops->ask(backend, &op->write.head);
+}
+
+void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done)
+{
+    int status = service_check_write(op->service, command->key, command->value);
+
+    dkv_assert(op->is_write && (op->rights & ACCESS_WRITE) != 0);
+    service__begin(op, done);
+    /* The write names the new tokens to the leader, so they must allow it. */
+    if (status == DKV_OK && op->tokens_changed)
+        status = service_authorize(op, ACCESS_WRITE, command->key);
+    if (status == DKV_OK)
+        propose(op, command);
+    else
+        service__finish(op, status);
+}
+
+size_t service_tokens_max(const struct service *service)
+{
+    /* The table is parsed on the thread that applies writes. */
+    const size_t parsed_max = 512 << 10;
+
+    return service_value_max(service) < parsed_max ? service_value_max(service) : parsed_max;
+}
+
+void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
+                          service_done_fn *done)
+{
+    uint64_t revision = access_table_revision(service_tokens(op->service));
+    const struct kv_command command = {.op = KV_OP_PUT,
+                                       .flags = revision == 0 ? KV_IF_ABSENT : KV_IF_REVISION,
+                                       .match = revision,
+                                       .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
+                                       .value = text};
+
+    dkv_assert(op->is_write && (op->rights & ACCESS_ADMIN) != 0);
+    service__begin(op, done);
+    if (is_revocation || text.len <= service_tokens_max(op->service))
+        propose(op, &command);
+    else
+        service__finish(op, SERVICE_ETOKENS_TOO_LARGE);
 }

@@ -19,10 +19,24 @@ void service_get(struct service_op *op, struct dkv_slice key, enum service_consi
 void service_get_at(struct service_op *op, struct dkv_slice key, uint64_t revision,
                     enum service_consistency consistency, service_done_fn *done);
 
-/* Proposes a copy of the command.  With DKV_OK, service_write_result says what it did.
- * The front end has refused a client's key that is empty, longer than service_key_max or begins
- * with a zero byte, and a value longer than service_value_max. */
+/* Whether a client may name this key: DKV_OK, or a SERVICE_EKEY_* of txn.h. */
+int service_check_key(const struct service *service, struct dkv_slice key);
+/* The same, or SERVICE_EVALUE_TOO_LONG.  It lets a front end check several writes before the first. */
+int service_check_write(const struct service *service, struct dkv_slice key,
+                        struct dkv_slice value);
+
+/* Proposes a copy of the command, or fails as service_check_write does.  With DKV_OK,
+ * service_write_result says what it did. */
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done);
+
+/* Replaces the table of tokens, on the condition that it still is the one of service_tokens.
+ * SERVICE_ETOKENS_TOO_LARGE: the text exceeds service_tokens_max.  A revocation only shortens the
+ * table, so it passes even if that limit was lowered. */
+void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
+                          service_done_fn *done);
+size_t service_tokens_max(const struct service *service);
+
+enum { SERVICE_ETOKENS_TOO_LARGE = -2369 };
 
 static inline const struct kv_result *service_write_result(const struct service_op *op)
 {

@@ -1,8 +1,25 @@
-/* What a transaction must pass before it is proposed or evaluated: limits, then rights. */
+/* What a write or a transaction must pass before it is proposed or evaluated: limits, then rights. */
+#include "service/keys.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
 
 /* --- limits --- */
+
+int service_check_key(const struct service *service, struct dkv_slice key)
+{
+    if (key.len == 0)
+        return SERVICE_EKEY_EMPTY;
+    if (key.len > service_key_max(service))
+        return SERVICE_EKEY_TOO_LONG;
+    return kv_key_is_own(key) ? SERVICE_EKEY_RESERVED : DKV_OK;
+}
+
+int service_check_write(const struct service *service, struct dkv_slice key, struct dkv_slice value)
+{
+    if (value.len > service_value_max(service))
+        return SERVICE_EVALUE_TOO_LONG;
+    return service_check_key(service, key);
+}
 
 static int validate_range(const struct service *service, const struct kv_range *range)
 {
@@ -10,11 +27,7 @@ static int validate_range(const struct service *service, const struct kv_range *
         return range->key.len > KV_KEY_BYTES_MAX || range->end.len > KV_KEY_BYTES_MAX
                    ? SERVICE_EKEY_TOO_LONG
                    : DKV_OK;
-    if (range->key.len == 0)
-        return SERVICE_EKEY_EMPTY;
-    if (kv_key_is_own(range->key))
-        return SERVICE_EKEY_RESERVED;
-    return range->key.len > service_key_max(service) ? SERVICE_EKEY_TOO_LONG : DKV_OK;
+    return service_check_key(service, range->key);
 }
 
 static int validate_condition(void *ctx, const struct kv_condition *condition)
@@ -30,13 +43,11 @@ static int validate_condition(void *ctx, const struct kv_condition *condition)
 static int validate_put(const struct service *service, const struct kv_txn_op *put)
 {
     dkv_assert(put->range.kind == KV_RANGE_KEY);
-    if (put->value.len > service_value_max(service))
-        return SERVICE_EVALUE_TOO_LONG;
     if ((put->flags & KV_PUT_IGNORE_VALUE) != 0 && put->value.len > 0)
         return SERVICE_EVALUE_GIVEN;
     if ((put->flags & KV_PUT_IGNORE_LEASE) != 0 && put->lease != 0)
         return SERVICE_ELEASE_GIVEN;
-    return validate_range(service, &put->range);
+    return service_check_write(service, put->range.key, put->value);
 }
 
 static int validate_op(void *ctx, const struct kv_txn_op *op)

@@ -180,11 +180,11 @@ static bool are_acceptable(const struct call *call, json_t *pairs)
 
     json_object_foreach(pairs, key, value)
     {
-        size_t len = strlen(key);
+        struct dkv_slice name = {key, strlen(key)};
+        struct dkv_slice text = {json_string_value(value), json_string_length(value)};
 
-        if (json_string_length(value) > service_value_max(call->op.service) || len == 0 ||
-            len > service_key_max(call->op.service) ||
-            call_has_control_bytes((struct dkv_slice){key, len}))
+        if (service_check_write(call->op.service, name, text) != DKV_OK ||
+            call_has_control_bytes(name))
             return false;
     }
     return true;
@@ -248,8 +248,8 @@ static bool take_one_part(struct call *call, struct dkv_slice rest)
     part.data = slash + 1;
     part.len = rest.len - (size_t)(slash + 1 - (const char *)rest.data);
     if (part.len == 0 || part.len > sizeof(key) || http_decode(part, key, &len) != DKV_OK ||
-        len == 0 || len > service_key_max(call->op.service) || memchr(key, '/', len) != NULL ||
-        kv_key_is_own((struct dkv_slice){key, len}))
+        memchr(key, '/', len) != NULL ||
+        service_check_key(call->op.service, (struct dkv_slice){key, len}) != DKV_OK)
         return false;
     memcpy(call->key, key, len);
     call->key_len = len;

@@ -232,11 +232,6 @@ static void write_key(struct call *call, enum kv_op op)
         command.value = call->request->body;
     if (!take_conditions(call, &command) || !params_take_lease(call, &lease, &ttl_ms))
         return;
-    if (command.value.len > service_value_max(call->op.service)) {
-        reply_problem(call, &problem_too_long, "the value has %zu bytes; cluster.value_max is %u",
-                      command.value.len, service_value_max(call->op.service));
-        return;
-    }
     write_one_key(call, &command, lease, ttl_ms, write_done);
 }
 

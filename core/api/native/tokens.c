@@ -16,10 +16,7 @@
 #include "base/name.h"
 #include "service/keys.h"
 
-enum {
-    TRIES_MAX = 20,
-    DOCUMENT_BYTES_MAX = 512 << 10 /* read on the thread that applies writes */
-};
+enum { TRIES_MAX = 20 };
 
 struct change {
     char name[ACCESS_NAME_MAX + 1];
@@ -218,23 +215,8 @@ static void written(struct service_op *op, int status)
 
 static void write_document(struct call *call, const struct buf *text)
 {
-    uint64_t revision = access_table_revision(service_tokens(call->op.service));
-    struct kv_command command = {.op = KV_OP_PUT,
-                                 .flags = revision == 0 ? KV_IF_ABSENT : KV_IF_REVISION,
-                                 .match = revision,
-                                 .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
-                                 .value = {text->data, text->len}};
-    size_t most = service_value_max(call->op.service);
-
-    if (most > DOCUMENT_BYTES_MAX)
-        most = DOCUMENT_BYTES_MAX;
-    if (text->len > most)
-        reply_problem(call, &problem_too_long,
-                      "all tokens together would take %zu bytes, and have room for %zu "
-                      "(cluster.value_max, at most 512 KiB): take back some that nobody uses",
-                      text->len, most);
-    else
-        service_write(&call->op, &command, written);
+    service_write_tokens(&call->op, (struct dkv_slice){text->data, text->len},
+                         call->request->method == HTTP_DELETE, written);
 }
 
 /* Else it would depend on their order what a client may do. */

@@ -8,6 +8,8 @@
 #include "api/rest/reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "service/keys.h"
+#include "service/txn.h"
 
 enum { FREE_CALLS_MAX = 256 };
 
@@ -113,6 +115,7 @@ bool call_take_key(struct call *call, struct dkv_slice rest)
     uint32_t key_max = service_key_max(call->op.service);
     uint8_t key[KV_KEY_BYTES_MAX * 3];
     size_t len = 0;
+    int status;
 
     if (rest.len > sizeof(key)) { /* too long even if every byte is encoded */
         reply_problem(call, &problem_bad_key, "the key is longer than cluster.key_max, %u bytes",
@@ -125,12 +128,13 @@ bool call_take_key(struct call *call, struct dkv_slice rest)
             "the key has a %% that two hexadecimal digits do not follow; write %%25 for %%");
         return false;
     }
-    if (len > key_max) {
+    status = service_check_key(call->op.service, (struct dkv_slice){key, len});
+    if (status == SERVICE_EKEY_TOO_LONG) {
         reply_problem(call, &problem_bad_key, "the key has %zu bytes; cluster.key_max is %u", len,
                       key_max);
         return false;
     }
-    if (len == 0) {
+    if (status == SERVICE_EKEY_EMPTY) {
         reply_problem(call, &problem_bad_key, "the key is empty; write /kv/KEY");
         return false;
     }

@@ -14,6 +14,7 @@
 #include "service/revisions.h"
 #include "service/txn.h"
 #include "service/watch.h"
+#include "service/keys.h"
 
 const struct problem problem_bad_key = {400, "bad_key", "The key is not acceptable", OUTCOME_NONE};
 const struct problem problem_bad_query = {400, "bad_query", "A query parameter is not acceptable",
@@ -391,6 +392,14 @@ static void reply_value_too_long(struct call *call)
                   service_value_max(call->op.service));
 }
 
+static void reply_tokens_too_large(struct call *call)
+{
+    reply_problem(call, &problem_too_long,
+                  "all tokens together have room for %zu bytes (cluster.value_max, at most "
+                  "512 KiB): revoke some that nobody uses",
+                  service_tokens_max(call->op.service));
+}
+
 /* The first row that fits counts.  It has either a problem with a fixed text, or a function. */
 static const struct answer {
     int status;
@@ -443,6 +452,9 @@ static const struct answer {
     {SERVICE_EKEY_RESERVED, &problem_bad_key, .detail = "the key begins with a zero byte"},
     {SERVICE_EKEY_TOO_LONG, .reply = reply_key_too_long},
     {SERVICE_EVALUE_TOO_LONG, .reply = reply_value_too_long},
+    {SERVICE_ETOKENS_TOO_LARGE, .reply = reply_tokens_too_large},
+    {DKV_ETOOBIG, &problem_too_long, .is_for_writes = true,
+     .detail = "the leader has a lower cluster.key_max or cluster.value_max than this node"},
     {SERVICE_ETXN_TOO_LARGE, &problem_too_large,
      .detail = "keys and values of one transaction may have 8 MiB together; split it"},
     {SERVICE_ENO_LEASE, &problem_no_lease,

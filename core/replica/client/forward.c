@@ -72,23 +72,20 @@ void replica__send_results(struct replica *r)
         send_results(r, r->peers[i].member.id, &r->peers[i].results);
 }
 
-/* cluster.key_max may be less than the key of the tokens has. */
-static bool key_fits(const struct replica *r, struct dkv_slice key)
-{
-    return key.len <= r->config.key_max || (kv_key_is_own(key) && key.len < sizeof(KV_KEY_TOKENS));
-}
-
+/* The key of the tokens may exceed cluster.key_max, and after a revocation their table may still
+ * exceed a cluster.value_max that was lowered. */
 static bool fits(const struct replica *r, const struct relay_write *write,
                  const struct kv_command_traits *traits)
 {
     struct kv_command command;
 
-    if (traits->value_max > r->config.value_max)
-        return false;
     if (traits->op != KV_OP_PUT && traits->op != KV_OP_DELETE)
-        return traits->key_max <= r->config.key_max;
-    return kv_command_decode(write->command, write->command_len, &command) == DKV_OK &&
-           key_fits(r, command.key);
+        return traits->key_max <= r->config.key_max && traits->value_max <= r->config.value_max;
+    if (kv_command_decode(write->command, write->command_len, &command) != DKV_OK)
+        return false;
+    if (traits->is_own && command.key.len < sizeof(KV_KEY_TOKENS))
+        return true;
+    return command.key.len <= r->config.key_max && command.value.len <= r->config.value_max;
 }
 
 /* A follower asks for the renewal of one lease.  The leader decides what gets into the log. */
@@ -120,7 +117,9 @@ static int judge(const struct replica *r, const struct relay_write *write,
         return DKV_EINVAL;
     if (traits.op == KV_OP_RENEW)
         return judge_renewal(write, remote);
-    return !traits.is_leader_only && fits(r, write, &traits) ? DKV_OK : DKV_EINVAL;
+    if (traits.is_leader_only)
+        return DKV_EINVAL;
+    return fits(r, write, &traits) ? DKV_OK : DKV_ETOOBIG;
 }
 
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)

@@ -97,11 +97,6 @@ static void put_plainly(struct rpc *rpc, const struct kv_txn_op *put)
     struct service_op *op = &rpc->op;
     int status = service_authorize(op, ACCESS_WRITE, command.key);
 
-    if (kv_key_is_own(command.key))
-        status = SERVICE_EKEY_RESERVED;
-    if (command.key.len > service_key_max(op->service) ||
-        command.value.len > service_value_max(op->service))
-        status = DKV_ETOOBIG;
     op->is_write = true;
     if (rpc_goes_on(rpc, status))
         service_write(op, &command, on_written);
