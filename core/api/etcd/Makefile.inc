@@ -6,6 +6,7 @@ if ETCD_MODULE
 noinst_LIBRARIES += libdkvetcd.a
 libdkvetcd_a_SOURCES = \
     core/api/etcd/errors.h core/api/etcd/errors.c \
+    core/api/etcd/limit_log.h core/api/etcd/limit_log.c \
     core/api/etcd/methods.h core/api/etcd/methods.c \
     core/api/etcd/module.c \
     core/api/etcd/server.h core/api/etcd/server.c

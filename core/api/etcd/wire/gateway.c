@@ -6,6 +6,7 @@
 
 #include "api/etcd/wire/json.h"
 #include "api/etcd/wire/routes.h"
+#include "api/etcd/limit_log.h"
 #include "base/mem.h"
 #include "api/rest/api.h"
 #include "base/text.h"
@@ -65,6 +66,8 @@ const char *gateway_error_body(void *server, const struct http_error *error, str
                               error->detail};
 
     (void)server;
+    if (error->status == 413)
+        etcd_log_body_limit();
     if (error->status == 413 || error->status == 429)
         said = etcd_error_of(error->status == 413 ? DKV_ETOOBIG : DKV_ENOMEM);
     add_error(body, said.code, said.text, false);

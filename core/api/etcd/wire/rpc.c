@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "api/etcd/wire/routes.h"
+#include "api/etcd/limit_log.h"
 #include "base/mem.h"
 #include "api/meter.h"
 #include "api/rest/api.h"
@@ -319,6 +320,7 @@ void rpc_end(struct rpc *rpc, int status)
     /* Clients resume a watch after `server stopped`, but never after status 8. */
     if (status == DKV_ENOMEM && rpc->method != NULL && rpc->method->outlives_input)
         status = DKV_ECANCELED;
+    etcd_log_limit(rpc->op.service, status);
     error = rpc_error_of(rpc, status);
     rpc_fail(rpc, error.code, "%s", error.text);
 }
