@@ -72,7 +72,7 @@ static void check_proportion(struct conf *conf, const struct proportion *p)
                    conf__origin_text(conf, &item2->origin));
 }
 
-/* Every entry must fit into the data zone of a segment, which is three quarters of it. */
+/* A spare segment must hold the largest value in its data zone, which is three quarters of it. */
 static void check_segment(struct conf *conf)
 {
     const struct settings *s = &conf->settings;

@@ -42,6 +42,17 @@ static bool fits(uint64_t file_bytes, uint32_t len)
     return wal__data_offset(file_bytes) + WAL__RECORD_HEADER + wal__pad8(len) <= file_bytes;
 }
 
+/* The leader does not know this node's segment size, so an entry that exceeds it gets a larger
+ * segment.  That has a block each for a mark and a seal, and is never recycled. */
+static uint64_t oversized_bytes(uint32_t len)
+{
+    uint64_t data = wal__pad_block(WAL__RECORD_HEADER + (uint64_t)len) + 2 * (uint64_t)WAL__BLOCK;
+    uint64_t header_zone = wal__pad_block((WAL__ZONE_OFFSET + data) / (WAL__ZONE_SHARE - 1));
+
+    dkv_assert(len <= WAL__PAYLOAD_MAX);
+    return WAL__ZONE_SHARE * header_zone;
+}
+
 /* Lists the sizes of the spares, made or being made. One that a queued job will take is 0. */
 static uint32_t list_unclaimed(const struct wal *w, uint64_t sizes_out[WAL__SPARES_MAX + 1])
 {
@@ -77,7 +88,7 @@ uint64_t wal__next_segment_bytes(struct wal *w, uint32_t len)
     bytes = w->is_full ? w->config.first_segment_bytes : w->spare_bytes;
     while (bytes < w->config.segment_bytes && !fits(bytes, len))
         bytes = doubled(w, bytes);
-    return bytes;
+    return fits(bytes, len) ? bytes : oversized_bytes(len);
 }
 
 uint64_t wal__awaited_bytes(const struct wal *w)

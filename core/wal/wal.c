@@ -41,20 +41,6 @@ void wal__fail(struct wal *w, const char *what, int status)
     w->config.env->ops->fail_stop(w->config.env, EXIT_CODE_IO, why);
 }
 
-/* Another node may allow larger values than this one can hold. */
-static void fail_size(struct wal *w, const struct raft_entry *entry)
-{
-    char why[200];
-
-    w->has_failed = true;
-    snprintf(
-        why, sizeof(why),
-        "entry %llu has %u bytes and does not fit into a log segment; set wal.segment_size to that "
-        "of the other nodes",
-        (unsigned long long)entry->index, entry->len);
-    w->config.env->ops->fail_stop(w->config.env, EXIT_CODE_CONFIG, why);
-}
-
 /* --- segments in memory --- */
 
 struct wal__segment *wal__last_segment(struct wal *w)
@@ -287,10 +273,7 @@ static struct wal__job *gather_entries(struct wal *w, struct wal__job *job,
         const struct raft_entry *entry = &batch->entries[i];
 
         job = job_for(w, job, entry);
-        if (!wal__has_room(w, job, entry->len)) {
-            fail_size(w, entry);
-            return job;
-        }
+        dkv_assert(wal__has_room(w, job, entry->len));
         wal__gather(w, job, (uint8_t)entry->type, entry);
         w->last_index = job->last_index = entry->index;
     }

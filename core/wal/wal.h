@@ -32,7 +32,7 @@ struct wal_identity {
 struct wal_config {
     struct env *env;
     struct wal_identity identity;
-    uint64_t segment_bytes; /* of a segment file; at least 64 KiB */
+    uint64_t segment_bytes; /* of a segment file, unless one entry needs more; at least 64 KiB */
     /* Segments grow from this size to segment_bytes as the log is written; 0: they do not. */
     uint64_t first_segment_bytes;
     uint32_t spare_segments; /* kept ready, so that an append never meets a full disk */

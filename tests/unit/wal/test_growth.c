@@ -108,6 +108,30 @@ static void test_an_entry_above_every_spare_gets_a_larger_one(void **state)
     assert_int_equal(f->found.last_index, 2);
 }
 
+static void test_an_entry_above_the_segment_size_is_stored(void **state)
+{
+    static const uint32_t lengths[] = {LARGEST / 4 * 3, LARGEST, LARGEST + 1, WAL__PAYLOAD_MAX};
+    struct fixture *f = *state;
+    uint8_t *data = xcalloc(1, WAL__PAYLOAD_MAX);
+    struct raft_entry entry = {.index = 1, .term = 1, .type = RAFT_ENTRY_DATA, .data = data};
+
+    log_write(f, 1);
+    for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
+        entry.index++;
+        entry.len = lengths[i];
+        wal_submit(f->wal,
+                   &(struct wal_batch){.ticket = ++f->ticket, .entries = &entry, .count = 1});
+    }
+    env_test_run(&f->e);
+    free(data);
+    assert_int_equal(f->durable, f->ticket);
+    log_open_again(f);
+    assert_int_equal(f->found.last_index, entry.index);
+    f->last = entry.index;
+    log_write(f, 1);
+    assert_true(last_bytes(f) <= LARGEST);
+}
+
 static void test_a_full_disk_reuses_outgrown_segments(void **state)
 {
     struct fixture *f = *state;
@@ -166,6 +190,7 @@ int main(void)
         WITH_GROWING_LOG(test_spares_are_filled_with_zeros_only_for_small_batches),
         WITH_GROWING_LOG(test_a_burst_finds_spares_of_its_sizes),
         WITH_GROWING_LOG(test_an_entry_above_every_spare_gets_a_larger_one),
+        WITH_GROWING_LOG(test_an_entry_above_the_segment_size_is_stored),
         WITH_GROWING_LOG(test_a_full_disk_reuses_outgrown_segments),
         WITH_GROWING_LOG(test_room_for_a_small_spare_ends_a_full_disk),
         WITH_GROWING_LOG(test_a_fixed_size_opens_a_grown_log),
