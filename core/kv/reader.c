@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "kv/lease.h"
 
 struct kv_reader {
     struct dkv_store *store;
@@ -154,8 +155,10 @@ static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space
         return DKV_ENOTSUP;
     if (prefix.len > longest_key(reader))
         return judge(reader, DKV_OK);
-    /* No key lies between the shortened bound and the whole one. */
-    if (after.len > longest_key(reader))
+    /* No key lies between the shortened bound and the whole one.  The bound among attachments is
+     * a key that was listed, which may exceed the storage's limit (node/storage/long_keys.h). */
+    if (after.len > longest_key(reader) &&
+        !(space == KV_SPACE_OWN && kv_key_has_own_prefix(after, KV_ATTACHMENT_PREFIX)))
         after.len = longest_key(reader);
     list->status = DKV_OK;
     list->reader = reader;

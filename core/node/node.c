@@ -27,7 +27,6 @@
 /* What nobody has a reason to set.  Simulations use smaller ones, to meet the limits. */
 enum {
     LOG_LINES_MAX = 65536,            /* that wait to be written; more are counted and dropped */
-    MESSAGE_BYTES_MAX = 256 << 10,    /* entries of one message; a single bigger one goes alone */
     MESSAGES_IN_FLIGHT = 4,           /* to one node, ahead of its acknowledgement */
     BATCH_DELAY_US = 2000,            /* new entries wait at most so long for the batch before */
     READ_HEDGE_US = 2000,             /* then a ReadIndex round goes to all voters */
@@ -210,6 +209,7 @@ static uint64_t hold_us(const struct node *n)
 
 void node__configure_replica(struct node *n, struct replica_config *c)
 {
+    const struct size_limits limits = node__size_limits(n);
     const struct settings *s = n->settings;
 
     *c = (struct replica_config){.env = daemon_env_base(n->env),
@@ -240,22 +240,22 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .is_volatile = n->datadir == NULL || n->identity.is_joining,
                                  .has_log = n->identity.dir.has_log,
                                  .state = n->state,
-                                 .entry_version = node__entry_version(n),
+                                 .entry_version = limits.entry_version,
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
                                  .lease_reads = s->raft.lease_reads,
                                  .request_timeout_us = s->http.request_timeout_us,
                                  .slow_request_us = s->log.slow_request_us,
-                                 .message_bytes_max = MESSAGE_BYTES_MAX,
+                                 .message_bytes_max = limits.message_bytes,
                                  .messages_in_flight = MESSAGES_IN_FLIGHT,
                                  .batch_delay_us = BATCH_DELAY_US,
                                  .read_hedge_us = READ_HEDGE_US,
                                  .requests_pending_max = REQUESTS_PENDING_MAX,
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
-                                 .segment_bytes = node__segment_bytes(n),
-                                 .first_segment_bytes = node__first_segment_bytes(n),
+                                 .segment_bytes = limits.segment_bytes,
+                                 .first_segment_bytes = limits.first_segment_bytes,
                                  .spare_segments = SPARE_SEGMENTS,
                                  .log_bytes_max = s->snapshot.log_size,
                                  .log_keep_bytes = s->snapshot.keep_size,
@@ -267,8 +267,8 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .backup_interval_us = s->backup.interval_us,
                                  .backup_keep = (uint32_t)s->backup.keep,
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
-                                 .key_max = (uint32_t)s->cluster.key_max,
-                                 .value_max = (uint32_t)s->cluster.value_max,
+                                 .key_max = limits.key_max,
+                                 .value_max = limits.value_max,
                                  .deadlines_max = s->cluster.max_deadlines,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};

@@ -63,10 +63,17 @@ static uint32_t least(uint32_t a, uint32_t b)
     return a < b ? a : b;
 }
 
+/* A storage that is away has not told its limits, and its node must keep taking the log. */
+struct size_limits node__size_limits(const struct node *n)
+{
+    return size_limits_derive(n->conf, n->is_storage_away ? NULL : n->store, n->state.is_v2);
+}
+
 void node__find_size_limits(struct node *n)
 {
-    uint32_t own_key_max = (uint32_t)n->settings->cluster.key_max, key_max = own_key_max;
-    uint32_t own_value_max = (uint32_t)n->settings->cluster.value_max, value_max = own_value_max;
+    const struct settings_cluster *configured = &n->settings->cluster;
+    const struct size_limits own = node__size_limits(n);
+    uint32_t key_max = own.key_max, value_max = own.value_max;
 
     for (uint32_t i = 0; i < n->known.count; i++) {
         const struct datadir_peer *peer = &n->known.items[i];
@@ -81,31 +88,11 @@ void node__find_size_limits(struct node *n)
     n->key_max = key_max;
     n->value_max = value_max;
     node__adopt_limits(n);
-    if (key_max < own_key_max || value_max < own_value_max)
+    if (key_max < configured->key_max || value_max < configured->value_max)
         log_info("node", "node.size_limits",
                  "not every member holds what cluster.key_max and cluster.value_max of this node "
                  "allow; until they do, this is accepted",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
-}
-
-/* A configured size holds for every segment. Otherwise they begin so large that the reserve for a
- * full disk holds the largest entry. */
-uint64_t node__first_segment_bytes(const struct node *n)
-{
-    uint64_t bytes = 4 << 20;
-
-    if (conf_origin(n->conf, "wal.segment_size")->layer != CONF_DEFAULT)
-        return 0;
-    while (bytes < 4 * n->settings->cluster.value_max)
-        bytes *= 2;
-    return bytes;
-}
-
-uint64_t node__segment_bytes(const struct node *n)
-{
-    uint64_t first = node__first_segment_bytes(n), bytes = n->settings->wal.segment_size;
-
-    return first > bytes ? first : bytes;
 }
 
 /* Each worker has a server for each kind of client, and its part of what there is room for. */

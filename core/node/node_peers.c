@@ -541,6 +541,7 @@ static uint64_t redial_us(const struct settings *s)
 
 int node__open_peers(struct node *n, struct dkv_error *err)
 {
+    const struct size_limits limits = node__size_limits(n);
     const struct settings *s = n->settings;
     struct links_config config = {.env = daemon_env_base(n->env),
                                   .base = n->base,
@@ -571,15 +572,15 @@ int node__open_peers(struct node *n, struct dkv_error *err)
     if (s->peer.listen.host == NULL)
         return DKV_OK; /* nobody is to come */
     memcpy(config.hello.cluster_id, n->identity.dir.cluster_id, sizeof(config.hello.cluster_id));
-    config.hello.features = node__entry_version(n) - 1;
+    config.hello.features = limits.entry_version - 1;
     config.hello.from = n->identity.self;
     config.hello.incarnation = n->identity.dir.incarnation;
     snprintf(config.hello.name, sizeof(config.hello.name), "%s", n->identity.dir.node_name);
     snprintf(config.hello.http, sizeof(config.hello.http), "%s", s->http.advertise.text);
     snprintf(config.hello.etcd, sizeof(config.hello.etcd), "%s", n->etcd_url);
     snprintf(config.hello.storage, sizeof(config.hello.storage), "%s", s->storage.plugin);
-    config.hello.key_max = (uint32_t)s->cluster.key_max;
-    config.hello.value_max = (uint32_t)s->cluster.value_max;
+    config.hello.key_max = limits.key_max;
+    config.hello.value_max = limits.value_max;
     config.hello.members_index = n->identity.dir.joined_index;
     snprintf(config.hello.cluster, sizeof(config.hello.cluster), "%s", s->cluster.name);
     snprintf(config.hello.peer, sizeof(config.hello.peer), "%s",

@@ -8,6 +8,7 @@
 
 #include "conf/conf.h"
 #include "net/links.h"
+#include "node/size_limits.h"
 #include "node/storage/applier.h"
 #include "node/backup_dir.h"
 #include "node/daemon_env.h"
@@ -182,8 +183,8 @@ void node__store_urls(struct node *n); /* each turn of the loop */
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);
-uint64_t node__first_segment_bytes(const struct node *n); /* as in struct wal_config */
-uint64_t node__segment_bytes(const struct node *n);
+/* Of this node alone, with the storage and its state as they were at the start. */
+struct size_limits node__size_limits(const struct node *n);
 int node__reserve_descriptors(struct node *n, struct dkv_error *err);
 void node__adopt_limits(struct node *n);     /* after a change of the settings */
 void node__find_size_limits(struct node *n); /* after a change of what the members hold */
@@ -254,7 +255,6 @@ struct replica_contact node__describe_caller(const struct node *n, const struct 
 /* These two fill in the answer if they return false. */
 bool node__admits_cluster(struct node *n, const struct net_hello *hello,
                           const struct replica_contact *caller, struct net_hello_answer *answer);
-unsigned node__entry_version(const struct node *n); /* the newest that this node applies */
 bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
                                  struct net_hello_answer *answer);
 /* For struct links_config; ctx is the node. */

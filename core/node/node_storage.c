@@ -1,6 +1,5 @@
 /* The storage as a part of the node: opened beside the start, replaced by a stand-in while it is away, and
  * opened again when it has lost something. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +8,6 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "kv/command.h"
-#include "kv/record.h"
 #include "node/storage/absent_store.h"
 #include "node/node_private.h"
 
@@ -21,6 +19,7 @@ enum { OPEN_AGAIN_US = 1000 * 1000 };
 static int open_opener(struct node *n, struct dkv_error *err)
 {
     const struct settings *s = n->settings;
+    const struct size_limits limits = size_limits_derive(n->conf, NULL, false);
     struct opener_config config = {.conf = n->conf,
                                    .name = s->storage.plugin,
                                    .is_patient = !n->life->is_first,
@@ -35,63 +34,23 @@ static int open_opener(struct node *n, struct dkv_error *err)
                                 .node = s->node.name,
                                 /* With --dev nothing is kept, also not where the storage could. */
                                 .is_anew = n->life->is_anew || (s->dev && n->life->is_first),
-                                /* the name-space byte, and the header of every record */
-                                .key_max = (uint32_t)s->cluster.key_max + 1,
-                                .value_max = s->cluster.value_max + KV_RECORD_HEADER_BYTES};
+                                .key_max = limits.stored_key_bytes,
+                                .value_max = limits.stored_value_bytes};
     return opener_open(&config, &n->life->opener, err);
-}
-
-static bool holds(uint64_t limit, uint64_t wanted, uint64_t least)
-{
-    return limit == 0 || (limit >= wanted && limit >= least);
-}
-
-/* Commands of version 3 scan, and store longer keys and values.  A storage that was large enough for
- * 0.2 still starts, because no rolling restart can lower the limits of a cluster. */
-static bool stores_leases(const struct dkv_store *store, const struct settings_cluster *cluster)
-{
-    return (store->caps & DKV_CAP_SCAN) != 0 &&
-           holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN) &&
-           holds(store->value_max, cluster->value_max + KV_STORED_VALUE_EXTRA, KV_STORED_VALUE_MIN);
-}
-
-/* A storage that is away has not told its capabilities, and its node must keep taking the log. */
-unsigned node__entry_version(const struct node *n)
-{
-    if (n->is_storage_away || stores_leases(n->store, &n->settings->cluster))
-        return KV_COMMAND_VERSION;
-    return KV_COMMAND_VERSION_TXN - 1;
 }
 
 /* Clients only get upgrade_first, which names neither the node nor the cause. */
 static void warn_if_without_leases(const struct node *n)
 {
-    const struct settings_cluster *cluster = &n->settings->cluster;
-    const struct dkv_store *store = n->store;
-    const char *cause = "it cannot scan; choose another storage plugin";
-    char limits[320];
+    const struct size_limits limits = node__size_limits(n);
 
-    if (node__entry_version(n) >= KV_COMMAND_VERSION_TXN)
+    if (limits.entry_version >= KV_COMMAND_VERSION_TXN)
         return;
-    if (store->caps & DKV_CAP_SCAN) {
-        bool holds_keys =
-            holds(store->key_max, cluster->key_max + KV_STORED_KEY_EXTRA, KV_STORED_KEY_MIN);
-
-        (void)snprintf(limits, sizeof(limits),
-                       "it holds %s of %" PRIu64 " bytes, and leases need %u more than cluster.%s "
-                       "(%u at least); choose another storage plugin, or stop all nodes and lower "
-                       "that setting",
-                       holds_keys ? "values" : "keys",
-                       holds_keys ? (uint64_t)store->value_max : (uint64_t)store->key_max,
-                       holds_keys ? KV_STORED_VALUE_EXTRA : KV_STORED_KEY_EXTRA,
-                       holds_keys ? "value_max" : "key_max",
-                       holds_keys ? KV_STORED_VALUE_MIN : KV_STORED_KEY_MIN);
-        cause = limits;
-    }
     log_warn("storage", "storage.no_leases",
              "this node's storage cannot hold leases, so the cluster cannot use transactions, "
              "leases, locks or Idempotency-Key",
-             LOG_STR("storage", n->settings->storage.plugin), LOG_STR("err", cause), LOG_END);
+             LOG_STR("storage", n->settings->storage.plugin),
+             LOG_STR("err", limits.storage_shortfall), LOG_END);
 }
 
 int node__find_storage(struct node *n, struct dkv_error *err)
@@ -106,7 +65,6 @@ int node__find_storage(struct node *n, struct dkv_error *err)
     n->store = n->is_storage_away ? absent_store_new() : opener_store(n->life->opener);
     n->base =
         n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->life->storage_base;
-    warn_if_without_leases(n);
     return DKV_OK;
 }
 
@@ -158,6 +116,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
     config.machine.tokens_ctx = n->life->access;
     node__open_history(n, &config.machine.history);
     status = applier_open(&config, &n->applier, &n->state, err);
+    warn_if_without_leases(n);
     if (status == DKV_ECORRUPT && !n->life->is_anew)
         return begin_without(n, err);
     if (status == DKV_OK && !n->is_storage_away && opener_began_anew(n->life->opener) &&

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "conf/options.h"
 #include "kv/command.h"
-#include "kv/record.h"
+#include "node/size_limits.h"
 #include "node/plain_peers.h"
 #include "api/etcd/module.h"
 #include "plugin/loader.h"
@@ -22,10 +22,9 @@ static void keep_first(int status, const struct dkv_error *found, struct dkv_err
 
 static int check_storage(struct conf *conf, const char *name, struct dkv_error *err)
 {
-    const struct settings_cluster *cluster = &conf_settings(conf)->cluster;
-    /* A stored key has a byte for its name space, and a stored value a header. */
-    const struct storage_config limits = {.key_max = (uint32_t)cluster->key_max + 1,
-                                          .value_max = cluster->value_max + KV_RECORD_HEADER_BYTES};
+    const struct size_limits sizes = size_limits_derive(conf, NULL, false);
+    const struct storage_config limits = {.key_max = sizes.stored_key_bytes,
+                                          .value_max = sizes.stored_value_bytes};
     struct storage *storage;
     int status = storage_load(conf, name, &storage, err);
 

@@ -125,7 +125,7 @@ bool wal__record_decode(const uint8_t *from, uint64_t salt, uint64_t offset,
     if (record_out->type < WAL__RECORD_MARK &&
         (record_out->term == 0 || record_out->term > RAFT_NUMBER_MAX))
         return false; /* as the term of a loss, 0 would say that nothing is lost */
-    return record_out->index <= RAFT_NUMBER_MAX && record_out->data_len <= WAL__PAYLOAD_MAX &&
+    return record_out->index <= RAFT_NUMBER_MAX && record_out->data_len <= WAL_ENTRY_BYTES_MAX &&
            record_out->batch_pos < record_out->batch_count;
 }
 

@@ -26,7 +26,6 @@ enum {
     WAL__SUPER_MINOR = 1 /* of segments: they have a reach */
 };
 
-#define WAL__PAYLOAD_MAX (9u << 20)
 #define WAL__RECORD_MARK 250u /* no entry: carries a durable mark */
 #define WAL__RECORD_SEAL 251u /* no entry: the log was closed in order */
 

@@ -49,7 +49,7 @@ static uint64_t oversized_bytes(uint32_t len)
     uint64_t data = wal__pad_block(WAL__RECORD_HEADER + (uint64_t)len) + 2 * (uint64_t)WAL__BLOCK;
     uint64_t header_zone = wal__pad_block((WAL__ZONE_OFFSET + data) / (WAL__ZONE_SHARE - 1));
 
-    dkv_assert(len <= WAL__PAYLOAD_MAX);
+    dkv_assert(len <= WAL_ENTRY_BYTES_MAX);
     return WAL__ZONE_SHARE * header_zone;
 }
 

@@ -111,7 +111,7 @@ static int read_file(struct fs_file *file, struct blob **bytes_out)
 
     if (status != DKV_OK)
         return status;
-    if (size < WAL__RECORD_HEADER || size > WAL__RECORD_HEADER + WAL__PAYLOAD_MAX)
+    if (size < WAL__RECORD_HEADER || size > WAL__RECORD_HEADER + WAL_ENTRY_BYTES_MAX)
         return DKV_ECORRUPT;
     *bytes_out = blob_try((uint32_t)size);
     if (*bytes_out == NULL)

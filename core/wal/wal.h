@@ -19,7 +19,8 @@
 #include "base/histogram.h"
 #include "raft/types.h"
 
-#define WAL_BASE_DATA_MAX (16u << 10)
+#define WAL_ENTRY_BYTES_MAX (9u << 20) /* whatever the segment size */
+#define WAL_BASE_DATA_MAX   (16u << 10)
 
 struct wal;
 

@@ -112,6 +112,10 @@ struct dkv_restore_write {
     size_t count;
 };
 
+/* Leases need a value_max that is so much larger than the daemon needs to start.  A store whose limit is
+ * only an estimate, such as a share of its memory, adds it. */
+#define DKV_LEASE_VALUE_BYTES 24u
+
 /* Base of every instance: the first member of the plugin's own struct.  The plugin allocates it
  * zeroed and sets caps and limits in open(); the daemon sets ops and host when open() has returned.
  * The daemon starts only if the limits hold what the cluster allows (cluster.key_max and value_max,

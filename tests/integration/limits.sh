@@ -84,16 +84,4 @@ check "all together can" wait_for 20 all_ready
 put 1 "$key600"
 check "and accept less from then on" refused 400 bad_key none
 check "a storage that holds leases gets no warning" test "$(grep -c event=storage.no_leases "$work/n1.log")" = 0
-
-# --- a storage that holds the keys, but not their attachments to leases ---
-
-for i in 1 2 3; do check "n$i stops" node_stop "$i"; done
-rm -rf "$work"/n[123]
-cluster_new 1 lmdb '[cluster]' 'key_max = 505B'
-cluster_start
-check "lmdb with a key_max of 505 takes writes" wait_for 20 accepts 1 plain
-put 1 'leased?ttl=1h'
-check "but no lease" refused 501 upgrade_first none storage.no_leases
-check "and its log has the cause and the remedy" grep -q \
-    'event=storage.no_leases.*holds keys of 511 bytes.*11 more than cluster.key_max.*lower' "$work/n1.log"
 finish

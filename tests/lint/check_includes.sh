@@ -40,7 +40,7 @@ core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/etcd.pb-c.h a
 core/api/hraftd base/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
 core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
-core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/
+core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
 core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h node/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/main.c  tools/ base/ conf/ datadir/ node/ dkv/ event2/

@@ -39,7 +39,9 @@ static void lmdb_limits(const void *values, uint32_t *key_max_out, uint64_t *val
 
     *key_max_out = ENV_KEY_MAX;
     /* A value that takes more than half of the map could never be replaced by another. */
-    *value_max_out = options->map_size / 2 < ENV_VALUE_MAX ? options->map_size / 2 : ENV_VALUE_MAX;
+    *value_max_out = options->map_size / 2 < ENV_VALUE_MAX - DKV_LEASE_VALUE_BYTES
+                         ? options->map_size / 2 + DKV_LEASE_VALUE_BYTES
+                         : ENV_VALUE_MAX;
 }
 
 static int locks_init(struct lmdb_store *store, struct dkv_error *err)

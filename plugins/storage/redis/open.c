@@ -276,8 +276,8 @@ static int open_store(struct redis_store *store, const struct dkv_store_args *ar
 
     if (status != DKV_OK)
         return redis_error(err, status, "%.80s: %s", store->endpoint.label, why.text);
-    if (memory != 0 && memory / VALUE_COPIES < VALUE_MAX)
-        store->base.value_max = memory / VALUE_COPIES;
+    if (memory != 0 && memory / VALUE_COPIES < VALUE_MAX - DKV_LEASE_VALUE_BYTES)
+        store->base.value_max = memory / VALUE_COPIES + DKV_LEASE_VALUE_BYTES;
     warn_about_settings(store);
     return watch_start(store, args->home) == DKV_OK
                ? DKV_OK

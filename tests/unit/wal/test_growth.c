@@ -110,9 +110,9 @@ static void test_an_entry_above_every_spare_gets_a_larger_one(void **state)
 
 static void test_an_entry_above_the_segment_size_is_stored(void **state)
 {
-    static const uint32_t lengths[] = {LARGEST / 4 * 3, LARGEST, LARGEST + 1, WAL__PAYLOAD_MAX};
+    static const uint32_t lengths[] = {LARGEST / 4 * 3, LARGEST, LARGEST + 1, WAL_ENTRY_BYTES_MAX};
     struct fixture *f = *state;
-    uint8_t *data = xcalloc(1, WAL__PAYLOAD_MAX);
+    uint8_t *data = xcalloc(1, WAL_ENTRY_BYTES_MAX);
     struct raft_entry entry = {.index = 1, .term = 1, .type = RAFT_ENTRY_DATA, .data = data};
 
     log_write(f, 1);
