@@ -41,6 +41,7 @@ struct datadir_peer {
     uint32_t key_max, value_max; /* 0: it has not sent them yet */
     /* It had acknowledged, in this term, its log up to this entry; 0: not known. */
     uint64_t acked_term, acked_log_term, acked_index;
+    unsigned entry_version; /* of its last hello; 0: not known */
 };
 
 struct datadir;

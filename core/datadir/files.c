@@ -180,7 +180,7 @@ int datadir_read_identity(struct fs *fs, struct datadir_identity *identity_out)
 int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *count_out,
                        struct dkv_error *err)
 {
-    char text[MEMBERS_MAX * 128 + 1], *at = text;
+    char text[MEMBERS_MAX * 136 + 1], *at = text;
     uint32_t count = 0;
     int status = datadir__read_text(fs, "PEERS", text, sizeof(text));
 
@@ -189,12 +189,13 @@ int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *
         return DKV_OK;
     while (status == DKV_OK && at != NULL && *at != '\0') {
         unsigned long long id, incarnation, term = 0, log_term = 0, index = 0;
-        unsigned key_max = 0, value_max = 0; /* earlier versions did not write them all */
+        unsigned key_max = 0, value_max = 0,
+                 version = 0; /* earlier versions did not write them all */
         char *line = strsep(&at, "\n");
 
         if (count == MEMBERS_MAX ||
-            sscanf(line, "%llx %llx %u %u %llu %llu %llu", &id, &incarnation, &key_max, &value_max,
-                   &term, &log_term, &index) < 2)
+            sscanf(line, "%llx %llx %u %u %llu %llu %llu %u", &id, &incarnation, &key_max,
+                   &value_max, &term, &log_term, &index, &version) < 2)
             status = DKV_ECORRUPT;
         else
             peers_out[count++] = (struct datadir_peer){.id = id,
@@ -203,7 +204,8 @@ int datadir_read_peers(struct fs *fs, struct datadir_peer *peers_out, uint32_t *
                                                        .value_max = value_max,
                                                        .acked_term = term,
                                                        .acked_log_term = log_term,
-                                                       .acked_index = index};
+                                                       .acked_index = index,
+                                                       .entry_version = version};
     }
     if (status != DKV_OK)
         return dkv_error_set(err, status, "file PEERS: %s", status_text(status));
@@ -218,11 +220,11 @@ int datadir_write_peers(struct fs *fs, const struct datadir_peer *peers, uint32_
 
     dkv_assert(count <= MEMBERS_MAX);
     for (uint32_t i = 0; i < count; i++)
-        buf_addf(&text, "%016llx %016llx %u %u %llu %llu %llu\n", (unsigned long long)peers[i].id,
-                 (unsigned long long)peers[i].incarnation, peers[i].key_max, peers[i].value_max,
-                 (unsigned long long)peers[i].acked_term,
+        buf_addf(&text, "%016llx %016llx %u %u %llu %llu %llu %u\n",
+                 (unsigned long long)peers[i].id, (unsigned long long)peers[i].incarnation,
+                 peers[i].key_max, peers[i].value_max, (unsigned long long)peers[i].acked_term,
                  (unsigned long long)peers[i].acked_log_term,
-                 (unsigned long long)peers[i].acked_index);
+                 (unsigned long long)peers[i].acked_index, peers[i].entry_version);
     buf_add_u8(&text, 0);
     status = datadir__write_text(fs, "PEERS", (const char *)text.data);
     buf_fini(&text);

@@ -96,8 +96,10 @@ static void learn(struct node *n, const struct datadir_peer *peer)
 {
     const struct datadir_peer *known = known_peers_find(&n->known, peer->id);
     struct datadir_peer news = *peer;
-    bool is_news = known == NULL || (peer->key_max != 0 && (peer->key_max != known->key_max ||
-                                                            peer->value_max != known->value_max));
+    bool is_news =
+        known == NULL || (peer->key_max != 0 &&
+                          (peer->key_max != known->key_max || peer->value_max != known->value_max ||
+                           peer->entry_version != known->entry_version));
 
     if (!is_news || peer->id == n->identity.self || replica_member(n->replica, peer->id) == NULL)
         return;
@@ -132,12 +134,22 @@ static void remember(void *ctx, const struct replica_acknowledged *acknowledged)
         tell_known(n);
 }
 
+static bool recall_version(void *ctx, raft_id member, unsigned *version_out)
+{
+    const struct node *n = ctx;
+    const struct datadir_peer *known = known_peers_find(&n->known, member);
+
+    *version_out = known != NULL ? known->entry_version : 0;
+    return known != NULL;
+}
+
 const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .is_reachable = is_reachable,
                                               .probe = node__probe,
                                               .end_probe = node__end_probe,
                                               .apply = post_apply,
                                               .remember = remember,
+                                              .recall_version = recall_version,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
                                               .slow_write = slowlog_add,
@@ -181,7 +193,8 @@ static void welcome(struct node *n, const struct net_hello *hello)
     learn(n, &(struct datadir_peer){.id = hello->from,
                                     .incarnation = hello->incarnation,
                                     .key_max = hello->key_max,
-                                    .value_max = hello->value_max});
+                                    .value_max = hello->value_max,
+                                    .entry_version = 1 + hello->features});
     for (uint32_t i = 0; i < hello->known_count; i++) {
         if (hello->known[i].id == n->identity.self)
             hear_of_self(n, &hello->known[i]);

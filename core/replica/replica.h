@@ -50,6 +50,9 @@ struct replica_ops {
     /* Follows, maybe much later, when the content can be had in another way.  The owner stops the replica
      * soon, as for a restart, and opens the storage anew. */
     void (*begin_anew)(void *ctx);
+    /* The entry version in a member's last hello, also from before this start, or 0 if that is not
+     * known.  False: no node is known to have met the member.  Optional. */
+    bool (*recall_version)(void *ctx, raft_id member, unsigned *version_out);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
     /* The bytes that the storage may use, or 0 if it does not say; optional. */
     uint64_t (*storage_limit)(void *ctx);

@@ -21,7 +21,7 @@ core/replica/backup base/ replica/backup/ kv/files/backup.h kv/files/backup_io.h
 core/replica/history base/ replica/history/ kv/changes.h kv/machine/machine.h kv/txn.h
 core/replica/identity base/ replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
 core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/status/api.h
-core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/snapshot/api.h replica/status/api.h
+core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
 core/replica/repair base/ replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
 core/replica/snapshot base/ replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
 core/replica/status base/ replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h

@@ -144,7 +144,8 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
         int status = DKV_OK;
 
         at = at->next;
-        if (version_of(write) > readable)
+        /* A lease that exists must not end because one member has lowered its version. */
+        if (version_of(write) > readable && !(write->head.kind == REQUEST_RENEW && r->state.is_v2))
             status = DKV_ENOTSUP;
         else if (version_of(write) == KV_COMMAND_VERSION_TXN)
             status = admit_version_3(r, write, sets_deadlines);

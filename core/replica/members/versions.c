@@ -10,6 +10,7 @@
 
 #include "base/exit_codes.h"
 #include "kv/command.h"
+#include "replica/identity/identity.h"
 
 static unsigned version_of(const struct raft_entry *entry)
 {
@@ -24,25 +25,45 @@ static unsigned version_of(const struct raft_entry *entry)
     }
 }
 
-/* Of a member that was not met since this node started, nobody knows what it reads.  It is taken for one of
- * this version: a token has to be taken back also while a node is down. */
+/* A token has to be revoked also while a member of unknown version is down. */
 enum { READ_BY_THE_UNKNOWN = 2 };
+
+/* For a member that has sent no hello since this node started.  Only a cluster with an identity
+ * refuses releases before 0.3, so without one the member may return with any of them. */
+static unsigned presumed_version(const struct replica *r, raft_id member)
+{
+    const struct replica_ops *ops = r->config.ops;
+    unsigned version = 0;
+
+    if (ops->recall_version == NULL || !cluster_identity_is_set(replica_identity(r)))
+        return READ_BY_THE_UNKNOWN;
+    /* A first member that has never been up must not keep a new cluster from its features. */
+    if (!ops->recall_version(r->config.ctx, member, &version))
+        return KV_COMMAND_VERSION_TXN;
+    return version >= KV_COMMAND_VERSION_TXN ? KV_COMMAND_VERSION_TXN : READ_BY_THE_UNKNOWN;
+}
+
+static unsigned read_by(const struct replica *r, const struct replica_peer *peer)
+{
+    if (peer->entry_version >= KV_COMMAND_VERSION_TXN)
+        return peer->entry_version;
+    /* Once version 3 is in use, a member that is down must not stop it. */
+    if (r->state.is_v2 && (peer->entry_version == 0 || !replica__runs(r, peer)))
+        return KV_COMMAND_VERSION_TXN;
+    return peer->entry_version != 0 ? peer->entry_version : presumed_version(r, peer->member.id);
+}
 
 unsigned members__read_by_all(const struct replica *r)
 {
     unsigned least = r->config.entry_version;
 
     for (size_t i = 0; i < r->peers_count; i++) {
-        unsigned version =
-            r->peers[i].entry_version == 0 ? READ_BY_THE_UNKNOWN : r->peers[i].entry_version;
+        const struct replica_peer *peer = &r->peers[i];
+        unsigned version = peer->member.id == r->config.self ? least : read_by(r, peer);
 
-        if (r->peers[i].member.id != r->config.self && version < least)
+        if (version < least)
             least = version;
     }
-    /* All members had announced version 3 when its first entry was proposed, and no older node is
-     * admitted since.  Otherwise leases would stop when a leader restarts while a member is down. */
-    if (r->state.is_v2 && least < KV_COMMAND_VERSION_TXN)
-        return KV_COMMAND_VERSION_TXN;
     return least;
 }
 
@@ -81,6 +102,13 @@ bool replica__can_read(struct replica *r, const struct raft_message *m)
     for (uint32_t i = 0; i < m->count; i++) {
         if (version_of(&m->entries[i]) <= r->config.entry_version)
             continue;
+        if (version_of(&m->entries[i]) <= KV_COMMAND_VERSION) {
+            replica__fail(
+                r, EXIT_CODE_DATA,
+                "the cluster uses transactions or leases, which this node's storage cannot hold: "
+                "see storage.no_leases in this log; the node's data is intact");
+            return false;
+        }
         replica__fail(
             r, EXIT_CODE_DATA,
             "node %s sends entry %llu, which this version of dkvd cannot read: install the "
