@@ -157,7 +157,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     status__time_apply(r);
     replica__note_marks(r, &job->batch);
     r->state = job->state;
-    r->apply->is_at_floor = false;
+    r->apply->is_at_floor = job->batch.has_reset_history;
     note_room(r, job);
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);

@@ -194,6 +194,8 @@ void replica__reset_log(struct replica *r, raft_index index, raft_term term, con
 
 void replica_seal(struct replica *replica)
 {
-    if (!replica->is_failed)
+    /* The seal also tells the next start that a durable storage has all that the node has shown. */
+    if (!replica->is_failed &&
+        !(replica->config.storage_is_durable && replica__is_behind_itself(replica)))
         wal_seal(replica->wal);
 }

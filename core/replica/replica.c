@@ -252,6 +252,7 @@ void replica_turn(struct replica *replica)
     replica__answer_changes(r);
     replica__send_results(r);
     replica__send_info(r);
+    client__publish_readiness(r);
     if (!r->is_failed)
         replica__check_invariants(r);
 }

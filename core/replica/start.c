@@ -433,6 +433,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         want_file_if_none(r);
         replica__recall_damage(r);
         backup__recover(r);
+        client__publish_readiness(r);
         *replica_out = r;
     } else {
         replica_close(&r);

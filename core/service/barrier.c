@@ -2,8 +2,10 @@
 
 #include "base/clock.h"
 #include "service/private.h"
+#include "service/revisions.h"
 
 enum {
+    TRY_WAIT_MAX_US = 1000 * 1000,
     /* `dkvd --health` and Kubernetes give up after 1 or 2 s, which is sooner than a client. */
     PROBE_WAIT_MAX_US = 1500 * 1000,
     PROBE_RESULT_AGE_MAX_US = 2 * PROBE_WAIT_MAX_US,
@@ -51,9 +53,10 @@ static int begin_stale_read(struct service_op *op)
         return REQUEST_EFENCED;
     if (view.content != VIEW_CONTENT_THERE)
         return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : SERVICE_ESTARTING;
-    op->revision = view.revision;
+    /* With threads the view lags behind the window, from which other answers have their revision. */
+    op->revision = service_newest_revision(op->service);
     op->is_stale = true;
-    op->stale_index = view.revision;
+    op->stale_index = op->revision;
     op->stale_age_us = view.contact_age_us;
     return DKV_OK;
 }
@@ -95,6 +98,26 @@ void service_barrier(struct service_op *op, service_done_fn *done)
 {
     service__begin(op, done);
     ask_barrier(op, on_barrier, 0);
+}
+
+static void on_tried_barrier(struct request *request)
+{
+    struct service_op *op = op_of(request);
+    bool is_late = request->status == DKV_EUNAVAIL || request->status == DKV_EUNCERTAIN;
+
+    service__finish(op, is_late ? begin_stale_read(op) : request->status);
+}
+
+void service_try_barrier(struct service_op *op, service_done_fn *done)
+{
+    struct service_header header;
+
+    service__begin(op, done);
+    service_header(op->service, &header);
+    if (header.leader_id == 0)
+        service__finish(op, begin_stale_read(op));
+    else
+        ask_barrier(op, on_tried_barrier, TRY_WAIT_MAX_US);
 }
 
 /* --- probes --- */

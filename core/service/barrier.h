@@ -21,6 +21,8 @@ void service_await_readable(struct service_op *op, enum service_consistency cons
 /* A barrier without a check of rights, for a request that has made its change already and may have
  * revoked its own token by that. */
 void service_barrier(struct service_op *op, service_done_fn *done);
+/* The same if a leader answers within a second.  Otherwise it ends as a stale read would. */
+void service_try_barrier(struct service_op *op, service_done_fn *done);
 
 /* Whether a linearizable read is possible, for health checks.  It has a short timeout, and fails at
  * once with SERVICE_ELEADERLESS if no leader is known.  When many probes wait, a further one gets

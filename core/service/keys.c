@@ -2,6 +2,7 @@
 #include "service/keys.h"
 
 #include "service/reads.h"
+#include "service/revisions.h"
 #include "service/rights.h"
 
 /* --- get --- */
@@ -13,14 +14,23 @@ static void on_found(struct kv_get *get, const struct kv_record *record)
     /* The sweep has failed the read already. */
     if (op->done == NULL)
         return;
+    /* The storage has a batch before the window shows it, and a later answer would go back. */
+    op->past.is_ahead =
+        record->revision > op->revision && record->revision > service_newest_revision(op->service);
+    if (op->past.is_ahead)
+        return;
     service__note_shown(op, record->revision);
     op->service->turn_bytes += record->value.len;
     op->record = record;
     service__finish(op, DKV_OK);
 }
 
-static void fail_get(struct service_op *op, int status)
+static void end_without_record(struct service_op *op, int status)
 {
+    if (status == DKV_OK && op->past.is_ahead) {
+        reads_get_visible(op);
+        return;
+    }
     /* A plugin that reports success has broken its contract if it gave no record. */
     if (status == DKV_OK)
         status = DKV_EIO;
@@ -32,7 +42,7 @@ static void on_get_done(struct kv_get *get, int status)
     struct service_op *op = container_of(get, struct service_op, get);
 
     if (reads_end(op))
-        fail_get(op, status);
+        end_without_record(op, status);
 }
 
 static void get_now(struct service_op *op)
@@ -42,6 +52,7 @@ static void get_now(struct service_op *op)
 
     if (!reads_have_client(op) || !reads_may_begin(op))
         return;
+    op->past.is_ahead = false;
     op->get.found = on_found;
     op->get.done = on_get_done;
     op->get.deadline_ms = kv_reader_is_async(reader) ? reads_deadline_ms(op) : 0;
@@ -51,7 +62,7 @@ static void get_now(struct service_op *op)
     if (status == DKV_PENDING)
         reads_wait(op);
     else if (reads_unhold(op))
-        fail_get(op, status);
+        end_without_record(op, status);
 }
 
 static void get_deferred(struct service_op *op)

@@ -79,6 +79,7 @@ struct service_denial {
 
 /* The service's own, for the operations of revisions.h. */
 struct service_past {
+    bool is_ahead;        /* A get has found a record whose revision is not visible yet. */
     uint64_t revision;    /* that is read or awaited */
     uint64_t epoch;       /* of the history window, when the storage was asked */
     uint64_t index_until; /* the newest revision when the read began */

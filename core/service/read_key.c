@@ -102,6 +102,15 @@ static void begin_get(struct service_op *op)
     get_now(op);
 }
 
+void reads_get_visible(struct service_op *op)
+{
+    service_pin(op);
+    op->revision = op->past.revision = op->past.pin.revision;
+    op->past.is_own = false;
+    service__note_shown(op, op->revision);
+    begin_get(op);
+}
+
 void service_read_key(struct service_op *op, struct dkv_slice key, uint64_t revision,
                       service_done_fn *done)
 {

@@ -40,4 +40,7 @@ void reads_range(struct service_op *op, struct service_range *range);
 /* Ends a list or a count with the storage's status. */
 void reads_finish_list(struct service_op *op, int status);
 
+/* Goes on with a service_get as a read at the newest visible revision. */
+void reads_get_visible(struct service_op *op);
+
 #endif

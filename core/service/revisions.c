@@ -26,6 +26,18 @@ uint64_t service_compacted_revision(const struct service *service)
     return history_compacted(service_history(service));
 }
 
+bool service_is_settled(const struct service *service)
+{
+    const struct node_header *header = service->backend->header;
+
+    if (header == NULL)
+        return true;
+    if (header->is_behind)
+        return false;
+    return !header->leaves_floor ||
+           service_newest_revision(service) > history_reset_floor(service_history(service));
+}
+
 /* --- listeners --- */
 
 void service_listen(struct service *service, struct service_listener *listener)
@@ -71,8 +83,13 @@ void service_follow_history(struct service *service)
 
 /* --- waiting for a revision to be applied --- */
 
+/* In place of a revision: the first one at which the node is settled. */
+#define REVISION_SETTLED UINT64_MAX
+
 static bool is_applied(const struct service_op *op)
 {
+    if (op->past.revision == REVISION_SETTLED)
+        return service_is_settled(op->service);
     return op->past.revision <= service_newest_revision(op->service);
 }
 
@@ -130,8 +147,23 @@ void service_await_applied(struct service_op *op, uint64_t revision, service_don
     on_moved(&service->awaiting_listener);
 }
 
+void service_await_settled(struct service_op *op, service_done_fn *done)
+{
+    struct node_view view;
+
+    service_node_view(op->service, &view);
+    if (view.content != VIEW_CONTENT_LOST) {
+        service_await_applied(op, REVISION_SETTLED, done);
+        return;
+    }
+    service__begin(op, done);
+    service__finish(op, SERVICE_EREBUILDING);
+}
+
 bool service__sweep_waits(struct service *service)
 {
+    /* A node can settle while its window stands still. */
+    end_waits(service, is_applied, DKV_OK);
     end_waits(service, service_op_is_overdue, DKV_EUNCERTAIN);
     return !list_is_empty(&service->awaiting);
 }

@@ -23,6 +23,9 @@ uint64_t service_newest_revision(const struct service *service); /* `visible` */
 uint64_t service_oldest_revision(const struct service *service); /* `floor` */
 /* What the newest COMPACT stored, or 0.  It is never behind service_newest_revision. */
 uint64_t service_compacted_revision(const struct service *service);
+/* Whether etcd's clients may be given the newest revision: the node has shown no later one, and a
+ * watch can begin with it.  That takes a moment after a start, a snapshot or a restore. */
+bool service_is_settled(const struct service *service);
 
 /* Caller-owned.  Look at the window after service_listen, because only later moves are reported. */
 struct service_listener {
@@ -52,6 +55,8 @@ void service_await_revision(struct service_op *op, uint64_t revision,
 /* Waits until this node has applied a revision that is known to be committed, such as that of a
  * write.  DKV_EUNCERTAIN: not within the request timeout, or the node is stopping. */
 void service_await_applied(struct service_op *op, uint64_t revision, service_done_fn *done);
+/* Waits in the same way for service_is_settled, or fails at once with SERVICE_EREBUILDING. */
+void service_await_settled(struct service_op *op, service_done_fn *done);
 
 /* --- reading; the caller has checked the rights, and the revision is at most the newest --- */
 

@@ -173,7 +173,7 @@ static void take_record(struct scan *s, const struct wal__record *r, const void 
     s->batch_left = (uint16_t)(r->batch_count - r->batch_pos - 1);
     if (r->durable_mark > s->mark)
         s->mark = r->durable_mark;
-    s->is_sealed = r->type == WAL__RECORD_SEAL;
+    s->out->is_sealed = r->type == WAL__RECORD_SEAL;
     if (r->type < WAL__RECORD_MARK) {
         wal__segment_add(s->segment, r->index, s->at);
         if (r->index > s->out->base_index) {
@@ -272,9 +272,9 @@ static int end_of_segment(struct scan *s, bool is_last)
     if (!is_last)
         return wal__scan_fault(s, next, "a record is damaged in the middle of the log");
     /* The copies of headers share a block, and the power may have gone while it was written. */
-    if (s->is_sealed && (b.is_there || !is_blank(header_at(s))))
+    if (s->out->is_sealed && (b.is_there || !is_blank(header_at(s))))
         return wal__scan_fault(s, next, "there is something behind the seal");
-    if (s->is_sealed)
+    if (s->out->is_sealed)
         return DKV_OK;
     if (!s->w->config.is_alone && next <= s->w->config.storage_index && has_applied_config(s))
         return wal__scan_fault(s, next, "a record is damaged beside an applied change of members");
@@ -363,5 +363,5 @@ void wal__scan_begin(struct scan *s, const struct wal__super *super)
     s->at = wal__data_offset(s->view.size);
     s->slot = s->chain = s->batch_seq = s->last_batch_seq = 0;
     s->batch_left = 0;
-    s->is_sealed = false;
+    s->out->is_sealed = false;
 }

@@ -19,9 +19,8 @@ struct scan {
     uint32_t runs_cap, configs_cap;
     uint32_t last_batch_seq; /* of this segment; 0: nobody has looked yet */
     uint64_t vote_gen;       /* highest of all segments */
-    bool is_sealed;
-    const char *fault;     /* the first damage that was found, */
-    raft_index fault_from; /* and the first entry it concerns */
+    const char *fault;       /* the first damage that was found, */
+    raft_index fault_from;   /* and the first entry it concerns */
 };
 
 /* The headers that verify behind a place that the walk does not get past. */

@@ -67,6 +67,7 @@ struct wal_recovery {
     uint32_t runs_count;
     struct raft_entry *configs; /* CONFIG entries above base_index, payloads included */
     uint32_t configs_count;
+    bool is_sealed; /* by wal_seal */
     /* This start has cut off an end that was not whole: a write that was under way, or, rarely, one
      * that was acknowledged and has rotted (docs/decisions/0009-torn-end.md).  The next start does
      * not know of it if anything was written to the log in between. */

@@ -23,6 +23,7 @@ struct kv_batch {
     struct kv_result *results; /* out; count of them */
     uint64_t *marks;           /* out, or NULL: kv_state_mark() after each; 0 if it was skipped */
     struct kv_state state;     /* out */
+    bool has_reset_history;    /* out */
     void (*done)(struct kv_batch *batch, int status); /* on the home thread */
 };
 

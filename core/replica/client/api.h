@@ -30,6 +30,8 @@ bool client__holds_all_writes(const struct replica *r); /* if it leads */
 
 /* empty_txn.c */
 void client__propose_empty_txn(struct replica *r); /* in each turn; only if one is needed */
+/* Sets the flags of the node header, at the start and after each turn. */
+void client__publish_readiness(const struct replica *r);
 
 /* forward.c */
 void replica__on_forward(struct replica *r, raft_id from, struct blob *payload);

@@ -3,7 +3,9 @@
  * etcd's clients watch from the revision of a header, not from the one after it.  The history
  * window cannot serve that while the revision is its floor, as it may be after a start, a snapshot
  * or a restore.  The entry also records that all members read version 3, which that API needs even
- * when a member is down later. */
+ * when a member is down later.
+ *
+ * The node header tells the serving threads whether a better revision is worth waiting for. */
 #include "replica/client/state.h"
 
 #include "base/assert.h"
@@ -12,7 +14,7 @@
 #include "replica/members/api.h"
 #include "replica/status/api.h"
 
-enum { RETRY_ELECTIONS = 5 };
+enum { RETRY_ELECTIONS = 5, FIRST_BARRIER_ELECTIONS = 5 };
 
 static bool serves_etcd(const struct replica *r)
 {
@@ -35,6 +37,7 @@ static void on_done(struct request *request)
     struct empty_txn *e = container_of(request, struct empty_txn, write.head);
 
     e->is_pending = false;
+    e->was_refused = request->status == DKV_ENOSPC || request->status == DKV_ENOTSUP;
 }
 
 /* The reserve of a full log is kept for the entries that are needed. */
@@ -63,12 +66,10 @@ static void propose(struct replica *r)
     replica__ask_write(r, &e->write);
 }
 
-void client__propose_empty_txn(struct replica *r)
+static void leave_floor(struct replica *r)
 {
     struct empty_txn *e = &r->client->empty_txn;
 
-    if (!serves_etcd(r) || r->leader == 0)
-        return;
     if (r->state.is_v2 && !apply__is_at_floor(r))
         e->retry_us = 0;
     else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r))
@@ -77,10 +78,65 @@ void client__propose_empty_txn(struct replica *r)
     /* A read must not fail for the sake of a later watch, so it waits one election timeout at most. */
     if (!apply__is_at_floor(r)) {
         e->has_released_reads = false;
+        e->was_refused = false;
         e->hold_until_us = 0;
     } else if (e->hold_until_us == 0 && may_propose(r)) {
         e->hold_until_us = r->now_us + r->config.election_us;
     } else if (r->now_us >= e->hold_until_us && !e->has_released_reads) {
         release_reads(r);
     }
+}
+
+static void on_first_barrier(struct request *request)
+{
+    container_of(request, struct empty_txn, first_barrier.head)->first_barrier_state =
+        FIRST_BARRIER_OVER;
+}
+
+/* An entry can be applied before the local log has it, so after a crash the log may end below what
+ * was shown.  A node that finds no leader has to go by its log. */
+static void ask_first_barrier(struct replica *r)
+{
+    struct empty_txn *e = &r->client->empty_txn;
+
+    e->first_barrier_state = FIRST_BARRIER_ASKED;
+    e->first_barrier =
+        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_first_barrier},
+                                 .wait_max_us = FIRST_BARRIER_ELECTIONS * r->config.election_us};
+    replica__ask_barrier(r, &e->first_barrier);
+}
+
+/* A cluster that cannot take the entry must still answer reads. */
+static bool will_leave_floor(const struct replica *r)
+{
+    return !r->client->empty_txn.was_refused && !replica__lacks_space(r) && !replica_is_fenced(r) &&
+           (r->leader == 0 || r->state.is_v2 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
+}
+
+/* Each response reads the header, so its cache line is not written without need. */
+static void set_flag(atomic_bool *flag, bool value)
+{
+    if (atomic_load(flag) != value)
+        atomic_store(flag, value);
+}
+
+void client__publish_readiness(const struct replica *r)
+{
+    struct node_header *header = r->config.header;
+
+    if (!serves_etcd(r) || header == NULL)
+        return;
+    set_flag(&header->leaves_floor, will_leave_floor(r));
+    set_flag(&header->is_behind, r->client->empty_txn.first_barrier_state != FIRST_BARRIER_OVER ||
+                                     replica__content(r) != VIEW_CONTENT_THERE);
+}
+
+void client__propose_empty_txn(struct replica *r)
+{
+    if (!serves_etcd(r))
+        return;
+    if (r->client->empty_txn.first_barrier_state == FIRST_BARRIER_DUE && !r->is_stopping)
+        ask_first_barrier(r);
+    if (r->leader != 0)
+        leave_floor(r);
 }

@@ -21,6 +21,7 @@ enum {
 struct history {
     struct history_config config;
     _Atomic uint64_t visible, version, compacted;
+    _Atomic uint64_t reset_floor;
 
     /* Under the lock, as is config.max_bytes. */
     uint64_t floor, epoch;
@@ -211,6 +212,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     lock(h);
     drop_oldest(h, h->count);
     h->floor = floor;
+    atomic_store(&h->reset_floor, floor);
     h->is_open = true;
     h->epoch++;
     atomic_store(&h->visible, visible);
@@ -278,6 +280,11 @@ uint64_t history_version(const struct history *history)
 uint64_t history_compacted(const struct history *history)
 {
     return atomic_load(&history->compacted);
+}
+
+uint64_t history_reset_floor(const struct history *history)
+{
+    return atomic_load(&history->reset_floor);
 }
 
 void history_get_status(struct history *history, struct history_status *status_out)

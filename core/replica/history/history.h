@@ -48,7 +48,8 @@ void history_get_status(struct history *history, struct history_status *status_o
 /* These take no lock.  The version rises when `visible` moves, and with the epoch. */
 uint64_t history_visible(const struct history *history);
 uint64_t history_version(const struct history *history);
-uint64_t history_compacted(const struct history *history); /* by the last COMPACT; 0: none */
+uint64_t history_compacted(const struct history *history);   /* by the last COMPACT; 0: none */
+uint64_t history_reset_floor(const struct history *history); /* where the last reset put it */
 
 /* --- following the changes --- */
 

@@ -218,12 +218,12 @@ void replica__rebuild(struct replica *r)
         replica__ask_for_content(r);
 }
 
-/* A storage that comes back with its content is behind by a second at most.  One in memory, or one that
- * was lost, has nothing or an old snapshot, until a leader says how much of the log is committed. */
+/* The node may have shown all of its log, and even a durable storage loses its last batches in a
+ * crash.  Only a leader can say how much of the rest is committed. */
 void repair__note_shown(struct replica *r, const struct wal_recovery *recovery)
 {
     r->repair->was_cut = recovery->hard.cut_index != 0;
-    if (r->config.storage_is_durable && r->config.state.index != 0)
+    if (recovery->is_sealed && r->config.storage_is_durable && r->config.state.index != 0)
         return;
     r->repair->shown_index = recovery->last_index;
     r->repair->shown_term = wal_recovery_term(recovery, recovery->last_index);

@@ -61,6 +61,7 @@ uint64_t status__take_ticket(struct replica *r);
 void status__repeat_queries(struct replica *r);
 
 /* node_info.c */
+enum view_content replica__content(const struct replica *r);
 void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload);
 void replica__send_info(struct replica *r);
 bool replica__cannot_judge(const struct replica *r); /* it has no content, or none to be trusted */

@@ -44,7 +44,6 @@ void replica__name_the_full(const struct replica *r, char *names, size_t size);
 bool replica__is_stuck(const struct replica *r); /* the storage has not answered for long */
 
 /* node_info.c */
-enum view_content replica__content(const struct replica *r);
 enum view_health replica__health(const struct replica *r);
 struct member_report replica__report(const struct replica *r);
 

@@ -32,9 +32,9 @@ static void expect_answers(const struct exchange *cases, size_t count)
 static void test_the_state_is_never_behind_what_is_shown(void **state)
 {
     static const struct exchange cases[] = {
-        {"GET /kv/a?consistency=stale", "Dkv-Applied-Index: 1\r\n"},
+        {"GET /kv/a?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/b?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
-        {"GET /kv/none?consistency=stale", "Dkv-Applied-Index: 1\r\n"},
+        {"GET /kv/none?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /key/b?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/?consistency=stale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/?consistency=stale&keys=1", "Dkv-Applied-Index: 2\r\n"},
@@ -70,7 +70,7 @@ static void test_what_a_node_may_have_forgotten_is_not_missing(void **state)
 static void test_values_of_a_query_mean_the_same_encoded(void **state)
 {
     static const struct exchange cases[] = {
-        {"GET /kv/a?consistency=%73tale", "Dkv-Applied-Index: 1\r\n"},
+        {"GET /kv/a?consistency=%73tale", "Dkv-Applied-Index: 2\r\n"},
         {"GET /kv/?consistency=stale&limit=%31", "\"next\":\"a\""},
         {"GET /kv/?consistency=stale&keys=%31", "\"keys\":[\"a\",\"b\"]"},
         {"GET /kv/?consistency=stale&count=%31", "\"count\":2"},

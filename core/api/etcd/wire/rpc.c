@@ -19,6 +19,7 @@
 #include "service/revisions.h"
 #include "service/rights.h"
 #include "service/service.h"
+#include "service/watch.h"
 
 enum {
     SPARE_MAX = 256,
@@ -352,6 +353,7 @@ void rpc_detach(struct rpc *rpc)
 
 Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out)
 {
+    bool has_revision = revision != 0 || service_is_settled(rpc->op.service);
     struct service_header known;
 
     service_header(rpc->op.service, &known);
@@ -361,7 +363,8 @@ Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *hea
     header_out->cluster_id = known.cluster_id;
     header_out->member_id = known.member_id;
     /* Clients take 0 for "the newest". */
-    header_out->revision = revision > 0 ? (int64_t)revision : 1;
+    if (has_revision)
+        header_out->revision = revision > 0 ? (int64_t)revision : 1;
     header_out->raft_term = known.term;
     return header_out;
 }
@@ -514,6 +517,13 @@ static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
            (rpc->input.len > 0 && server->request_bytes > server->limits.request_bytes_max / 2);
 }
 
+/* Watches get their last progress notices over several turns. */
+static bool is_stream_drained(const struct rpc *rpc)
+{
+    return rpc->server->draining_us != 0 &&
+           (!rpc->method->outlives_input || service_watch_count(rpc->op.service) == 0);
+}
+
 static void sweep_call(struct rpc *rpc, bool is_leaderless)
 {
     const struct etcd_server *server = rpc->server;
@@ -531,7 +541,8 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
         rpc_end(rpc, ETCD_ESLOW_REQUEST);
     else if (kind == RPC_BIDIRECTIONAL && rpc->requires_leader && is_leaderless)
         rpc_end(rpc, DKV_EUNAVAIL);
-    else if (kind == RPC_BIDIRECTIONAL ? server->draining_us != 0 : is_drained && !rpc->op.is_write)
+    else if (kind == RPC_BIDIRECTIONAL ? is_drained || is_stream_drained(rpc)
+                                       : is_drained && !rpc->op.is_write)
         rpc_end(rpc, DKV_ECANCELED);
 }
 

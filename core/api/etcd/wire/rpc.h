@@ -156,7 +156,7 @@ struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
 void rpc_end(struct rpc *rpc, int status);
 void rpc_fail(struct rpc *rpc, enum grpc_code code, const char *format, ...) DKV_PRINTF(3, 4);
 
-/* Fills in a header; revision 0 stands for the newest. */
+/* Fills in a header; revision 0 stands for the newest, or for none until service_is_settled. */
 Pb__Header *rpc_header(const struct rpc *rpc, uint64_t revision, Pb__Header *header_out);
 /* One message, made of a generated struct and packed fields, which it takes.  Either may be NULL.
  * That ends a unary call. */
@@ -191,6 +191,7 @@ void rpc_close_all(struct etcd_server *server);
 void rpc__count_bytes(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 void rpc__take_input(struct rpc *rpc);
+void rpc__handle_when_settled(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);
 
 #endif

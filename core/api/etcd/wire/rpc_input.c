@@ -73,7 +73,7 @@ static void dispatch(struct rpc *rpc)
     rpc->is_busy = true;
     rpc->since_us = rpc->server->now_us;
     rpc__set_in_flight(rpc, true);
-    rpc->method->handle(rpc);
+    rpc__handle_when_settled(rpc);
 }
 
 /* DKV_PENDING: the message is not whole yet. */

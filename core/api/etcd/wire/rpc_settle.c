@@ -1,0 +1,34 @@
+/* Requests wait here while the node has no revision that it may put into a header. */
+#include "api/etcd/wire/rpc.h"
+#include "service/revisions.h"
+
+/* A write has a revision of its own.  Streams decide for each request, and clients need the member
+ * list to find another node. */
+static bool needs_revision(const struct rpc_method *method)
+{
+    if (method->needs == NEEDS_WRITE || method->kind == RPC_BIDIRECTIONAL ||
+        method->response == &pb__member_list_response__descriptor)
+        return false;
+    return method->is_data ||
+           protobuf_c_message_descriptor_get_field_by_name(method->response, "header") != NULL;
+}
+
+static void on_settled(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+    struct service_header header;
+
+    service_header(op->service, &header);
+    if (status == DKV_EUNCERTAIN && header.leader_id == 0)
+        status = DKV_EUNAVAIL;
+    if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, service_admit(op, rpc->method->needs)))
+        rpc->method->handle(rpc);
+}
+
+void rpc__handle_when_settled(struct rpc *rpc)
+{
+    if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method))
+        rpc->method->handle(rpc);
+    else
+        service_await_settled(&rpc->op, on_settled);
+}
