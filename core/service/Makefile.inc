@@ -11,7 +11,8 @@ libdkvcore_a_SOURCES += \
     core/service/list.c \
     core/service/lock.h core/service/lock.c \
     core/service/watch.h core/service/watch_private.h core/service/watch.c \
-    core/service/watch_deliver.c core/service/watch_index.c core/service/watch_sweep.c \
+    core/service/watch_deliver.c core/service/watch_index.h core/service/watch_index.c \
+    core/service/watch_match.c core/service/watch_sweep.c \
     core/service/members.h core/service/members.c \
     core/service/read_key.c core/service/read_range.c \
     core/service/revisions.h core/service/revisions.c \

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "replica/stats.h"
 #include "service/private.h"
+#include "service/watch.h"
 
 struct service *service_new(struct service_backend *backend)
 {
@@ -118,7 +119,9 @@ void service_cancel(struct service *service)
 {
     struct list *node;
 
-    service_drain(service);
+    do
+        service_drain(service);
+    while (service_watch_count(service) > 0);
     service__cancel_waits(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);

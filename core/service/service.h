@@ -29,7 +29,8 @@ bool service_sweep(struct service *service);
 void service_follow_history(struct service *service);
 /* The same for watches, which need it four times a second as long as there are any. */
 bool service_sweep_watches(struct service *service);
-/* The node is stopping: tells all watches how far they are, ends them, and refuses new ones. */
+/* The node is stopping: tells all watches how far they are, ends them, and refuses new ones.
+ * Many watches take further turns. */
 void service_drain(struct service *service);
 /* Fails all deferred operations with DKV_ECANCELED, because the node is stopping. */
 void service_cancel(struct service *service);

@@ -1,5 +1,6 @@
 /* The life of a watch, and its rights. */
 #include <stdlib.h>
+#include <sys/random.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -58,6 +59,16 @@ bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
 
 /* --- the watches of a thread --- */
 
+void watch__table_init(struct kv_table *table,
+                       struct dkv_slice (*key_of)(const struct kv_table_link *link))
+{
+    uint64_t hash_key[2];
+    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
+
+    dkv_assert(got == sizeof(hash_key));
+    kv_table_init(table, hash_key, key_of);
+}
+
 static void on_moved(struct service_listener *listener)
 {
     struct watchers *w = container_of(listener, struct watchers, listener);
@@ -73,13 +84,12 @@ static struct watchers *watchers_new(struct service *service)
     w->service = service;
     w->listener.moved = on_moved;
     list_init(&w->listener.link);
-    watch__index_init(&w->index);
     list_init(&w->all);
-    list_init(&w->due);
+    list_init(&w->pending);
     list_init(&w->catching_up);
     list_init(&w->stalled);
     list_init(&w->timed);
-    list_init(&w->overdue);
+    list_init(&w->timers_due);
     return w;
 }
 
@@ -91,7 +101,7 @@ void watch__free(struct service *service)
         return;
     dkv_assert(w->count == 0);
     watch__release_changes(w);
-    watch__index_fini(&w->index);
+    dkv_assert(w->index.root == NULL);
     free(w);
     service->watchers = NULL;
 }
@@ -135,10 +145,13 @@ static void begin_to_listen(struct watchers *w)
 {
     struct service *service = w->service;
 
-    dkv_assert(list_is_empty(&w->due));
     service_listen(service, &w->listener);
-    w->position = service_newest_revision(service);
-    w->healthy_us = w->probed_us = clock_now_us();
+    /* A pass can outlast the watches for which it began. */
+    if (w->delivered < w->position)
+        watch__want_turn(w);
+    else
+        w->delivered = w->position = service_newest_revision(service);
+    w->intact_us = w->healthy_us = w->probed_us = clock_now_us();
     service->backend->sweep_wanted(service->backend);
 }
 
@@ -203,8 +216,7 @@ void service_watch_cancel(struct service_watch *watch)
     watch->timer = NULL;
     if (w->current == watch)
         w->current = NULL;
-    if (watch->group->members == 1 && w->changes_group == watch->group)
-        w->changes_group = NULL;
+    w->service->turn_bytes += WATCH_CALLBACK_COST;
     watch__group_leave(&w->index, watch->group);
     watch->group = NULL;
     if (--w->count == 0)
@@ -225,14 +237,25 @@ bool service_watch_is_active(const struct service_watch *watch)
     return watch->state != WATCH_INACTIVE;
 }
 
+bool service_watch_is_synced(const struct service_watch *watch)
+{
+    const struct service *service = watch->op->service;
+
+    return watch->state == WATCH_SYNCED && watch->position <= service_synced_revision(service);
+}
+
+uint64_t service_synced_revision(const struct service *service)
+{
+    dkv_assert(service->watchers != NULL);
+    return service->watchers->delivered;
+}
+
 uint64_t service_watch_position(const struct service_watch *watch)
 {
     uint64_t shared;
 
     if (watch->state != WATCH_SYNCED)
         return watch->position;
-    shared = watch->op->service->watchers->position;
-    if (!list_is_empty(&watch->group->in_due))
-        shared--;
+    shared = service_synced_revision(watch->op->service);
     return watch->position > shared ? watch->position : shared;
 }

@@ -55,6 +55,9 @@ struct service_watch_ops {
      * node stops, a refusal of rights.h, or why the node has been unable to follow the cluster for
      * the request timeout: SERVICE_EAWAY or the status of a barrier. */
     void (*ended)(struct service_watch *watch, int status);
+    /* The watch is no longer synced, although it took all that it was offered.  May be NULL. */
+    void (*fell_behind)(struct service_watch *watch);
+    bool outlives_leader; /* The lack of a leader does not end the watch. */
 };
 
 /* It decides which rights the watch needs. */
@@ -92,18 +95,23 @@ struct service_watch {
 /* Admits the op again, by the newest tokens, and checks the rights of the watch. */
 int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys);
 
-/* Begins with the changes after a revision, which may be in the future.  The caller has passed a
- * barrier, so that the node is known to be current.  Fails as service_watch_authorize does, or with
- * SERVICE_ECOMPACTED or DKV_ECANCELED. */
+/* Begins with the changes after a revision, which may be in the future.  Fails as
+ * service_watch_authorize does, or with SERVICE_ECOMPACTED or DKV_ECANCELED. */
 int service_watch_start(struct service_watch *watch, const struct service_watch_scope *scope,
                         uint64_t after);
-/* Both do nothing if there is nothing to do.  No callback follows a cancel. */
+/* Both do nothing if there is nothing to do.  No callback follows a cancel.  A cancel counts
+ * against the budget of the turn, so service_defer can spread many of them. */
 void service_watch_resume(struct service_watch *watch);
 void service_watch_cancel(struct service_watch *watch);
 
 bool service_watch_is_active(const struct service_watch *watch);
 /* All changes up to this revision have been delivered.  It is never below `after`. */
 uint64_t service_watch_position(const struct service_watch *watch);
+/* Whether its position is service_synced_revision.  It then keeps up with that revision until
+ * fell_behind(), or until changes() returns something else than SERVICE_TAKEN. */
+bool service_watch_is_synced(const struct service_watch *watch);
+/* The thread must have a watch. */
+uint64_t service_synced_revision(const struct service *service);
 
 /* The watches of this thread, with those of long polls and of requests that wait for a lock. */
 size_t service_watch_count(const struct service *service);

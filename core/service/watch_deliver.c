@@ -1,18 +1,12 @@
 /* From the history window to the watches.
  *
- * The thread follows the window once for all synced watches: it marks the groups that a revision
+ * The thread follows the window once for all synced watches: it finds the groups that a revision
  * touches, and delivers to their members, over several turns if they are many.  A watch that was
  * paused, or starts in the past, reads the window by itself until it has caught up. */
 #include "base/blob.h"
 #include "service/watch_private.h"
 
 enum { ENCODING_KEEP_MAX = 16 << 10 };
-
-static size_t size_of(const struct kv_change *change)
-{
-    return change->key.len + (change->has_old ? change->old_record.value.len : 0) +
-           (change->has_new ? change->new_record.value.len : 0);
-}
 
 static bool is_in(const struct kv_range *keys, const struct kv_change *change)
 {
@@ -34,7 +28,7 @@ bool service_changes_next(const struct service_changes *changes, size_t *cursor,
 
 static void forget_encodings(struct watchers *w)
 {
-    w->changes_group = NULL;
+    w->has_match_changes = false;
     for (size_t i = 0; i < SERVICE_ENCODINGS_MAX; i++) {
         struct buf *encoding = &w->changes.encodings[i];
 
@@ -54,6 +48,8 @@ static void drop_blob(struct watchers *w)
 void watch__release_changes(struct watchers *w)
 {
     drop_blob(w);
+    watch__match_move(w, NULL);
+    buf_fini(&w->match.keys);
     for (size_t i = 0; i < SERVICE_ENCODINGS_MAX; i++)
         buf_fini(&w->changes.encodings[i]);
 }
@@ -62,6 +58,12 @@ static void stall(struct watchers *w, struct service_watch *watch)
 {
     watch->state = WATCH_STALLED;
     list_push(&w->stalled, &watch->link);
+}
+
+/* The front end walks this part of the blob, which for short keys is far more than their bytes. */
+static size_t cost_of(const struct service_changes *changes)
+{
+    return changes->end - changes->begin;
 }
 
 /* Offers w->changes.  False: the watch is paused, stalled or gone. */
@@ -73,7 +75,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
     watch->position = w->changes.revision - 1;
     if (!watch__keeps_rights(w, watch))
         return false;
-    w->spent += WATCH_CALLBACK_COST + w->changes.bytes;
+    w->spent += WATCH_CALLBACK_COST + cost_of(&w->changes);
     w->changes.keys = watch__keys(watch->group);
     w->current = watch;
     delivery = watch->ops->changes(watch, &w->changes);
@@ -94,123 +96,86 @@ static bool offer(struct watchers *w, struct service_watch *watch)
 
 /* --- the synced watches --- */
 
-struct marking {
-    struct watchers *w;
-    size_t begin, end, bytes; /* of one change */
-};
-
-static void mark(struct watch_group *group, void *ctx)
-{
-    const struct marking *change = ctx;
-
-    if (list_is_empty(&group->in_due)) {
-        if (list_is_empty(&group->synced))
-            return;
-        list_push(&change->w->due, &group->in_due);
-        list_splice(&group->pending, &group->synced);
-        group->begin = (uint32_t)change->begin;
-        group->bytes = 0;
-    }
-    dkv_assert(change->end <= UINT32_MAX);
-    group->end = (uint32_t)change->end;
-    group->bytes += (uint32_t)change->bytes;
-}
-
-/* Marks the groups of the next revision in the blob, and moves on to it.  False: there is none. */
-static bool mark_revision(struct watchers *w, const struct blob *blob, uint64_t through,
-                          size_t *offset)
-{
-    struct marking marking = {.w = w, .end = *offset};
-    struct kv_change change;
-    uint64_t revision = 0;
-
-    dkv_assert(list_is_empty(&w->due));
-    while (kv_changes_next(blob, &marking.end, &change) && change.revision <= through &&
-           (revision == 0 || change.revision == revision)) {
-        marking.begin = *offset;
-        *offset = marking.end;
-        if (change.revision <= w->position)
-            continue;
-        revision = change.revision;
-        marking.bytes = size_of(&change);
-        if (!kv_key_is_own(change.key))
-            w->spent += WATCH_LOOK_COST * watch__index_match(&w->index, change.key, mark, &marking);
-    }
-    if (revision != 0)
-        w->position = revision;
-    return revision != 0;
-}
-
-static void set_up_changes(struct watchers *w, const struct watch_group *group)
+static void set_up_changes(struct watchers *w)
 {
     forget_encodings(w);
-    w->changes_group = group;
+    w->has_match_changes = true;
     w->changes.revision = w->position;
     w->changes.blob = w->blob;
-    w->changes.begin = group->begin;
-    w->changes.end = group->end;
-    w->changes.bytes = group->bytes;
-    w->spent += WATCH_ENCODING_FACTOR * w->changes.bytes;
+    w->changes.begin = w->match.begin;
+    w->changes.end = w->match.end;
+    w->changes.bytes = w->match.bytes;
+    w->spent += WATCH_ENCODING_FACTOR * cost_of(&w->changes);
 }
 
-/* False: the budget is spent before all have been served.  Any callback may free any group. */
-static bool deliver_due(struct watchers *w)
+static void deliver(struct watchers *w, struct service_watch *watch)
 {
-    while (!list_is_empty(&w->due)) {
-        struct watch_group *group = container_of(w->due.next, struct watch_group, in_due);
-        struct service_watch *watch;
+    list_push(&watch->group->synced, &watch->link);
+    if (watch->position >= w->position)
+        return;
+    if (!w->has_match_changes)
+        set_up_changes(w);
+    (void)offer(w, watch);
+}
 
-        if (list_is_empty(&group->pending)) {
-            list_remove(&group->in_due);
-            w->changes_group = NULL;
-            continue;
-        }
+/* The thread has missed changes.  Each watch finds out by itself whether it needs them. */
+static void leave_behind(struct watchers *w, struct service_watch *watch)
+{
+    watch->position = service_watch_position(watch);
+    watch__place(w, watch);
+    if (watch->state != WATCH_SYNCED && watch->ops->fell_behind != NULL)
+        watch->ops->fell_behind(watch);
+}
+
+/* False: the pass has seen all groups. */
+static bool next_group(struct watchers *w)
+{
+    w->has_match_changes = false;
+    if (w->blob != NULL)
+        return watch__match_step(w);
+    watch__match_move(w, watch__index_next(&w->index, w->match.group, (struct dkv_slice){"", 0}));
+    if (w->match.group != NULL)
+        list_splice(&w->pending, &w->match.group->synced);
+    return w->match.group != NULL;
+}
+
+/* False: the budget is spent before all have been served. */
+static bool finish_pass(struct watchers *w)
+{
+    while (w->delivered < w->position) {
+        struct list *node;
+
         if (!watch__has_budget(w))
             return false;
-        watch = container_of(list_pop(&group->pending), struct service_watch, link);
-        list_push(&group->synced, &watch->link);
-        if (watch->position >= w->position)
-            continue;
-        if (w->changes_group != group)
-            set_up_changes(w, group);
-        (void)offer(w, watch);
+        w->spent += WATCH_LOOK_COST;
+        node = list_pop(&w->pending);
+        if (node != NULL && w->blob != NULL)
+            deliver(w, container_of(node, struct service_watch, link));
+        else if (node != NULL)
+            leave_behind(w, container_of(node, struct service_watch, link));
+        else if (!next_group(w))
+            w->delivered = w->position;
     }
     drop_blob(w);
     return true;
 }
 
-static bool follow_blob(struct watchers *w, struct blob *blob, uint64_t through)
+static bool follow_blob(struct watchers *w, struct blob *blob)
 {
     size_t offset = 0;
 
     while (watch__has_budget(w)) {
-        if (!mark_revision(w, blob, through, &offset))
+        uint64_t revision = watch__match_begin(w, blob, &offset);
+
+        if (revision == 0)
             return true;
-        if (list_is_empty(&w->due))
-            continue;
+        w->delivered = revision - 1;
+        w->position = revision;
         w->blob = blob_ref(blob);
-        if (!deliver_due(w))
+        if (!finish_pass(w))
             return false;
     }
     return false;
-}
-
-/* The thread has missed changes.  Each watch finds out by itself whether it needs them. */
-static void fall_behind(struct watchers *w)
-{
-    uint64_t missed_after = w->position;
-
-    w->position = service_newest_revision(w->service);
-    for (struct list *at = w->all.next; at != &w->all; at = at->next) {
-        struct service_watch *watch = container_of(at, struct service_watch, in_all);
-
-        if (watch->state != WATCH_SYNCED)
-            continue;
-        if (watch->position < missed_after)
-            watch->position = missed_after;
-        list_remove(&watch->link);
-        watch__place(w, watch);
-    }
 }
 
 /* False: there is more to do. */
@@ -220,16 +185,19 @@ static bool follow_run(struct watchers *w)
     bool is_done = true;
 
     if (history_read(service_history(w->service), w->position, &run) != DKV_OK) {
-        fall_behind(w);
+        uint64_t newest = service_newest_revision(w->service);
+
+        if (newest > w->position)
+            w->position = newest;
         return false;
     }
     /* A revocation is published before its revision is visible, so this order cannot miss one. */
     if (run.count > 0)
         watch__refresh_rights(w);
     for (size_t i = 0; i < run.count && is_done; i++)
-        is_done = follow_blob(w, run.blobs[i], run.through);
+        is_done = follow_blob(w, run.blobs[i]);
     if (is_done && run.through > w->position)
-        w->position = run.through;
+        w->delivered = w->position = run.through;
     is_done = is_done && !run.has_more;
     history_run_release(&run);
     return is_done;
@@ -237,7 +205,7 @@ static bool follow_run(struct watchers *w)
 
 void watch__follow(struct watchers *w)
 {
-    if (!deliver_due(w) || (w->count > 0 && !follow_run(w)))
+    if (!finish_pass(w) || (w->count > 0 && !follow_run(w)))
         watch__want_turn(w);
     else
         forget_encodings(w);
@@ -257,7 +225,7 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
     forget_encodings(w);
     found->blob = blob;
     found->revision = 0;
-    found->bytes = 0;
+    found->begin = found->end = found->bytes = 0;
     for (; kv_changes_next(blob, &next, &change) && change.revision <= through; *offset = next) {
         if (found->revision != 0 && change.revision != found->revision)
             break;
@@ -268,9 +236,9 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
             found->begin = *offset;
         found->revision = change.revision;
         found->end = next;
-        found->bytes += size_of(&change);
+        found->bytes += watch__change_bytes(&change);
     }
-    w->spent += WATCH_ENCODING_FACTOR * found->bytes;
+    w->spent += WATCH_ENCODING_FACTOR * cost_of(found);
     return found->revision != 0;
 }
 
@@ -315,6 +283,7 @@ void watch__catch_up(struct watchers *w)
             container_of(list_pop(&w->catching_up), struct service_watch, link);
         struct history_run run;
 
+        watch->state = WATCH_CATCHING_UP;
         w->spent += WATCH_CALLBACK_COST;
         if (history_read(service_history(w->service), watch->position, &run) != DKV_OK) {
             watch__end(w, watch, SERVICE_ECOMPACTED);

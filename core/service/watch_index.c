@@ -1,159 +1,253 @@
-/* From a key to the watches that want it.  A range is filed under the prefix of all its keys. */
+/* An AVL tree in which each node knows the greatest end in its subtree. */
+#include "service/watch_index.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
-#include "service/watch_private.h"
 
-static struct watch_group *group_of(const struct kv_table_link *link)
+enum {
+    LEFT,
+    RIGHT,
+    HEIGHT_MAX = 48 /* An AVL tree of this height has more than 2^32 nodes. */
+};
+
+/* The links from the root down to a node. */
+struct path {
+    struct watch_group **links[HEIGHT_MAX];
+    size_t len;
+};
+
+/* --- ranges --- */
+
+static struct dkv_slice start_of(const struct watch_group *group)
 {
-    return container_of(link, struct watch_group, link);
+    return (struct dkv_slice){group->text, group->key_len};
 }
 
-static struct watch_group *next_sibling(const struct watch_group *group)
+/* Only a single key includes its end. */
+static bool is_key(const struct watch_group *group)
 {
-    return container_of(group->siblings.next, struct watch_group, siblings);
+    return group->kind == KV_RANGE_KEY;
 }
 
-static struct dkv_slice prefix_of(const struct kv_table_link *link)
+static bool is_unbounded(const struct watch_group *group)
 {
-    return (struct dkv_slice){group_of(link)->text, group_of(link)->prefix_len};
+    return !is_key(group) && group->end_len == 0;
 }
 
-void watch__table_init(struct kv_table *table,
-                       struct dkv_slice (*key_of)(const struct kv_table_link *link))
+static struct dkv_slice end_of(const struct watch_group *group)
 {
-    uint64_t hash_key[2];
-    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
-
-    dkv_assert(got == sizeof(hash_key));
-    kv_table_init(table, hash_key, key_of);
+    return is_key(group) ? start_of(group)
+                         : (struct dkv_slice){group->text + group->key_len, group->end_len};
 }
 
-void watch__index_init(struct watch_index *index)
+static bool reaches(const struct watch_group *group, struct dkv_slice key)
 {
-    watch__table_init(&index->table, prefix_of);
+    int order = is_unbounded(group) ? 1 : kv_key_compare(end_of(group), key);
+
+    return order > 0 || (order == 0 && is_key(group));
 }
 
-void watch__index_fini(struct watch_index *index)
+static int compare_ends(const struct watch_group *a, const struct watch_group *b)
 {
-    dkv_assert(index->table.count == 0 && index->length_count == 0);
-    kv_table_fini(&index->table);
+    int order;
+
+    if (is_unbounded(a) || is_unbounded(b))
+        return is_unbounded(a) - is_unbounded(b);
+    order = kv_key_compare(end_of(a), end_of(b));
+    return order != 0 ? order : is_key(a) - is_key(b);
 }
 
-static void list_lengths(struct watch_index *index)
+static int compare(const struct watch_group *a, const struct watch_group *b)
 {
-    index->length_count = 0;
-    for (size_t len = 0; len <= KV_KEY_BYTES_MAX; len++) {
-        if (index->groups_of_length[len] > 0)
-            index->lengths[index->length_count++] = (uint16_t)len;
+    int order = kv_key_compare(start_of(a), start_of(b));
+
+    if (order == 0)
+        order = compare_ends(a, b);
+    return order != 0 ? order : a->kind - b->kind;
+}
+
+static struct watch_group *group_new(const struct kv_range *keys)
+{
+    struct dkv_slice end = keys->kind == KV_RANGE_BETWEEN ? keys->end : (struct dkv_slice){"", 0};
+    struct watch_group *group;
+
+    dkv_assert(keys->key.len <= KV_KEY_BYTES_MAX && end.len <= KV_KEY_BYTES_MAX);
+    if (keys->kind == KV_RANGE_PREFIX) {
+        end = keys->key;
+        while (end.len > 0 && ((const uint8_t *)end.data)[end.len - 1] == UINT8_MAX)
+            end.len--;
+    }
+    group = xcalloc(1, sizeof(*group) + keys->key.len + end.len);
+    if (keys->key.len > 0)
+        memcpy(group->text, keys->key.data, keys->key.len);
+    if (end.len > 0)
+        memcpy(group->text + keys->key.len, end.data, end.len);
+    if (end.len > 0 && keys->kind == KV_RANGE_PREFIX)
+        group->text[keys->key.len + end.len - 1]++;
+    group->kind = (uint8_t)keys->kind;
+    group->key_len = (uint16_t)keys->key.len;
+    group->end_len = (uint16_t)end.len;
+    group->references = 1;
+    group->height = 1;
+    group->max_end = group;
+    list_init(&group->synced);
+    return group;
+}
+
+/* --- balance --- */
+
+static int height_of(const struct watch_group *node)
+{
+    return node == NULL ? 0 : node->height;
+}
+
+static void update(struct watch_group *node)
+{
+    node->height = 1;
+    node->max_end = node;
+    for (int side = LEFT; side <= RIGHT; side++) {
+        const struct watch_group *child = node->child[side];
+
+        if (child == NULL)
+            continue;
+        if (child->height >= node->height)
+            node->height = (uint8_t)(child->height + 1);
+        if (compare_ends(child->max_end, node->max_end) > 0)
+            node->max_end = child->max_end;
     }
 }
 
-static bool is_same_range(struct kv_range a, const struct kv_range *b)
+/* The child on that side takes the place of the node. */
+static void rotate(struct watch_group **link, int side)
 {
-    return a.kind == b->kind && kv_key_compare(a.key, b->key) == 0 &&
-           (a.kind != KV_RANGE_BETWEEN || kv_key_compare(a.end, b->end) == 0);
+    struct watch_group *node = *link, *child = node->child[side];
+
+    dkv_assert(child != NULL);
+    node->child[side] = child->child[!side];
+    child->child[!side] = node;
+    update(node);
+    update(child);
+    *link = child;
 }
 
-static struct watch_group *group_new(const struct kv_range *keys, size_t prefix_len)
+static void rebalance(struct path *path)
 {
-    size_t key_len = keys->key.len, end_len = keys->kind == KV_RANGE_BETWEEN ? keys->end.len : 0;
-    struct watch_group *group = xcalloc(1, offsetof(struct watch_group, text) + key_len + end_len);
+    while (path->len > 0) {
+        struct watch_group **link = path->links[--path->len], *node = *link;
+        int side = height_of(node->child[RIGHT]) > height_of(node->child[LEFT]) ? RIGHT : LEFT;
+        const struct watch_group *taller = node->child[side];
 
-    if (key_len > 0)
-        memcpy(group->text, keys->key.data, key_len);
-    if (end_len > 0)
-        memcpy(group->text + key_len, keys->end.data, end_len);
-    group->kind = (uint8_t)keys->kind;
-    group->key_len = (uint16_t)key_len;
-    group->end_len = (uint16_t)end_len;
-    group->prefix_len = (uint16_t)prefix_len;
-    group->members = 1;
-    list_init(&group->siblings);
-    list_init(&group->synced);
-    list_init(&group->in_due);
-    list_init(&group->pending);
-    return group;
+        if (taller == NULL || taller->height - height_of(node->child[!side]) <= 1) {
+            update(node);
+            continue;
+        }
+        if (height_of(taller->child[!side]) > height_of(taller->child[side]))
+            rotate(&node->child[side], !side);
+        rotate(link, side);
+    }
+}
+
+/* --- the tree --- */
+
+static struct watch_group **descend(struct path *path, struct watch_group **link, int side)
+{
+    dkv_assert(path->len < HEIGHT_MAX);
+    path->links[path->len++] = link;
+    return &(*link)->child[side];
+}
+
+/* The link at which the group's range is or belongs.  The path gets those above it. */
+static struct watch_group **find(struct watch_index *index, const struct watch_group *group,
+                                 struct path *path_out)
+{
+    struct watch_group **link = &index->root;
+
+    path_out->len = 0;
+    while (*link != NULL) {
+        int order = compare(group, *link);
+
+        if (order == 0)
+            break;
+        link = descend(path_out, link, order < 0 ? LEFT : RIGHT);
+    }
+    return link;
 }
 
 struct watch_group *watch__group_join(struct watch_index *index, const struct kv_range *keys)
 {
-    struct dkv_slice prefix = keys->kind == KV_RANGE_BETWEEN ? kv_range_prefix(keys) : keys->key;
-    uint64_t hash = kv_table_hash(&index->table, prefix);
-    const struct kv_table_link *filed = kv_table_find(&index->table, hash, prefix);
-    struct watch_group *group = filed == NULL ? NULL : group_of(filed);
+    struct watch_group *group = group_new(keys);
+    struct path path;
+    struct watch_group **link = find(index, group, &path);
 
-    dkv_assert(keys->key.len <= KV_KEY_BYTES_MAX && keys->end.len <= KV_KEY_BYTES_MAX);
-    while (group != NULL) {
-        if (is_same_range(watch__keys(group), keys)) {
-            group->members++;
-            return group;
-        }
-        group = next_sibling(group) == group_of(filed) ? NULL : next_sibling(group);
+    if (*link != NULL) {
+        free(group);
+        (*link)->references++;
+        return *link;
     }
-    group = group_new(keys, prefix.len);
-    if (filed == NULL)
-        kv_table_add(&index->table, hash, &group->link);
-    else
-        list_push(&group_of(filed)->siblings, &group->siblings);
-    if (keys->kind != KV_RANGE_KEY && index->groups_of_length[prefix.len]++ == 0)
-        list_lengths(index);
+    *link = group;
+    rebalance(&path);
     return group;
+}
+
+static struct watch_group *remove_first(struct watch_group **link)
+{
+    struct path path = {.len = 0};
+    struct watch_group *first;
+
+    while ((*link)->child[LEFT] != NULL)
+        link = descend(&path, link, LEFT);
+    first = *link;
+    *link = first->child[RIGHT];
+    rebalance(&path);
+    return first;
 }
 
 void watch__group_leave(struct watch_index *index, struct watch_group *group)
 {
-    struct dkv_slice prefix = prefix_of(&group->link);
-    uint64_t hash;
+    struct watch_group **link;
+    struct path path;
 
-    dkv_assert(group->members > 0);
-    if (--group->members > 0)
+    dkv_assert(group->references > 0);
+    if (--group->references > 0)
         return;
-    dkv_assert(list_is_empty(&group->synced) && list_is_empty(&group->pending));
-    hash = kv_table_hash(&index->table, prefix);
-    if (kv_table_find(&index->table, hash, prefix) == &group->link) {
-        kv_table_remove(&index->table, &group->link);
-        if (!list_is_empty(&group->siblings))
-            kv_table_add(&index->table, hash, &next_sibling(group)->link);
+    link = find(index, group, &path);
+    dkv_assert(*link == group && list_is_empty(&group->synced));
+    if (group->child[RIGHT] == NULL) {
+        *link = group->child[LEFT];
+    } else {
+        *link = remove_first(&group->child[RIGHT]);
+        (*link)->child[LEFT] = group->child[LEFT];
+        (*link)->child[RIGHT] = group->child[RIGHT];
+        (void)descend(&path, link, RIGHT);
     }
-    if (group->kind != KV_RANGE_KEY && --index->groups_of_length[prefix.len] == 0)
-        list_lengths(index);
-    list_remove(&group->siblings);
-    list_remove(&group->in_due);
+    rebalance(&path);
     free(group);
 }
 
-static size_t match_prefix(const struct watch_index *index, struct dkv_slice key, size_t prefix_len,
-                           void (*each)(struct watch_group *group, void *ctx), void *ctx)
+struct watch_group *watch__index_next(const struct watch_index *index,
+                                      const struct watch_group *after, struct dkv_slice key)
 {
-    struct dkv_slice prefix = {key.data, prefix_len};
-    const struct kv_table_link *filed =
-        kv_table_find(&index->table, kv_table_hash(&index->table, prefix), prefix);
-    struct watch_group *group;
-    size_t steps = 1;
+    struct watch_group *stack[HEIGHT_MAX], *node = index->root;
+    size_t depth = 0;
 
-    if (filed == NULL)
-        return steps;
-    group = group_of(filed);
-    do {
-        const struct kv_range keys = watch__keys(group);
-
-        if (kv_range_contains(&keys, key))
-            each(group, ctx);
-        group = next_sibling(group);
-        steps++;
-    } while (group != group_of(filed));
-    return steps;
-}
-
-size_t watch__index_match(const struct watch_index *index, struct dkv_slice key,
-                          void (*each)(struct watch_group *group, void *ctx), void *ctx)
-{
-    size_t steps = match_prefix(index, key, key.len, each, ctx);
-
-    for (size_t i = 0; i < index->length_count && index->lengths[i] < key.len; i++)
-        steps += match_prefix(index, key, index->lengths[i], each, ctx);
-    return steps;
+    for (;;) {
+        while (node != NULL && reaches(node->max_end, key)) {
+            if (after != NULL && compare(node, after) <= 0) {
+                node = node->child[RIGHT];
+                continue;
+            }
+            dkv_assert(depth < HEIGHT_MAX);
+            stack[depth++] = node;
+            node = node->child[LEFT];
+        }
+        if (depth == 0)
+            return NULL;
+        node = stack[--depth];
+        if (reaches(node, key))
+            return node;
+        node = node->child[RIGHT];
+    }
 }

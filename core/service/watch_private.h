@@ -6,53 +6,36 @@
 #include "service/private.h"
 #include "service/revisions.h"
 #include "service/watch.h"
+#include "service/watch_index.h"
 
 /* Work is counted in the bytes of SERVICE_TURN_BYTES_MAX. */
-enum { WATCH_LOOK_COST = 128, WATCH_CALLBACK_COST = 2048, WATCH_ENCODING_FACTOR = 4 };
+enum {
+    WATCH_LOOK_COST = 128,
+    WATCH_SEARCH_COST = 1024,
+    WATCH_CALLBACK_COST = 2048,
+    WATCH_ENCODING_FACTOR = 4
+};
 
 enum watch_state {
     WATCH_INACTIVE,
-    WATCH_SYNCED,      /* in a list of its group; it shares the thread's position */
+    WATCH_SYNCED,      /* in its group or in `pending`; it shares the thread's position */
     WATCH_CATCHING_UP, /* in `catching_up`; it reads the window by itself */
     WATCH_PAUSED,      /* in no list */
-    WATCH_STALLED      /* in `stalled` until the next sweep */
+    WATCH_STALLED      /* in `stalled` until the next sweep, and then in `catching_up` */
 };
-
-/* The watches of one range. */
-struct watch_group {
-    struct kv_table_link link;
-    struct list siblings; /* a ring of the groups with this prefix, one of which is in the table */
-    struct list synced;
-
-    /* While it has changes of the revision that is being delivered. */
-    struct list in_due;
-    struct list pending;        /* synced watches that have not got them yet */
-    uint32_t begin, end, bytes; /* as in struct service_changes */
-
-    uint32_t members; /* in any state */
-    uint16_t prefix_len, key_len, end_len;
-    uint8_t kind;   /* enum kv_range_kind */
-    uint8_t text[]; /* key and end */
-};
-
-static inline struct kv_range watch__keys(const struct watch_group *group)
-{
-    return (struct kv_range){
-        group->kind, {group->text, group->key_len}, {group->text + group->key_len, group->end_len}};
-}
 
 struct watch_timer {
-    struct list link; /* in `timed` or `overdue` */
+    struct list link; /* in `timed` or `timers_due` */
     struct service_watch *watch;
     uint64_t deadline_us;
 };
 
-/* Finds the groups of a key with one lookup, and one more for each length of a watched prefix. */
-struct watch_index {
-    struct kv_table table;
-    uint32_t groups_of_length[KV_KEY_BYTES_MAX + 1]; /* not those of single keys */
-    uint16_t lengths[KV_KEY_BYTES_MAX + 1];          /* that have groups, ascending */
-    size_t length_count;
+/* How far the keys of one revision have been matched with the index. */
+struct watch_match {
+    struct buf keys; /* sorted; they point into the blob */
+    size_t key_count, next_key;
+    struct watch_group *group; /* the last that was looked at, with a reference; or NULL */
+    size_t begin, end, bytes;  /* of its changes, as in struct service_changes */
 };
 
 struct watchers {
@@ -62,13 +45,15 @@ struct watchers {
     struct list all; /* in the order in which they are visited */
     size_t count;
 
-    /* The thread has looked at all changes up to `position`.  While groups are due, the changes of
-     * that very revision are being delivered from `blob`. */
-    uint64_t position;
-    struct list due;
+    /* The synced watches have all changes up to `delivered`.  While `position` is above that, a pass
+     * over the groups delivers that revision from `blob`.  Without a blob, the thread has missed
+     * changes, and the pass sends the watches to catch up. */
+    uint64_t delivered, position;
     struct blob *blob;
+    struct watch_match match;
+    struct list pending; /* the watches of match.group that the pass has not served yet */
     struct service_changes changes;
-    const struct watch_group *changes_group; /* for which `changes` is set up, or NULL */
+    bool has_match_changes; /* `changes` is set up for match.group. */
 
     struct list catching_up, stalled;
     struct service_watch *current; /* whose callback runs; a cancel clears it */
@@ -76,28 +61,28 @@ struct watchers {
     int64_t now_s;
 
     /* watch_sweep.c */
-    struct list timed, overdue;
+    struct list timed, timers_due;
     size_t visits_due;
     struct request_barrier probe;
     bool is_probing;
     uint64_t probed_us, healthy_us;
-    int trouble; /* ends the watches that started before the last failed probe */
+    uint64_t intact_us; /* when a probe last passed, or failed only for lack of a leader */
+    bool is_broken;     /* The trouble also ends the watches that need no leader. */
+    int trouble;        /* ends the watches that started before the last failed probe */
     uint8_t failed_probes;
 };
 
-/* watch_index.c */
-void watch__table_init(struct kv_table *table,
-                       struct dkv_slice (*key_of)(const struct kv_table_link *link));
-void watch__index_init(struct watch_index *index);
-void watch__index_fini(struct watch_index *index);
-struct watch_group *watch__group_join(struct watch_index *index, const struct kv_range *keys);
-/* Frees the group with its last member. */
-void watch__group_leave(struct watch_index *index, struct watch_group *group);
-/* Calls each() for the groups whose range has the key.  Returns how many steps that took. */
-size_t watch__index_match(const struct watch_index *index, struct dkv_slice key,
-                          void (*each)(struct watch_group *group, void *ctx), void *ctx);
+/* watch_match.c */
+/* Takes the keys of the blob's next revision after w->position.  Returns it, or 0 at the end. */
+uint64_t watch__match_begin(struct watchers *w, const struct blob *blob, size_t *offset);
+/* Looks at one more group, and makes its watches pending if it has changes.  False: it was over. */
+bool watch__match_step(struct watchers *w);
+/* Sets match.group, which may be NULL. */
+void watch__match_move(struct watchers *w, struct watch_group *group);
 
 /* watch.c */
+void watch__table_init(struct kv_table *table,
+                       struct dkv_slice (*key_of)(const struct kv_table_link *link));
 /* Puts a watch that is in no list where its position belongs. */
 void watch__place(struct watchers *w, struct service_watch *watch);
 void watch__end(struct watchers *w, struct service_watch *watch, int status);
@@ -114,6 +99,12 @@ void watch__release_changes(struct watchers *w);
 
 /* watch_sweep.c */
 void watch__visit(struct watchers *w);
+
+static inline size_t watch__change_bytes(const struct kv_change *change)
+{
+    return change->key.len + (change->has_old ? change->old_record.value.len : 0) +
+           (change->has_new ? change->new_record.value.len : 0);
+}
 
 static inline bool watch__has_budget(const struct watchers *w)
 {

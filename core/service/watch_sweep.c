@@ -11,6 +11,12 @@ enum {
 
 /* --- whether this node is current --- */
 
+static bool lacks_only_leader(int status, const struct node_view *view)
+{
+    return status == DKV_EUNAVAIL && view->content != VIEW_CONTENT_LOST &&
+           view->storage_trouble[0] == '\0';
+}
+
 /* A barrier fails for every reason for which changes could pass this node by: no leader, a full
  * disk, a storage that hangs, a fence.  One serves all watches of the thread. */
 static void on_probed(struct request *request)
@@ -26,6 +32,11 @@ static void on_probed(struct request *request)
     service_node_view(w->service, &view);
     if (status == DKV_OK && view.storage_trouble[0] != '\0')
         status = SERVICE_EAWAY;
+    if (status == DKV_OK || lacks_only_leader(status, &view))
+        w->intact_us = now_us;
+    /* The barrier that a new leader finds waiting may have no time left, so one failure is too few. */
+    w->is_broken = w->intact_us < w->probed_us &&
+                   w->probed_us - w->intact_us >= w->service->backend->request_timeout_us;
     if (status == DKV_OK) {
         w->healthy_us = now_us;
         w->trouble = DKV_OK;
@@ -60,7 +71,8 @@ static void tell_progress(struct watchers *w, struct service_watch *watch)
 static void visit(struct watchers *w, struct service_watch *watch, uint32_t now_ms)
 {
     w->spent += WATCH_LOOK_COST;
-    if (w->trouble != DKV_OK && watch->failed_probes != w->failed_probes) {
+    if (w->trouble != DKV_OK && watch->failed_probes != w->failed_probes &&
+        (w->is_broken || !watch->ops->outlives_leader)) {
         watch__end(w, watch, w->trouble);
         return;
     }
@@ -73,14 +85,45 @@ static void visit(struct watchers *w, struct service_watch *watch, uint32_t now_
         tell_progress(w, watch);
 }
 
+static void check_timers(struct watchers *w, uint64_t now_us)
+{
+    while (watch__has_budget(w) && !list_is_empty(&w->timers_due)) {
+        struct watch_timer *timer =
+            container_of(list_pop(&w->timers_due), struct watch_timer, link);
+
+        w->spent += WATCH_LOOK_COST;
+        list_push(&w->timed, &timer->link);
+        if (timer->deadline_us <= now_us)
+            watch__end(w, timer->watch, SERVICE_EWAIT_OVER);
+    }
+}
+
+static void drain_some(struct watchers *w)
+{
+    while (w->count > 0 && watch__has_budget(w)) {
+        struct service_watch *watch = container_of(w->all.next, struct service_watch, in_all);
+
+        w->current = watch;
+        tell_progress(w, watch);
+        if (w->current != NULL)
+            watch__end(w, watch, DKV_ECANCELED);
+    }
+    if (w->count > 0)
+        watch__want_turn(w);
+}
+
 void watch__visit(struct watchers *w)
 {
-    uint32_t now_ms = (uint32_t)(clock_now_us() / 1000);
+    uint64_t now_us = clock_now_us();
+    uint32_t now_ms = (uint32_t)(now_us / 1000);
 
-    while (watch__has_budget(w) && !list_is_empty(&w->overdue))
-        watch__end(w, container_of(w->overdue.next, struct watch_timer, link)->watch,
-                   SERVICE_EWAIT_OVER);
-    if (w->visits_due == 0 && list_is_empty(&w->overdue))
+    if (w->service->is_draining) {
+        w->spent = 0;
+        drain_some(w);
+        return;
+    }
+    check_timers(w, now_us);
+    if (w->visits_due == 0 && list_is_empty(&w->timers_due))
         return;
     watch__refresh_rights(w);
     for (; w->visits_due > 0 && w->count > 0 && watch__has_budget(w); w->visits_due--) {
@@ -91,33 +134,20 @@ void watch__visit(struct watchers *w)
     }
     if (w->count == 0)
         w->visits_due = 0;
-    if (w->visits_due > 0 || !list_is_empty(&w->overdue))
+    if (w->visits_due > 0 || !list_is_empty(&w->timers_due))
         watch__want_turn(w);
-}
-
-static void find_overdue(struct watchers *w, uint64_t now_us)
-{
-    for (struct list *at = w->timed.next, *next; at != &w->timed; at = next) {
-        next = at->next;
-        if (container_of(at, struct watch_timer, link)->deadline_us <= now_us) {
-            list_remove(at);
-            list_push(&w->overdue, at);
-        }
-    }
 }
 
 bool service_sweep_watches(struct service *service)
 {
     struct watchers *w = service->watchers;
     uint64_t now_us = clock_now_us();
-    struct list *node;
 
     if (service_watch_count(service) == 0)
         return false;
     probe(w, now_us);
-    find_overdue(w, now_us);
-    while ((node = list_pop(&w->stalled)) != NULL)
-        watch__place(w, container_of(node, struct service_watch, link));
+    list_splice(&w->timers_due, &w->timed);
+    list_splice(&w->catching_up, &w->stalled);
     if (w->visits_due < w->count)
         w->visits_due += w->count / SWEEPS_PER_SECOND + 1;
     watch__want_turn(w);
@@ -133,12 +163,5 @@ void service_drain(struct service *service)
         return;
     w->spent = 0;
     watch__follow(w);
-    while (w->count > 0) {
-        struct service_watch *watch = container_of(w->all.next, struct service_watch, in_all);
-
-        w->current = watch;
-        tell_progress(w, watch);
-        if (w->current != NULL)
-            watch__end(w, watch, DKV_ECANCELED);
-    }
+    watch__visit(w);
 }

@@ -149,7 +149,7 @@ def snapshot(cluster):
 
 @check("cluster")
 def without_leader(cluster):
-    """without a leader watches end so that clients resume them, but not with hasleader; members and Status answer"""
+    """without a leader only watches with hasleader end, and others can begin; members and Status answer"""
     before = members_of(cluster)
     settled(cluster, "Put", key=b"alone")
     with Grpc(cluster.address, {"hasleader": "true"}) as strict, Gateway(cluster.address) as gateway:
@@ -172,12 +172,15 @@ def without_leader(cluster):
                 ("Range", pb.RangeRequest(key=b"alone")), ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=404)),
                 ("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=404)))]
             equal([call.finish() for call in calls], [([], NO_LEADER)] * len(calls))
-            equal(patient.rest()[1], etcd_error(14, "server stopped"))
+            late = created(cluster.grpc.watch(key=b"back"))
         finally:
             for node in cluster.nodes[1:]:
                 node.signal(signal.SIGCONT)
     settled(cluster.nodes[1], "Put", key=b"back")
     equal(settled(cluster, "Range", key=b"back").count, 1)
+    for watch in patient, late:
+        equal(watch.receive().events[0].kv.key, b"back")
+        watch.close()
 
 
 @check("full")

@@ -74,7 +74,8 @@ static void on_ended(struct service_watch *watch, int status)
 
 static struct watcher *prepare(enum kv_range_kind kind, const char *key, const char *end)
 {
-    static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
+    static const struct service_watch_ops ops = {
+        .changes = on_changes, .progress = on_progress, .ended = on_ended};
     struct watcher *w = &watchers[watcher_count++];
 
     w->watch = (struct service_watch){.op = &app.op, .ops = &ops};
@@ -310,6 +311,117 @@ static void test_progress_deadlines_and_a_stop(void **state)
     assert_int_equal(service_watch_count(world.service), 0);
 }
 
+static void test_a_watch_may_outlive_the_leader_but_not_the_storage(void **state)
+{
+    static const struct service_watch_ops ops = {
+        .changes = on_changes, .ended = on_ended, .outlives_leader = true};
+    struct watcher *w = watch_prefix("k");
+
+    (void)state;
+    w->watch.ops = &ops;
+    world.barrier_status = DKV_EUNAVAIL;
+    world.backend.request_timeout_us = 0;
+    probe_again();
+    probe_again();
+    assert_int_equal(w->status, DKV_OK);
+    world.view.content = VIEW_CONTENT_LOST;
+    world.service->watchers->intact_us = 0;
+    probe_again();
+    assert_int_equal(w->status, DKV_EUNAVAIL);
+}
+
+enum { RANDOM_KEY_MAX = 6 };
+
+static const char *random_key(uint32_t *seed, size_t least, char key[RANDOM_KEY_MAX])
+{
+    size_t len = least + next_random(seed) % (RANDOM_KEY_MAX - least);
+
+    for (size_t i = 0; i < len; i++)
+        key[i] = "ab\xfe\xff"[next_random(seed) % 4];
+    key[len] = '\0';
+    return key;
+}
+
+/* The keys of two leases end in one revision, which is then not in the order of its keys. */
+static void change_random_keys(uint32_t *seed)
+{
+    const struct kv_txn_op revokes[] = {{KV_TXN_REVOKE, .lease = 1}, {KV_TXN_REVOKE, .lease = 2}};
+    char key[RANDOM_KEY_MAX];
+
+    for (uint64_t lease = 1; lease <= 2; lease++) {
+        (void)apply_ops(&(struct kv_txn_op){KV_TXN_GRANT, .lease = lease, .ttl_ms = 1000}, 1,
+                        "app");
+        for (int i = 0; i < 3; i++) {
+            const struct kv_txn_op op = {KV_TXN_PUT,
+                                         .range = {.key = text(random_key(seed, 1, key))},
+                                         .value = text("v"), .lease = lease};
+
+            (void)apply_ops(&op, 1, "app");
+        }
+    }
+    (void)apply_ops(revokes, 2, "app");
+}
+
+/* A watch that catches up uses no index, so it serves as the model. */
+static void test_the_index_finds_what_a_scan_finds(void **state)
+{
+    static char keys[CROWD / 2][2][RANDOM_KEY_MAX];
+    uint32_t seed = 1;
+    size_t seen = 0;
+
+    (void)state;
+    for (size_t i = 0; i < CROWD / 2; i++) {
+        enum kv_range_kind kind = (enum kv_range_kind)(i % 3);
+
+        (void)random_key(&seed, kind == KV_RANGE_KEY, keys[i][0]);
+        (void)start(prepare(kind, keys[i][0], random_key(&seed, 0, keys[i][1])), 1);
+    }
+    for (int round = 0; round < 12; round++) {
+        change_random_keys(&seed);
+        turn();
+        for (int i = 0; i < 150; i++)
+            service_watch_cancel(&watchers[next_random(&seed) % (CROWD / 2)].watch);
+    }
+    for (size_t i = 0; i < CROWD / 2; i++)
+        (void)start(prepare(watchers[i].scope.keys.kind, keys[i][0], keys[i][1]), 1);
+    settle();
+    for (size_t i = 0; i < CROWD / 2; i++) {
+        if (service_watch_is_active(&watchers[i].watch))
+            assert_string_equal(watchers[i].seen, watchers[CROWD / 2 + i].seen);
+        seen += strlen(watchers[i].seen);
+    }
+    assert_true(seen > 100000);
+}
+
+static void test_the_index_stays_balanced(void **state)
+{
+    char key[16];
+
+    (void)state;
+    for (int i = 0; i < 4095; i++) {
+        (void)snprintf(key, sizeof(key), "%05d", i);
+        (void)watch_prefix(key);
+    }
+    assert_int_equal(world.service->watchers->index.root->height, 12);
+    for (int i = 0; i < 4095 - 7; i++)
+        service_watch_cancel(&watchers[i].watch);
+    assert_in_range(world.service->watchers->index.root->height, 3, 4);
+}
+
+static void test_a_crowd_is_drained_over_several_turns(void **state)
+{
+    (void)state;
+    for (int i = 0; i < CROWD; i++)
+        (void)watch_prefix("k");
+    service_drain(world.service);
+    assert_in_range(service_watch_count(world.service), 1, CROWD - 1);
+    settle();
+    for (int i = 0; i < CROWD; i++) {
+        assert_int_equal(watchers[i].progress, 1);
+        assert_int_equal(watchers[i].status, DKV_ECANCELED);
+    }
+}
+
 static int begin_test(void **state)
 {
     watchers = xcalloc(CROWD, sizeof(*watchers));
@@ -339,6 +451,10 @@ int main(void)
         RUN(test_a_token_that_expires_or_becomes_needed_ends_a_watch),
         RUN(test_lasting_trouble_ends_watches),
         RUN(test_progress_deadlines_and_a_stop),
+        RUN(test_a_watch_may_outlive_the_leader_but_not_the_storage),
+        RUN(test_the_index_finds_what_a_scan_finds),
+        RUN(test_the_index_stays_balanced),
+        RUN(test_a_crowd_is_drained_over_several_turns),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* Watch/Watch: the watches of one stream.
  *
  * They share the op of the call, and have no queue: a stream whose client is slow pauses them.  Each
- * response may end the call, which frees all of its watches. */
+ * response may end the call, whose watches are then freed over the next turns. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +23,11 @@ enum {
     NO_WATCH_ID = -1,
     /* Each of the stream's watches may add one revision to an output that is full. */
     OUTPUT_BYTES_MAX = 16 << 20,
-    PROGRESS_REQUESTS_MAX = 64
+    PROGRESS_REQUESTS_MAX = 64,
+    /* So many watches of a stream are looked at in one step, and so many are freed. */
+    STEP_WATCHES = 4096,
+    STEP_FREES = 256,
+    ID_TRIES = 64
 };
 
 /* In service_watch.options, above the form of its events. */
@@ -32,6 +36,7 @@ enum { WANTS_PROGRESS = EVENTS_FORMS, MAY_FRAGMENT = 2 * EVENTS_FORMS };
 struct watch {
     struct service_watch base;
     struct kv_table_link link;
+    struct list in_stream;
     int64_t id;
     uint64_t resumes_after; /* where its client would resume without a notice */
 };
@@ -40,15 +45,15 @@ struct stream {
     struct rpc *rpc;
     struct kv_table watches; /* by id */
     int64_t next_id;
-    struct buf paused;        /* ids */
+    /* Each watch is in one of these.  A progress request moves the unchecked ones that are synced. */
+    struct list synced, unchecked, paused;
     uint64_t barrier_input;   /* A barrier has followed the requests in so many bytes of input. */
     uint64_t asked_input;     /* the same for the barrier that is under way */
     uint64_t notice_revision; /* of the newest progress notice */
 
     struct list in_awaiting; /* while progress requests wait */
     unsigned progress_requests;
-    uint64_t progress_revision;  /* that all watches must have reached */
-    const struct watch *laggard; /* one that had not, or NULL */
+    uint64_t progress_revision; /* that all watches must have reached */
 };
 
 /* Of all threads, because one connection may have nearly all of them. */
@@ -94,20 +99,36 @@ static struct watch *find(const struct stream *s, int64_t id)
     return link == NULL ? NULL : container_of(link, struct watch, link);
 }
 
-static void free_watch(struct kv_table_link *link)
+static struct watch *first_of(const struct list *watches)
 {
-    struct watch *watch = container_of(link, struct watch, link);
+    dkv_assert(!list_is_empty(watches));
+    return container_of(watches->next, struct watch, in_stream);
+}
 
-    service_watch_cancel(&watch->base);
-    stream_of(watch)->laggard = NULL;
-    atomic_fetch_sub(&watch_count, 1);
-    free(watch);
+static void move_to(struct list *watches, struct watch *watch)
+{
+    list_remove(&watch->in_stream);
+    list_push(watches, &watch->in_stream);
 }
 
 static void remove_watch(struct stream *s, struct watch *watch)
 {
     kv_table_remove(&s->watches, &watch->link);
-    free_watch(&watch->link);
+    list_remove(&watch->in_stream);
+    service_watch_cancel(&watch->base);
+    atomic_fetch_sub(&watch_count, 1);
+    free(watch);
+}
+
+/* A client of the gateway can send no further request, and Patroni overlooks a cancellation. */
+static void end_if_exhausted(struct stream *s)
+{
+    struct rpc *rpc = s->rpc;
+    bool is_gateway = rpc->share == NULL;
+
+    if (is_gateway && !rpc->has_ended && s->watches.count == 0 && !rpc->is_busy &&
+        rpc->input_taken == rpc->input_received)
+        rpc_end(rpc, DKV_OK);
 }
 
 /* --- progress --- */
@@ -144,45 +165,53 @@ static void on_progress(struct service_watch *base, uint64_t revision)
         tell_progress(watch_of(base));
 }
 
-/* The revision that all watches have reached, or 0 while one is behind. */
-static uint64_t common_position(struct stream *s)
+static void on_fell_behind(struct service_watch *base)
 {
-    uint64_t newest = service_newest_revision(s->rpc->op.service), common = newest;
-    uint64_t least =
-        s->progress_revision > s->notice_revision ? s->progress_revision : s->notice_revision;
+    move_to(&stream_of(watch_of(base))->unchecked, watch_of(base));
+}
 
-    if (s->laggard != NULL && !has_reached(s->laggard, least, newest))
-        return 0;
-    for (size_t i = 0; i < s->watches.bucket_count; i++) {
-        for (struct kv_table_link *at = s->watches.buckets[i]; at != NULL; at = at->next) {
-            s->laggard = container_of(at, struct watch, link);
-            if (!has_reached(s->laggard, least, newest))
-                return 0;
-            if (service_watch_position(&s->laggard->base) < common)
-                common = service_watch_position(&s->laggard->base);
-        }
+/* Answers if all watches are synced.  Returns the number of steps that it took. */
+static size_t answer_progress(struct stream *s)
+{
+    uint64_t revision = service_synced_revision(s->rpc->op.service);
+    size_t steps = 0;
+
+    for (; !list_is_empty(&s->unchecked); steps++) {
+        if (steps == STEP_WATCHES || !service_watch_is_synced(&first_of(&s->unchecked)->base))
+            return steps;
+        move_to(&s->synced, first_of(&s->unchecked));
     }
-    return common;
+    if (!list_is_empty(&s->paused) || revision == 0 || revision < s->progress_revision ||
+        revision < s->notice_revision)
+        return steps;
+    for (; s->progress_requests > 0; s->progress_requests--, steps++)
+        send_notice(s, NO_WATCH_ID, revision);
+    return steps;
 }
 
 void etcd_watch_answer_progress(struct etcd_server *server)
 {
-    struct list awaiting, *node;
+    struct list awaiting;
 
     list_init(&awaiting);
     list_splice(&awaiting, &server->awaiting_progress);
-    while ((node = list_pop(&awaiting)) != NULL) {
-        struct stream *s = container_of(node, struct stream, in_awaiting);
-        uint64_t revision = common_position(s);
+    for (size_t steps = 0; !list_is_empty(&awaiting);) {
+        struct stream *s = container_of(list_pop(&awaiting), struct stream, in_awaiting);
 
         /* etcd does not answer for a stream without watches either. */
         if (s->watches.count == 0)
             s->progress_requests = 0;
-        for (; revision != 0 && s->progress_requests > 0; s->progress_requests--)
-            send_notice(s, NO_WATCH_ID, revision);
+        else
+            steps += answer_progress(s);
         if (s->progress_requests > 0)
-            list_push(&server->awaiting_progress, node);
+            list_push(&server->awaiting_progress, &s->in_awaiting);
+        if (steps >= STEP_WATCHES) {
+            etcd_server_want_turn(server);
+            break;
+        }
     }
+    list_splice(&awaiting, &server->awaiting_progress);
+    list_splice(&server->awaiting_progress, &awaiting);
 }
 
 static void request_progress(struct stream *s)
@@ -214,17 +243,20 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
     struct dkv_slice events;
-    int64_t id = watch->id;
 
-    if (!has_room(s->rpc, changes->bytes))
+    if (s->rpc->has_ended)
+        return SERVICE_TAKEN_PAUSE;
+    if (!has_room(s->rpc, changes->bytes)) {
+        move_to(&s->unchecked, watch);
         return SERVICE_NOT_TAKEN;
+    }
     events = events_pack(changes, base->options % EVENTS_FORMS);
     if (events.len > 0)
         watch->resumes_after = changes->revision;
-    events_send(s->rpc, id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
+    events_send(s->rpc, watch->id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
-    buf_add(&s->paused, &id, sizeof(id));
+    move_to(&s->paused, watch);
     rpc_await_room(s->rpc);
     return SERVICE_TAKEN_PAUSE;
 }
@@ -233,16 +265,14 @@ static void resume(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
-    for (size_t at = 0; at < s->paused.len; at += sizeof(int64_t)) {
-        struct watch *watch;
-        int64_t id;
+    for (size_t i = 0; i < STEP_WATCHES && !list_is_empty(&s->paused); i++) {
+        struct watch *watch = first_of(&s->paused);
 
-        memcpy(&id, s->paused.data + at, sizeof(id));
-        watch = find(s, id);
-        if (watch != NULL)
-            service_watch_resume(&watch->base);
+        move_to(&s->unchecked, watch);
+        service_watch_resume(&watch->base);
     }
-    buf_fini(&s->paused);
+    if (!list_is_empty(&s->paused))
+        rpc_await_room(rpc);
 }
 
 static uint64_t first_possible_revision(const struct service *service)
@@ -299,15 +329,16 @@ static void on_ended(struct service_watch *base, int status)
     /* clientv3 3.4 resumes at the revision of a notice, and would get its events again. */
     if (status == DKV_ECANCELED && service_watch_position(base) > watch->resumes_after)
         tell_progress(watch);
+    remove_watch(s, watch);
     if (s->rpc->has_ended)
         return;
-    remove_watch(s, watch);
     if (status == SERVICE_ECOMPACTED)
         send_canceled(s->rpc, id, true, NULL);
     else if (status == SERVICE_EFORBIDDEN)
         cancel_for(s->rpc, id, status);
     else if (status != DKV_ECANCELED || s->watches.count == 0)
         end_stream(s->rpc, status);
+    end_if_exhausted(s);
 }
 
 /* --- creating a watch --- */
@@ -326,16 +357,18 @@ static uint8_t options_of(const Pb__WatchCreate *request)
 
 static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
 {
-    static const struct service_watch_ops ops = {on_changes, on_progress, on_ended};
+    /* The sweep of calls ends a stream that requires a leader. */
+    static const struct service_watch_ops ops = {.changes = on_changes,
+                                                 .progress = on_progress,
+                                                 .ended = on_ended,
+                                                 .fell_behind = on_fell_behind,
+                                                 .outlives_leader = true};
     struct watch *watch = xcalloc(1, sizeof(*watch));
 
     watch->base =
         (struct service_watch){.op = &s->rpc->op, .ops = &ops, .options = options_of(request)};
-    for (watch->id = request->watch_id; request->watch_id == 0;) {
-        watch->id = s->next_id++;
-        if (find(s, watch->id) == NULL)
-            break;
-    }
+    watch->id = request->watch_id != 0 ? request->watch_id : s->next_id++;
+    list_push(&s->unchecked, &watch->in_stream);
     kv_table_add(&s->watches, hash_of(s, watch->id), &watch->link);
     atomic_fetch_add(&watch_count, 1);
     return watch;
@@ -357,6 +390,9 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     watch->resumes_after = after;
     if (status != DKV_OK)
         remove_watch(s, watch);
+    /* The node stops, and the stream ends after the notices of its other watches. */
+    if (status == DKV_ECANCELED && s->watches.count > 0)
+        return;
     if (status != DKV_OK && status != SERVICE_ECOMPACTED) {
         end_stream(s->rpc, status);
         return;
@@ -384,21 +420,59 @@ static const char *fault_of(const struct stream *s, const Pb__WatchCreate *reque
     return NULL;
 }
 
-static void on_barrier(struct service_op *op, int status)
+/* The client may have chosen the next ids itself.  False: next_id is not known to be free yet. */
+static bool skip_used_ids(struct stream *s)
+{
+    for (size_t i = 0; i < ID_TRIES; i++, s->next_id++) {
+        if (find(s, s->next_id) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void retry_request(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
-    struct stream *s = rpc->state;
 
     if (!rpc_goes_on(rpc, DKV_OK))
         return;
-    s->barrier_input = s->asked_input;
     if (status == DKV_OK)
         etcd_watch(rpc);
     else
         end_stream(rpc, status);
 }
 
-/* False: it waits for a barrier, which serves all requests that have arrived by now. */
+static void on_barrier(struct service_op *op, int status)
+{
+    struct stream *s = rpc_of(op)->state;
+
+    s->barrier_input = s->asked_input;
+    retry_request(op, status);
+}
+
+/* False: the request is tried again when the watch can start.  A barrier keeps earlier writes out of
+ * a watch of the present, and serves all requests that have arrived by now. */
+static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, struct kv_range keys)
+{
+    struct rpc *rpc = s->rpc;
+
+    if (!service_is_settled(rpc->op.service)) {
+        service_await_settled(&rpc->op, retry_request);
+    } else if (rpc->input_taken > s->barrier_input) {
+        s->asked_input = rpc->input_received;
+        service_try_barrier(&rpc->op, on_barrier);
+    } else if (request->watch_id == 0 && !skip_used_ids(s)) {
+        rpc_note_progress(rpc);
+        service_fill_turn(rpc->op.service);
+        service_defer(&rpc->op, retry_request);
+    } else {
+        start(s, request, keys);
+        return true;
+    }
+    return false;
+}
+
+/* False: the request waits. */
 static bool create(struct stream *s, Pb__WatchCreate *request)
 {
     struct rpc *rpc = s->rpc;
@@ -414,12 +488,8 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
         cancel_for(rpc, NO_WATCH_ID, status);
     } else if (fault != NULL) {
         send_canceled(rpc, NO_WATCH_ID, false, fault);
-    } else if (rpc->input_taken <= s->barrier_input) {
-        start(s, request, keys);
     } else {
-        s->asked_input = rpc->input_received;
-        service_barrier(&rpc->op, on_barrier);
-        return false;
+        return start_or_wait(s, request, keys);
     }
     return true;
 }
@@ -436,20 +506,34 @@ static void cancel(struct stream *s, int64_t id)
     send_canceled(s->rpc, id, false, NULL);
 }
 
+static void free_some(struct service_op *op, int status)
+{
+    struct stream *s = rpc_of(op)->state;
+
+    (void)status;
+    list_splice(&s->unchecked, &s->synced);
+    list_splice(&s->unchecked, &s->paused);
+    for (size_t i = 0; i < STEP_FREES && s->watches.count > 0; i++)
+        remove_watch(s, first_of(&s->unchecked));
+    rpc_end(s->rpc, SERVICE_EGONE);
+}
+
+/* The call stays until its last watch is freed, because it has an operation under way. */
 static void stop(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
-    kv_table_clear(&s->watches, free_watch);
     list_remove(&s->in_awaiting);
+    if (s->watches.count > 0 && rpc->op.done == NULL)
+        service_defer(&rpc->op, free_some);
 }
 
 static void fini(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
+    dkv_assert(s->watches.count == 0);
     kv_table_fini(&s->watches);
-    buf_fini(&s->paused);
 }
 
 static struct stream *open_stream(struct rpc *rpc)
@@ -462,6 +546,9 @@ static struct stream *open_stream(struct rpc *rpc)
     dkv_assert(got == sizeof(hash_key));
     s->rpc = rpc;
     kv_table_init(&s->watches, hash_key, id_of);
+    list_init(&s->synced);
+    list_init(&s->unchecked);
+    list_init(&s->paused);
     list_init(&s->in_awaiting);
     return s;
 }
@@ -479,4 +566,5 @@ void etcd_watch(struct rpc *rpc)
              !create(s, request->create_request))
         return;
     rpc_next(rpc);
+    end_if_exhausted(s);
 }
