@@ -7,6 +7,10 @@ bench_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=scripts/lib/options.sh
 . "$bench_dir/../../scripts/lib/options.sh"
 
+# Figures are measured with the default of the daemon.
+# shellcheck disable=SC2034
+election_timeout=
+
 median() { # median FILE, which has a number in each line
     sort -g "$1" |
         awk '{ v[NR] = $1 } END { print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'

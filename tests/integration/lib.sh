@@ -173,6 +173,10 @@ make_work() {
     esac
 }
 
+# A stall of a busy machine must not cause an election. Tests of timing and benchmarks empty this variable, and get
+# the daemon's default.
+election_timeout=3s
+
 # cluster_new NODES STORAGE [LINE...]: further lines go into each configuration.
 cluster_new() {
     local i base peers='' storage=$2
@@ -193,6 +197,8 @@ cluster_new() {
             if [ "$nodes" -gt 1 ]; then
                 printf '[cluster]\npeers = %s\n' "$peers"
             fi
+            [[ -z $election_timeout || $* == *election_timeout* ]] ||
+                printf '[raft]\nelection_timeout = %s\n' "$election_timeout"
             # Segments would grow further, and the tests would wait for the disk.
             [[ $* == *segment_size* ]] || printf '[wal]\nsegment_size = 8MiB\n'
             printf '[http]\nlisten = %s\n[storage]\nplugin = %s\n[log]\nformat = text\n' \

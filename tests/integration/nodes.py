@@ -141,6 +141,9 @@ class Cluster:
         text = (f"[node]\nname = {node.name}\ndata_dir = {node.path}\n[cluster]\npeers = {self.peers}\n"
                 f"[peer]\nlisten = {node.peer}\n[http]\nlisten = 127.0.0.1:{node.port}\n"
                 f"[wal]\nsegment_size = 8MiB\n[storage]\nplugin = {self.storage}\n[log]\nformat = text\n")
+        if "election_timeout" not in self.conf:
+            # A stall of a busy machine must not cause an election.
+            text += "[raft]\nelection_timeout = 3s\n"
         if self.certs:
             text += (f'[transport]\nplugin = tls\n[transport "tls"]\nca = {self.certs}/ca.pem\n'
                      f"cert = {self.certs}/{node.name}.pem\nkey = {self.certs}/{node.name}.key\n")

@@ -8,7 +8,7 @@ set -u
 need_tool curl jq openssl
 
 # No request may fail here, so a machine that stands still for a while must not cause an election.
-cluster_new 3 memory '[raft]' 'election_timeout = 3s'
+cluster_new 3 memory
 export DKV_RAFT_DISK_STALL_TIMEOUT=1m DKV_HTTP_REQUEST_TIMEOUT=1m
 certs=$work/certs
 make_certs() { "$lib_srcdir/scripts/make-certs" "$@" >>"$work/make-certs" 2>&1; }

@@ -29,6 +29,8 @@ settle() { # all nodes ready and equal
 # --- no leader ---
 
 # With core_dumps the user that runs a node may see in /proc which files it has open.
+# The checks wait for what a node does after some election timeouts.
+election_timeout=
 cluster_new 3 lmdb '[http]' 'request_timeout = 1s' '[node]' 'core_dumps = yes'
 cluster_start
 wait_for 20 all_ready || give_up "three nodes are ready"

@@ -13,6 +13,8 @@ secure_cluster_start() {
         ! "$DKVD" --make-token "$work/token"; then
         give_up "certificates and a token are made"
     fi >"$work/setup.log" 2>&1
+    # The pauses that this test reports are those of the default.
+    election_timeout=
     etcd_cluster_new 3 lmdb '[access]' 'mode = token' "token_file = $work/token" \
         '[cluster]' 'value_max = 2MiB' '[history]' 'max_size = 256MiB' '[transport]' 'plugin = tls'
     for i in 1 2 3; do
