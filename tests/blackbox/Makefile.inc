@@ -21,10 +21,10 @@ endif
 dist_check_SCRIPTS += tests/blackbox/verdicts.sh
 
 noinst_PROGRAMS += tests/blackbox/clients tests/blackbox/switch tests/blackbox/fault
-tests_blackbox_clients_SOURCES = tests/blackbox/clients.c
+tests_blackbox_clients_SOURCES = tests/blackbox/clients.c tests/blackbox/seed.h
 tests_blackbox_clients_CPPFLAGS = $(BLACKBOX_CPPFLAGS)
 tests_blackbox_clients_LDADD = $(LOAD_LIBS)
-tests_blackbox_switch_SOURCES = tests/blackbox/switch.c
+tests_blackbox_switch_SOURCES = tests/blackbox/switch.c tests/blackbox/seed.h
 tests_blackbox_switch_LDADD = $(CORE_LIBS)
 tests_blackbox_fault_SOURCES = tests/blackbox/fault.c
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "bench/load/engine.h"
+#include "seed.h"
 
 static const char help[] = "usage: clients [OPTION...] HOST:PORT...\n"
                            "\n"
@@ -338,7 +339,7 @@ int main(int argc, char **argv)
         options[CLIENTS] = engine.servers_count;
     engine.timeout_ns = options[TIMEOUT] * 1000000u;
     engine.body_max = options[LARGE] + TEXT_MAX;
-    rng_init(&rng, engine_now_ns());
+    rng_init(&rng, test_seed());
     signal(SIGTERM, on_signal);
     return run(&engine);
 }

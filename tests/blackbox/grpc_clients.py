@@ -8,6 +8,7 @@ reads may be stale, and lincheck should say so.
 """
 import collections
 import concurrent.futures
+import os
 import random
 import re
 import signal
@@ -158,6 +159,7 @@ class Client:
 
 
 def main():
+    random.seed(os.environ.get("TEST_SEED", "1"))
     signal.signal(signal.SIGTERM, lambda *_: ending.set())
     serializable = sys.argv[1] == "--serializable"
     count, rate, keys, *servers = sys.argv[1 + serializable:]

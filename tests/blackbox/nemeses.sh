@@ -13,6 +13,22 @@ add_bite() {
     bitten="${bitten:+$bitten, }$1"
 }
 
+# draw: the next number that follows from the seed. The state is in a file, because subshells draw too.
+draw() {
+    local sum
+    echo "$TEST_SEED" >>"$work/draws"
+    sum=$(sha256sum <"$work/draws")
+    echo $((16#${sum:0:7}))
+}
+
+shuffle() {
+    sort | awk -v seed="$(draw)" 'BEGIN { srand(seed) } { printf "%.9f %s\n", rand(), $0 }' | sort | cut -d ' ' -f 2-
+}
+
+shuffle_words() {
+    printf '%s\n' "$@" | shuffle
+}
+
 follower() {
     echo $(($(leader) % nodes + 1))
 }
@@ -430,7 +446,7 @@ each_filler() {
 
 nemesis_slow_follower() { # a follower is away until the log is cut; its snapshot comes slowly, and is interrupted twice
     local node lead before index
-    head -c 40000 /dev/urandom >"$work/filler"
+    random_bytes 40000 >"$work/filler"
     each_filler PUT --data-binary "@$work/filler"
     lead=$(leader)
     node=$((lead % nodes + 1))

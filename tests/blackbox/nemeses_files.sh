@@ -8,7 +8,7 @@ log_damage='\(wal.damaged\|wal.cut\|wal.torn_end\)'
 # write_targets: a key for each node, whose value is easy to find in a file. $target_index is before all of them.
 write_targets() {
     local i
-    target=target-$RANDOM-$SECONDS
+    target=target-$(draw)
     target_index=$(field applied_index "$(leader)")
     for ((i = 1; i <= nodes; i++)); do
         wait_for 60 succeeds "$(leader)" PUT "/kv/target$i" "$target-$i" || return 1
@@ -58,7 +58,7 @@ damage() {
 }
 
 any_node() {
-    echo $((RANDOM % nodes + 1))
+    echo $(($(draw) % nodes + 1))
 }
 
 flip_entry() {

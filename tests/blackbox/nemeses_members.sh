@@ -131,7 +131,7 @@ change_under() {
     between_nodes delay 60
     ask_for "$2" "$3" &
     asker=$!
-    nap "0.$((RANDOM % 20 + 10))"
+    nap "0.$(($(draw) % 20 + 10))"
     strike "$1" "$lead"
     wait "$asker"
     change "$2" "$3"
@@ -140,7 +140,7 @@ change_under() {
 nemesis_broken_changes() { # each kind of change of members, while the leader is killed, stands still or is cut off
     local node with
     needs_jq || return 2
-    mapfile -t with < <(shuf -e kill pause split one_way bridge)
+    mapfile -t with < <(shuffle_words kill pause split one_way bridge)
     node=$(follower)
     change_under "${with[0]}" demote "$node" && change_under "${with[1]}" promote "$node" || return 1
     node=$(follower)
@@ -153,9 +153,9 @@ nemesis_broken_changes() { # each kind of change of members, while the leader is
 keep_changing() {
     while [ -e "$work/changing" ]; do
         ! ask_for demote "$1" || echo >>"$work/changes"
-        nap "0.$((RANDOM % 3))"
+        nap "0.$(($(draw) % 3))"
         ! ask_for promote "$1" || echo >>"$work/changes"
-        nap "0.$((RANDOM % 5))"
+        nap "0.$(($(draw) % 5))"
     done
 }
 
@@ -168,7 +168,7 @@ nemesis_racing_changes() { # all nodes are demoted and promoted at once, again a
         keep_changing "$i" &
         askers+=($!)
     done
-    for i in $(shuf -e kill pause split one_way bridge); do
+    for i in $(shuffle_words kill pause split one_way bridge); do
         nap 1
         strike "$i" "$(leader)"
     done

@@ -6,12 +6,12 @@
 
 # Those that --sites allows, in another order each time.
 list_sites() {
-    grep -rho --include='*.c' 'site_pass("[^"]*' "$lib_srcdir/core" | cut -d'"' -f2 | grep -E "${option[sites]}" | shuf
+    grep -rho --include='*.c' 'site_pass("[^"]*' "$lib_srcdir/core" | cut -d'"' -f2 | grep -E "${option[sites]}" | shuffle
 }
 
 # start_trapped NODE VARIABLE PASSES: the trap is at $site, at one of so many first passes.
 start_trapped() {
-    local start_with=(env "$2=$site:$((RANDOM % $3 + 1))")
+    local start_with=(env "$2=$site:$(($(draw) % $3 + 1))")
     [ -z "${pids[$1]}" ] || node_kill "$1"
     DKVD=$programs/dkvd-sites node_start "$1"
 }
@@ -53,7 +53,7 @@ move_lead() {
 
 # lengthen_log NODE: through the next node. Ten values are a third of a segment, and make a snapshot of two chunks.
 lengthen_log() {
-    [ -e "$work/long_value" ] || head -c 40000 /dev/urandom >"$work/long_value"
+    [ -e "$work/long_value" ] || random_bytes 40000 >"$work/long_value"
     curl -s -m 60 -X PUT --data-binary "@$work/long_value" "http://${http[$1 % nodes + 1]}/kv/long[1-10]" >/dev/null
 }
 
@@ -125,7 +125,7 @@ demote_and_promote_next() {
 # reach_site NODE: it ends at $site.
 reach_site() {
     case ${site%.*} in
-    log | apply) crash "$1" 40 "$(shuf -n 1 -e give_lead :)" ;;
+    log | apply) crash "$1" 40 "$(shuffle_words give_lead : | head -n 1)" ;;
     leader) crash "$1" 10 read_as_leader ;;
     follower) crash "$1" 5 read_as_follower ;;
     election) crash "$1" 1 give_lead ;;
@@ -145,7 +145,7 @@ reach_site() {
 # come_back NODE: after its crash at $site. Every second time the power goes too.
 come_back() {
     local next=$(($1 % nodes + 1))
-    if ((RANDOM % 2 == 0)) && needs_disks; then
+    if (($(draw) % 2 == 0)) && needs_disks; then
         disk_off "$1" && disk_on "$1" || return 1
     fi
     node_start "$1"

@@ -29,6 +29,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "seed.h"
 
 #define LATE_NS      UINT64_C(20000000)
 #define LONGEST_NS   UINT64_C(400000000)
@@ -312,7 +313,7 @@ int main(int argc, char **argv)
         fputs("usage: switch INTERFACE...\n", stderr);
         return 64;
     }
-    rng_init(&rng, now_ns());
+    rng_init(&rng, test_seed());
     for (int i = 1; i < argc; i++) {
         open_port(argv[i]);
         polls[i] = (struct pollfd){.fd = sockets[i - 1], .events = POLLIN};

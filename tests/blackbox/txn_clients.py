@@ -10,6 +10,7 @@ always known. SIGTERM ends the run when no request is pending.
 import http.client
 import itertools
 import json
+import os
 import random
 import signal
 import sys
@@ -186,6 +187,7 @@ def repeat(step):
 
 
 def main():
+    random.seed(os.environ.get("TEST_SEED", "1"))
     servers, pause = sys.argv[2:], (WRITERS + HOLDERS) / float(sys.argv[1])
     failures = []
     signal.signal(signal.SIGTERM, lambda *_: ending.set())

@@ -105,6 +105,7 @@ run() {
     unpack "$1" || rc=1
     # What was found before is an input as any other, and fails again unless it was fixed.
     find "$work/findings" -name "$1-*" -exec mv -t "$work/$1" {} +
+    [ -z "${TEST_SEED:-}" ] || args+=("-seed=$TEST_SEED")
     [ ! -f "$dict" ] || args+=("-dict=$dict")
     "$build/tests/fuzz/fuzz_$1" -entropic_scale_per_exec_time=1 -timeout=60 -report_slow_units=60 \
         -max_total_time=$((600 + 50 * time)) \

@@ -36,7 +36,7 @@ sed -i 's/^name = n1$/name = origin/' "$work/n1.conf"
 node_start 1
 wait_for 60 is_ready 1 || give_up "the origin is ready"
 # Several pieces of a download and of an upload.
-head -c 900000 /dev/urandom >"$work/value"
+random_bytes 900000 >"$work/value"
 for i in 1 2 3; do settled 1 PUT "/kv/big$i" --data-binary "@$work/value"; done
 etag=$(header etag)
 settled 1 PUT '/kv/leased?ttl=1h' --data x

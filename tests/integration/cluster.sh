@@ -271,7 +271,7 @@ for i in 1 2 3; do node_kill "$i"; done
 
 # --- left behind, for longer than the log is kept ---
 
-head -c 8000 /dev/urandom >"$work/filling"
+random_bytes 8000 >"$work/filling"
 fill() { # fill NODE FROM TO
     local n
     for n in $(seq "$2" "$3"); do echo "url = \"http://${http[$1]}/kv/fill$((n % 100))/$n\""; done |

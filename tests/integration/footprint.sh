@@ -48,7 +48,7 @@ for storage in memory lmdb; do
     check "$storage: /node says how much is stored" wait_for 60 stores_100_kb
 done
 
-head -c 1048576 /dev/urandom >"$work/value"
+random_bytes 1048576 >"$work/value"
 for i in {1..18}; do
     put_settled 1 "k$i" "@$work/value" || give_up "a value of the largest size is refused"
 done

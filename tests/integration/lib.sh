@@ -121,6 +121,11 @@ wait_for() {
     done
 }
 
+# random_bytes COUNT: the same on every run.
+random_bytes() {
+    LC_ALL=C awk -v count="$1" 'BEGIN { srand(1); while (count-- > 0) printf "%c", int(rand() * 256) }'
+}
+
 port_is_free() {
     ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null
 }

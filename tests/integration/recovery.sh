@@ -109,8 +109,8 @@ check "without any segment it does not begin empty" start_says 70 "wal: the newe
 lives 1
 read -r file offset <<<"$(where needle-in-life-1)"
 # Half of a batch that was being written when the machine stopped.
-head -c 100 /dev/urandom | dd of="$file" bs=1 seek=$(((offset / 4096 + 2) * 4096)) conv=notrunc status=none
-head -c 100 /dev/urandom | dd of="$file" bs=1 seek=$(((offset / 4096 + 1) * 4096)) conv=notrunc status=none
+random_bytes 100 | dd of="$file" bs=1 seek=$(((offset / 4096 + 2) * 4096)) conv=notrunc status=none
+random_bytes 100 | dd of="$file" bs=1 seek=$(((offset / 4096 + 1) * 4096)) conv=notrunc status=none
 check "a torn end: a start would succeed" says 0 "a start would succeed"
 check "and cut it off" grep -q '^torn end *yes' "$work/verdict"
 node_start 1

@@ -101,7 +101,7 @@ ask 1 PUT /kv/empty --data-binary ''
 ask 1 GET /kv/empty
 check "an empty value is a value" answers 200
 is "of no bytes" 0 "$(stat -c %s "$work/body")"
-head -c 1048576 /dev/urandom >"$work/mib"
+random_bytes 1048576 >"$work/mib"
 ask 1 PUT /kv/mib --data-binary "@$work/mib"
 check "a value of 1 MiB is taken" answers 201
 ask 1 GET /kv/mib

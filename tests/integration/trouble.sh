@@ -350,7 +350,7 @@ n1_leads() {
 }
 wait_for 60 n1_leads || give_up "n1 leads"
 dd if=/dev/zero of="$work/small/filler" bs=4k 2>/dev/null
-head -c 16384 /dev/urandom >"$work/value"
+random_bytes 16384 >"$work/value"
 taken=0 refused=0
 other_leads() {
     ask 2 PUT "/kv/small$taken" --data-binary "@$work/value"
@@ -379,7 +379,7 @@ cluster_start
 wait_for 20 all_ready || give_up "one node on the small disk is ready"
 has_spares() { [ "$(find "$work/small/n1/wal" -name '*.spare' | wc -l)" = 3 ]; }
 wait_for 20 has_spares || give_up "the log has its spare segments"
-head -c 30000 /dev/urandom >"$work/value"
+random_bytes 30000 >"$work/value"
 dd if=/dev/zero of="$work/small/filler" bs=4k 2>/dev/null
 truncate -s -$((5 * 4096)) "$work/small/filler"
 for i in $(seq 8); do ask 1 PUT "/kv/big$i" --data-binary "@$work/value"; done
@@ -407,7 +407,7 @@ cluster_start
 wait_for 20 all_ready || give_up "one node on the small disk is ready"
 wait_for 20 has_spares || give_up "the log has its spare segments"
 fallocate -l 40M "$work/small/filler"
-head -c 60000 /dev/urandom >"$work/value"
+random_bytes 60000 >"$work/value"
 stored=0 refused=0
 while [ "$stored" -lt 2000 ] && [ "$refused" -lt 5 ]; do # it may find some room once more
     ask 1 PUT "/kv/room$stored" --data-binary "@$work/value"

@@ -146,7 +146,7 @@ fails_with() {
 # create_objects NAMESPACE: objects of several kinds, 60 ConfigMaps among them, and a Secret as large
 # as Kubernetes allows.
 create_objects() {
-    head -c 1048576 /dev/urandom >"$work/secret"
+    random_bytes 1048576 >"$work/secret"
     kube create namespace "$1" &&
         kube -n "$1" create -f "$here/objects.yaml" &&
         kube -n "$1" create secret generic large --from-file "data=$work/secret" &&

@@ -91,7 +91,7 @@ def test_a_member_that_is_catching_up(browser, _):
         # Once the log is compacted, only a snapshot can bring the member up to date.
         late.kill()
         for i in range(20):
-            cluster.leader().put(f"large/{i}", random.randbytes(1000000))
+            cluster.leader().put(f"large/{i}", random.Random(i).randbytes(1000000))
         late.start()
         browser.expect(row(late), "syncing")
         browser.expect("#verdict", "is degraded")
