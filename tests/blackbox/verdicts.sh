@@ -3,7 +3,7 @@
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/../integration/lib.sh"
-data=$(cd "$lib_srcdir/.." && pwd)/shared/data/linearizability
+data=${DKV_SHARED_DATA:-$(cd "$lib_srcdir/.." && pwd)/shared/data}/linearizability
 [ -f "$data/verdicts.tsv" ] || skip_all "the recorded histories are not part of the repository: no $data"
 
 while IFS=$'\t' read -r file wanted; do

@@ -24,6 +24,8 @@ dkv_plugin_check_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 dkv_plugin_check_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS) -rdynamic
 dkv_plugin_check_LDADD = $(CORE_LIBS)
 
+EXTRA_DIST += tests/conformance/check_storage.sh
+
 # Starts a server for whoever needs one.
 EXTRA_DIST += tests/conformance/redis_server.sh
 

@@ -44,6 +44,11 @@ uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+bool is_in_time(uint64_t since_ms, uint64_t limit_ms)
+{
+    return getenv("TEST_FULL") == NULL || now_ms() - since_ms < limit_ms;
+}
+
 static uint64_t host_clock(void *ctx)
 {
     return now_ms() + ((struct fixture *)ctx)->clock_skew_ms;

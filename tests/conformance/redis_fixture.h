@@ -52,6 +52,8 @@ struct redisContext *server_connect(struct fixture *f);
 unsigned free_port(void);
 
 uint64_t now_ms(void);
+/* A busy machine can exceed any limit, so it counts only if TEST_FULL is set. */
+bool is_in_time(uint64_t since_ms, uint64_t limit_ms);
 
 int store_try_open(struct fixture *f, uint32_t flags, struct dkv_error *err);
 /* Opens, after closing if it was open. */

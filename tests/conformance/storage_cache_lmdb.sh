@@ -1,3 +1,3 @@
 #!/bin/sh
 # So small that entries are evicted all the time.
-exec "${DKV_BUILDDIR:?}/dkv-plugin-check" "$@" 'cache(lmdb)' size=64K
+exec "$(dirname "$0")/check_storage.sh" "$@" 'cache(lmdb)' size=64K

@@ -1,3 +1,3 @@
 #!/bin/sh
 # So large that nearly everything stays.
-exec "${DKV_BUILDDIR:?}/dkv-plugin-check" "$@" 'cache(trie)'
+exec "$(dirname "$0")/check_storage.sh" "$@" 'cache(trie)'

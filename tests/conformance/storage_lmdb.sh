@@ -1,2 +1,2 @@
 #!/bin/sh
-exec "${DKV_BUILDDIR:?}/dkv-plugin-check" "$@" lmdb
+exec "$(dirname "$0")/check_storage.sh" "$@" lmdb

@@ -1,2 +1,2 @@
 #!/bin/sh
-exec "${DKV_BUILDDIR:?}/dkv-plugin-check" "$@" trie
+exec "$(dirname "$0")/check_storage.sh" "$@" trie

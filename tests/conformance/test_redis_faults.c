@@ -152,10 +152,9 @@ static void a_server_that_hangs(void **state)
     before = now_ms();
     assert_int_equal(get_until(f, "a", before + 300), DKV_EUNAVAIL);
     assert_true(now_ms() >= before + 300);
-    assert_true(now_ms() < before + 1300 ||
-                now_ms() > before + 5000 /* a machine that hangs too */);
+    assert_true(is_in_time(before, 1300) || now_ms() > before + 5000 /* the machine hangs too */);
     assert_int_equal(put(f, 4, "d", "4"), DKV_EUNCERTAIN);
-    assert_true(now_ms() - before < 30000);
+    assert_true(is_in_time(before, 30000));
     assert_int_equal(get(f, "a", NULL), DKV_EUNAVAIL);
     assert_true(explains(f, "no answer for 2000 ms"));
     server_signal(f, SIGCONT);

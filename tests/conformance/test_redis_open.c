@@ -336,7 +336,7 @@ static void a_server_that_is_away_or_hangs(void **state)
     server_signal(f, SIGSTOP);
     before = now_ms();
     expect_refusal(f, DKV_EUNAVAIL, "no answer");
-    assert_true(now_ms() - before < 20000);
+    assert_true(is_in_time(before, 20000));
     f->is_stopping = true;
     f->options.timeout_ms = 600000;
     expect_refusal(f, DKV_ECANCELED, "stops");

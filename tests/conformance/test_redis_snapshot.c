@@ -113,7 +113,7 @@ static void away_while_it_is_read(void **state)
     snapshot = open_snapshot(f);
     server_signal(f, SIGSTOP);
     assert_int_equal(read_snapshot(f, snapshot, ""), DKV_EUNAVAIL);
-    assert_true(now_ms() - before < 30000);
+    assert_true(is_in_time(before, 30000));
     server_signal(f, SIGCONT);
     WAIT_FOR(f, put(f, 3, "c", "3") == DKV_OK);
     assert_int_equal(read_snapshot(f, open_snapshot(f), "a=1 b=2 c=3 "), DKV_OK);

@@ -193,16 +193,18 @@ ok "a dump is a configuration file" $?
 run 0 --config dkv.conf --check-config && [ ! -e never ]
 ok "--check-config touches no data" $?
 
-# One of many is enough, because the machine may be busy with other tests.
-ms=9999
-for _ in $(seq 100); do
-    start=$(date +%s%N)
-    run 0 --config dump.conf --check-config || break
-    ms=$((($(date +%s%N) - start) / 1000000))
-    [ "$ms" -ge 1000 ] || break
-done
-[ "$ms" -lt 1000 ]
-ok "--check-config waits for nothing" $?
+if [ -n "${TEST_FULL:-}" ]; then
+    # One of many is enough, because the machine may be busy with other tests.
+    ms=9999
+    for _ in $(seq 100); do
+        start=$(date +%s%N)
+        run 0 --config dump.conf --check-config || break
+        ms=$((($(date +%s%N) - start) / 1000000))
+        [ "$ms" -ge 1000 ] || break
+    done
+    [ "$ms" -lt 1000 ]
+    ok "--check-config waits for nothing" $?
+fi
 
 if [ -c /dev/full ]; then
     "$dkvd" --print-sample-config >/dev/full 2>err

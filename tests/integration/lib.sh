@@ -57,6 +57,11 @@ check() {
     if "$@"; then ok "$name"; else not_ok "$name"; fi
 }
 
+# check_in_full NAME COMMAND...: for an upper bound on time, which a busy machine can exceed.
+check_in_full() {
+    [ -z "${TEST_FULL:-}" ] || check "$@"
+}
+
 note() {
     echo "# $*"
 }

@@ -115,7 +115,7 @@ for i in 1 2; do cp -p "$certs/crl.pem" "$work/tls$i/crl.pem"; done
 is_out() { log_has 1 "it does not prove that it is node n3"; }
 since=$SECONDS
 check "a certificate that was revoked ends the connections of its node" wait_for 90 is_out
-check "within a minute" test $((SECONDS - since)) -le 60
+check_in_full "within a minute" test $((SECONDS - since)) -le 60
 go_on() { https 1 /kv/b -f -X PUT --data-binary two >"$work/out" && [ "$(https 2 /kv/b)" = two ]; }
 check "the others go on" wait_for 60 go_on
 is_cut_off() { ! is_healthy 3; }

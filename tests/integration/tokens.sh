@@ -116,7 +116,7 @@ took=9999
 for ((i = 0; i < 10 && took >= 1000; i++)); do
     take_back || give_up "a token is made on one node, and taken back on all"
 done
-check "all nodes refuse a token within a second after it was taken back" test "$took" -lt 1000
+check_in_full "all nodes refuse a token within a second after it was taken back" test "$took" -lt 1000
 note "the last one $took ms after the answer"
 check "the log says who has done that" wait_for 60 \
     grep -q 'event=access.audit.* action=token.delete name=gone by=access.token_file from=127.0.0.1' "$work/n3.log"

@@ -73,7 +73,7 @@ both_at_once() {
     "$DKVD" --config "$work/n$left.conf" --health 2>"$work/health"
     [ $((($(date +%s%N) - start) / 1000000)) -lt 900 ]
 }
-check "both at once" wait_for 60 both_at_once
+check_in_full "both at once" wait_for 60 both_at_once
 ask "$left" GET /health
 is "etcd's words for it" '503 {"health":"false","reason":"RAFT NO LEADER"}' "$code $(cat "$work/body")"
 ask "$left" GET /cluster

@@ -21,11 +21,13 @@ enum { CASE_SECONDS = 900, LONG_CASE_SECONDS = 1800 };
 static const struct suite_kind *kind;
 static const struct suite_case *running;
 static const char *only; /* numbers, or NULL for all */
+static const char *skip; /* numbers, or NULL for none */
 
 static void usage(FILE *to)
 {
     fputs(
-        "usage: dkv-plugin-check [--only N[,N...]] [--seed N] [--long] PLUGIN [option=value...]\n"
+        "usage: dkv-plugin-check [--only N[,N...]] [--skip N[,N...]] [--seed N] [--long]\n"
+        "                        PLUGIN [option=value...]\n"
         "\n"
         "Checks a storage or transport plugin against dkv's plugin interface; prints TAP, and\n"
         "ends with 0 if nothing has failed.\n"
@@ -37,6 +39,7 @@ static void usage(FILE *to)
         "stranger.option=value in the place of option=value.\n"
         "\n"
         "  --only N[,N...]  these cases only\n"
+        "  --skip N[,N...]  not these cases\n"
         "  --seed N         other random content\n"
         "  --long           ten times the work\n",
         to);
@@ -96,9 +99,9 @@ static void run_running(void)
         kind->after();
 }
 
-static bool is_wanted(unsigned number)
+static bool is_listed(const char *list, unsigned number)
 {
-    const char *at = only;
+    const char *at = list;
 
     while (at != NULL && *at != '\0') {
         char *end;
@@ -107,7 +110,12 @@ static bool is_wanted(unsigned number)
             return true;
         at = *end == '\0' ? NULL : end + 1;
     }
-    return only == NULL;
+    return false;
+}
+
+static bool is_wanted(unsigned number)
+{
+    return (only == NULL || is_listed(only, number)) && !is_listed(skip, number);
 }
 
 static bool run_case(const struct suite_case *c, unsigned at)
@@ -150,17 +158,18 @@ static int run_all(void)
 /* The number of words taken, or 0: wrong usage. */
 static int parse(int argc, char **argv)
 {
-    static const struct option options[] = {{"only", required_argument, NULL, 'o'},
-                                            {"seed", required_argument, NULL, 's'},
-                                            {"long", no_argument, NULL, 'l'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"only", required_argument, NULL, 'o'}, {"skip", required_argument, NULL, 'k'},
+        {"seed", required_argument, NULL, 's'}, {"long", no_argument, NULL, 'l'},
+        {"help", no_argument, NULL, 'h'},       {NULL, 0, NULL, 0}};
     int option;
 
     suite.seed = 20240229;
     while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
         if (option == 'o')
             only = optarg;
+        else if (option == 'k')
+            skip = optarg;
         else if (option == 's')
             suite.seed = strtoull(optarg, NULL, 10);
         else if (option == 'l')
