@@ -56,7 +56,10 @@ EXTRA_DIST += tests/integration/backup_1.backup
 dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh
 EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.3.tar.xz
 EXTRA_DIST += tests/integration/sample.sh tests/integration/make_sample.sh
-EXTRA_DIST += tests/integration/rolling_upgrade.sh
+dist_check_SCRIPTS += tests/integration/upgrade_0.3.0.sh
+EXTRA_DIST += tests/integration/data_0.3.0.tar.xz tests/integration/backup_0.3.0.backup
+EXTRA_DIST += tests/integration/rolling_upgrade.sh tests/integration/rolling_upgrade_0.3.sh \
+    tests/integration/rolling_upgrade.py tests/integration/build_release.sh
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
     tests/plugins/outside/Makefile

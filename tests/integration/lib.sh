@@ -491,3 +491,12 @@ need_tool() {
     done
     [ -x "$DKVD" ] || give_up "no dkvd at $DKVD: build it, or set DKVD or DKV_BUILDDIR"
 }
+
+# need_release VERSION PREFIX: builds that release unless it is installed there.
+need_release() {
+    local output
+    output=$("$lib_srcdir/tests/integration/build_release.sh" "$1" "$2" 2>&1) && return 0
+    [ $? != 77 ] || skip_all "git's history lacks release $1"
+    tail -n 20 <<<"$output" | sed 's/^/# /'
+    give_up "release $1 is built"
+}

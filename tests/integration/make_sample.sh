@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes data_MAJOR.MINOR.tar.xz for the upgrade test: data directories of a release, the dump of its
+# Makes data_VERSION.tar.xz for the upgrade test: data directories of a release, the dump of its
 # Redis server, and what that release answered about their content.
 #
 # usage: make_sample.sh PREFIX    where the release is installed
@@ -12,7 +12,7 @@ export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
 # shellcheck source=tests/integration/sample.sh
 . "$(dirname "$0")/sample.sh"
 need_tool curl jq tar xz
-[[ $("$DKVD" --version) =~ ^dkvd\ ([0-9]+\.[0-9]+) ]] || give_up "$DKVD tells its version"
+[[ $("$DKVD" --version) =~ ^dkvd\ ([0-9.]+) ]] || give_up "$DKVD tells its version"
 version=${BASH_REMATCH[1]}
 sample=data_$version.tar.xz
 
@@ -50,7 +50,7 @@ grant() {
 # write_version_3 PREFIX: transactions, a receipt, and leases that are renewed, revoked and expire.
 # The lease clock stands still while the sample is not used.
 write_version_3() {
-    [ "$version" != 0.2 ] || return 0
+    [ "$version" != 0.2.0 ] || return 0
     grant
     must 2 PUT "/kv/$1/revoked?lease=$lease" -d x
     must 2 DELETE "/leases/$lease"
@@ -69,12 +69,21 @@ write_version_3() {
     header etag >>"$work/receipts"
 }
 
+# Restores a new backup, which drops the key that is written after it.
+restore() {
+    [ "$version" != 0.2.0 ] || return 0
+    must 2 GET /snapshot
+    cp "$work/body" "$work/backup"
+    must 2 PUT /kv/old/dropped -d x
+    must 2 PUT '/snapshot?tokens=backup' -T "$work/backup"
+}
+
 make_work
 # shellcheck disable=SC2119
 redis_start
 "$DKVD" --make-token "$work/first.token"
 configure_nodes
-[ "$version" = 0.2 ] || printf '[cluster]\nidempotency_ttl = 1d\n' >>"$work/n2.conf"
+[ "$version" = 0.2.0 ] || printf '[cluster]\nidempotency_ttl = 1d\n' >>"$work/n2.conf"
 for i in 1 2 6; do node_start "$i"; done
 wait_for 60 is_ready 2 || give_up "the cluster is founded"
 
@@ -98,7 +107,10 @@ wait_for 60 voters_are 5 || give_up "n3 and n4 vote"
 must 2 POST /cluster/members -d '{"name":"n5","role":"learner"}'
 wait_for 60 all_ready || give_up "five nodes are ready"
 write_version_3 old
+restore
 fill_log
+# The entry of this restore stays in the logs.
+restore
 
 # What follows is in the logs only, and n1 has none of it.
 wait_for 60 nodes_agree 1 2 3 4 5 || give_up "all nodes have caught up"
@@ -118,9 +130,12 @@ members 2 >"$work/members"
 show 2 /node .digest >"$work/digest"
 show 2 /node .identity >"$work/identity"
 files=(content content_old tokens members digest identity)
-if [ "$version" != 0.2 ]; then
+if [ "$version" != 0.2.0 ]; then
     leases 2 >"$work/leases"
     files+=(leases receipts)
+    for i in 1 2 3 4 5; do
+        compgen -G "$work/n$i/restore/*.applied" >/dev/null || give_up "the log of n$i has a RESTORE entry"
+    done
 fi
 node_stop 5
 for i in 2 3 4 6; do node_kill "$i"; done

@@ -58,13 +58,22 @@ class Node:
         self.path = f"{cluster.directory}/{name}"
         self.process = None
 
-    def start(self):
+    def start(self, release=None):
+        """`release` is the prefix of an installed release, which then runs instead of this build."""
+        program, environment = os.environ["TEST_DKVD"], dict(os.environ)
+        if release:
+            program, environment["DKV_PLUGIN_PATH"] = release + "/sbin/dkvd", release + "/lib/dkv/plugins"
         os.makedirs(self.path, mode=0o700, exist_ok=True)
         with open(self.path + ".conf", "w") as conf:
             conf.write(self.cluster.configuration(self))
         with open(self.path + ".log", "a") as log:
-            self.process = subprocess.Popen([os.environ["TEST_DKVD"], "--config", self.path + ".conf"],
+            self.process = subprocess.Popen([program, "--config", self.path + ".conf"], env=environment,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def stop(self):
+        self.process.terminate()
+        equal(self.process.wait(PATIENCE_S), 0)
+        self.process = None
 
     def kill(self):
         if self.process:

@@ -7,24 +7,12 @@ set -u
 prefix=$(realpath -m "${1:?usage: rolling_upgrade.sh PREFIX}")
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
-release=3ed3e87
 need_tool curl jq
 for plugin in lmdb memory trie; do
     [ -e "${DKV_PLUGIN_PATH:-}/$plugin.so" ] || skip_all "missing: the plugin $plugin is not built"
 done
 make_work
-
-# dkvd is installed last, because its presence says that the build is complete.
-build_release() (
-    mkdir "$work/src" && git -C "$lib_srcdir" archive "$release" | tar -x -C "$work/src" && cd "$work/src" &&
-        ./autogen.sh && ./configure --prefix="$prefix" --disable-dependency-tracking CFLAGS=-O0 \
-        --without-storage-redis --without-storage-cache --without-transport-tls &&
-        make -j"$(nproc)" install-pluginsPROGRAMS dkvd && make install-sbinPROGRAMS
-)
-if [ ! -x "$prefix/sbin/dkvd" ]; then
-    git -C "$lib_srcdir" cat-file -e "$release^{commit}" 2>/dev/null || skip_all "git's history lacks release 0.2.0"
-    build_release >"$work/build.log" 2>&1 || give_up "release 0.2.0 is built"
-fi
+need_release 0.2.0 "$prefix"
 
 old_start() {
     DKVD=$prefix/sbin/dkvd DKV_PLUGIN_PATH=$prefix/lib/dkv/plugins node_start "$1"
@@ -102,7 +90,7 @@ check_watch_and_lists() {
 
 # new_commands NODE: prints the status and the code of each.
 new_commands() {
-    local key=$RANDOM$RANDOM
+    local key=${EPOCHREALTIME//[.,]/}
     answer_of "$1" POST /txn -d '{"then":[{"put":{"key":"new/txn","value":"x"}}]}'
     answer_of "$1" POST /leases -d '{"ttl":"1h"}'
     answer_of "$1" PUT '/kv/new/ttl?ttl=1h' -d x

@@ -70,6 +70,11 @@ tar -C "$work" --no-same-owner -xJf "$(dirname "$0")/data_${1:-0.2}.tar.xz" || g
 redis_start --dir "$work"
 configure_nodes
 
+# Without the snapshot that follows a restore, as after a crash before it, n3 must apply the RESTORE entry itself.
+for file in "$work"/n3/restore/*.applied; do
+    [ ! -e "$file" ] || rm "$work/n3/snap/$(basename "$file" .applied)"-*.snap || give_up "n3 has that snapshot"
+done
+
 # A node that runs alone cannot hide a loss by getting the content from the others.
 for i in 1 5; do
     node_start "$i"
@@ -90,11 +95,13 @@ check "and stops" node_stop 4
 check_cluster "after the upgrade"
 is "no node had to rebuild its content, or to get it from another" '' \
     "$(grep -E 'event=(storage\.(damaged|lost|rebuilt)|snapshot\.(damaged|installed))' "$work"/n?.log)"
+[ "${1:-}" != 0.3.0 ] || check "n3 has applied the RESTORE entry" wait_for 60 logged 3 restore.done
 for i in 1 2 3 4 5; do node_kill "$i"; done
 check_cluster "after a restart"
 as writer 1 PUT /kv/new/after -d x
 as writer 4 GET /kv/new/after
 is "writes go on" x "$(cat "$work/body")"
+check "with higher revisions" [ "$(header etag | tr -d '"')" -gt "$(jq -s 'map(.revision) | max' "$work/content")" ]
 if [ -e "$work/leases" ]; then
     for id in $(jq -r .id "$work/leases"); do as first 3 DELETE "/leases/$id"; done
     is "revoked leases take their keys along" "$(($(wc -l <"$work/content") + 1 - 6))" "$(show 5 '/kv/?count=1' .count)"

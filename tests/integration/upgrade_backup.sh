@@ -1,5 +1,5 @@
 #!/bin/bash
-# This version restores the sample of each version of the backup format: backup_N.backup.
+# This version restores the sample of each version of the backup format and of each release: backup_*.backup.
 # `upgrade_backup.sh make FILE` writes a new sample.
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -1,0 +1,147 @@
+"""A cluster of the release in TEST_RELEASE upgrades node by node, and each version leads the other on the way.
+
+The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
+"""
+import itertools
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
+
+RELEASE = os.environ["TEST_RELEASE"]
+STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
+serial = itertools.count()
+
+
+class OldCluster(Cluster):
+    def configuration(self, node):
+        self.storage = STORAGES[node.name]
+        return super().configuration(node)
+
+    def __enter__(self):
+        for node in self.nodes:
+            node.start(release=RELEASE)
+        return super().__enter__()
+
+
+class Load:
+    def __init__(self, cluster):
+        self.history = pathlib.Path(WORK, "history.jsonl")
+        servers = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
+        with self.history.open("w") as output:
+            self.process = subprocess.Popen(
+                [sys.executable, "-u", SRCDIR + "/tests/blackbox/txn_clients.py", "100", *servers], stdout=output)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def count(self, kind):
+        return self.history.read_text().count(f'"kind": "{kind}"')
+
+    def await_progress(self):
+        goals = {kind: self.count(kind) + more for kind, more in (("txn", 30), ("lock", 3), ("watch", 30))}
+        wait_for(lambda: all(self.count(kind) >= goal for kind, goal in goals.items()), "progress of the clients")
+
+    def check(self):
+        self.process.terminate()
+        equal(self.process.wait(PATIENCE_S), 0)
+        verdict = subprocess.run([sys.executable, SRCDIR + "/tests/blackbox/txn_check.py", self.history],
+                                 capture_output=True, text=True)
+        note(verdict.stdout + verdict.stderr)
+        equal(verdict.returncode, 0)
+
+
+def expect(status, node, *request):
+    answer = node.ask_settled(*request)
+    assert answer.status == status, f"{node.name}: {request[:2]}: {answer.status} {answer.body}"
+    return answer
+
+
+class Session:
+    """A lease with a key and a lock, and the receipt of that key's write."""
+
+    def __init__(self, node):
+        self.name = f"session{next(serial)}"
+        self.lease = expect(201, node, "POST", "/leases", {"ttl": "1h"}).json()["id"]
+        self.fence, self.etag = self.lock(node), self.write(node)
+
+    def lock(self, node):
+        return expect(200, node, "POST", f"/lock/{self.name}/lock?lease={self.lease}", b"").json()["fence"]
+
+    def write(self, node):
+        path = f"/kv/{self.name}/key?lease={self.lease}"
+        return expect(201, node, "PUT", path, b"x", {"Idempotency-Key": self.name}).headers["ETag"]
+
+    def check(self, node):
+        expect(200, node, "POST", f"/leases/{self.lease}/renew")
+        expect(409, node, "POST", f"/lock/{self.name}/lock?ttl=1h", b"")
+        equal((self.lock(node), self.write(node)), (self.fence, self.etag))
+
+    def revoke(self, node):
+        node.ask_settled("DELETE", f"/leases/{self.lease}")
+        equal(node.get(self.name + "/key"), None)
+        assert expect(200, node, "POST", f"/lock/{self.name}/lock?ttl=1h", b"",
+                      {"Idempotency-Key": self.name + "-next"}).json()["fence"] > self.fence
+
+
+def digests(cluster):
+    return {node.ask("GET", "/node").json()["digest"] for node in cluster.nodes}
+
+
+def upgrade(cluster, node):
+    old_version = node.ask("GET", "/node").json()["version"]
+    node.put("brief", b"x", "?ttl=1s")
+    node.stop()
+    cluster.start()
+    assert node.ask("GET", "/node").json()["version"] != old_version
+    wait_for(lambda: node.get("brief") is None, "the expiry of a key")
+
+
+def serve_under(leader, cluster, load, sessions):
+    wait_for(lambda: leader.ask("POST", "/cluster/leader", {"name": leader.name}) and cluster.leader() is leader,
+             f"{leader.name} to lead")
+    load.await_progress()
+    sessions.extend(Session(node) for node in cluster.nodes)
+    for session, node in itertools.product(sessions, cluster.nodes):
+        session.check(node)
+
+
+def sessions_survive_a_crash_and_end_with_their_leases(cluster, sessions):
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+    for session, node in zip(sessions, itertools.cycle(cluster.nodes)):
+        session.check(node)
+        session.revoke(node)
+
+
+def all_nodes_have_the_same_content(cluster):
+    wait_for(lambda: len(digests(cluster)) == 1, "equal digests")
+    for node in cluster.nodes:
+        log = pathlib.Path(node.path + ".log").read_text()
+        equal(re.findall(r"event=(?:digest\.|storage\.damaged|storage\.lost).*", log), [])
+
+
+def main():
+    tap, sessions = Tap(), []
+    with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h") as cluster, Load(cluster) as load:
+        last = cluster.nodes[-1]
+        for node in cluster.nodes:
+            tap.run(serve_under, last, cluster, load, sessions, name=f"an old leader serves before {node.name} stops")
+            tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
+            tap.run(serve_under, node, cluster, load, sessions, name=f"{node.name} serves as the leader")
+        tap.run(load.check, name="transactions, watches and locks agree with one log")
+        # A restart would hide a difference, because the new version then applies the log again.
+        tap.run(all_nodes_have_the_same_content, cluster)
+        tap.run(sessions_survive_a_crash_and_end_with_their_leases, cluster, sessions)
+    tap.finish()
+
+
+main()

@@ -1,0 +1,4 @@
+#!/bin/bash
+# The checks of upgrade_0.2.sh on data directories of release 0.3.0, with leases, receipts and two restores.
+# The entry of the second restore is still in the logs.
+exec "$(dirname "$0")/upgrade_0.2.sh" 0.3.0
