@@ -36,9 +36,10 @@ node_stop 1
 
 # --- with what is built already, so that this does not take minutes ---
 
-for plugin in lmdb tls etcd; do
-    [ -e "$DKV_PLUGIN_PATH/$plugin.so" ] || { note "the rest needs the plugin $plugin" && finish; }
+for plugin in lmdb tls; do
+    [ -e "$DKV_PLUGIN_PATH/$plugin.so" ] || { ok "the rest # SKIP missing: the plugin $plugin" && finish; }
 done
+grep -q '^#define HAVE_ETCD' "$lib_builddir/config.h" || { ok "the rest # SKIP missing: etcd's API" && finish; }
 src=$work/src
 mkdir -p "$src/scripts/lib" "$src/build-demo/tests"
 port=$(free_ports 19) || give_up "no free ports"
@@ -48,6 +49,7 @@ sed -e "s/pick_ports 8500/pick_ports $port/" -e "s/pick_ports 2379/pick_ports $(
 echo $((port + 3)) >"$data/peer-port"
 echo 'need_packages() { :; }; DEMO_PACKAGES=' >"$src/scripts/lib/packages.sh"
 ln -s "$DKV_PLUGIN_PATH" "$src/build-demo/tests/plugindir"
+cp "$lib_builddir/config.h" "$src/build-demo/"
 # This build ends when the demo has shown what it is at, or after two minutes.
 cat >"$src/build-demo/Makefile" <<TEXT
 .PHONY: dkvd tests/plugindir/.stamp
