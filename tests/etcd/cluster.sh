@@ -7,6 +7,8 @@ need_tool curl
 need_python grpc etcd3
 [ -e "$DKV_PLUGIN_PATH/lmdb.so" ] || skip_all "missing: the storage plugin lmdb is not built"
 
+# A node must notice the loss of its leader before requests time out.
+election_timeout=
 nodes_begin 3 lmdb '[threads]' 'workers = 2' '[http]' 'request_timeout = 5s'
 node_checks check_cluster.py cluster
 
