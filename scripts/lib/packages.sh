@@ -133,7 +133,7 @@ container_packages() {
 packages_for() {
     echo "$BUILD_PACKAGES libcmocka-dev curl jq openssl procps xz-utils redis-server redis-tools"
     case $1 in
-    gcc | asan | tsan | distcheck)
+    gcc | lint | asan | tsan | distcheck)
         echo git abigail-tools musl-tools lmdb-utils python3 flake8 'clang-format-14|clang-format' shellcheck mandoc \
             ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs python3-jsonschema
         ;;
@@ -145,16 +145,18 @@ packages_for() {
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
     distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
-    upgrade) echo git ;;
+    upgrade) echo git python3 ;;
+    etcd37) echo ca-certificates && packages_of go=golang-go ;;
+    nemeses) echo iproute2 e2fsprogs ;;
     trixie) echo ca-certificates ;;
     esac
     case $1 in
-    gcc) echo eslint node-typescript tidy node-css-tree && packages_of gofmt=golang-go ;;
+    lint) echo eslint node-typescript tidy node-css-tree && packages_of gofmt=golang-go ;;
     esac
     case $1 in
-    main | gcc | asan | tsan) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;
+    main | gcc | asan | tsan | etcd37 | nemeses | mutants) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;
     esac
     case $1 in
-    gcc | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;
+    gcc | lint | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;
     esac
 }

@@ -3,7 +3,7 @@
 
 # Runs autogen.sh if configure is missing or older than one of its sources.
 generate_configure() {
-    [ ! -f configure ] || [ -n "$(find core plugins tests conf docs scripts m4 Makefile.am configure.ac \
+    [ ! -f configure ] || [ -n "$(find core cli web contrib plugins tests conf docs scripts m4 Makefile.am configure.ac \
         \( -name '*.inc' -o -name '*.am' -o -name '*.ac' -o -name '*.m4' \) -newer Makefile.in -print -quit)" ] ||
         return 0
     say "autogen.sh"
@@ -72,7 +72,7 @@ logged_step() {
     return 1
 }
 
-# configured BUILD, built BUILD: a stage calls these for what it needs.
+# configured BUILD, built BUILD: each does its work once in a run.
 configured() {
     once "configure-$1" logged_step configure "$1" configure_if_stale
 }
@@ -90,6 +90,34 @@ build_debs() (
             dpkg-buildpackage --build=binary --no-sign
 )
 
-built_debs() {
-    once build-debs logged_step build debs build_debs
+# If git's history lacks a release, its test says so.
+build_releases() {
+    local version versions=(0.3.0)
+    [ "$mode" = ci ] || versions+=(0.2.0)
+    for version in "${versions[@]}"; do
+        tests/integration/build_release.sh "$version" "$work/release-$version" || [ $? = 77 ] || return 1
+    done
+}
+
+# `go install` refuses etcd's module for its replace directives.
+build_etcd37() (
+    mkdir -p "$work/etcd37" && cd "$work/etcd37" &&
+        printf 'module etcd37\ngo 1.26\nrequire go.etcd.io/etcd/server/v3 v3.7.5\n' >go.mod &&
+        go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
+)
+
+built_other() {
+    once "build-$1" logged_step build "$1" "build_$1"
+}
+
+# build_for STAGE
+build_for() {
+    case $1 in
+    asan | tsan | fuzz) built "$1" ;;
+    containers | distros) built_other debs ;;
+    upgrade) built_other releases && built gcc ;;
+    etcd37) built_other etcd37 && built gcc ;;
+    trixie) ;;
+    *) built gcc ;;
+    esac
 }

@@ -21,9 +21,32 @@ note_failure() {
     echo "$1" >>"$state/failures"
 }
 
-# note_skips LOG NAME
+# note_failed_test STAGE TEST: fails the stage, and lets --failed repeat the test.
+note_failed_test() {
+    echo "$2" >>"$state/$1.failed"
+}
+
+# forbidden_skips STAGE: filters lines of skips. What a sanitizer or the tarball rules out runs in the stage gcc.
+forbidden_skips() {
+    if [[ $mode = full && ! $1 =~ ^(asan|tsan|distcheck)$ ]]; then
+        cat
+    elif [[ $mode != plain || ${CI:-} = true ]]; then
+        grep -i -E '# *skip.*(missing|not installed|not built|not found|package|no container engine)'
+    fi
+}
+
+# note_skips STAGE TEST LOG: but for the numbered cases of dkv-plugin-check, which do not apply to every plugin.
 note_skips() {
-    grep -a -h -i -E '^(ok|1\.\.0).*# *skip' "$1" 2>/dev/null | sed "s|^|$2: |" >>"$state/skips"
+    local skips line
+    skips=$(grep -a -s -i -E '^(ok|1\.\.0).*# *skip' "$3" | grep -a -v -E '^ok [0-9]+ - [0-9]+: ') || return 0
+    while IFS= read -r line; do
+        if [ -n "$(forbidden_skips "$1" <<<"$line")" ]; then
+            note_failure "$1 $2 cannot run: $line"
+            note_failed_test "$1" "$2"
+        else
+            echo "$1 $2: $line" >>"$state/skips"
+        fi
+    done <<<"$skips"
 }
 
 # note_cpu NAME: reads the output of times(1).
@@ -50,9 +73,9 @@ judge_tap() {
     not_ok=$(grep -a -c -E '^(not ok|Bail out!)' "$log")
     note_counts "$(grep -a -E '^ok' "$log" | grep -a -c -v -i '# skip')" "$not_ok"
     grep -a -E '^(not ok|Bail out!)' "$log" | sed "s|^|$name: |" >>"$state/failures"
-    note_skips "$log" "$name"
     if [ "$rc" != 0 ] || [ "$not_ok" != 0 ]; then
         [ "$not_ok" != 0 ] || note_failure "$name: exit code $rc"
+        grep -a -A 10 -m 5 '^not ok' "$log"
         tail -n 40 "$log"
         return 1
     fi
@@ -60,27 +83,21 @@ judge_tap() {
     return 0
 }
 
-# run_script STAGE SCRIPT [ARGUMENT...]: runs a program that prints TAP.
+# run_script STAGE SCRIPT [ARGUMENT...]: runs a program that prints TAP, on the build with gcc.
 run_script() {
     local stage=$1 log rc=0
     shift
+    pending_among "$stage" <<<"$1" >/dev/null || return 0
     log=$logs/$stage-$(basename "$1").log
-    measured "$stage $1" "$@" >"$log" 2>&1 </dev/null || rc=$?
-    judge_tap "$log" "$1" "$rc"
+    DKV_BUILDDIR=$work/gcc measured "$stage $1" "$@" >"$log" 2>&1 </dev/null || rc=$?
+    note_skips "$stage" "$1" "$log"
+    judge_tap "$log" "$1" "$rc" || note_failed_test "$stage" "$1"
 }
 
 print_skips() {
-    local line
     [ -s "$state/skips" ] || return 0
     echo "skipped:"
-    grep -v 'SKIP the plugin ' "$state/skips" | sort -u | sed 's/^/  /'
-    ! grep -q 'SKIP the plugin ' "$state/skips" ||
-        echo "  cases for what a storage does not claim to do: they are listed above for each plugin"
-    [ "${CI:-}" = true ] || return 0
-    grep -i -E 'missing|not installed|not found|package|no container engine' "$state/skips" | sort -u |
-        while IFS= read -r line; do
-            note_failure "skipped, though CI has everything: $line"
-        done
+    sort -u "$state/skips" | sed 's/^/  /'
 }
 
 sum_of() {
@@ -96,7 +113,7 @@ print_summary() {
     echo "$(sum_of cpu) seconds of CPU time, most of them for:"
     sort -rn "$state/cpu" | head -n 15 | sed 's/^/  /'
     if [ -s "$state/failures" ]; then
-        echo "failed:"
+        echo "failed, and repeated by scripts/test --failed:"
         sort -u "$state/failures" | sed 's/^/  /'
     fi
     say "logs are in $logs"

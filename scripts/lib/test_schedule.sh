@@ -1,45 +1,48 @@
 # shellcheck shell=bash disable=SC2154
-# Runs the selected stages of scripts/test in parallel lanes, each lane one stage after another. Sourced.
+# Runs the selected stages of scripts/test in parallel lanes, each lane one step after another. Sourced.
 #
-# Tests of daemons mostly wait, while builds and linters only compute. So the second kind runs at low priority
-# and takes the CPU time that the first leaves.
+# No build runs beside tests of daemons, because it stalls their disk at any priority. Linters only compute, so
+# they take the CPU time that those tests leave.
 
 is_selected() {
     [[ " $stages " == *" $1 "* ]]
+}
+
+mark_all_pending() {
+    local stage
+    rm -rf "$pending" && mkdir "$pending"
+    echo "$mode" >"$work/mode"
+    for stage in $stages; do : >"$pending/$stage"; done
+}
+
+# pending_among STAGE: filters lines of tests.
+pending_among() {
+    if [ -n "$failed" ] && [ -s "$pending/$1" ]; then grep -x -F -f "$pending/$1"; else cat; fi
 }
 
 # run_stage NAME: its output is printed in one piece when it ends.
 run_stage() {
     local output=$state/$1.output began=$SECONDS verdict=passed
     say "$1"
-    ("stage_$1") >"$output" 2>&1 || verdict=FAILED
+    (build_for "$1" && "stage_$1") >"$output" 2>&1 || verdict=FAILED
+    if [ -s "$state/$1.failed" ]; then
+        verdict=FAILED
+        cp "$state/$1.failed" "$pending/$1"
+    fi
+    [ "$verdict" != passed ] || rm "$pending/$1"
     say "$1 $verdict in $((SECONDS - began)) s" >>"$output"
     flock "$state" cat "$output"
-    echo "$verdict" >"$state/$1.verdict"
 }
 
-# await_stage NAME: returns at once if it is not selected.
-await_stage() {
-    while is_selected "$1" && [ ! -e "$state/$1.verdict" ]; do
-        kill -0 "$$" 2>/dev/null || exit 1
-        sleep 1
-    done
-}
-
-# run_lane STEP...: a step is a stage, build:STAGE for its build alone, or after:STAGE to wait for it.
+# run_lane COMMAND STAGE...: calls the command for those that are selected.
 run_lane() {
-    local step
-    for step in "$@"; do
-        is_selected "${step#*:}" || continue
-        case $step in
-        build:*) built "${step#*:}" ;;
-        after:*) await_stage "${step#*:}" ;;
-        *) run_stage "$step" ;;
-        esac
+    local stage
+    for stage in "${@:2}"; do
+        ! is_selected "$stage" || "$1" "$stage"
     done
 }
 
-# start_lane NICENESS STEP...: in a process group of its own, so that stop_lanes reaches all its processes.
+# start_lane NICENESS COMMAND STAGE...: in a process group of its own, so that stop_lanes reaches all its processes.
 start_lane() {
     set -m
     (
@@ -48,6 +51,11 @@ start_lane() {
     ) </dev/null &
     lanes+=("$!")
     set +m
+}
+
+await_lanes() {
+    wait
+    lanes=()
 }
 
 stop_lanes() {
@@ -59,7 +67,7 @@ stop_lanes() {
 check_verdicts() {
     local stage
     for stage in $stages; do
-        grep -q -s -x passed "$state/$stage.verdict" || [ "$(sum_of failed)" != 0 ] || note_failure "stage $stage"
+        [ ! -e "$pending/$stage" ] || [ "$(sum_of failed)" != 0 ] || note_failure "stage $stage"
     done
 }
 
@@ -68,14 +76,22 @@ run_stages() {
     trap stop_lanes EXIT
     # A second signal must not interrupt stop_lanes.
     trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
-    start_lane 0 main gcc asan tsan fuzz long kubernetes
-    # The tests of main and gcc run make in their build directory, so other users of it wait for them.
-    start_lane 0 containers after:main after:gcc clients monitoring packages upgrade mutants
-    # These mostly wait, so they have a lane of their own.
-    start_lane 0 after:main after:gcc etcd page
-    start_lane 10 build:asan build:tsan build:fuzz trixie
-    start_lane 10 after:main after:gcc distcheck tidy distros
-    wait
-    lanes=()
+    say "builds"
+    # One lane compiles while another configures.
+    start_lane 0 build_for asan tsan fuzz
+    # shellcheck disable=SC2086
+    start_lane 0 build_for $stages
+    start_lane 0 build_for upgrade
+    await_lanes
+
+    start_lane 0 run_stage main gcc asan tsan
+    start_lane 0 run_stage etcd upgrade etcd37 monitoring
+    start_lane 0 run_stage page clients packages
+    start_lane 10 run_stage lint tidy
+    await_lanes
+
+    # Each of these builds, or takes the whole machine.
+    start_lane 0 run_stage nemeses long fuzz demo containers kubernetes mutants distros trixie distcheck
+    await_lanes
     check_verdicts
 }

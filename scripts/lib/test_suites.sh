@@ -1,15 +1,19 @@
 # shellcheck shell=bash disable=SC2154
 # Which tests of `make check` each stage of scripts/test runs, and how their results are read. Sourced.
+# A test that no pattern names runs under AddressSanitizer in --ci, and on the plain build too in --full.
+
+# The stage main and --ci leave out stacked storages, bounds on space, and tests of the suite and the benchmarks.
+full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench)\.sh'
 
 # The stage main has every test program, the comparison with etcd, and these scripts.
-main_scripts='/(sim|conformance)/|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
-main_scripts+='|/integration/(txn|watch|backup)\.sh'
+main_scripts='/(sim|conformance)/.*\.sh|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
+main_scripts+='|/integration/(txn|watch|backup)\.sh|/etcd/differential\.sh'
 main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages|replica)\.sh'
 
 # Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
 # finds planted bugs. They see the cache and the storage `delay` over one storage each.
 # upgrade_0.3.sh repeats upgrade_0.2.sh on another sample. recipes.sh is about the clients' programs.
-not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|first_steps|storage_bench|suite_bites|backends)\.sh'
+not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|storage_bench|suite_bites|backends)\.sh'
 not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
 not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis))\.sh'
 
@@ -18,7 +22,7 @@ has_threads+='|/etcd/(methods|cluster)\.sh'
 # These start no node, or send requests one by one to one thread; rest_workers.sh repeats rest.sh with more threads.
 not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
 # These vary the files that a node finds at its start, and use its threads as recovery.sh and upgrade.sh do.
-not_for_tsan+='|/(recovery_manual|upgrade_0\.2|volumes)\.sh'
+not_for_tsan+='|/(recovery_manual|upgrade_0\..*|volumes)\.sh'
 # On corrupted pages liblmdb follows wild pointers, from which the plugin recovers and ThreadSanitizer does not.
 not_for_tsan+='|/test_lmdb_(damage|flips)'
 
@@ -29,30 +33,46 @@ same_in_tarball='/lint/(check_(shell|build|musl|web|go)|selftest_runner)\.sh'
 
 # The slowest tests start first, so that none of them runs alone at the end.
 slowest='/(blackbox/quick|sim/simulate|lint/check_shell|conformance/storage_((delay|cache)_)?lmdb)\.sh'
-slowest+='|/(first_steps|cluster|redis|backends|trouble|threads|stops|recovery|recovery_manual|operator|errors|damage)\.sh'
-
-all_tests() {
-    variable "$1" TESTS | tr ' ' '\n'
-}
+slowest+='|/(tokens|storage_away|cluster|redis|backends|trouble|threads|stops|recovery|recovery_manual|operator|errors|damage)\.sh'
 
 # These scripts leave out some checks under a sanitizer.
-need_plain_build='/(members|recovery|secrets|threads|etcd/limits)\.sh'
+need_plain_build='/(members|recovery|secrets|footprint|etcd/limits|blackbox/(quick|verdicts))\.sh'
 
-# Beside the stage asan, the other scripts of tests/integration and tests/etcd run only there, but for main_scripts.
-without_those_of_asan() {
-    KEPT="$main_scripts|$need_plain_build|$not_for_sanitizers" \
-        awk '!/\/(integration|etcd)\/.*\.sh$/ || $0 ~ ENVIRON["KEPT"]'
+programs='/[^/.]*$'
+
+# first_steps.sh builds dkv, so it has the stage demo to itself.
+all_tests() {
+    variable "$1" TESTS | tr ' ' '\n' | grep -v '/first_steps\.sh'
 }
 
-# tests_of STAGE: one in each line.
-tests_of() {
-    case $1 in
-    main) all_tests gcc | grep -E "$main_scripts|/etcd/differential\.sh|/[^/.]*$" ;;
-    gcc) if is_selected asan; then all_tests gcc | without_those_of_asan; else all_tests gcc; fi ;;
-    asan) all_tests asan | grep -v -E "$not_for_sanitizers" ;;
-    tsan) all_tests tsan | grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
-    distcheck) all_tests gcc | grep -E "$in_tarball" | grep -v -E "$same_in_tarball" ;;
+# select_tests STAGE: filters lines of tests. In --ci, each script runs on one of the two builds.
+select_tests() {
+    local with_gcc="$main_scripts|$need_plain_build|$not_for_sanitizers"
+    case $mode:$1 in
+    *:main) grep -E "$programs|$main_scripts" | grep -v -E "$full_only" ;;
+    *:lint) grep /lint/ ;;
+    ci:gcc) grep -E "$programs|$with_gcc" | grep -v -E "/lint/|$full_only" ;;
+    ci:asan) grep -v -E "$with_gcc|$full_only" ;;
+    *:gcc) grep -v /lint/ ;;
+    *:asan) grep -v -E "$not_for_sanitizers" ;;
+    *:tsan) grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
+    *:distcheck) grep -E "$in_tarball" | grep -v -E "$same_in_tarball" ;;
     esac
+}
+
+# tests_of STAGE [BUILD]: one in each line.
+tests_of() {
+    all_tests "${2:-$1}" | select_tests "$1"
+}
+
+list_tests() {
+    local stage tests
+    tests=$(all_tests gcc)
+    for stage in $stages; do
+        echo "$stage"
+        select_tests "$stage" <<<"$tests" | pending_among "$stage" | sed "s/^/$stage /"
+    done
+    return 0
 }
 
 # These two turn lines of tests into a value for make.
@@ -68,21 +88,23 @@ slowest_first() {
 
 # run_suite STAGE BUILD: runs make check with the tests of the stage, and counts the results.
 run_suite() {
-    local stage=$1 dir=$work/$2 output=$logs/$1-check.log tests test rc=0
-    tests=$(tests_of "$stage")
-    rm -f "$dir/test-suite.log"
+    local stage=$1 dir=$work/$2 output=$logs/$1-check.log summary=$1-suite.log tests test rc=0
     # Tests of daemons mostly wait for elections and timeouts, so more of them run than there are cores.
-    make -C "$dir" -k -j$((3 * jobs)) check TESTS="$(slowest_first <<<"$tests")" \
+    local at_once=$((4 * jobs))
+    [ "$stage" != lint ] || at_once=$jobs
+    tests=$(tests_of "$stage" "$2" | pending_among "$stage")
+    rm -f "$dir/$summary"
+    make -C "$dir" -k -j"$at_once" check TESTS="$(slowest_first <<<"$tests")" TEST_SUITE_LOG="$summary" \
         check_PROGRAMS="$(programs_among <<<"$tests")" >"$output" 2>&1 </dev/null || rc=$?
-    if [ ! -s "$dir/test-suite.log" ]; then
+    if [ ! -s "$dir/$summary" ]; then
         tail -n 40 "$output"
         note_failure "$stage: make check ended with $rc before any test; see $output"
         return 1
     fi
-    cp "$dir/test-suite.log" "$logs/$stage-test-suite.log"
-    count_suite "$stage" "$dir/test-suite.log" || rc=1
+    cp "$dir/$summary" "$logs/"
+    count_suite "$stage" "$dir/$summary" || rc=1
     for test in $tests; do
-        note_test "$stage ${test%.sh}" "$dir/${test%.sh}"
+        note_test "$stage" "$test" "$dir/${test%.sh}"
     done
     [ "$rc" = 0 ] || show_failures "$stage" "$output" "$dir"
     return "$rc"
@@ -98,12 +120,13 @@ count_suite() {
     [ "$bad" = 0 ]
 }
 
-# note_test NAME PATH: its skips, and the times that tests/driver.sh has written.
+# note_test STAGE TEST PATH: its result and skips, and the times that tests/driver.sh has written.
 note_test() {
-    [ -f "$2.trs" ] || return 0
-    note_skips "$2.log" "$1"
-    awk -v name="$1" '/^milliseconds / { printf "%.0f %s\n", $2 / 1000, name }' "$2.trs" >>"$state/times"
-    note_cpu "$1" <"$2.trs"
+    grep -q -s '^:recheck: no' "$3.trs" || note_failed_test "$1" "$2"
+    [ -f "$3.trs" ] || return 0
+    note_skips "$1" "$2" "$3.log"
+    awk -v name="$1 $2" '/^milliseconds / { printf "%.0f %s\n", $2 / 1000, name }' "$3.trs" >>"$state/times"
+    note_cpu "$1 $2" <"$3.trs"
 }
 
 # show_failures STAGE OUTPUT DIRECTORY: prints the ends of the logs, because CI keeps nothing else.
@@ -116,7 +139,7 @@ show_failures() {
             say "$name:"
             grep -a -v -E '^(ok|PASS:)' "$3/${name%.sh}.log" | tail -n 30
         done
-    say "$1: the output of the failed tests is in $3/test-suite.log"
+    say "$1: the output of the failed tests is in $logs/$1-suite.log"
 }
 
 # plugin_counts LOG...: what passed in each, and which cases were skipped for what the plugin does not claim.

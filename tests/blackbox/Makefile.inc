@@ -36,6 +36,7 @@ tests_blackbox_dkvd_sites_LDFLAGS = $(dkvd_LDFLAGS)
 tests_blackbox_dkvd_sites_LDADD = $(dkvd_LDADD)
 
 dist_check_SCRIPTS += tests/blackbox/quick.sh
+EXTRA_DIST += tests/blackbox/all.sh
 EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.sh tests/blackbox/nemeses.sh \
     tests/blackbox/nemeses_files.sh tests/blackbox/nemeses_members.sh tests/blackbox/nemeses_sites.sh \
     tests/blackbox/nemeses_memory.sh tests/blackbox/bad_memory.c \

@@ -77,11 +77,6 @@ ok "the image builds, $(docker image inspect -f '{{.Size}}' "dkv:$DKV_IMAGE_TAG"
 check "the image does not run as root" \
     test "$(docker image inspect -f '{{.Config.User}}' "dkv:$DKV_IMAGE_TAG")" = 10001:10001
 
-# scripts/test has the image made, which is mostly waiting for packages, while other tests run.
-while [ -n "${TEST_GO:-}" ] && [ ! -e "$TEST_GO" ]; do
-    kill -0 "$PPID" 2>/dev/null || give_up "who started this is there"
-    sleep 0.5
-done
 for port in 8501 8502 8503 8504 8505 8371 8372 8373 8374 8375; do
     port_is_free "$port" || give_up "port $port, which docker-compose.yml publishes, is taken"
 done

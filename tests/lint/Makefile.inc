@@ -18,5 +18,5 @@ dist_check_SCRIPTS += \
     tests/lint/check_symbols.sh \
     tests/lint/selftest.sh tests/lint/selftest_runner.sh
 EXTRA_DIST += tests/lint/abi.c tests/lint/abi.xml tests/lint/lib.sh tests/lint/style_exceptions tests/rules .clang-format
-# Not part of `make check`, where a newer clang-tidy would fail the build of a release. scripts/test --full runs it.
+# Not part of `make check`, where a newer clang-tidy would fail the build of a release. scripts/test --ci runs it.
 EXTRA_DIST += tests/lint/check_tidy.sh tests/lint/legacy_files .clang-tidy

@@ -22,7 +22,7 @@ grep -rnoE '\b[RI]-[A-Z]*[0-9]+\b' core include plugins | while IFS=: read -r fi
 done >>"$findings"
 lint_result "comments name rules that are there"
 
-# A run takes only a tenth of the mutants, and would find this late.
+# Only scripts/test --full runs the mutants, and would find this late.
 tests/mutants/table.py check >>"$findings" 2>&1
 lint_result "the table of mutants agrees with the code"
 lint_done

@@ -1,7 +1,8 @@
 #!/bin/sh
 # C files pass clang-tidy with the project's .clang-tidy, unless tests/lint/legacy_files lists them.
 #
-# usage: tests/lint/check_tidy.sh [FILE...]
+# usage: tests/lint/check_tidy.sh [--changed | FILE...]
+# --changed leaves out a file that has passed in this build directory, unless it, any header or a setting is newer.
 # Paths are relative to the root of the tree. The compiler flags come from the Makefile in DKV_BUILDDIR or build/.
 . "$(dirname "$0")/lib.sh"
 
@@ -28,10 +29,24 @@ write_rules()
         printf '%s\n' '$(JANSSON_CFLAGS) $(HIREDIS_CFLAGS) $(OPENSSL_CFLAGS) $(CMOCKA_CFLAGS) -I$(top_srcdir) \
             -I$(top_srcdir)/tests -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim -I$(top_builddir) \
             -isystem core'
+        printf '\t@mkdir -p $(@D) && touch $@.ok\n'
     done
 }
 
-if [ $# -gt 0 ]; then printf '%s\n' "$@"; else c_files | without_legacy_files; fi >"$scratch/files"
+# Each file that passes leaves a stamp below tidy/ in the build directory.
+only_changed()
+{
+    newest=$(c_files | grep '\.h$' | xargs ls -t .clang-tidy "$builddir/config.h" | sed -n 1p)
+    while IFS= read -r file; do
+        find "$builddir/tidy/$file.ok" -newer "$file" -newer "$newest" 2>/dev/null | grep -q . || echo "$file"
+    done
+}
+
+case ${1:-} in
+'') c_files | without_legacy_files ;;
+--changed) shift && c_files | without_legacy_files | only_changed ;;
+*) printf '%s\n' "$@" ;;
+esac >"$scratch/files"
 { echo 'dkv-tidy:' && write_rules <"$scratch/files"; } >"$scratch/rules"
 status=0
 if ! MAKEFLAGS='' make -s -k -O -j"$(nproc)" -C "$builddir" -o Makefile -f Makefile -f "$scratch/rules" dkv-tidy \

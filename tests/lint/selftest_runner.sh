@@ -14,14 +14,19 @@ need_package_lists() { :; }
 generate_configure() { :; }
 configure_if_stale() { :; }
 compile() { echo "build-$1" >>ran && [ "$1" != "${BROKEN_BUILD:-}" ]; }
+build_debs() { compile debs; }
+build_releases() { compile releases; }
+build_etcd37() { compile etcd37; }
+variable() {
+    echo tests/unit/test_new tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
+        tests/conformance/storage_delay_lmdb.sh
+}
+failing() { echo "${FAILING:+not }ok 1 in $mode"; }
 record() {
-    case $1 in
-    asan | tsan | fuzz) built "$1" ;;
-    *) built gcc ;;
-    esac || return
     echo "$1" >>ran
     [ "$1" != "${SILENT:-}" ] || return 1
-    if [ "$1" = "${FAILING:-}" ]; then run_script "$1" echo 'not ok 1'; else run_script "$1" echo "ok 1 ${SKIP:-}"; fi
+    [[ $1 != "${FAILING:-}" && $1 != "${FIXED:-}" ]] || run_script "$1" failing
+    run_script "$1" echo "ok 1 ${SKIP:-}"
 }
 for name in $(compgen -A function stage_); do eval "$name() { record ${name#stage_}; }"; done
 STAGES
@@ -34,24 +39,45 @@ run() {
 }
 
 stages_run() { grep -v '^build-' "$work/ran" | sort | xargs; }
-in_order() { grep -x -E "$1" "$work/ran" | xargs; }
+# stages_of TEST: in the output of --list.
+stages_of() { awk -v test="tests/$1" '$2 == test { print $1 }' "$work/output" | xargs; }
 
+is "--failed needs an earlier run" 64 "$(run --failed | cut -d ' ' -f 1)"
 is "the default passes" '0 1 passed, 0 failed' "$(run)"
 is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--full adds up all stages" '0 16 passed, 0 failed' "$(run --full)"
-is "and runs each once" \
-    'asan clients containers distcheck distros etcd fuzz gcc monitoring mutants packages page tidy trixie tsan upgrade' \
-    "$(stages_run)"
-is "each build is made once" 4 "$(grep -c '^build-' "$work/ran")"
-is "distcheck waits for the tests in its directory" 'gcc distcheck' "$(in_order 'gcc|distcheck')"
-is "so do the mutants" 'gcc mutants' "$(in_order 'gcc|mutants')"
+is "--ci adds up its stages" '0 8 passed, 0 failed' "$(run --ci)"
+is "and runs each once" 'asan clients etcd gcc lint page tidy upgrade' "$(stages_run)"
+is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/ran" | sort | xargs)"
+is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
+is "and runs each stage of --help once, with main as part of gcc" \
+    "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 != "main" { print $1 }' | sort | xargs)" "$(stages_run)"
+is "each build is made once, before any stage" '1 2 3 4 5 6 7' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
 run --quick --distcheck >/dev/null
-is "--quick with --distcheck" 'distcheck gcc' "$(stages_run)"
+is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null
 is "--only" 'kubernetes long tsan' "$(stages_run)"
 is "an unknown stage is refused" '64 there is no stage gc; see scripts/test --help' "$(run --only gc)"
-is "a failed test fails the run" '1 1 passed, 1 failed' "$(FAILING=tidy run --only asan,tidy)"
+is "a failed test fails the run" '1 2 passed, 1 failed' "$(FAILING=tidy run --only asan,tidy)"
 is "so does a stage that fails without a word" '1 1 passed, 1 failed' "$(SILENT=tidy run --only asan,tidy)"
 is "a failed build counts once" '1 1 passed, 1 failed' "$(BROKEN_BUILD=gcc run --only asan,clients,tidy)"
 is "in CI a missing tool is a failure" '1 0 passed, 1 failed' "$(AS_CI=true SKIP='# SKIP missing: jq' run)"
+is "--failed repeats the stage of that skip" '0 1 passed, 0 failed' "$(run --failed)"
+is "--ci allows other skips" '0 1 passed, 0 failed' "$(FIXED=gcc SKIP='# SKIP needs root' run --ci --only gcc)"
+is "--full does not" '1 1 passed, 1 failed' "$(FIXED=gcc SKIP='# SKIP needs root' run --full --only gcc)"
+
+FAILING=page SILENT=tidy run --ci >/dev/null
+is "--failed repeats a failed test, and a silent stage" '1 1 passed, 1 failed' "$(FAILING=page run --failed)"
+is "and no other stage" 'page tidy' "$(stages_run)"
+check "in the same mode" grep -q 'not ok 1 in ci' "$work/output"
+is "until the test passes" '0 1 passed, 0 failed' "$(FIXED=page run --failed)"
+is "and nothing is left" '0 0 passed, 0 failed' "$(run --failed)"
+
+run --ci --list >/dev/null
+is "--ci runs a new script under ASan" asan "$(stages_of integration/new.sh)"
+is "a main script with gcc" gcc "$(stages_of integration/rest.sh)"
+is "a new lint once" lint "$(stages_of lint/check_new.sh)"
+is "programs on both builds" 'gcc asan, gcc asan' "$(stages_of unit/test_new), $(stages_of conformance/test_new)"
+is "and no stacked storage" '' "$(stages_of conformance/storage_delay_lmdb.sh)"
+run --full --list >/dev/null
+is "--full has that too" 'asan gcc tsan' "$(stages_of conformance/storage_delay_lmdb.sh)"
 finish
