@@ -89,8 +89,8 @@ tests_bench_storage_bench_LDADD = $(CORE_LIBS)
 dist_check_SCRIPTS += tests/bench/storage_bench.sh
 
 noinst_PROGRAMS += tests/bench/cache_policies
-tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c tests/bench/cache_rivals.c \
-    tests/bench/cache_rivals.h plugins/storage/cache/policy.c plugins/storage/cache/policy.h
+tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c \
+    plugins/storage/cache/policy.c plugins/storage/cache/policy.h
 tests_bench_cache_policies_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins/storage/cache
 tests_bench_cache_policies_LDADD = $(CORE_LIBS) -lm
 dist_check_SCRIPTS += tests/bench/cache_policies.sh

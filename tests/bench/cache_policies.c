@@ -1,9 +1,8 @@
-/* How often each policy of eviction finds a key in the cache:
+/* How often the eviction policy of the cache plugin finds a key:
  *
  *     cache_policies [KEYS]
  *
- * The first row is the policy of the cache plugin, its own code; the others are in cache_rivals.c.  All
- * keys cost the same, and there is room for 5 % of them.  Each trace has 4 reads for each key (1000000),
+ * All keys cost the same, and there is room for 5 % of them.  Each trace has 4 reads for each key (1000000),
  * of which the first quarter only fills the cache.  The table is in docs/benchmarks.md. */
 #include <math.h>
 #include <stdio.h>
@@ -11,7 +10,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
-#include "cache_rivals.h"
+#include "base/rng.h"
 #include "policy.h"
 
 enum { ROOM_SHARE = 20, READS_PER_KEY = 4, MOVES = 8, KEYS_MIN = 10000, KEYS_MAX = 10000000 };
@@ -100,6 +99,14 @@ struct own {
     } * keys;
 };
 
+static uint64_t hash_of(uint32_t key)
+{
+    uint64_t h = key * 0x9e3779b97f4a7c15u;
+
+    h = (h ^ h >> 32) * 0xd6e8feb86659fd93u;
+    return h ^ h >> 32;
+}
+
 static bool own_read(struct own *own, uint32_t key)
 {
     struct own_key *k = &own->keys[key];
@@ -112,7 +119,7 @@ static bool own_read(struct own *own, uint32_t key)
     while (policy_cost(&own->policy) >= own->policy.max &&
            (evicted = policy_evict(&own->policy)) != NULL)
         container_of(evicted, struct own_key, node)->is_kept = false;
-    k->node.hash = (uint32_t)(rival_spread(key) >> 16);
+    k->node.hash = (uint32_t)(hash_of(key) >> 16);
     k->node.cost = 1;
     k->is_kept = true;
     policy_add(&own->policy, &k->node);
@@ -121,18 +128,9 @@ static bool own_read(struct own *own, uint32_t key)
 
 /* --- the table --- */
 
-static const struct {
-    const char *name;
-    bool (*read)(struct rival *r, uint32_t key); /* NULL: the plugin's */
-} policies[] = {
-    {"S3-FIFO (the plugin)", NULL},  {"LRU", rival_lru}, {"SIEVE", rival_sieve}, {"ARC", rival_arc},
-    {"W-TinyLFU", rival_w_tiny_lfu},
-};
-
-static double hit_percent(struct trace *t, size_t trace, size_t policy)
+static double hit_percent(struct trace *t, size_t trace)
 {
     uint32_t reads = t->keys * READS_PER_KEY, room = t->keys / ROOM_SHARE, hits = 0;
-    struct rival *rival = rival_new(t->keys, room);
     struct own own = {.keys = xcalloc(t->keys, sizeof(*own.keys))};
 
     if (!policy_init(&own.policy, room, room))
@@ -140,14 +138,12 @@ static double hit_percent(struct trace *t, size_t trace, size_t policy)
     rng_init(&t->rng, 1);
     for (uint32_t at = 0; at < reads; at++) {
         uint32_t key = traces[trace].read(t, at);
-        bool is_hit = policies[policy].read == NULL ? own_read(&own, key)
-                                                    : policies[policy].read(rival, key + 1);
+        bool is_hit = own_read(&own, key);
 
         hits += is_hit && at >= reads / 4;
     }
     policy_fini(&own.policy);
     free(own.keys);
-    rival_free(rival);
     return 100.0 * hits / (reads - reads / 4);
 }
 
@@ -165,15 +161,10 @@ int main(int argc, char **argv)
     printf("| hits in %% |");
     for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++)
         printf(" %s |", traces[i].name);
-    printf("\n|---|---|---|---|---|---|\n");
-    for (size_t p = 0; p < sizeof(policies) / sizeof(policies[0]); p++) {
-        printf("| %s |", policies[p].name);
-        for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++) {
-            printf(" %.1f |", hit_percent(&t, i, p));
-            (void)fflush(stdout);
-        }
-        puts("");
-    }
+    printf("\n|---|---|---|---|---|---|\n| S3-FIFO |");
+    for (size_t i = 0; i < sizeof(traces) / sizeof(traces[0]); i++)
+        printf(" %.1f |", hit_percent(&t, i));
+    puts("");
     free(t.popular);
     return 0;
 }
