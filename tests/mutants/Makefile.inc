@@ -2,4 +2,4 @@
 EXTRA_DIST += tests/mutants/run.sh tests/mutants/table tests/mutants/table.py
 .PHONY: mutants
 mutants:
-	@MAKE='$(MAKE)' $(SHELL) $(srcdir)/tests/mutants/run.sh $(MUTANTS)
+	@MAKE='$(MAKE)' $(srcdir)/tests/mutants/run.sh $(MUTANTS)
