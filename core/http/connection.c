@@ -82,7 +82,8 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
 static void refuse_memory(struct http_conn *conn, int status)
 {
     if (status == DKV_ETOOBIG)
-        http__conn_refuse(conn, 429, "overloaded", "too many bytes of requests are in flight");
+        http__conn_refuse(conn, 429, "overloaded",
+                          "too many bytes of requests are in flight (http.max_bytes_in_flight)");
     else
         http__conn_refuse(conn, 503, "out_of_memory", "no memory for the request");
 }

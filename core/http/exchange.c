@@ -56,13 +56,14 @@ void http__exchange_free(struct exchange *ex)
     list_push_front(&server->spares, &ex->link);
 }
 
-/* Counts size bytes before they are taken, so that the limit is one. */
+/* Counts size bytes before they are taken, so that the limit is one.  One request alone may exceed it:
+ * its body has its own limit, and no repetition would find more room. */
 static int hold(struct exchange *ex, size_t size)
 {
     struct http_server *server = ex->server;
 
-    if (size > server->config.in_flight_bytes_max ||
-        server->held_bytes > server->config.in_flight_bytes_max - size)
+    if (server->held_bytes > ex->held &&
+        server->held_bytes + size > server->config.in_flight_bytes_max)
         return DKV_ETOOBIG;
     server->held_bytes += size;
     ex->held += size;

@@ -559,7 +559,10 @@ const char *api_error_body(void *ctx, const struct http_error *error, struct buf
 
     /* The server knows how long a body may be, but not what decides it. */
     if (error->status == 413 && (is_path(error->path, "/txn") || is_path(error->path, "/leases"))) {
-        snprintf(detail, sizeof(detail), "%s; split the request", error->detail);
+        snprintf(detail, sizeof(detail), "%s%s; split the request", error->detail,
+                 is_path(error->path, "/txn")
+                     ? " (512 KiB and twice cluster.value_max, at most 8 MiB)"
+                     : "");
         dump(body, problem_json(problem_too_large.status, problem_too_large.code,
                                 problem_too_large.title, detail, OUTCOME_NONE, error->request_id));
         return problem_type;

@@ -240,19 +240,25 @@ static void test_urgent_requests_are_taken_when_too_many_are_in_flight(void **st
 static void test_too_many_bytes_in_flight_are_429(void **state)
 {
     char block[8192];
-    int fd;
+    int fd, alone;
 
     (void)state;
     the->config.in_flight_bytes_max = 16384;
     restart();
     fd = client_new();
     memset(block, 'b', sizeof(block));
+    alone = client_new();
+    client_send(alone, "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 65536\r\n\r\n");
+    for (int i = 0; i < 7; i++)
+        client_send_bytes(alone, block, sizeof(block));
+    await(the->server->held_bytes > 16384);
     client_send(fd, "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 65536\r\n\r\n");
     for (int i = 0; i < 8; i++)
         client_send_bytes(fd, block, sizeof(block));
     expect(fd, "HTTP/1.1 429 ");
     expect_end(fd);
     close(fd);
+    close(alone);
     await(the->server->held_bytes == 0);
 }
 
