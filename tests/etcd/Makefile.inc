@@ -1,6 +1,11 @@
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/etcd/differential.sh tests/etcd/methods.sh tests/etcd/cluster.sh \
     tests/etcd/access.sh tests/etcd/limits.sh
+if PLUGIN_STORAGE_REDIS
+if PLUGIN_STORAGE_CACHE
+dist_check_SCRIPTS += tests/integration/write_limits.sh
+endif
+endif
 endif
 EXTRA_DIST += tests/etcd/lib.sh tests/etcd/client.py tests/etcd/messages.py tests/etcd/nodes.py \
     tests/etcd/raw.py tests/etcd/tap.py tests/etcd/differential.py tests/etcd/generator.py \

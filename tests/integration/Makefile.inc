@@ -51,6 +51,9 @@ EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/i
 dist_check_SCRIPTS += tests/integration/plugin_abi.sh
 EXTRA_DIST += tests/plugins/abi-1.0
 dist_check_SCRIPTS += tests/integration/volumes.sh
+dist_check_SCRIPTS += tests/integration/mixed_members.sh
+EXTRA_DIST += tests/integration/mixed_cluster.py tests/integration/mixed_members.py \
+    tests/integration/write_limits.py tests/integration/data_0.3_long_key.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
 EXTRA_DIST += tests/integration/backup_1.backup
 dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh

@@ -3,6 +3,7 @@
 run_python in nodes.sh provides the work directory, the ports and the programs.
 """
 import http.client
+import itertools
 import json
 import os
 import signal
@@ -18,7 +19,7 @@ PATIENCE_S = 120
 WORK = os.environ["TEST_WORK"]
 SRCDIR = os.environ["TEST_SRCDIR"]
 BUILDDIR = os.environ["TEST_BUILDDIR"]
-_ports = iter(range(int(os.environ["TEST_PORTS"]), int(os.environ["TEST_PORTS"]) + 60))
+_ports = itertools.cycle(range(int(os.environ["TEST_PORTS"]), int(os.environ["TEST_PORTS"]) + 60))
 
 
 def free_port():

@@ -1,0 +1,111 @@
+"""The scenarios of mixed_members.sh."""
+import tarfile
+
+from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
+from nodes import SRCDIR, Tap, equal, tests_of, wait_for
+
+SMALL = {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"}
+MIB = 1 << 20
+
+
+def test_a_log_that_release_0_3_could_not_apply_opens():
+    """In the sample, 0.3.0 has committed a put of a 510-byte key with a TTL, and exits at each start."""
+    cluster = MixedCluster(1, SMALL)
+    node, key = cluster.nodes[0], "k" * 510
+    with tarfile.open(SRCDIR + "/tests/integration/data_0.3_long_key.tar.xz") as sample:
+        sample.extractall(node.path)
+    with cluster:
+        equal(node.get("a"), b"b")
+        cluster.common["cluster.key_max"] = "510B"
+        cluster.restart()
+        equal(node.get(key), b"v")
+        lease = must(node, "POST", "/txn", {"then": [{"get": {"key": key}}]}).json()["results"][0]["items"][0]["lease"]
+        must(node, "DELETE", "/leases/" + lease, headers=once())
+        equal(node.get(key), None)
+        cluster.await_agreement()
+
+
+def test_the_longest_keys_have_a_lease_on_each_storage():
+    """They are more than one scan reads, and reach the third node in a snapshot."""
+    keys = sorted(str(i).rjust(499 + i % 12, "k") for i in range(1500))
+    settings = {**SMALL, "cluster.key_max": "510B", "snapshot.log_size": "64KiB", "snapshot.keep_size": 0}
+    with MixedCluster(3, settings, {"n2": {"storage.plugin": "memory"}}, absent=["n3"]) as cluster:
+        first = cluster.nodes[0]
+        lease = grant(first)
+        for at in range(0, len(keys), 100):
+            puts = [{"put": {"key": key, "value": "v", "lease": lease}} for key in keys[at:at + 100]]
+            must(first, "POST", "/txn", {"then": puts})
+        cluster.absent.clear()
+        for step in cluster.restart, lambda: back_up_and_restore(first):
+            step()
+            for node in cluster.nodes:
+                equal(sorted(must(node, "GET", "/leases/" + lease).json()["keys"]), keys)
+        must(first, "DELETE", "/leases/" + lease, headers=once())
+        cluster.restart()
+        equal([node.get(keys[-1]) for node in cluster.nodes], [None] * 3)
+        cluster.await_agreement()
+
+
+def test_two_of_three_have_all_features():
+    with MixedCluster(3, SMALL, absent=["n3"]) as cluster:
+        cluster.restart()
+        must(cluster.leader(), "POST", "/cluster/leader", {"name": cluster.follower().name})
+        for node in cluster.running():
+            node.put(node.name, "v", "?lease=" + grant(node))
+        back_up_and_restore(cluster.follower())
+        cluster.absent.clear()
+        cluster.start()
+        equal(cluster.nodes[2].get("n1"), b"v")
+        cluster.await_agreement()
+
+
+def restart_without_third(cluster):
+    def have_met_all(node):
+        with open(node.path + "/PEERS") as peers:
+            return [line.split()[-1] != "0" for line in peers] == [True, True]
+    cluster.nodes[0].put("plain", "v")
+    wait_for(lambda: all(have_met_all(node) for node in cluster.nodes), "all hellos")
+    cluster.absent.add("n3")
+    cluster.restart()
+
+
+def test_the_first_lease_needs_no_member_that_is_down():
+    with MixedCluster(3, SMALL) as cluster:
+        restart_without_third(cluster)
+        grant(cluster.nodes[0])
+
+
+def test_no_lease_is_granted_that_a_member_cannot_hold():
+    with MixedCluster(3, own={"n3": {'storage "lmdb".map_size': "2MiB"}}) as cluster:
+        wait_for(lambda: "48 bytes more than cluster.value_max" in log_of(cluster.nodes[2]), "the warning")
+        restart_without_third(cluster)
+        answer = cluster.nodes[0].ask_settled("POST", "/leases", {"ttl": "1h"})
+        equal((answer.status, answer.json()["code"]), (501, "upgrade_first"))
+
+
+def test_a_storage_with_leases_lowers_a_value_max_that_it_cannot_hold():
+    with MixedCluster(1, {'storage "lmdb".map_size': "8MiB"}) as cluster:
+        node = cluster.nodes[0]
+        lease = grant(node)
+        cluster.common["cluster.value_max"] = "4MiB"
+        cluster.restart()
+        for size, status in (4 * MIB - 24, 201), (4 * MIB - 23, 413):
+            equal(node.ask_settled("PUT", "/kv/k?lease=" + lease, b"v" * size, once()).status, status)
+
+
+def test_a_token_is_revoked_after_value_max_was_lowered():
+    with MixedCluster(2, SMALL, tokens=True) as cluster:
+        for name in "ab":
+            must(cluster.leader(), "PUT", "/access/tokens/" + name, {"rules": ["allow read *"]})
+        cluster.common["cluster.value_max"] = "16B"
+        cluster.restart()
+        node = cluster.follower()
+        equal(node.ask_settled("PUT", "/access/tokens/c", {"rules": ["allow read *"]}).status, 413)
+        node.ask_settled("DELETE", "/access/tokens/a")
+        equal(node.ask_settled("GET", "/access/tokens/a").status, 404)
+
+
+tap = Tap()
+for test in tests_of(globals()):
+    tap.run(test)
+tap.finish()
