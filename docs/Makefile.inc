@@ -64,3 +64,4 @@ nobase_dist_doc_DATA += docs/decisions/0043-live-restore.md
 nobase_dist_doc_DATA += docs/decisions/0044-libcurl.md
 nobase_dist_doc_DATA += docs/decisions/0045-etcd-module.md
 nobase_dist_doc_DATA += docs/decisions/0046-fewer-messages.md
+nobase_dist_doc_DATA += docs/decisions/0047-lock-queue.md

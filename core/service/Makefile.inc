@@ -10,6 +10,8 @@ libdkvcore_a_SOURCES += \
     core/service/txn_read.c core/service/txn_receipt.c core/service/txn_results.c \
     core/service/list.c \
     core/service/lock.h core/service/lock.c \
+    core/service/lock_lease.h core/service/lock_lease.c \
+    core/service/lock_queue.h core/service/lock_queue.c \
     core/service/watch.h core/service/watch_private.h core/service/watch.c \
     core/service/watch_deliver.c core/service/watch_index.h core/service/watch_index.c \
     core/service/watch_match.c core/service/watch_sweep.c \

@@ -1,5 +1,6 @@
 #include "service/leases.h"
 
+#include "service/lock_lease.h"
 #include "service/private.h"
 #include "service/rights.h"
 
@@ -71,6 +72,8 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
         return status;
     if (kv_lease_decode(key, record->value, &stored) != DKV_OK)
         return DKV_ECORRUPT;
+    if (lock_lease_is_internal(&stored))
+        return SERVICE_ENOT_OWNER;
     lease->is_foreign =
         !kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op));
     if (lease->is_foreign && !lease->is_public)

@@ -1,22 +1,18 @@
 /* An attempt is one transaction.  A request that waits has a watch on the key and a place in the
- * key's queue on this thread.  Only the first in a queue tries when the key is deleted, so that a
- * handover costs one log entry for each thread and not for each waiter. */
+ * lock's queue.  Only the first in the queue tries when the key is deleted, so the log entries of a
+ * handover do not grow with the waiters. */
 #include "service/lock.h"
 
-#include <stdlib.h>
-#include <string.h>
-
+#include "access/secret.h"
+#include "base/assert.h"
 #include "base/clock.h"
-#include "base/mem.h"
+#include "base/codec.h"
 #include "service/rights.h"
-#include "service/watch_private.h"
 
-struct lock_queue {
-    struct kv_table_link link;
-    struct list waiters;
-    uint64_t taken, freed; /* the newest revisions at which the key is known to exist, and not to */
-    size_t key_len;
-    uint8_t key[];
+enum attempt {
+    ATTEMPT_GATED,   /* A newcomer takes a free lock only if it has no gate. */
+    ATTEMPT_IN_TURN, /* Nobody is ahead. */
+    ATTEMPT_BEHIND   /* It only finds out whether its lease has the lock already. */
 };
 
 static struct service_lock *lock_of(const struct service_op *op)
@@ -26,48 +22,7 @@ static struct service_lock *lock_of(const struct service_op *op)
 
 static void attempt(struct service_lock *lock);
 
-/* --- queues --- */
-
-static struct dkv_slice key_of(const struct kv_table_link *link)
-{
-    const struct lock_queue *queue = container_of(link, const struct lock_queue, link);
-
-    return (struct dkv_slice){queue->key, queue->key_len};
-}
-
-static void join_queue(struct service_lock *lock)
-{
-    struct service *service = lock->watch.op->service;
-    struct kv_table_link *link;
-    uint64_t hash;
-
-    if (service->lock_queues == NULL) {
-        service->lock_queues = xmalloc(sizeof(*service->lock_queues));
-        watch__table_init(service->lock_queues, key_of);
-    }
-    hash = kv_table_hash(service->lock_queues, lock->key);
-    link = kv_table_find(service->lock_queues, hash, lock->key);
-    if (link == NULL) {
-        struct lock_queue *queue = xcalloc(1, sizeof(*queue) + lock->key.len);
-
-        list_init(&queue->waiters);
-        queue->key_len = lock->key.len;
-        memcpy(queue->key, lock->key.data, lock->key.len);
-        link = &queue->link;
-        kv_table_add(service->lock_queues, hash, link);
-    }
-    lock->queue = container_of(link, struct lock_queue, link);
-    list_push(&lock->queue->waiters, &lock->in_queue);
-}
-
-void lock__free(struct service *service)
-{
-    if (service->lock_queues == NULL)
-        return;
-    dkv_assert(service->lock_queues->count == 0);
-    kv_table_fini(service->lock_queues);
-    free(service->lock_queues);
-}
+/* --- the queue --- */
 
 static void raise_to(uint64_t *known, uint64_t revision)
 {
@@ -80,36 +35,53 @@ static void on_turn(struct service_op *op, int status);
 /* The attempt is deferred, so that a row of waiters that fail at once does not recurse. */
 static void try_if_due(struct service_lock *lock)
 {
-    const struct lock_queue *queue = lock->queue;
-    bool is_first = queue->waiters.next == &lock->in_queue;
+    bool is_due = lock->freed > lock->taken && lock_queue_is_first(&lock->waiter);
 
-    if (lock->is_trying || !(lock->must_try || (is_first && queue->freed > queue->taken)))
+    if (lock->is_trying || !(lock->must_try || is_due))
         return;
     lock->is_trying = true;
     (void)lock->park(lock->watch.op);
     service_defer(lock->watch.op, on_turn);
 }
 
-static void wake_first(const struct lock_queue *queue)
+static void on_woken(struct lock_waiter *waiter)
 {
-    try_if_due(container_of(queue->waiters.next, struct service_lock, in_queue));
+    try_if_due(container_of(waiter, struct service_lock, waiter));
 }
 
-static void leave_queue(struct service_lock *lock)
+/* An id of 63 bits.  Each token has tickets of its own, so that none can take the place of another. */
+static uint64_t new_id(struct service_lock *lock)
 {
-    struct lock_queue *queue = lock->queue;
+    struct dkv_slice caller;
+    struct access_hash hash;
+    struct buf text = {0};
 
-    service_watch_cancel(&lock->watch);
-    if (queue == NULL)
-        return;
-    lock->queue = NULL;
-    list_remove(&lock->in_queue);
-    if (list_is_empty(&queue->waiters)) {
-        kv_table_remove(lock->watch.op->service->lock_queues, &queue->link);
-        free(queue);
-    } else {
-        wake_first(queue);
-    }
+    if (lock->ticket.len == 0)
+        return service_txn_new_lease(lock->watch.op, &lock->txn);
+    caller = service_caller_name(lock->watch.op);
+    buf_add(&text, lock->scan.name.owner, LOCK_OWNER_BYTES);
+    buf_add_u8(&text, (uint8_t)caller.len);
+    buf_add(&text, caller.data, caller.len);
+    buf_add(&text, lock->ticket.data, lock->ticket.len);
+    access_hash_of((struct dkv_slice){text.data, text.len}, &hash);
+    buf_fini(&text);
+    return get_u64(hash.bytes) >> 1 | 1;
+}
+
+static void join_queue(struct service_lock *lock)
+{
+    lock->waiter.ticket = lock_ticket_id(&lock->scan.name, new_id(lock));
+    lock->waiter.wake = on_woken;
+    lock_queue_join(lock->watch.op->service, &lock->scan.name, &lock->waiter);
+}
+
+static bool will_ask_again(const struct service_lock *lock, int status)
+{
+    if (lock->ticket.len == 0 || status == DKV_OK)
+        return false;
+    if (status == SERVICE_EGONE || lock->end_status == SERVICE_EGONE)
+        return false;
+    return status != SERVICE_ELOCKED || lock->keeps_ticket;
 }
 
 static void finish(struct service_lock *lock, int status)
@@ -118,7 +90,8 @@ static void finish(struct service_lock *lock, int status)
 
     dkv_assert(done != NULL);
     lock->done = NULL;
-    leave_queue(lock);
+    service_watch_cancel(&lock->watch);
+    lock_queue_leave(&lock->waiter, will_ask_again(lock, status));
     done(lock->watch.op, status);
 }
 
@@ -146,13 +119,12 @@ static enum service_delivery on_changes(struct service_watch *watch,
     size_t cursor = 0;
 
     while (service_changes_next(changes, &cursor, &change)) {
-        raise_to(change.has_new ? &lock->queue->taken : &lock->queue->freed, change.revision);
+        raise_to(change.has_new ? &lock->taken : &lock->freed, change.revision);
         /* Another request has taken the lock with the same lease. */
         if (change.has_new && change.new_record.lease == lock->lease)
             lock->must_try = true;
     }
     try_if_due(lock);
-    wake_first(lock->queue);
     return SERVICE_TAKEN;
 }
 
@@ -174,12 +146,12 @@ static int watch_after(struct service_lock *lock, uint64_t revision)
 {
     int status = DKV_OK;
 
-    if (lock->queue == NULL) {
+    if (lock->waiter.queue == NULL) {
         if (!lock->park(lock->watch.op))
             return SERVICE_ETOO_MANY_WAITING;
         join_queue(lock);
     }
-    raise_to(&lock->queue->taken, revision);
+    raise_to(lock->attempt == ATTEMPT_BEHIND ? &lock->freed : &lock->taken, revision);
     if (!service_watch_is_active(&lock->watch))
         status = service_watch_start(&lock->watch, &lock->scope, revision);
     if (status != SERVICE_ECOMPACTED)
@@ -188,7 +160,7 @@ static int watch_after(struct service_lock *lock, uint64_t revision)
     return DKV_OK;
 }
 
-/* The attempt has found the key taken. */
+/* The attempt has found the key taken, or others ahead. */
 static void wait_or_give_up(struct service_lock *lock)
 {
     int status = lock->end_status;
@@ -218,7 +190,7 @@ static void on_turn(struct service_op *op, int status)
         finish(lock, status);
 }
 
-/* --- after an attempt that found the key, with a lease of the client --- */
+/* --- after an attempt that found the key, with a lease or a ticket of the client --- */
 
 static void on_key(struct service_op *op, int status)
 {
@@ -301,45 +273,71 @@ static void on_given_back(struct service_op *op, int status)
 }
 
 /* Nobody would learn the id of the new lease, so the lock would be useless for its whole TTL.  A
- * client with a lease or an idempotency key can ask again, and then relies on the first attempt. */
+ * client with a lease, an idempotency key or a ticket can ask again, and relies on this attempt. */
 static bool is_orphan(const struct service_lock *lock)
 {
     const struct service_op *op = lock->watch.op;
 
-    return lock->ttl_ms != 0 && lock->idempotency_key.len == 0 &&
+    return lock->ttl_ms != 0 && lock->idempotency_key.len == 0 && lock->ticket.len == 0 &&
            (!op->front_end->is_connected(op) ||
-            (lock->queue != NULL && lock->end_status == SERVICE_EGONE));
+            (lock->waiter.queue != NULL && lock->end_status == SERVICE_EGONE));
 }
 
 static void on_acquired(struct service_lock *lock)
 {
     lock->fence = lock->txn.result.revision;
-    if (lock->queue != NULL)
-        raise_to(&lock->queue->taken, lock->fence);
     if (is_orphan(lock))
         propose_unlock(lock, on_given_back);
     else
         finish(lock, DKV_OK);
 }
 
+static void propose(struct service_lock *lock, enum attempt kind);
+
+static void on_scanned(struct service_op *op, int status)
+{
+    struct service_lock *lock = lock_of(op);
+
+    if (status == DKV_OK)
+        propose(lock, lock->scan.range.has_more ? ATTEMPT_BEHIND : ATTEMPT_IN_TURN);
+    else
+        finish(lock, status);
+}
+
+/* The gate outlives the last waiter, so only the tickets say whether anybody is ahead. */
+static void on_gate_applied(struct service_op *op, int status)
+{
+    struct service_lock *lock = lock_of(op);
+
+    if (status == DKV_OK)
+        lock_queue_find_ticket(op, &lock->scan, on_scanned);
+    else
+        finish(lock, status);
+}
+
 static void on_attempted(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);
     const struct kv_result *result = &lock->txn.result;
+    unsigned outcome = kv_result_outcome(result);
+    /* The test of the gate counts as a grant, which a cluster at its limit of leases refuses. */
+    bool may_have_gate = status == SERVICE_ELEASE_EXISTS || status == REQUEST_EDEADLINES;
 
     lock->is_replayed = status == DKV_OK && kv_result_is_replayed(result);
-    if (status != DKV_OK)
+    if (lock->attempt == ATTEMPT_GATED && may_have_gate)
+        service_await_applied(op, result->revision, on_gate_applied);
+    else if (status != DKV_OK)
         finish(lock, status);
-    else if (kv_result_outcome(result) == KV_OUTCOME_SUCCEEDED)
+    else if (outcome == KV_OUTCOME_SUCCEEDED)
         on_acquired(lock);
-    else if (lock->ttl_ms == 0)
+    else if (lock->ttl_ms == 0 || (lock->ticket.len > 0 && outcome == KV_OUTCOME_ELSE))
         service_await_applied(op, result->revision, on_applied);
     else
         wait_or_give_up(lock);
 }
 
 /* The outcome is SUCCEEDED if the key is new, ELSE if the lease has it, and otherwise REQUIRE. */
-static void attempt(struct service_lock *lock)
+static void build_request(struct service_lock *lock)
 {
     const struct kv_range key = {.kind = KV_RANGE_KEY, .key = lock->key};
     size_t skipped = lock->ttl_ms == 0 ? 1 : 0;
@@ -347,22 +345,52 @@ static void attempt(struct service_lock *lock)
     lock->conditions[0] = (struct kv_condition){.range = key, .target = KV_TARGET_EXISTS};
     lock->conditions[1] =
         (struct kv_condition){.range = key, .target = KV_TARGET_LEASE, .number = lock->lease};
-    lock->ops[0] = (struct kv_txn_op){.kind = KV_TXN_GRANT,
+    lock->ops[0] = (struct kv_txn_op){.kind = KV_TXN_REQUIRE, .condition = &lock->conditions[1]};
+    lock->ops[1] = (struct kv_txn_op){.kind = KV_TXN_GRANT,
                                       .flags = KV_GRANT_UNTIL_EMPTY,
                                       .lease = lock->lease,
                                       .ttl_ms = lock->ttl_ms};
-    lock->ops[1] = (struct kv_txn_op){
+    lock->ops[2] = (struct kv_txn_op){
         .kind = KV_TXN_PUT, .range = key, .value = lock->value, .lease = lock->lease};
-    lock->ops[2] = (struct kv_txn_op){.kind = KV_TXN_REQUIRE, .condition = &lock->conditions[1]};
-    lock->txn.txn.block = (struct kv_txn_block){.conditions = lock->conditions,
-                                                .condition_count = 1,
-                                                .then_ops = lock->ops + skipped,
-                                                .then_count = 2 - skipped,
-                                                .else_ops = &lock->ops[2],
-                                                .else_count = 1};
+    lock->request = (struct kv_txn_block){.conditions = lock->conditions,
+                                          .condition_count = 1,
+                                          .then_ops = &lock->ops[1 + skipped],
+                                          .then_count = 2 - skipped,
+                                          .else_ops = &lock->ops[0],
+                                          .else_count = 1};
+    lock->txn.receipt_block = &lock->request;
+}
+
+static void propose(struct service_lock *lock, enum attempt kind)
+{
+    struct kv_txn_block *block = &lock->txn.txn.block;
+
+    *block = lock->request;
+    if (kind == ATTEMPT_GATED) {
+        /* This grant fails the transaction if the gate exists.  Without keys it creates nothing. */
+        lock->ops[3] = (struct kv_txn_op){.kind = KV_TXN_GRANT,
+                                          .flags = KV_GRANT_UNTIL_EMPTY,
+                                          .lease = lock->scan.name.gate,
+                                          .ttl_ms = LOCK_LEASE_TTL_MS};
+        block->then_count++;
+    } else if (kind == ATTEMPT_BEHIND) {
+        /* Nothing is less than 0, so the `else` branch runs. */
+        lock->conditions[2] = lock->conditions[0];
+        lock->conditions[2].relation = KV_LESS;
+        block->conditions = &lock->conditions[2];
+    }
+    lock->attempt = (uint8_t)kind;
     lock->is_trying = true;
     lock->must_try = false;
     service_txn(lock->watch.op, &lock->txn, on_attempted);
+}
+
+static void attempt(struct service_lock *lock)
+{
+    if (lock->waiter.queue == NULL)
+        propose(lock, ATTEMPT_GATED);
+    else
+        propose(lock, lock_queue_is_first(&lock->waiter) ? ATTEMPT_IN_TURN : ATTEMPT_BEHIND);
 }
 
 static void begin(struct service_op *op, struct service_lock *lock, service_done_fn *done)
@@ -378,17 +406,21 @@ void service_lock(struct service_op *op, struct service_lock *lock, service_done
 {
     dkv_assert((lock->lease == 0) != (lock->ttl_ms == 0));
     dkv_assert(lock->wait_ms == 0 || (lock->park != NULL && lock->idempotency_key.len == 0));
+    dkv_assert(lock->ticket.len == 0 || lock->idempotency_key.len == 0);
     begin(op, lock, done);
     lock->scope.deadline_us = clock_now_us() + lock->wait_ms * 1000;
+    lock_name_init(&lock->scan.name, lock->key);
     if (lock->ttl_ms != 0)
-        lock->lease = service_txn_new_lease(op, &lock->txn);
+        lock->lease = new_id(lock);
+    build_request(lock);
     attempt(lock);
 }
 
 void service_lock_fini(struct service_lock *lock)
 {
-    dkv_assert(lock->done == NULL && lock->queue == NULL);
+    dkv_assert(lock->done == NULL && lock->waiter.queue == NULL);
     service_txn_fini(&lock->txn);
+    service_range_fini(&lock->scan.range);
 }
 
 static void on_unlocked(struct service_op *op, int status)

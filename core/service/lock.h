@@ -6,12 +6,12 @@
 #ifndef SERVICE_LOCK_H
 #define SERVICE_LOCK_H
 
-#include "kv/lease.h"
+#include "service/lock_queue.h"
 #include "service/txn.h"
 #include "service/watch.h"
 
 enum {
-    SERVICE_ELOCKED = -2362,   /* The key exists, and is not on this lease. */
+    SERVICE_ELOCKED = -2362,   /* The key is not on this lease, or others wait for it. */
     SERVICE_ELOCK_GONE = -2363 /* No lock has this fencing token. */
 };
 
@@ -20,7 +20,11 @@ struct service_lock {
     /* One of these.  With a TTL, the attempt that succeeds grants a lease that ends with the key. */
     uint64_t lease, ttl_ms;
     uint64_t wait_ms;
-    struct dkv_slice idempotency_key; /* only without a wait */
+    struct dkv_slice idempotency_key; /* only without a wait and a ticket */
+    /* The client's unique name for this acquisition, or empty.  Requests that share it share their
+     * place in the queue, and their new lease. */
+    struct dkv_slice ticket;
+    bool keeps_ticket; /* The place outlasts the end of the wait, for the next request. */
     /* Called before the request waits, and before each later attempt.  It restarts the age of the
      * op.  False ends the operation with SERVICE_ETOO_MANY_WAITING. */
     bool (*park)(struct service_op *op);
@@ -32,13 +36,16 @@ struct service_lock {
     /* The service's own. */
     service_done_fn *done;
     struct service_txn txn;
-    struct kv_condition conditions[2];
-    struct kv_txn_op ops[3];
+    struct kv_txn_block request; /* an attempt without regard to the queue */
+    struct kv_condition conditions[3];
+    struct kv_txn_op ops[4];
+    uint8_t attempt; /* the kind of the last one */
     struct service_watch watch;
     struct service_watch_scope scope;
-    struct lock_queue *queue; /* NULL until it waits */
-    struct list in_queue;
-    int end_status; /* why it will not wait any longer */
+    struct lock_scan scan;
+    struct lock_waiter waiter;
+    uint64_t taken, freed; /* the newest revisions at which the key existed, and may not have */
+    int end_status;        /* why it will not wait any longer */
     bool is_trying;
     bool must_try; /* even if it is not the first in its queue */
     uint8_t lease_key[KV_LEASE_KEY_BYTES];

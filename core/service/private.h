@@ -26,8 +26,8 @@ struct service {
     uint64_t history_version; /* that the listeners have heard of */
     struct list awaiting;     /* operations that wait until a revision is applied */
     struct service_listener awaiting_listener;
-    struct watchers *watchers;    /* NULL until the first watch */
-    struct kv_table *lock_queues; /* NULL until a request waits for a lock */
+    struct watchers *watchers;       /* NULL until the first watch */
+    struct lock_queues *lock_queues; /* NULL until a request waits for a lock */
     bool is_draining;
     size_t probes_waiting;
     int probe_status; /* of the newest probe, which ended at probe_us */
@@ -77,9 +77,11 @@ void service__cancel_waits(struct service *service);
  * if this node had not heard of the revocation when the request came. */
 int service__reauthorize(struct service_op *op);
 
-/* watch.c, lock.c */
+/* watch.c, lock_queue.c */
 void watch__turn(struct service *service);
 void watch__free(struct service *service);
+void lock__turn(struct service *service);
+bool lock__sweep(struct service *service); /* whether a request still waits for a lock */
 void lock__free(struct service *service);
 
 #endif

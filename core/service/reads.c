@@ -92,12 +92,14 @@ static void refuse_older(const struct service_reads *reads, uint64_t since_us)
 bool service_sweep(struct service *service)
 {
     uint64_t now_us = clock_now_us(), most_us = service->backend->request_timeout_us + GRACE_US;
+    bool has_lock_waiters = lock__sweep(service);
 
     if (now_us > most_us) {
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);
     }
-    return service__sweep_waits(service) || service->gets.count + service->lists.count > 0;
+    return service__sweep_waits(service) || has_lock_waiters ||
+           service->gets.count + service->lists.count > 0;
 }
 
 void reads_begin_past(struct service_op *op, uint64_t revision)

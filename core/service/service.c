@@ -100,6 +100,7 @@ void service_turn(struct service *service)
 {
     struct list *node;
 
+    lock__turn(service);
     watch__turn(service);
     service->turn_bytes = 0;
     while (service->turn_bytes < SERVICE_TURN_BYTES_MAX &&

@@ -43,6 +43,8 @@ struct service_txn {
     struct kv_txn txn;
     /* Unless it is empty, a repetition of a write gets the first result and changes nothing. */
     struct dkv_slice idempotency_key;
+    /* What identifies the request in its receipt, if attempts differ; NULL: txn.block. */
+    const struct kv_txn_block *receipt_block;
     enum service_consistency consistency; /* of a transaction without writes */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
     /* Hears of one whole run just before done(), when `result` is set; NULL if `result` is enough.  The count of a put is

@@ -46,7 +46,9 @@ static void name_receipt(struct service_op *op, struct service_txn *t)
 int txn__add_receipt(struct service_txn *t)
 {
     /* The caller's flags may change between two attempts, so only the request itself counts. */
-    const struct kv_txn request = {.flags = t->txn.flags & KV_TXN_PLAIN, .block = t->txn.block};
+    const struct kv_txn request = {.flags = t->txn.flags & KV_TXN_PLAIN,
+                                   .block =
+                                       t->receipt_block != NULL ? *t->receipt_block : t->txn.block};
     struct blob *encoded;
     int status = kv_txn_encode(&request, &encoded);
 

@@ -204,6 +204,7 @@ def test_leases_and_locks(api):
     api.ask(201, "POST", "/leases", {"ttl": "1h"})
     fence = api.ask(200, "POST", "/lock/%FF?lease=" + lease, b"x").json()["fence"]
     api.ask(409, "POST", "/lock/%FF?ttl=1s&wait=1ms")
+    api.ask(409, "POST", "/lock/%FF?ttl=1s&ticket=0123456789abcdef&keep=1")
     api.ask(200, "GET", "/leases?limit=1")
     api.ask(200, "GET", "/leases/" + lease)
     api.ask(200, "POST", f"/leases/{lease}/renew")

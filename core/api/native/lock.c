@@ -1,6 +1,7 @@
 /* POST and DELETE /lock/{key}. */
 #include "api/rest/routes.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,9 @@
 #include "api/rest/reply.h"
 #include "base/mem.h"
 #include "service/lock.h"
+
+/* Two clients with one ticket would share the lock, so it must be long enough to be unique. */
+enum { TICKET_BYTES_MIN = 16, TICKET_BYTES_MAX = 64 };
 
 static void on_locked(struct service_op *op, int status)
 {
@@ -21,7 +25,8 @@ static void on_locked(struct service_op *op, int status)
     call->is_replayed = lock->is_replayed;
     if (status == SERVICE_ELOCKED) {
         reply_problem(call, &problem_locked,
-                      "the key exists and is not on this lease; try again, or give a longer wait");
+                      "the key is not on this lease, and exists or has waiters; try again, or give "
+                      "a longer wait");
         return;
     }
     if (!call_succeeded(call, status))
@@ -42,13 +47,44 @@ static bool park(struct service_op *op)
     return http_request_park(call_of(op)->request);
 }
 
+static bool is_ticket(struct dkv_slice text)
+{
+    const unsigned char *bytes = text.data;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (!isalnum(bytes[i]) && bytes[i] != '-' && bytes[i] != '_')
+            return false;
+    }
+    return text.len >= TICKET_BYTES_MIN && text.len <= TICKET_BYTES_MAX;
+}
+
+static bool take_ticket(struct call *call, struct service_lock *lock)
+{
+    struct dkv_slice keep = call_query(call, "keep");
+
+    lock->ticket = call_query(call, "ticket");
+    lock->keeps_ticket = keep.data != NULL;
+    if (lock->ticket.data != NULL && !is_ticket(lock->ticket))
+        reply_problem(call, &problem_bad_query,
+                      "ticket takes %d to %d letters, digits, - and _, such as a random UUID",
+                      TICKET_BYTES_MIN, TICKET_BYTES_MAX);
+    else if (lock->keeps_ticket && (lock->ticket.len == 0 || !http_query_is(keep, "1")))
+        reply_problem(call, &problem_bad_query, "keep takes 1, and needs a ticket");
+    else if (lock->ticket.len > 0 && lock->idempotency_key.len > 0)
+        reply_problem(call, &problem_idempotency,
+                      "a ticket makes a repetition safe already; leave Idempotency-Key out");
+    else
+        return true;
+    return false;
+}
+
 static void acquire(struct call *call, struct service_lock *lock)
 {
-    static const char *const names[] = {"lease", "ttl", "wait", NULL};
+    static const char *const names[] = {"lease", "ttl", "wait", "ticket", "keep", NULL};
 
     if (!call_check_query(call, names) || !params_take_lease(call, &lock->lease, &lock->ttl_ms) ||
         !params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &lock->wait_ms) ||
-        !route_key_takes_body(call))
+        !take_ticket(call, lock) || !route_key_takes_body(call))
         return;
     if (lock->lease == 0 && lock->ttl_ms == 0) {
         reply_problem(call, &problem_bad_query,

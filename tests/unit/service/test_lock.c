@@ -1,11 +1,11 @@
-/* Locks have one holder, hand over with one attempt, and leave nothing behind. */
+/* Locks have one holder, hand over in order and with one attempt, and leave nothing behind. */
 #include "watch_world.h"
 
 #include "kv/machine/machine.h"
 #include "service/lock.h"
 #include "service/watch_private.h"
 
-enum { CLIENTS = 8, LONG_MS = 600000 };
+enum { CLIENTS = 12, LONG_MS = 600000, GATE = 1 };
 
 static struct client {
     struct caller caller;
@@ -69,6 +69,48 @@ static uint64_t lease_count(void)
     return kv_machine_state(world.machine)->leases;
 }
 
+/* Grants or revokes the gate (0) or a ticket, as another node would. */
+static void change_queue(enum kv_txn_op_kind kind, uint64_t ticket)
+{
+    struct lock_name name;
+    struct kv_txn_op op = {kind, .ttl_ms = LONG_MS};
+    const struct kv_txn txn = {.caller = {name.owner, LOCK_OWNER_BYTES},
+                               .block = {.then_ops = &op, .then_count = 1}};
+
+    lock_name_init(&name, text("lock"));
+    op.lease = ticket != 0 ? lock_ticket_id(&name, ticket) : name.gate;
+    (void)apply_txn(&txn);
+}
+
+static void test_nobody_overtakes_a_waiter_of_another_node(void **state)
+{
+    struct client *waiter;
+
+    (void)state;
+    change_queue(KV_TXN_GRANT, 0);
+    change_queue(KV_TXN_GRANT, 9);
+    assert_int_equal(acquire("app", 0, 0)->status, SERVICE_ELOCKED);
+    waiter = acquire("app", 0, LONG_MS);
+    change_queue(KV_TXN_GRANT, 1);
+    settle();
+    assert_int_equal(waiter->status, DKV_PENDING);
+    change_queue(KV_TXN_REVOKE, 9);
+    settle();
+    assert_int_equal(waiter->status, DKV_OK);
+    assert_int_equal(release(waiter->lock.fence), DKV_OK);
+    assert_int_equal(acquire("app", 0, 0)->status, SERVICE_ELOCKED);
+    change_queue(KV_TXN_REVOKE, 1);
+    assert_int_equal(acquire("app", 0, 0)->status, DKV_OK);
+}
+
+static void test_an_uncontended_lock_takes_one_entry(void **state)
+{
+    (void)state;
+    assert_int_equal(acquire("app", 0, LONG_MS)->status, DKV_OK);
+    assert_int_equal(world.proposals, 1);
+    assert_int_equal(lease_count(), 1);
+}
+
 static void test_a_handover_takes_one_attempt(void **state)
 {
     struct client *holder = acquire("app", 0, 0);
@@ -77,15 +119,16 @@ static void test_a_handover_takes_one_attempt(void **state)
     (void)state;
     assert_int_equal(holder->status, DKV_OK);
     assert_int_equal(acquire("app", 0, 0)->status, SERVICE_ELOCKED);
-    assert_int_equal(lease_count(), 1);
+    assert_int_equal(lease_count(), 1 + GATE + 2);
     world.proposals = 0;
     assert_int_equal(release(holder->lock.fence), DKV_OK);
-    assert_int_equal(world.proposals, 2);
+    /* These are the release, the attempt and the revocation of its ticket. */
+    assert_int_equal(world.proposals, 3);
     assert_int_equal(first->status, DKV_OK);
     assert_true(first->lock.fence > holder->lock.fence);
     assert_int_equal(release(holder->lock.fence), SERVICE_ELOCK_GONE);
     assert_int_equal(second->status, DKV_PENDING);
-    assert_int_equal(lease_count(), 1);
+    assert_int_equal(lease_count(), 1 + GATE + 1);
     second->lock.scope.deadline_us = second->lock.watch.timer->deadline_us = 1;
     sweep_for_a_second();
     assert_int_equal(second->status, SERVICE_ELOCKED);
@@ -150,7 +193,7 @@ static void test_a_client_that_leaves_during_its_attempt_keeps_nothing(void **st
     settle();
     assert_int_equal(gone->status, SERVICE_EGONE);
     assert_int_equal(next->status, DKV_OK);
-    assert_int_equal(lease_count(), 1);
+    assert_int_equal(lease_count(), 1 + GATE);
 }
 
 static void test_a_deletion_that_has_left_the_window_is_not_missed(void **state)
@@ -176,13 +219,19 @@ static void test_a_deletion_that_has_left_the_window_is_not_missed(void **state)
 static void test_a_repetition_gets_the_first_answer(void **state)
 {
     (void)state;
+    /* The gate makes the two requests propose different transactions. */
+    change_queue(KV_TXN_GRANT, 0);
     for (int i = 0; i < 2; i++) {
         struct client *c = client_new("app");
 
         c->lock.ttl_ms = LONG_MS;
         c->lock.idempotency_key = text("once");
         service_lock(&c->caller.op, &c->lock, on_done);
-        c->caller.has_left = i == 0;
+        while (i == 0 && lease_count() == GATE) {
+            turn();
+            c->caller.has_left = world.proposals == 1 && !list_is_empty(&world.asked);
+            answer_requests();
+        }
         settle();
         assert_int_equal(c->status, DKV_OK);
         assert_int_equal(c->lock.is_replayed, i == 1);
@@ -190,7 +239,7 @@ static void test_a_repetition_gets_the_first_answer(void **state)
     assert_int_equal(clients[1].lock.fence, clients[0].lock.fence);
     assert_int_equal(clients[1].lock.lease, clients[0].lock.lease);
     assert_int_equal(release(clients[1].lock.fence), DKV_OK);
-    assert_int_equal(lease_count(), 0);
+    assert_int_equal(lease_count(), GATE);
 }
 
 static int begin_test(void **state)
@@ -216,6 +265,8 @@ static int end_test(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        RUN(test_nobody_overtakes_a_waiter_of_another_node),
+        RUN(test_an_uncontended_lock_takes_one_entry),
         RUN(test_a_handover_takes_one_attempt),
         RUN(test_a_lease_gets_its_lock_again_but_only_for_its_owner),
         RUN(test_waiters_that_cannot_take_the_lock_make_way),

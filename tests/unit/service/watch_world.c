@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "fake_store.h"
 #include "kv/machine/machine.h"
+#include "service/lock_lease.h"
 
 struct world world;
 
@@ -56,16 +57,35 @@ uint64_t put(const char *key, const char *value)
     return apply(kv_command_encode(&command), &result);
 }
 
-uint64_t apply_ops(const struct kv_txn_op *ops, size_t count, const char *owner)
+uint64_t apply_txn(const struct kv_txn *txn)
 {
-    struct kv_txn txn = {.caller = text(owner), .block = {.then_ops = ops, .then_count = count}};
     struct blob *command;
     struct kv_result result;
 
-    assert_int_equal(kv_txn_encode(&txn, &command), DKV_OK);
+    assert_int_equal(kv_txn_encode(txn, &command), DKV_OK);
     (void)apply(command, &result);
     assert_int_equal(kv_result_outcome(&result), KV_OUTCOME_SUCCEEDED);
     return result.revision;
+}
+
+uint64_t apply_ops(const struct kv_txn_op *ops, size_t count, const char *owner)
+{
+    return apply_txn(
+        &(struct kv_txn){.caller = text(owner), .block = {.then_ops = ops, .then_count = count}});
+}
+
+static bool is_for_lock_queue(const struct blob *command)
+{
+    struct kv_command decoded;
+    struct kv_txn *txn;
+    bool is_internal;
+
+    assert_int_equal(kv_command_decode(command->bytes, command->len, &decoded), DKV_OK);
+    if (kv_txn_decode(decoded.payload, &txn) != DKV_OK)
+        return false;
+    is_internal = lock_lease_is_internal(&(struct kv_lease){.owner = txn->caller});
+    free(txn);
+    return is_internal;
 }
 
 void answer_requests(void)
@@ -80,10 +100,13 @@ void answer_requests(void)
         if (request->kind == REQUEST_BARRIER) {
             container_of(request, struct request_barrier, head)->revision = world.view.revision;
             request_answer(request, world.barrier_status);
+        } else if (request->kind == REQUEST_RENEW) {
+            request_answer(request, DKV_OK);
         } else {
             struct request_write *write = container_of(request, struct request_write, head);
 
-            assert_int_equal(request->tokens_revision, world.tokens_revision);
+            if (!is_for_lock_queue(write->command))
+                assert_int_equal(request->tokens_revision, world.tokens_revision);
             world.proposals++;
             (void)apply(write->command, &write->result);
             request_answer(request, DKV_OK);

@@ -51,6 +51,7 @@ void publish_tokens(const char *rules);
 
 /* These apply an entry behind the service's back, and give its revision.  value NULL: delete. */
 uint64_t put(const char *key, const char *value);
+uint64_t apply_txn(const struct kv_txn *txn);
 uint64_t apply_ops(const struct kv_txn_op *ops, size_t count, const char *owner);
 
 void answer_requests(void);
