@@ -25,11 +25,10 @@ enum { CALL_TEXT_SIZE = 640, LEASE_ID_SIZE = 17 };
 /* What an attempt has come to. */
 struct verdict {
     int exit;
-    bool is_transient;   /* another node, or a later attempt, may succeed */
-    bool is_uncertain;   /* the request may have taken effect */
-    bool is_silent;      /* the node has taken the connection, and does not answer */
-    bool is_key_refused; /* it may succeed without its Idempotency-Key */
-    char code[40];       /* of the problem document */
+    bool is_transient; /* another node, or a later attempt, may succeed */
+    bool is_uncertain; /* the request may have taken effect */
+    bool is_silent;    /* the node has taken the connection, and does not answer */
+    char code[40];     /* of the problem document */
     char text[CALL_TEXT_SIZE];
 };
 
@@ -74,8 +73,9 @@ struct client {
     struct endpoint endpoints[ENDPOINTS_MAX];
     size_t count, current;
     const struct args *args;
-    char *authorization; /* the header line, or NULL */
-    bool is_etcd;        /* the only endpoint is etcd's gateway */
+    char *authorization;  /* the header line, or NULL */
+    bool is_etcd;         /* the only endpoint is etcd's gateway */
+    bool has_omitted_key; /* for lack of room, and has said so */
     CURLM *multi;
     struct call *calls; /* in flight */
 };

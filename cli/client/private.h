@@ -9,7 +9,9 @@
 struct attempts {
     struct call *next;
     char key[33]; /* the Idempotency-Key, or empty */
-    size_t index; /* of the endpoint */
+    unsigned receipt_refusals;
+    bool omits_key; /* in one attempt, because the cluster cannot take it */
+    size_t index;   /* of the endpoint */
     size_t count, unanswered;
     uint64_t deadline_us;
     bool is_uncertain; /* an earlier attempt may have taken effect */
@@ -26,6 +28,11 @@ struct attempts {
 
     struct verdict failures[]; /* the last at each endpoint */
 };
+
+static inline bool attempts_send_key(const struct attempts *attempts)
+{
+    return attempts->key[0] != '\0' && !attempts->omits_key;
+}
 
 /* Prepares call->curl for an attempt at call->endpoint. */
 void transfer_prepare(const struct client *client, struct call *call);

@@ -110,7 +110,7 @@ static void set_headers(const struct client *client, struct call *call)
         add_header(attempts, client->authorization);
     if (call->header[0] != '\0')
         add_header(attempts, call->header);
-    if (attempts->key[0] != '\0') {
+    if (attempts_send_key(attempts)) {
         snprintf(line, sizeof(line), "Idempotency-Key: %s", attempts->key);
         add_header(attempts, line);
     }

@@ -151,9 +151,6 @@ static void judge_problem(const struct evidence *evidence, struct verdict *verdi
     verdict->is_uncertain = !field_is(evidence->json, "outcome", "none");
     verdict->is_transient = (status == 429 || status == 500 || status == 503 || status == 504) &&
                             strcmp(code, "cluster_conflict") != 0;
-    /* A receipt needs a cluster of 0.3, and room that a delete would not need. */
-    verdict->is_key_refused = strcmp(code, "idempotency_not_supported") == 0 ||
-                              strcmp(code, "upgrade_first") == 0 || status == 507 || status == 429;
     if (status == 401 && !evidence->has_token)
         explain(verdict, "the node needs a token; name one with --token-file or DKVCTL_TOKEN");
     else if (status == 401)
