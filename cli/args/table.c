@@ -160,7 +160,8 @@ const struct command commands[] = {
      .summary = "Run a command while holding a lock",
      .details = "The lock is the key NAME. The command gets the fencing token in DKVCTL_FENCE, "
                 "the lease in DKVCTL_LEASE and the name in DKVCTL_LOCK, and its exit code becomes "
-                "that of dkvctl. If the lease cannot be renewed, the command's process group "
+                "that of dkvctl. The lock is held until the command's whole process group is "
+                "gone. If the lease cannot be renewed, that group "
                 "gets SIGTERM after 75% of the TTL and SIGKILL after 90%, and the exit code is 1.",
      .example = "dkvctl lock --wait 0 locks/report -- make report"},
 

@@ -34,14 +34,23 @@ static int exit_of_status(int status)
     return WIFEXITED(status) ? WEXITSTATUS(status) : SIGNALED + WTERMSIG(status);
 }
 
+/* A process of another user, as under sudo, takes no signal but still runs. */
+static bool group_exists(pid_t group)
+{
+    return kill(-group, 0) == 0 || errno == EPERM;
+}
+
 /* --- the guard's process --- */
 
-static _Noreturn void execute(const char *const *argv, const sigset_t *mask, pid_t parent)
+static _Noreturn void execute(const char *const *argv, const sigset_t *mask, pid_t parent,
+                              int socket)
 {
+    pid_t self = getpid();
     int error;
 
     setpgid(0, 0);
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
+        send(socket, &self, sizeof(self), MSG_NOSIGNAL) != sizeof(self))
         _exit(CANNOT_EXECUTE);
     sigprocmask(SIG_SETMASK, mask, NULL);
     execvp(argv[0], (char *const *)argv);
@@ -56,7 +65,8 @@ static void reap(struct watchdog *dog)
     int status;
 
     while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
-        if (pid != dog->command)
+        /* What the command has left in its group may stop for the terminal too. */
+        if (pid != dog->command && !(WIFSTOPPED(status) && getpgid(pid) == dog->command))
             continue;
         if (!WIFSTOPPED(status)) {
             dog->exit = exit_of_status(status);
@@ -105,20 +115,23 @@ static void wait_for_news(struct watchdog *dog, uint64_t until_us)
     pass_terminal(dog);
 }
 
+static bool is_running(const struct watchdog *dog)
+{
+    return !dog->has_exited || group_exists(dog->command);
+}
+
 static void end_command(struct watchdog *dog)
 {
     uint64_t kill_us = dog->deadline_us + dog->grace_us;
 
     dog->is_ending = true;
     signal_command(dog, SIGTERM);
-    while (clock_now_us() < kill_us && kill(-dog->command, 0) == 0)
+    while (clock_now_us() < kill_us && is_running(dog))
         wait_for_news(dog, kill_us);
     kill(-dog->command, SIGKILL);
     if (!dog->has_exited)
         kill(dog->command, SIGKILL);
-    /* The lock is released next, so the whole group should be gone by then. */
-    kill_us = clock_now_us() + dog->grace_us;
-    while (!dog->has_exited || (clock_now_us() < kill_us && kill(-dog->command, 0) == 0))
+    while (is_running(dog))
         wait_for_news(dog, UINT64_MAX);
 }
 
@@ -127,8 +140,9 @@ static _Noreturn void watch(struct watchdog *dog, const char *const *argv, const
 {
     pid_t self = getpid();
 
-    /* What stops or kills the job of dkvctl must not reach the guard. */
+    /* What stops or kills dkvctl, by its job or its name, must not reach the guard. */
     setpgid(0, 0);
+    prctl(PR_SET_NAME, "dkv-lock-guard");
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     dog->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
     dog->signals = signalfd(-1, handled, SFD_CLOEXEC);
@@ -136,11 +150,11 @@ static _Noreturn void watch(struct watchdog *dog, const char *const *argv, const
     if (dog->command < 0)
         _exit(say_error(CANNOT_EXECUTE, "cannot start %s: %s", argv[0], strerror(errno)));
     if (dog->command == 0)
-        execute(argv, mask, self);
+        execute(argv, mask, self, dog->socket);
     setpgid(dog->command, dog->command);
-    while (!dog->has_exited && clock_now_us() < dog->deadline_us)
+    while (is_running(dog) && clock_now_us() < dog->deadline_us)
         wait_for_news(dog, dog->deadline_us);
-    if (!dog->has_exited)
+    if (is_running(dog))
         end_command(dog);
     if (dog->has_terminal)
         tcsetpgrp(dog->terminal, dog->caller_group);
@@ -189,7 +203,8 @@ bool guard_start(struct guard *guard, const char *const *argv, uint64_t deadline
         sigaddset(&handled, passed_signals[i]);
     sigfillset(&blocked);
     sigprocmask(SIG_BLOCK, &blocked, &mask);
-    *guard = (struct guard){fork(), fds[0]};
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    *guard = (struct guard){.pid = fork(), .fd = fds[0]};
     if (guard->pid == 0) {
         close(fds[0]);
         dog.socket = fds[1];
@@ -201,6 +216,9 @@ bool guard_start(struct guard *guard, const char *const *argv, uint64_t deadline
     else
         close(fds[0]);
     close(fds[1]);
+    if (guard->pid > 0 &&
+        read(guard->fd, &guard->group, sizeof(guard->group)) != sizeof(guard->group))
+        guard->group = 0;
     sigprocmask(SIG_SETMASK, &mask, NULL);
     return guard->pid > 0;
 }
@@ -208,6 +226,16 @@ bool guard_start(struct guard *guard, const char *const *argv, uint64_t deadline
 void guard_set_deadline(const struct guard *guard, uint64_t deadline_us)
 {
     send(guard->fd, &deadline_us, sizeof(deadline_us), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+/* The guard was killed, so nothing keeps the deadline.  Its orphans have become children of dkvctl. */
+static void kill_group(pid_t group)
+{
+    kill(-group, SIGKILL);
+    while (group_exists(group)) {
+        if (waitpid(-group, NULL, 0) < 0)
+            poll(NULL, 0, LONGEST_SLEEP_MS);
+    }
 }
 
 int guard_finish(struct guard *guard, bool *was_ended_out)
@@ -221,5 +249,9 @@ int guard_finish(struct guard *guard, bool *was_ended_out)
     handle_signals(SIG_DFL, SIG_DFL);
     guard_pid = 0;
     close(guard->fd);
-    return waitpid(guard->pid, &status, 0) == guard->pid ? exit_of_status(status) : CTL_FAILED;
+    if (waitpid(guard->pid, &status, 0) != guard->pid)
+        return CTL_FAILED;
+    if (WIFSIGNALED(status) && guard->group > 0)
+        kill_group(guard->group);
+    return exit_of_status(status);
 }

@@ -11,7 +11,8 @@
 
 struct guard {
     pid_t pid;
-    int fd; /* readable once the command has ended */
+    pid_t group; /* of the command; 0 if that has not started */
+    int fd;      /* readable once that group, or the guard, is gone */
 };
 
 /* The command's process group gets SIGTERM at `deadline_us`, and SIGKILL `grace_us` later.  Signals
@@ -20,7 +21,7 @@ bool guard_start(struct guard *guard, const char *const *argv, uint64_t deadline
                  uint64_t grace_us);
 /* A deadline in the past ends the command now.  Once it is being ended, nothing changes that. */
 void guard_set_deadline(const struct guard *guard, uint64_t deadline_us);
-/* Waits for the command, and returns its exit code as a shell would. */
+/* Waits for the whole group, and returns the command's exit code as a shell would. */
 int guard_finish(struct guard *guard, bool *was_ended_out);
 
 #endif

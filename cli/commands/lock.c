@@ -26,6 +26,7 @@ struct lock {
     const char *name;
     uint64_t ttl_us, fence;
     char lease[LEASE_ID_SIZE];
+    char ticket[33];
     struct call renewal;
     uint64_t renewed_us; /* when the last successful renewal was sent */
     char trouble[CALL_TEXT_SIZE];
@@ -36,14 +37,29 @@ static uint64_t part_of_ttl(const struct lock *lock, unsigned percent)
     return lock->ttl_us * percent / 100;
 }
 
-/* A repeated request is harmless: at worst it waits for the lock that the first one took. */
+/* The ticket keeps the place in the queue, and makes a repetition get the lock of the first request.
+ * Without it, at a node of 0.3, a repetition waits for that lock to end. */
 static int try_once(struct lock *lock, struct call *call, uint64_t wait_us)
 {
+    uint64_t piece_us = 2 * lock->ctl->args.number[FLAG_TIMEOUT];
+    size_t len_without_ticket;
+
+    if (piece_us > LONGEST_WAIT_US)
+        piece_us = LONGEST_WAIT_US;
+    /* The last piece gives up the place, so it must be long enough to join the queue. */
+    call->wait_us = wait_us < 2 * piece_us ? wait_us : piece_us;
     call_path(call, "/lock/", slice_of_text(lock->name));
     call_query_number(call, "ttl", lock->ttl_us / 1000, "ms");
-    call->wait_us = wait_us < LONGEST_WAIT_US ? wait_us : LONGEST_WAIT_US;
     if (call->wait_us >= 1000)
         call_query_number(call, "wait", call->wait_us / 1000, "ms");
+    len_without_ticket = call->target.len;
+    call_query(call, "ticket", slice_of_text(lock->ticket));
+    if (call->wait_us < wait_us)
+        call_query_number(call, "keep", 1, "");
+    client_try(&lock->ctl->client, call);
+    if (!call_failed_with(call, "bad_query"))
+        return call->verdict.exit;
+    call->target.len = len_without_ticket;
     return client_try(&lock->ctl->client, call);
 }
 
@@ -56,6 +72,7 @@ static int acquire(struct lock *lock)
     struct call call = {.method = "POST"};
     int exit;
 
+    client_random_id(lock->ticket);
     gethostname(host, sizeof(host) - 1);
     snprintf(holder, sizeof(holder), "%s:%ld", host, (long)getpid());
     call.body = slice_of_text(holder);
@@ -136,7 +153,9 @@ static int run_command(struct lock *lock, bool *is_lost_out)
 
 static void release(struct lock *lock, bool is_lost)
 {
-    struct call call = {.method = "DELETE", .timeout_us = is_lost ? RETRY_US : 0};
+    struct call call = {.method = "DELETE",
+                        .repeat = is_lost ? REPEAT_ALWAYS : REPEAT_WITH_KEY,
+                        .timeout_us = is_lost ? RETRY_US : 0};
 
     call_path(&call, "/lock/", slice_of_text(lock->name));
     call_query_number(&call, "fence", lock->fence, "");
