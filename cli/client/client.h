@@ -86,6 +86,8 @@ int client_open(struct client *client, const struct args *args);
 int client_open_etcd(struct client *client, const struct args *args, const char *url);
 /* NULL removes it.  False if the text is no token. */
 bool client_set_etcd_token(struct client *client, const char *token);
+/* A token or a certificate. */
+bool client_has_credentials(const struct client *client);
 void client_close(struct client *client);
 
 void client_start(struct client *client, struct call *call);

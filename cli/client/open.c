@@ -157,6 +157,11 @@ int client_open_etcd(struct client *client, const struct args *args, const char 
     return exit == CTL_OK ? start_curl(client) : exit;
 }
 
+bool client_has_credentials(const struct client *client)
+{
+    return client->authorization != NULL || client->args->text[FLAG_CERT] != NULL;
+}
+
 void client_close(struct client *client)
 {
     dkv_assert(client->calls == NULL);

@@ -10,14 +10,15 @@ enum { PAGE_MAX = 1000, COUNT_AFTER_US = 500000, COUNT_TIMEOUT_US = 2000000 };
 /* Reads a list page by page, all at the revision of the first. */
 struct walk {
     struct ctl *ctl;
-    bool has_values;
+    bool has_values, has_leases;
     uint64_t limit;
     void (*on_item)(struct walk *walk, const json_t *item);
     struct progress *progress; /* or NULL */
     struct grid *grid;         /* or NULL */
 
     uint64_t count, revision;
-    bool is_loose; /* the node cannot read at a revision */
+    uint64_t leased; /* keys */
+    bool is_loose;   /* the node cannot read at a revision */
     bool has_counted;
     struct call call;
     struct buf after, bytes;
@@ -33,6 +34,8 @@ static int fetch_page(struct walk *walk)
     call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
     if (!walk->has_values)
         call_query_number(call, "keys", 1, "");
+    if (walk->has_leases)
+        call_query_number(call, "leases", 1, "");
     if (walk->after.len > 0)
         call_query(call, "after", slice_of_buf(&walk->after));
     ctl_add_consistency(walk->ctl, call);
@@ -45,6 +48,10 @@ static int next_page(struct walk *walk)
 {
     int exit = fetch_page(walk);
 
+    if (walk->has_leases && call_failed_with(&walk->call, "bad_query")) {
+        walk->has_leases = false;
+        exit = fetch_page(walk);
+    }
     if (walk->revision != 0 && !walk->is_loose && call_failed_with(&walk->call, "bad_query") &&
         !walk->ctl->args.has[FLAG_REVISION]) {
         say_warning("the node is older than 0.3, so writes during this list may be in it");
@@ -74,6 +81,7 @@ static void show_page(struct walk *walk)
         item = json_is_string(item) ? json_pack("{s:O}", "key", item) : json_incref(item);
         walk->on_item(walk, item);
         walk->count++;
+        walk->leased += field_exists(item, "lease");
         json_decref(item);
     }
     if (walk->grid != NULL)
@@ -181,11 +189,25 @@ int run_list(struct ctl *ctl)
     return exit;
 }
 
+static void warn_of_losses(const struct walk *walk)
+{
+    if (!walk->has_leases)
+        say_warning("the node is older than 0.4, and does not say which keys are locks or have a "
+                    "lease; an import makes such keys permanent");
+    if (walk->leased > 0)
+        say_warning("leases are not exported, so an import makes %" PRIu64 " key%s with \"lease\" "
+                    "permanent, locks included; \"dkvctl snapshot save\" keeps leases",
+                    walk->leased, human_plural(walk->leased));
+    if (ctl_operand(walk->ctl, 0).len == 0 && client_has_credentials(&walk->ctl->client))
+        say_warning("tokens are not exported; \"dkvctl snapshot save\" keeps them");
+}
+
 int run_export(struct ctl *ctl)
 {
     struct progress progress;
     struct walk walk = {.ctl = ctl,
                         .has_values = true,
+                        .has_leases = true,
                         .limit = UINT64_MAX,
                         .on_item = print_record,
                         .progress = term_is_terminal(stdout) ? NULL : &progress};
@@ -194,6 +216,8 @@ int run_export(struct ctl *ctl)
     progress_start(&progress, "Exporting", "keys", 0);
     exit = walk_pages(&walk);
     progress_finish(&progress);
+    if (exit == CTL_OK)
+        warn_of_losses(&walk);
     if (exit == CTL_OK && fflush(stdout) == 0)
         say("Exported %" PRIu64 " key%s at revision %" PRIu64 "%s.", walk.count,
             human_plural(walk.count), walk.revision, walk.is_loose ? " or later" : "");

@@ -140,5 +140,12 @@ int changes_check(struct gateway *gateway, int64_t revision)
     changes.until = gateway_revision_of(gateway->call.json);
     if (changes.until < revision)
         return gateway_refuse_answer(gateway);
-    return changes.until == revision ? CTL_OK : watch(&changes);
+    if (changes.until == revision)
+        return CTL_OK;
+    exit = watch(&changes);
+    if (exit == CTL_OK)
+        say_warning("locks or other keys with a lease have changed after revision %" PRId64
+                    "; the backup lacks those changes",
+                    revision);
+    return exit;
 }

@@ -38,6 +38,7 @@ struct copy {
     struct buf next;   /* the least key that may still come */
     struct buf key, value, stored_key, stored;
     uint64_t keys, misfits;
+    uint64_t expired_keys; /* whose lease has ended while etcd was read */
     struct progress progress;
 };
 
@@ -190,6 +191,8 @@ static int copy_lease(struct copy *copy, const struct lease_use *use)
         lease.deadline_ms = 1000 * (uint64_t)(left_s < granted_s ? left_s + 1 : granted_s);
     } else if (use->keys == 0) {
         return CTL_OK;
+    } else {
+        copy->expired_keys += use->keys;
     }
     add_own_record(copy, kv_lease_key(name, lease.id), kv_lease_encode(value, &lease));
     return flush(copy);
@@ -361,6 +364,24 @@ static int check_fit(struct copy *copy)
         copy->misfits == 1 ? "it" : "them");
 }
 
+static bool has_users(struct gateway *gateway)
+{
+    int exit = gateway_try(gateway, "/v3/auth/user/list", json_object());
+
+    return exit == CTL_DENIED || json_array_size(json_object_get(gateway->call.json, "users")) > 0;
+}
+
+static void warn_of_losses(const struct copy *copy)
+{
+    if (copy->expired_keys > 0)
+        say_warning("leases have ended meanwhile, so %" PRIu64
+                    " key%s will go right after the restore",
+                    copy->expired_keys, human_plural(copy->expired_keys));
+    if (has_users(copy->gateway))
+        say_warning(
+            "etcd's users and roles are not copied; replace them with \"dkvctl token create\"");
+}
+
 static int run(struct copy *copy)
 {
     int exit = list_leases(copy);
@@ -375,6 +396,7 @@ static int run(struct copy *copy)
         exit = changes_check(copy->gateway, copy->revision);
     if (exit != CTL_OK)
         return exit;
+    warn_of_losses(copy);
     kv_backup_end(&copy->writer, &copy->out);
     return flush(copy);
 }

@@ -99,7 +99,7 @@ static void warn_of_losses(struct import_reader *reader, const json_t *const mem
         import_warn(reader, IMPORT_LOSS_FLAGS, line, "Consul's flags are not imported");
     if (json_number_value(members[LEASE]) != 0 || json_string_length(members[LEASE]) > 1)
         import_warn(reader, IMPORT_LOSS_LEASE, line,
-                    "leases are not imported, so their keys will not expire");
+                    "leases are not imported, so their keys and locks will not expire");
 }
 
 bool json_record_deliver(struct json_records *records, json_t *object, uint64_t line)

@@ -58,6 +58,8 @@ meanwhile 1 'has been compacted' \
     "etcdctl compact \$(etcdctl put leader c --lease $lease -w fields | sed -n 's/.*Revision. : //p')"
 check "a failure leaves the older file" cmp -s b older
 meanwhile 0 'Saved' "etcdctl put leader d --lease $lease; etcdctl lease revoke $lease"
+check "a warning says that keys with a lease have changed" grep -q 'the backup lacks those changes' err
+check "and that a lease has ended" grep -q '2 keys will go right after the restore' err
 expect 0 'Restored 22 keys' snapshot restore -y b
 has_ended() { [ "$(status_of "http://${http[1]}/kv/leader")" = 404 ]; }
 check "the keys of a lease that has ended meanwhile go after the restore" wait_for 60 has_ended
@@ -102,6 +104,7 @@ expect 8 'name a user with --user' "${from[@]}" b
 DKVCTL_PASSWORD=wrong expect 8 'invalid user ID or password' "${from[@]}" b --user root
 DKVCTL_PASSWORD=guest expect 8 'must be able to read all keys' "${from[@]}" b --user guest
 expect 0 'Saved' "${from[@]}" b --user root --password-file password
+check "a warning says that users are dropped" grep -q 'users and roles are not copied' err
 
 # --- certificates ---
 

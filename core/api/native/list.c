@@ -1,4 +1,4 @@
-/* GET /kv/?prefix=&separator=&limit=&after=&keys=1&revision=: a page of keys in byte order.
+/* GET /kv/?prefix=&separator=&limit=&after=&keys=1&leases=1&revision=: a page of keys in byte order.
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
@@ -19,6 +19,7 @@ enum { PAGE_ITEMS = 1000 };
 struct list_state {
     struct service_list page;
     json_t *items, *prefixes;
+    bool shows_leases;
 };
 
 static void list_state_free(struct call *call)
@@ -58,13 +59,18 @@ static json_t *key_item(struct dkv_slice key)
     return object;
 }
 
-static json_t *record_item(struct dkv_slice key, const struct kv_record *record)
+static json_t *record_item(const struct list_state *s, struct dkv_slice key,
+                           const struct kv_record *record)
 {
+    char lease[PARAMS_LEASE_TEXT_SIZE];
     json_t *object = json_object();
 
     set_bytes(object, "key", key);
     set_bytes(object, "value", record->value);
     json_object_set_new(object, "revision", json_integer((json_int_t)record->revision));
+    if (s->shows_leases && record->lease != 0)
+        json_object_set_new(object, "lease",
+                            json_string(params_format_lease(record->lease, lease)));
     return object;
 }
 
@@ -73,7 +79,8 @@ static void add_item(struct service_list *page, struct dkv_slice key,
 {
     struct list_state *s = container_of(page, struct list_state, page);
 
-    json_array_append_new(s->items, s->page.keys_only ? key_item(key) : record_item(key, record));
+    json_array_append_new(s->items,
+                          s->page.keys_only ? key_item(key) : record_item(s, key, record));
 }
 
 static void add_prefix(struct service_list *page, struct dkv_slice prefix)
@@ -172,6 +179,18 @@ static bool take_separator(struct call *call, struct list_state *s)
     return true;
 }
 
+static bool take_leases(struct call *call, struct list_state *s)
+{
+    struct dkv_slice leases = call_query(call, "leases");
+
+    s->shows_leases = http_query_is(leases, "1");
+    if (leases.data == NULL || http_query_is(leases, "0") ||
+        (s->shows_leases && !s->page.keys_only))
+        return true;
+    reply_problem(call, &problem_bad_query, "leases takes 0 or 1, and 1 does not go with keys=1");
+    return false;
+}
+
 static bool may_list(struct call *call)
 {
     enum http_method method = call->request->method;
@@ -200,9 +219,9 @@ static bool may_show(struct call *call, const struct list_state *s)
 
 void route_list(struct call *call, struct dkv_slice rest)
 {
-    static const char *const parameters[] = {"prefix",   "after",     "after_b64",
-                                             "limit",    "keys",      "consistency",
-                                             "revision", "separator", NULL};
+    static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
+                                             "keys",   "consistency", "revision",  "separator",
+                                             "leases", NULL};
     struct list_state *s;
     struct dkv_slice keys;
     enum service_consistency consistency;
@@ -239,7 +258,8 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;
     }
-    if (take_separator(call, s) && route_take_revision(call, &s->page.revision) &&
-        may_show(call, s) && call_take_consistency(call, &consistency))
+    if (take_separator(call, s) && take_leases(call, s) &&
+        route_take_revision(call, &s->page.revision) && may_show(call, s) &&
+        call_take_consistency(call, &consistency))
         service_list(&call->op, &s->page, consistency, list_done);
 }
