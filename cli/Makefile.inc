@@ -21,6 +21,7 @@ libdkvctl_a_SOURCES = \
     cli/exit.h cli/fields.c cli/fields.h cli/import/batch.c cli/import/batch.h cli/import/csv.c \
     cli/import/json.c cli/import/json_record.c cli/import/json_record.h cli/import/reader.c \
     cli/import/reader.h cli/import/source.c cli/import/source.h cli/import/spool.c cli/import/spool.h \
+    cli/import/room.c cli/import/room.h \
     cli/import/upload.c cli/import/upload.h cli/status/advice.c cli/status/print.c cli/status/report.c \
     cli/status/report.h cli/status/survey.c cli/status/survey.h cli/term/escape.c cli/term/escape.h \
     cli/term/grid.c cli/term/grid.h cli/term/human.c cli/term/human.h cli/term/progress.c \

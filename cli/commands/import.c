@@ -8,8 +8,13 @@
 #include "base/mem.h"
 #include "cli/commands/commands.h"
 #include "cli/import/reader.h"
+#include "cli/import/room.h"
 #include "cli/import/spool.h"
 #include "cli/import/upload.h"
+#include "cli/status/survey.h"
+
+/* A small import does not wait for the members to report their room. */
+enum { SURVEY_ABOVE_BYTES = 192 * 1024 };
 
 /* The record that tests one of the cluster's limits. */
 struct extreme {
@@ -25,6 +30,8 @@ struct import {
     FILE *spool; /* NULL with --dry-run */
     int spool_error;
     struct extreme longest_key, longest_value;
+    uint64_t bytes;
+    bool has_control_keys;
     struct progress progress;
 };
 
@@ -59,8 +66,11 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
         set_extreme(&import->longest_key, key, 0, line);
     if (value.len > import->longest_value.value_len)
         set_extreme(&import->longest_value, key, value.len, line);
+    import->bytes += room_record_bytes(key, value);
+    import->has_control_keys |= slice_find_control(key) != NULL;
     progress_update(&import->progress, reader->source.bytes_read);
-    return import->spool == NULL || spool_write(import->spool, key, value) || fail_spool(import);
+    return import->spool == NULL || spool_write(import->spool, key, value, line) ||
+           fail_spool(import);
 }
 
 static int check_file(struct import *import, FILE *file)
@@ -94,10 +104,21 @@ static int check_file(struct import *import, FILE *file)
     return CTL_OK;
 }
 
+static int refuse_line(const struct import *import, uint64_t line, const struct verdict *verdict)
+{
+    /* The place in a trial transaction, such as "else[0].put.key: ", means nothing to the user. */
+    const char *text = verdict->text, *place = strstr(text, ": else[0]");
+    const char *rest = place != NULL ? strchr(place + 1, ':') : NULL;
+
+    return say_error(verdict->exit == CTL_USAGE ? CTL_LIMIT : verdict->exit,
+                     "%s: line %" PRIu64 ": %.*s%s", import->name, line,
+                     rest != NULL ? (int)(place - text) : 0, text, rest != NULL ? rest : text);
+}
+
 /* A write whose condition cannot hold changes nothing, but meets the cluster's limits and rules. */
 static int check_limit(struct import *import, const struct extreme *extreme)
 {
-    struct call call = {.method = "PUT", .header = "If-Match: \"999999999999999999\""};
+    struct call call = {.method = "PUT", .header = UPLOAD_NEVER_MATCHES};
     void *zeros = xcalloc(1, extreme->value_len);
     int exit;
 
@@ -108,13 +129,59 @@ static int check_limit(struct import *import, const struct extreme *extreme)
         exit = CTL_OK;
     else if (call_failed_with(&call, "bad_key") || call_failed_with(&call, "value_too_long") ||
              call_failed_with(&call, "right_missing"))
-        exit = say_error(exit == CTL_USAGE ? CTL_LIMIT : exit,
-                         "%s: line %" PRIu64 ": %s\nNothing was written.", import->name,
-                         extreme->line, call.verdict.text);
+        exit = refuse_line(import, extreme->line, &call.verdict);
     else
         call_report(&call);
     call_fini(&call);
     free(zeros);
+    return exit;
+}
+
+static int check_each_key(struct import *import)
+{
+    struct upload_match refused;
+    int exit = upload_find(&import->ctl->client, import->spool, import->reader.count,
+                           UPLOAD_FIND_REFUSED, &refused);
+
+    return exit == CTL_OK && refused.is_found ? refuse_line(import, refused.line, &refused.verdict)
+                                              : exit;
+}
+
+static int warn_of_leased_keys(struct import *import)
+{
+    struct upload_match leased;
+    int exit = upload_find(&import->ctl->client, import->spool, import->reader.count,
+                           UPLOAD_FIND_LEASED, &leased);
+
+    if (exit == CTL_OK && leased.is_found)
+        say_warning("%s: line %" PRIu64 ": the cluster has this key as a lock or with a lease; the "
+                    "import makes it, and any other such key, permanent",
+                    import->name, leased.line);
+    return exit;
+}
+
+static bool is_known_empty(const json_t *survey)
+{
+    const json_t *nodes = json_object_get(survey, "nodes");
+
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+
+        if (!field_exists(node, "keys") || field_u64(node, "keys") > 0)
+            return false;
+    }
+    return json_array_size(nodes) > 0;
+}
+
+static int check_content(struct import *import)
+{
+    struct client *client = &import->ctl->client;
+    json_t *survey = import->bytes > SURVEY_ABOVE_BYTES ? survey_take(client) : NULL;
+    int exit = room_check(client, survey, import->spool, import->reader.count, import->bytes);
+
+    if (exit == CTL_OK && !is_known_empty(survey))
+        exit = warn_of_leased_keys(import);
+    json_decref(survey);
     return exit;
 }
 
@@ -124,8 +191,15 @@ static int write_all(struct import *import)
 
     if (exit == CTL_OK && import->longest_value.value_len > 0)
         exit = check_limit(import, &import->longest_value);
+    /* A client without credentials may write all keys or none. */
+    if (exit == CTL_OK &&
+        (client_has_credentials(&import->ctl->client) || import->has_control_keys))
+        exit = check_each_key(import);
     if (exit == CTL_OK)
-        exit = upload_records(&import->ctl->client, import->spool, import->reader.count);
+        exit = check_content(import);
+    if (exit == CTL_OK)
+        return upload_records(&import->ctl->client, import->spool, import->reader.count);
+    say("Nothing was written.");
     return exit;
 }
 

@@ -56,15 +56,42 @@ static void add_field(struct buf *to, const char *name, struct dkv_slice bytes)
         text_add_base64(to, bytes.data, bytes.len);
 }
 
+static void begin_member(struct batch *batch, const char *list)
+{
+    dkv_assert(batch->count < BATCH_RECORDS_MAX);
+    if (batch->count == 0) {
+        buf_addf(&batch->body, "{\"%s\":[", list);
+        return;
+    }
+    batch->body.len -= strlen("]}");
+    buf_add_u8(&batch->body, ',');
+}
+
+static void add_put(struct batch *batch, const char *list, struct dkv_slice key,
+                    struct dkv_slice value)
+{
+    begin_member(batch, list);
+    add_field(&batch->body, "{\"put\":{\"key", key);
+    add_field(&batch->body, "\",\"value", value);
+    buf_add_text(&batch->body, "\"}}]}");
+}
+
 void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value)
 {
-    struct buf *body = &batch->body;
-
-    if (batch->count > 0)
-        body->len -= strlen("]}");
-    buf_add_text(body, batch->count == 0 ? "{\"then\":[" : ",");
-    add_field(body, "{\"put\":{\"key", key);
-    add_field(body, "\",\"value", value);
-    buf_add_text(body, "\"}}]}");
+    add_put(batch, "then", key, value);
     batch_add_hash(batch, hash);
+}
+
+void batch_add_trial(struct batch *batch, struct dkv_slice key, struct dkv_slice value)
+{
+    add_put(batch, "else", key, value);
+    batch->count++;
+}
+
+void batch_add_condition(struct batch *batch, struct dkv_slice key, const char *test)
+{
+    begin_member(batch, "if");
+    add_field(&batch->body, "{\"key", key);
+    buf_addf(&batch->body, "\",%s}]}", test);
+    batch->count++;
 }

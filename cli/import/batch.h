@@ -22,5 +22,9 @@ bool batch_has(const struct batch *batch, uint64_t hash);
 void batch_add_hash(struct batch *batch, uint64_t hash);
 /* Adds a put.  The body is complete after each. */
 void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value);
+/* The same in the branch that does not run, where it only meets the cluster's rights and limits. */
+void batch_add_trial(struct batch *batch, struct dkv_slice key, struct dkv_slice value);
+/* Adds a condition; `test` is its JSON member beside the key.  A batch has one kind of these three. */
+void batch_add_condition(struct batch *batch, struct dkv_slice key, const char *test);
 
 #endif

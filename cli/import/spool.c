@@ -7,6 +7,12 @@
 
 #include "base/assert.h"
 
+void spool_record_fini(struct spool_record *record)
+{
+    buf_fini(&record->key);
+    buf_fini(&record->value);
+}
+
 const char *spool_directory(void)
 {
     const char *directory = getenv("TMPDIR");
@@ -40,9 +46,10 @@ static bool write_field(FILE *spool, struct dkv_slice bytes)
            (len == 0 || fwrite(bytes.data, len, 1, spool) == 1);
 }
 
-bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value)
+bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line)
 {
-    return write_field(spool, key) && write_field(spool, value);
+    return write_field(spool, key) && write_field(spool, value) &&
+           fwrite(&line, sizeof(line), 1, spool) == 1;
 }
 
 bool spool_rewind(FILE *spool)
@@ -61,9 +68,10 @@ static bool read_field(FILE *spool, struct buf *to)
     return to->len == len;
 }
 
-bool spool_read(FILE *spool, struct buf *key, struct buf *value)
+bool spool_read(FILE *spool, struct spool_record *record)
 {
-    if (read_field(spool, key) && read_field(spool, value))
+    if (read_field(spool, &record->key) && read_field(spool, &record->value) &&
+        fread(&record->line, sizeof(record->line), 1, spool) == 1)
         return true;
     if (!ferror(spool))
         errno = EIO;

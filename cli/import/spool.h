@@ -8,13 +8,20 @@
 
 #include "base/buf.h"
 
+struct spool_record {
+    struct buf key, value;
+    uint64_t line;
+};
+
+void spool_record_fini(struct spool_record *record);
+
 /* TMPDIR, or /var/tmp, because /tmp is often memory. */
 const char *spool_directory(void);
 
 /* These set errno when they fail.  The spool is closed with fclose. */
 FILE *spool_open(void);
-bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value);
+bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line);
 bool spool_rewind(FILE *spool);
-bool spool_read(FILE *spool, struct buf *key, struct buf *value);
+bool spool_read(FILE *spool, struct spool_record *record);
 
 #endif

@@ -24,6 +24,7 @@ struct flight {
     struct call call;
     struct batch batch;
     uint64_t first; /* the number of its first record */
+    uint64_t line;  /* of that record */
     bool is_flying, is_transaction;
 };
 
@@ -33,8 +34,12 @@ struct upload {
     uint64_t count, next, written;
     uint64_t first_failed; /* all records before this one are written, once nothing flies */
     bool has_transactions, needs_fallback;
+    bool is_old_cluster;
+    size_t batch_max;
+    struct upload_match *match; /* NULL unless this is a search */
+    enum upload_search search;
     int exit;
-    struct buf key, value;
+    struct spool_record record;
     struct flight flights[FLIGHTS], *filling;
     size_t flying, flying_bytes;
     struct progress progress;
@@ -42,14 +47,32 @@ struct upload {
 
 static bool has_stopped(const struct upload *upload)
 {
-    return upload->exit != CTL_OK || upload->needs_fallback;
+    return upload->exit != CTL_OK || upload->first_failed < upload->count;
 }
 
-/* The cluster is older than 0.3, or the transaction exceeds a limit that single writes do not. */
+/* A member is older than 0.3. */
 static bool lacks_transactions(const struct call *call)
 {
-    return call_failed_with(call, "no_route") || call_failed_with(call, "upgrade_first") ||
-           (call->verdict.exit == CTL_LIMIT && call->status == 413);
+    return call_failed_with(call, "no_route") || call_failed_with(call, "upgrade_first");
+}
+
+static bool is_too_large(const struct call *call)
+{
+    return call->verdict.exit == CTL_LIMIT && call->status == 413;
+}
+
+static bool has_passed(const struct upload *upload, const struct call *call)
+{
+    if (upload->match == NULL)
+        return call->verdict.exit == CTL_OK;
+    return call->verdict.exit == CTL_CONDITION ||
+           (call->verdict.exit == CTL_OK && field_is_true(call->json, "succeeded"));
+}
+
+static bool is_match(const struct call *call)
+{
+    return call->verdict.exit == CTL_OK || call->verdict.exit == CTL_USAGE || is_too_large(call) ||
+           call_failed_with(call, "right_missing");
 }
 
 static void land(struct upload *upload)
@@ -60,17 +83,22 @@ static void land(struct upload *upload)
     flight->is_flying = false;
     upload->flying--;
     upload->flying_bytes -= call->body.len;
-    if (call->verdict.exit == CTL_OK) {
+    if (has_passed(upload, call)) {
         upload->written += flight->batch.count;
         progress_update(&upload->progress, upload->written);
         return;
     }
     if (flight->first < upload->first_failed)
         upload->first_failed = flight->first;
-    if (flight->is_transaction && lacks_transactions(call))
+    upload->is_old_cluster |= lacks_transactions(call);
+    if (upload->match != NULL && is_match(call)) {
+        if (flight->first == upload->first_failed)
+            *upload->match = (struct upload_match){true, flight->line, call->verdict};
+    } else if (flight->is_transaction && (lacks_transactions(call) || is_too_large(call))) {
         upload->needs_fallback = true;
-    else if (upload->exit == CTL_OK)
+    } else if (upload->exit == CTL_OK) {
         upload->exit = call_report(call);
+    }
 }
 
 static void launch(struct upload *upload)
@@ -85,7 +113,12 @@ static void launch(struct upload *upload)
     call->method = flight->is_transaction ? "POST" : "PUT";
     call->is_text = !flight->is_transaction;
     call->body = slice_of_buf(&flight->batch.body);
-    call->repeat = upload->has_transactions ? REPEAT_WITH_KEY : REPEAT_NEVER;
+    call->repeat = upload->is_old_cluster ? REPEAT_NEVER : REPEAT_WITH_KEY;
+    if (upload->match != NULL) {
+        call->repeat = REPEAT_ALWAYS;
+        (void)snprintf(call->header, sizeof(call->header), "%s",
+                       flight->is_transaction ? "" : UPLOAD_NEVER_MATCHES);
+    }
     call->is_patient = true;
     call->context = flight;
     flight->is_flying = true;
@@ -113,15 +146,26 @@ static void begin_flight(struct upload *upload, bool is_transaction)
         flight++;
     batch_reset(&flight->batch);
     flight->first = upload->next;
+    flight->line = upload->record.line;
     flight->is_transaction = is_transaction;
     call_path(&flight->call, is_transaction ? "/txn" : "/kv/",
-              is_transaction ? slice_of_text("") : slice_of_buf(&upload->key));
+              is_transaction ? slice_of_text("") : slice_of_buf(&upload->record.key));
     upload->filling = flight;
+}
+
+static void launch_if_full(struct upload *upload)
+{
+    const struct flight *flight = upload->filling;
+
+    if (!flight->is_transaction || flight->batch.count == upload->batch_max ||
+        flight->batch.body.len >= BATCH_BYTES)
+        launch(upload);
 }
 
 static void add_record(struct upload *upload)
 {
-    struct dkv_slice key = slice_of_buf(&upload->key), value = slice_of_buf(&upload->value);
+    struct dkv_slice key = slice_of_buf(&upload->record.key),
+                     value = slice_of_buf(&upload->record.value);
     /* A path takes no key with control characters. */
     bool is_transaction =
         upload->has_transactions && (value.len <= LARGE_VALUE || slice_find_control(key) != NULL);
@@ -144,8 +188,29 @@ static void add_record(struct upload *upload)
         batch_add_hash(batch, hash);
         buf_add(&batch->body, value.data, value.len);
     }
-    if (!is_transaction || batch->count == BATCH_RECORDS_MAX || batch->body.len >= BATCH_BYTES)
-        launch(upload);
+    launch_if_full(upload);
+}
+
+static void add_to_search(struct upload *upload)
+{
+    struct dkv_slice key = slice_of_buf(&upload->record.key), value = slice_of_text("");
+    struct batch *batch;
+
+    /* Only a transaction can write such a key, so its value must fit into one. */
+    if (slice_find_control(key) != NULL)
+        value = slice_of_buf(&upload->record.value);
+    if (upload->filling == NULL)
+        begin_flight(upload, upload->has_transactions);
+    batch = &upload->filling->batch;
+    if (!upload->has_transactions)
+        batch_add_hash(batch, batch_hash(key));
+    else if (upload->search == UPLOAD_FIND_REFUSED)
+        batch_add_trial(batch, key, value);
+    else if (upload->search == UPLOAD_FIND_EXISTING)
+        batch_add_condition(batch, key, "\"exists\":false");
+    else
+        batch_add_condition(batch, key, "\"lease\":\"0000000000000000\"");
+    launch_if_full(upload);
 }
 
 static void upload_from(struct upload *upload, uint64_t first)
@@ -156,10 +221,12 @@ static void upload_from(struct upload *upload, uint64_t first)
     upload->first_failed = upload->count;
     upload->filling = NULL;
     for (upload->next = 0; upload->next < upload->count && !has_stopped(upload); upload->next++) {
-        if (!is_readable || !spool_read(upload->spool, &upload->key, &upload->value)) {
+        if (!is_readable || !spool_read(upload->spool, &upload->record)) {
             upload->exit =
                 say_error(CTL_FAILED, "cannot read the temporary file: %s", strerror(errno));
             upload->first_failed = first;
+        } else if (upload->next >= first && upload->match != NULL) {
+            add_to_search(upload);
         } else if (upload->next >= first) {
             add_record(upload);
         }
@@ -170,33 +237,74 @@ static void upload_from(struct upload *upload, uint64_t first)
         land(upload);
 }
 
-int upload_records(struct client *client, FILE *spool, uint64_t count)
+static struct upload *upload_new(struct client *client, FILE *spool, uint64_t count,
+                                 const char *activity)
 {
     struct upload *upload = xcalloc(1, sizeof(*upload));
-    int exit;
 
     upload->client = client;
     upload->spool = spool;
     upload->count = count;
     upload->has_transactions = true;
-    progress_start(&upload->progress, "Importing", "keys", count);
-    upload_from(upload, 0);
-    if (upload->exit == CTL_OK && upload->needs_fallback) {
-        upload->has_transactions = upload->needs_fallback = false;
-        upload_from(upload, upload->first_failed);
-    }
+    upload->batch_max = BATCH_RECORDS_MAX;
+    progress_start(&upload->progress, activity, "keys", count);
+    return upload;
+}
+
+static void fall_back_to_puts(struct upload *upload)
+{
+    if (upload->exit != CTL_OK || !upload->needs_fallback)
+        return;
+    upload->has_transactions = upload->needs_fallback = false;
+    upload_from(upload, upload->first_failed);
+}
+
+/* Frees it, and returns the exit code. */
+static int upload_finish(struct upload *upload)
+{
+    int exit = upload->exit;
+
     progress_finish(&upload->progress);
-    exit = upload->exit;
-    dkv_assert(exit != CTL_OK || upload->written == count);
-    if (exit != CTL_OK)
-        say("The import has stopped after %" PRIu64 " of %" PRIu64 " keys. It can be run again.",
-            upload->written, count);
     for (size_t i = 0; i < FLIGHTS; i++) {
         call_fini(&upload->flights[i].call);
         buf_fini(&upload->flights[i].batch.body);
     }
-    buf_fini(&upload->key);
-    buf_fini(&upload->value);
+    spool_record_fini(&upload->record);
     free(upload);
     return exit;
+}
+
+int upload_records(struct client *client, FILE *spool, uint64_t count)
+{
+    struct upload *upload = upload_new(client, spool, count, "Importing");
+
+    upload_from(upload, 0);
+    fall_back_to_puts(upload);
+    dkv_assert(upload->exit != CTL_OK || upload->written == count);
+    if (upload->exit != CTL_OK)
+        say("The import has stopped after %" PRIu64 " of %" PRIu64 " keys. It can be run again.",
+            upload->written, count);
+    return upload_finish(upload);
+}
+
+int upload_find(struct client *client, FILE *spool, uint64_t count, enum upload_search search,
+                struct upload_match *match_out)
+{
+    struct upload *upload = upload_new(client, spool, count, "Checking");
+
+    *match_out = (struct upload_match){0};
+    upload->match = match_out;
+    upload->search = search;
+    upload_from(upload, 0);
+    /* The answer to a batch does not say which of its records has matched. */
+    if (upload->exit == CTL_OK && match_out->is_found) {
+        match_out->is_found = false;
+        upload->batch_max = 1;
+        upload_from(upload, upload->first_failed);
+    }
+    if (search == UPLOAD_FIND_REFUSED)
+        fall_back_to_puts(upload);
+    else if (search == UPLOAD_FIND_EXISTING && upload->is_old_cluster)
+        match_out->is_found = true;
+    return upload_finish(upload);
 }
