@@ -1,0 +1,125 @@
+"""The retries of dkvctl, and what its import and export refuse or warn of."""
+import base64
+import http.server
+import json
+import threading
+
+import dkvctl
+from nodes import Cluster, Tap, equal, tests_of, wait_for
+
+SMALL_STORAGE = '[storage "lmdb"]\nmap_size = 4MiB\ncommit_interval = 10ms\n'
+
+
+class Faults(http.server.BaseHTTPRequestHandler):
+    """A proxy that refuses a request with a key, then loses its answer, and then passes it on."""
+
+    def do_POST(self):
+        body, key = self.rfile.read(int(self.headers.get("Content-Length", 0))), self.headers["Idempotency-Key"]
+        self.server.keys += [key] if key else []
+        attempt = self.server.keys.count(key)
+        if attempt == 1:
+            self.answer(self.server.status, json.dumps({"code": self.server.code, "outcome": "none"}).encode())
+            return
+        answer = self.server.node.ask_settled(self.command, self.path, body, self.headers)
+        if attempt != 2:
+            self.answer(answer.status, answer.body, answer.headers.items())
+
+    do_GET = do_PUT = do_DELETE = do_POST
+
+    def answer(self, status, body, headers=()):
+        self.send_response_only(status)
+        for name, value in headers:
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def test_every_retry_has_the_same_key():
+    commands = [("put a 1", ""), ("del a", ""), ("import -", "key,value\nb,1\n"), ("del --prefix b", ""),
+                ("txn -", '{"then":[{"put":{"key":"c","value":""}}]}'), ("lease grant 1h", ""), ("lock d -- true", "")]
+    with Cluster(1) as cluster, http.server.HTTPServer(("127.0.0.1", 0), Faults) as proxy:
+        proxy.node, proxy.url = cluster.leader(), f"http://127.0.0.1:{proxy.server_port}"
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        for proxy.status, proxy.code in (429, "overloaded"), (429, "too_many_deadlines"), (503, "no_leader"):
+            for command, stdin in commands:
+                proxy.keys = []
+                assert "warning" not in dkvctl.run([proxy], *command.split(), stdin=stdin).stderr
+                equal(proxy.keys, [proxy.keys[0]] * 3)
+        proxy.shutdown()
+
+
+def test_a_lease_can_be_revoked_without_room_for_a_receipt():
+    with Cluster(1, conf="[cluster]\nmax_deadlines = 1\n") as cluster:
+        lease = cluster.leader().ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
+        assert "without an Idempotency-Key" in dkvctl.run(cluster.nodes, "lease", "revoke", lease).stderr
+
+
+def test_a_full_storage_takes_a_delete_with_a_key():
+    with Cluster(1, "lmdb", SMALL_STORAGE) as cluster:
+        node, numbers = cluster.leader(), iter(range(10000))
+        wait_for(lambda: node.ask("PUT", f"/kv/{next(numbers)}", "v" * 500000).status == 507)
+        dkvctl.run([node], "del", "0")
+
+
+def table(keys, size=1):
+    return "key,value\n" + "".join(f"{key},{'v' * size}\n" for key in keys)
+
+
+def refuses(node, stdin, code, text, token=None):
+    before = node.ask_settled("GET", "/kv/?count=1").json()["count"]
+    errors = dkvctl.run([node], "import", "-", stdin=stdin, code=code, token=token).stderr
+    assert text in errors and "Nothing was written" in errors and "else[" not in errors, errors
+    equal(node.ask_settled("GET", "/kv/?count=1").json()["count"], before)
+
+
+def test_an_import_checks_the_right_to_each_key():
+    with Cluster(1, tokens=True) as cluster:
+        node = cluster.leader()
+        token = dkvctl.run([node], "token", "create", "app", "allow write a/", token=cluster.token).stdout.strip()
+        keys = [f"a/{i}" for i in range(1000)]
+        for at in 0, 127, 128, 1000:
+            refuses(node, table(keys[:at] + ["b"] + keys[at:] + ["c"]), 8, f"line {at + 2}: ", token)
+        assert "Imported 1000 keys" in dkvctl.run([node], "import", "-", stdin=table(keys), token=token).stderr
+        assert "tokens are not exported" in dkvctl.run([node], "export", token=cluster.token).stderr
+
+
+class LargeSegments(Cluster):
+    def configuration(self, node):
+        return super().configuration(node).replace("segment_size = 8MiB", "segment_size = 16MiB")
+
+
+def test_an_import_checks_a_value_that_only_a_transaction_can_write():
+    record = {"key_b64": base64.b64encode(b"\n").decode(), "value": "\n" + "v" * 6400000}
+    with LargeSegments(1, conf="[cluster]\nvalue_max = 6500000B\n") as cluster:
+        refuses(cluster.leader(), '{"key":"a","value":""}\n' + json.dumps(record), 9, "line 2: ")
+
+
+def test_an_import_checks_the_room():
+    with Cluster(1, "lmdb", SMALL_STORAGE) as cluster:
+        node = cluster.leader()
+        refuses(node, table(range(50), 100000), 9, "the storage of n1 has room for")
+        dkvctl.run([node], "import", "-", stdin=table([0] * 500, 10000))
+        assert "may fill the storage" in dkvctl.run([node], "import", "-", stdin=table(range(22), 100000)).stderr
+        wait_for(lambda: node.ask("GET", "/node").json()["storage_bytes"] > 2200000)
+        refuses(node, table(range(100, 122), 100000), 9, "the storage of n1 has room for")
+
+
+def test_export_and_import_warn_of_locks():
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        node.put("a", "plain")
+        equal(node.ask("POST", "/lock/job?ttl=1h").status, 200)
+        export = dkvctl.run([node], "export")
+        assert 'makes 1 key with "lease" permanent' in export.stderr, export.stderr
+        errors = dkvctl.run([node], "import", "-", stdin=export.stdout).stderr
+        assert "line 2: leases are not imported" in errors, errors
+        assert "line 2: the cluster has this key as a lock" in errors, errors
+        export = dkvctl.run([node], "export")
+        assert "warning" not in export.stderr + dkvctl.run([node], "import", "-", stdin=export.stdout).stderr
+
+
+if __name__ == "__main__":
+    tap = Tap()
+    for test in tests_of(dict(globals())):
+        tap.run(test)
+    tap.finish()

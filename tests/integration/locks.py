@@ -1,0 +1,171 @@
+"""The queue of a lock across nodes and threads, and the lifetime of the job of dkvctl lock."""
+import fcntl
+import http.client
+import json
+import os
+import re
+import select
+import signal
+import termios
+
+import dkvctl
+from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
+
+CONF = "[threads]\nworkers = 2\n[http]\nrequest_timeout = 60s\n"
+HOLDER_AND_GATE = 2
+
+
+def await_leases(node, count):
+    pattern = re.compile(rb"^dkv_leases %d$" % count, re.M)
+    wait_for(lambda: pattern.search(node.ask("GET", "/metrics").body), f"{count} leases")
+
+
+def take(node, key="job", query="ttl=1h", **options):
+    answer = node.ask_settled("POST", f"/lock/{key}?{query}", **options)
+    equal(answer.status, 200)
+    return answer.json()["fence"]
+
+
+def release(node, fence, key="job"):
+    equal(node.ask_settled("DELETE", f"/lock/{key}?fence={fence}", None, {"Idempotency-Key": str(fence)}).status, 204)
+
+
+def begin_wait(node, key="job", query="ttl=1h", token=None):
+    waiter = http.client.HTTPConnection("127.0.0.1", node.port, timeout=PATIENCE_S)
+    waiter.request("POST", f"/lock/{key}?{query}&wait=10m", None, {"Authorization": "Bearer " + token} if token else {})
+    return waiter
+
+
+def line_up(nodes, ahead=0, **options):
+    waiters = []
+    for node in nodes:
+        waiters.append(begin_wait(node, **options))
+        await_leases(node, HOLDER_AND_GATE + ahead + len(waiters))
+    return waiters
+
+
+def fence_of_first(waiters):
+    equal(select.select([waiter.sock for waiter in waiters], [], [], PATIENCE_S)[0], [waiters[0].sock])
+    return json.load(waiters.pop(0).getresponse())["fence"]
+
+
+def hand_over_in_order(node, fence, waiters, key="job"):
+    while waiters:
+        release(node, fence, key)
+        equal(node.ask_settled("POST", f"/lock/{key}?ttl=1h").status, 409)
+        fence = fence_of_first(waiters)
+
+
+def test_the_order_holds_across_nodes_with_rights_on_one_longest_key():
+    key = "k" * 500
+    with Cluster(3, "lmdb", CONF, tokens=True) as cluster:
+        node = cluster.leader()
+        token = dkvctl.run([node], "token", "create", "app", f"allow write {key}", token=cluster.token).stdout.strip()
+        fence = take(node, key, token=token)
+        wait_for(lambda: all(other.get(key) is not None for other in cluster.nodes))
+        waiters = line_up(cluster.nodes * 3, key=key, token=token)
+        equal(node.ask_settled("GET", "/kv/?keys=1").json()["keys"], [key])
+        equal(len(node.ask_settled("GET", "/leases").json()["leases"]), 1)
+        waiters.pop(0).close()
+        await_leases(node, HOLDER_AND_GATE + len(waiters))
+        hand_over_in_order(node, fence, waiters, key)
+
+
+def test_the_order_outlasts_the_leader_whose_waiters_make_way():
+    with Cluster(3, conf=CONF) as cluster:
+        leader = cluster.leader()
+        others = [node for node in cluster.nodes if node is not leader]
+        fence = take(leader)
+        waiters = line_up([leader] + others * 2)
+        leader.kill()
+        hand_over_in_order(others[0], fence, waiters[1:])
+
+
+def test_a_waiter_needs_no_room_for_a_ticket():
+    with Cluster(1, conf="[cluster]\nmax_deadlines = 2\n") as cluster:
+        node = cluster.leader()
+        first, second = (node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"] for _ in range(2))
+        fence = take(node, query="lease=" + first)
+        waiter = begin_wait(node, query="lease=" + second)
+        wait_for(lambda: b"\ndkv_watchers 1\n" in node.ask("GET", "/metrics").body)
+        equal(node.ask("DELETE", f"/lock/job?fence={fence}").status, 204)
+        assert fence_of_first([waiter]) > fence
+
+
+def test_a_ticket_makes_a_repetition_safe():
+    with Cluster(1) as cluster:
+        node, query = cluster.leader(), "ttl=1h&ticket=" + "a" * 16
+        equal(take(node, query=query), take(node, query=query))
+        equal(node.ask("POST", f"/lock/job?{query}b").status, 409)
+        for bad in "ticket=short", "ticket=", "keep=1", "ticket=" + "." * 16, "ticket=" + "a" * 65:
+            equal(node.ask("POST", "/lock/job?ttl=1h&" + bad).status, 400)
+
+
+def test_a_node_stops_cleanly_with_waiters():
+    with Cluster(1, conf=CONF) as cluster:
+        node = cluster.leader()
+        take(node)
+        waiters = line_up([node] * 3)
+        node.process.terminate()
+        equal([waiter.getresponse().status for waiter in waiters], [503] * 3)
+        equal(node.process.wait(), 0)
+
+
+def test_dkvctl_keeps_its_place_across_requests_and_nodes():
+    with Cluster(3, conf=CONF) as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        fence = take(leader)
+        with dkvctl.started([follower, leader], "--timeout", "4s", "--debug", "lock", "job", "--",
+                            "printenv", "DKVCTL_FENCE") as first:
+            await_leases(leader, HOLDER_AND_GATE + 1)
+            later = line_up([leader], ahead=1)
+            waits = (line for line in first.stderr if "keep=1" in line)
+            next(waits)
+            next(waits)
+            follower.kill()
+            next(waits)
+            release(leader, fence)
+            later_fence = fence_of_first(later)
+            release(leader, later_fence)
+            assert int(first.stdout.readline()) < later_fence
+
+
+def is_gone(pid):
+    return not os.path.exists(f"/proc/{pid}")
+
+
+def test_the_lock_outlasts_the_process_group():
+    # The shell ends at once.  Its child ignores SIGTERM, and runs until its input ends.
+    job = 'exec 3<&0; trap "" TERM; cat <&3 & echo $$ $! $PPID $DKVCTL_LEASE; exit 42'
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        for end, code in ("input", 42), ("dkvctl", -signal.SIGKILL), ("guard", 128 + signal.SIGKILL), ("lease", 1):
+            with dkvctl.started([node], "lock", "--ttl", "8s", end, "--", "sh", "-c", job) as holder:
+                shell, child, guard, lease = holder.stdout.readline().split()
+                wait_for(lambda: is_gone(shell))
+                holder.terminate()
+                equal(node.ask("POST", f"/lock/{end}?ttl=1h&wait=200ms").status, 409)
+                {"input": holder.stdin.close, "dkvctl": holder.kill,
+                 "guard": lambda: os.kill(int(guard), signal.SIGKILL),
+                 "lease": lambda: node.ask("DELETE", "/leases/" + lease)}[end]()
+                equal(holder.wait(PATIENCE_S), code)
+                take(node, end, "ttl=1h&wait=2m")
+                assert is_gone(child), end
+
+
+def test_a_background_job_gets_the_terminal():
+    job = "(while kill -0 $$; do sleep 0.1; done; head -n 1 </dev/tty) &"
+    keyboard, terminal = os.openpty()
+    with Cluster(1) as cluster, dkvctl.started(cluster.nodes, "lock", "job", "--", "sh", "-c", job,
+                                               stdin=terminal, start_new_session=True,
+                                               preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0)) as holder:
+        os.write(keyboard, b"typed\n")
+        equal(holder.communicate(timeout=PATIENCE_S)[0], "typed\n")
+        equal(holder.returncode, 0)
+
+
+if __name__ == "__main__":
+    tap = Tap()
+    for test in tests_of(dict(globals())):
+        tap.run(test)
+    tap.finish()
