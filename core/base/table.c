@@ -8,11 +8,13 @@
 #include "base/mem.h"
 #include "base/siphash.h"
 
-enum { BUCKETS_MIN = 256 };
+enum { BUCKETS_MIN = 256, SPARSE_RATIO = 8 };
 
 static struct kv_table_link **bucket_of(const struct kv_table *table, uint64_t hash)
 {
-    return &table->buckets[hash & (table->bucket_count - 1)];
+    size_t at = hash & (table->capacity - 1);
+
+    return &table->buckets[at < table->bucket_count ? at : at - table->capacity / 2];
 }
 
 static void link_member(struct kv_table *table, struct kv_table_link *link)
@@ -23,27 +25,47 @@ static void link_member(struct kv_table *table, struct kv_table_link *link)
     *bucket = link;
 }
 
-static void resize(struct kv_table *table, size_t bucket_count)
+static void set_capacity(struct kv_table *table, size_t capacity)
 {
-    struct kv_table_link **old = table->buckets;
-    size_t old_count = table->bucket_count;
+    table->buckets =
+        (struct kv_table_link **)xreallocarray((void *)table->buckets, capacity, sizeof(void *));
+    table->capacity = capacity;
+}
 
-    table->buckets = (struct kv_table_link **)xcalloc(bucket_count, sizeof(void *));
-    table->bucket_count = bucket_count;
-    for (size_t i = 0; i < old_count; i++) {
-        for (struct kv_table_link *link = old[i], *next; link != NULL; link = next) {
-            next = link->next;
-            link_member(table, link);
-        }
+static void rehash_bucket(struct kv_table *table, size_t at)
+{
+    struct kv_table_link *link = table->buckets[at], *next;
+
+    table->buckets[at] = NULL;
+    for (; link != NULL; link = next) {
+        next = link->next;
+        link_member(table, link);
     }
-    free((void *)old);
+}
+
+static void add_bucket(struct kv_table *table)
+{
+    size_t at = table->bucket_count++;
+
+    if (at == table->capacity)
+        set_capacity(table, 2 * table->capacity);
+    table->buckets[at] = NULL;
+    rehash_bucket(table, at - table->capacity / 2);
+}
+
+static void remove_bucket(struct kv_table *table)
+{
+    rehash_bucket(table, --table->bucket_count);
+    if (table->bucket_count == table->capacity / 2)
+        set_capacity(table, table->bucket_count);
 }
 
 void kv_table_init(struct kv_table *table, const uint64_t hash_key[2],
                    struct dkv_slice (*key_of)(const struct kv_table_link *link))
 {
     *table = (struct kv_table){.hash_key = {hash_key[0], hash_key[1]}, .key_of = key_of};
-    resize(table, BUCKETS_MIN);
+    table->buckets = (struct kv_table_link **)xcalloc(BUCKETS_MIN, sizeof(void *));
+    table->bucket_count = table->capacity = BUCKETS_MIN;
 }
 
 void kv_table_fini(struct kv_table *table)
@@ -54,7 +76,7 @@ void kv_table_fini(struct kv_table *table)
 
 static bool is_sparse(const struct kv_table *table)
 {
-    return table->bucket_count > BUCKETS_MIN && table->count < table->bucket_count / 8;
+    return table->bucket_count > BUCKETS_MIN && table->count < table->bucket_count / SPARSE_RATIO;
 }
 
 void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link *link))
@@ -67,8 +89,10 @@ void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link
     }
     if (table->count > 0)
         memset((void *)table->buckets, 0, table->bucket_count * sizeof(void *));
-    if (is_sparse(table))
-        resize(table, table->bucket_count / 2);
+    if (is_sparse(table)) {
+        table->bucket_count = table->capacity / 2;
+        set_capacity(table, table->bucket_count);
+    }
     table->count = 0;
 }
 
@@ -95,7 +119,7 @@ struct kv_table_link *kv_table_find(const struct kv_table *table, uint64_t hash,
 void kv_table_add(struct kv_table *table, uint64_t hash, struct kv_table_link *link)
 {
     if (table->count++ == table->bucket_count)
-        resize(table, 2 * table->bucket_count);
+        add_bucket(table);
     link->hash = hash;
     link_member(table, link);
 }
@@ -110,6 +134,6 @@ void kv_table_remove(struct kv_table *table, struct kv_table_link *link)
     }
     *at = link->next;
     table->count--;
-    if (is_sparse(table))
-        resize(table, table->bucket_count / 2);
+    for (int i = 0; i < 2 * SPARSE_RATIO && is_sparse(table); i++)
+        remove_bucket(table);
 }

@@ -1,5 +1,6 @@
 /* An intrusive hash table with chaining, keyed by bytes that its members hold.  Clients choose the
- * keys, so the hash is keyed too. */
+ * keys, so the hash is keyed too.  It grows and shrinks bucket by bucket (linear hashing), so no
+ * call rehashes all members. */
 #ifndef BASE_TABLE_H
 #define BASE_TABLE_H
 
@@ -15,6 +16,7 @@ struct kv_table_link {
 struct kv_table {
     struct kv_table_link **buckets;
     size_t bucket_count, count;
+    size_t capacity; /* the least power of two that is not below bucket_count */
     uint64_t hash_key[2];
     struct dkv_slice (*key_of)(const struct kv_table_link *link);
 };
