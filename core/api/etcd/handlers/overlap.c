@@ -14,6 +14,7 @@ struct write {
     struct dkv_slice key, end; /* The end is empty for one key. */
     size_t step;               /* of the branch that is being checked */
     bool is_inner;
+    size_t skip_to; /* of a sorted put: the next one that may conflict where this one does not */
 };
 
 /* The writes of a branch are the newest ones of each array. */
@@ -48,12 +49,25 @@ static bool deletes_a_put(const struct write *removal, const struct write *puts,
     bool is_one_key = removal->end.len == 0;
     size_t end = rank_of(puts, count, is_one_key ? removal->key : removal->end, is_one_key);
 
-    for (size_t i = rank_of(puts, count, removal->key, false); i < end; i++) {
+    for (size_t i = rank_of(puts, count, removal->key, false); i < end; i = puts[i].skip_to) {
         if (removal->is_inner && puts[i].is_inner ? removal->step < puts[i].step
                                                   : removal->step != puts[i].step)
             return true;
     }
     return false;
+}
+
+/* A delete passes only puts of inner transactions up to its own step.  With these links it visits
+ * one put for each step at most, however many are in its range. */
+static void link_puts(struct write *puts, size_t count)
+{
+    for (size_t i = count; i-- > 0;) {
+        size_t next = i + 1;
+
+        while (next < count && puts[next].is_inner && puts[next].step <= puts[i].step)
+            next = puts[next].skip_to;
+        puts[i].skip_to = next;
+    }
 }
 
 static bool has_conflict(struct write *puts, size_t put_count, const struct write *deletes,
@@ -64,6 +78,7 @@ static bool has_conflict(struct write *puts, size_t put_count, const struct writ
         if (puts[i - 1].step != puts[i].step && compare_puts(&puts[i - 1], &puts[i]) == 0)
             return true;
     }
+    link_puts(puts, put_count);
     for (size_t i = 0; i < delete_count; i++) {
         if (deletes_a_put(&deletes[i], puts, put_count))
             return true;
