@@ -163,6 +163,8 @@ struct http_reply_fields {
     bool has_etag;
     bool is_cacheable; /* Cache-Control: no-cache instead of no-store, so that clients revalidate */
     bool close;        /* close the connection after this answer */
+    /* For http_reply to a POST: the start of a long body, which is moved and not copied; or NULL. */
+    struct evbuffer *body_start;
 };
 
 #define HTTP_LENGTH_CHUNKED UINT64_MAX

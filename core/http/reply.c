@@ -253,7 +253,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
 {
     struct exchange *ex = exchange_of(req);
     char room[REPLY_ROOM];
-    size_t head_len, extra_len;
+    size_t head_len, extra_len, start_len;
     struct long_body *lent = NULL;
     struct evbuffer *out;
 
@@ -271,13 +271,14 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
                          "too many bytes of answers wait for their clients to read them");
         return;
     }
-    head_len = begin(ex, room, status, fields, len);
+    start_len = fields->body_start == NULL ? 0 : evbuffer_get_length(fields->body_start);
+    head_len = begin(ex, room, status, fields, start_len + len);
     ex->out_left = 0;
     extra_len = fields->extra == NULL ? 0 : strlen(fields->extra);
     if (ex->out_bodiless)
-        len = 0;
+        start_len = len = 0;
     out = target_of(ex);
-    if (head_len + extra_len + 2 + len <= sizeof(room)) {
+    if (start_len == 0 && head_len + extra_len + 2 + len <= sizeof(room)) {
         struct line_writer w = {room + head_len};
 
         if (extra_len > 0)
@@ -290,6 +291,8 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         evbuffer_add(out, room, head_len);
         evbuffer_add(out, fields->extra, extra_len);
         evbuffer_add(out, "\r\n", 2);
+        if (start_len > 0)
+            evbuffer_add_buffer(out, fields->body_start);
         if (lent != NULL)
             evbuffer_add_reference(out, lent->bytes, len, long_body_sent, lent);
         else
