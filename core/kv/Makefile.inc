@@ -10,7 +10,7 @@ libdkvcore_a_SOURCES += \
     core/kv/timer.h core/kv/timer.c \
     core/kv/txn.h core/kv/txn.c \
     core/kv/txn_codec.c \
-    core/kv/txn_run.h core/kv/txn_run.c
+    core/kv/txn_run.h core/kv/txn_run.c core/kv/txn_effects.c
 libdkvcore_a_SOURCES += \
     core/kv/files/backup.h \
     core/kv/files/backup_format.h \

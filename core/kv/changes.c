@@ -83,11 +83,11 @@ static uint8_t *write_change(uint8_t *at, const struct kv_change *change)
     return at;
 }
 
-struct blob *kv_changes_encode(const struct kv_change *changes, size_t count)
+bool kv_changes_begin(struct kv_changes_encoder *encoder, const struct kv_change *changes,
+                      size_t count)
 {
     size_t len = HEADER_BYTES;
     struct blob *blob;
-    uint8_t *at;
 
     dkv_assert(count > 0);
     for (size_t i = 0; i < count; i++)
@@ -95,13 +95,27 @@ struct blob *kv_changes_encode(const struct kv_change *changes, size_t count)
                new_size(&changes[i]);
     blob = len <= UINT32_MAX ? blob_try((uint32_t)len) : NULL;
     if (blob == NULL)
-        return NULL;
+        return false;
     put_u64(blob->bytes, changes[0].revision);
     put_u64(blob->bytes + 8, changes[count - 1].revision);
     put_u64(blob->bytes + 16, count);
-    at = blob->bytes + HEADER_BYTES;
-    for (size_t i = 0; i < count; i++)
-        at = write_change(at, &changes[i]);
-    dkv_assert(at == blob->bytes + len);
-    return blob;
+    *encoder = (struct kv_changes_encoder){.blob = blob, .len = HEADER_BYTES};
+    return true;
+}
+
+bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_change *changes,
+                       struct budget *budget)
+{
+    for (size_t count = kv_changes_count(encoder->blob); encoder->count < count; encoder->count++) {
+        uint8_t *at = encoder->blob->bytes + encoder->len;
+        size_t len;
+
+        if (budget_is_spent(budget))
+            return false;
+        len = (size_t)(write_change(at, &changes[encoder->count]) - at);
+        encoder->len += len;
+        budget_spend(budget, len);
+    }
+    dkv_assert(encoder->len == encoder->blob->len);
+    return true;
 }

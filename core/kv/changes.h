@@ -9,6 +9,7 @@
 #ifndef KV_CHANGES_H
 #define KV_CHANGES_H
 
+#include "base/budget.h"
 #include "kv/record.h"
 
 struct blob;
@@ -30,7 +31,16 @@ size_t kv_changes_count(const struct blob *changes);
  * be kept to read the same change again. */
 bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_change *change_out);
 
-/* Gives a blob with one reference, or NULL when memory is out.  count is at least 1. */
-struct blob *kv_changes_encode(const struct kv_change *changes, size_t count);
+struct kv_changes_encoder {
+    struct blob *blob; /* with one reference, which is the caller's */
+    size_t count, len; /* of what has been encoded */
+};
+
+/* Allocates the blob; false when memory is out.  count is at least 1. */
+bool kv_changes_begin(struct kv_changes_encoder *encoder, const struct kv_change *changes,
+                      size_t count);
+/* Encodes more of the same changes.  False: the budget is spent before the blob is complete. */
+bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_change *changes,
+                       struct budget *budget);
 
 #endif

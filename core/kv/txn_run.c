@@ -6,104 +6,56 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { EREFUSED = -2210 }; /* ends a run with evaluation.refusal, and never leaves this file */
+enum { EREFUSED = -2210 }; /* ends a run with its refusal, and never leaves this file */
 
-struct evaluation {
-    const struct kv_txn_run *run;
-    struct kv_effects *effects;
-    size_t read_keys, read_bytes; /* against KV_READ_* */
-    size_t old_bytes;             /* of the writes, against KV_CHANGE_BYTES_MAX */
-    bool has_revoked, is_partial;
-    uint64_t last_count; /* of the operation that ran last */
-    enum kv_txn_outcome refusal;
-};
-
-static int refuse(struct evaluation *e, enum kv_txn_outcome refusal)
+static int refuse(struct kv_txn_run *run, enum kv_txn_outcome refusal)
 {
-    e->refusal = refusal;
+    run->refusal = refusal;
     return EREFUSED;
 }
 
 /* --- the effects --- */
 
-void kv_effects_fini(struct kv_effects *effects)
+static bool is_revoked(const struct kv_txn_run *run, uint64_t lease)
 {
-    free(effects->writes);
-    free((void *)effects->lease_ops);
-    *effects = (struct kv_effects){0};
-}
-
-/* The position of the first write whose key is not less. */
-static size_t position_of(const struct kv_effects *effects, struct dkv_slice key)
-{
-    size_t low = 0, high = effects->write_count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (kv_key_compare(effects->writes[middle].key, key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-struct kv_write *kv_effects_find(const struct kv_effects *effects, struct dkv_slice key)
-{
-    size_t at = position_of(effects, key);
-
-    return at < effects->write_count && kv_key_compare(effects->writes[at].key, key) == 0
-               ? &effects->writes[at]
-               : NULL;
-}
-
-bool kv_effects_have(const struct kv_effects *effects, enum kv_txn_op_kind kind, uint64_t lease)
-{
-    for (size_t i = 0; i < effects->lease_op_count; i++) {
-        if (effects->lease_ops[i]->kind == kind && effects->lease_ops[i]->lease == lease)
-            return true;
-    }
-    return false;
-}
-
-static bool is_revoked(const struct evaluation *e, uint64_t lease)
-{
-    return e->has_revoked && lease != 0 && kv_effects_have(e->effects, KV_TXN_REVOKE, lease);
+    return run->has_revoked && lease != 0 && kv_effects_have(run->effects, KV_TXN_REVOKE, lease);
 }
 
 /* The first write of a key, which has this record in the source (NULL: none).  Gives NULL beyond
  * the limits of an entry. */
-static struct kv_write *add_write(struct evaluation *e, struct dkv_slice key,
+static struct kv_write *add_write(struct kv_txn_run *run, struct dkv_slice key,
                                   const struct kv_record *old)
 {
-    struct kv_effects *effects = e->effects;
-    size_t at = position_of(effects, key), size = old != NULL ? kv_change_size(key, old) : 0;
+    struct kv_effects *effects = run->effects;
+    size_t at = kv_effects_position(effects, key),
+           size = old != NULL ? kv_change_size(key, old) : 0;
     struct kv_write *write;
 
-    if (effects->write_count == KV_CHANGE_KEYS_MAX || e->old_bytes + size > KV_CHANGE_BYTES_MAX)
+    if (effects->write_count == KV_CHANGE_KEYS_MAX || run->old_bytes + size > KV_CHANGE_BYTES_MAX)
         return NULL;
     if (effects->write_count == effects->write_cap) {
         effects->write_cap = effects->write_cap == 0 ? 8 : 2 * effects->write_cap;
         effects->writes = xreallocarray(effects->writes, effects->write_cap, sizeof(*write));
     }
     write = &effects->writes[at];
+    /* These bytes are in the cache, and move much faster than those of a record. */
+    budget_spend(run->budget, (effects->write_count - at) * sizeof(*write) / 16);
     memmove(write + 1, write, (effects->write_count++ - at) * sizeof(*write));
     *write = (struct kv_write){.key = key, .existed = old != NULL};
     if (old != NULL) {
         write->old_record = write->record = *old;
-        write->exists = !is_revoked(e, old->lease);
+        write->exists = !is_revoked(run, old->lease);
     }
-    e->old_bytes += size;
+    run->old_bytes += size;
     return write;
 }
 
-static int add_lease_op(struct evaluation *e, const struct kv_txn_op *op)
+static int add_lease_op(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    struct kv_effects *effects = e->effects;
+    struct kv_effects *effects = run->effects;
 
     if (effects->lease_op_count == KV_LEASE_OPS_MAX)
-        return refuse(e, KV_OUTCOME_TOO_MANY);
+        return refuse(run, KV_OUTCOME_TOO_MANY);
     if (effects->lease_ops == NULL)
         effects->lease_ops = (const struct kv_txn_op **)xcalloc(KV_LEASE_OPS_MAX, sizeof(void *));
     effects->lease_ops[effects->lease_op_count++] = op;
@@ -112,106 +64,120 @@ static int add_lease_op(struct evaluation *e, const struct kv_txn_op *op)
 
 /* --- reading --- */
 
-static int charge(struct evaluation *e, size_t keys, size_t bytes)
+static int charge(struct kv_txn_run *run, size_t keys, size_t bytes)
 {
-    e->read_keys += keys;
-    e->read_bytes += bytes;
-    return e->read_keys > KV_READ_KEYS_MAX || e->read_bytes > KV_READ_BYTES_MAX
-               ? refuse(e, KV_OUTCOME_TOO_MANY)
+    run->read_keys += keys;
+    run->read_bytes += bytes;
+    return run->read_keys > KV_READ_KEYS_MAX || run->read_bytes > KV_READ_BYTES_MAX
+               ? refuse(run, KV_OUTCOME_TOO_MANY)
                : DKV_OK;
 }
 
-/* One pass over a range, which merges the writes so far into what the source has. */
-struct pass {
-    struct evaluation *e;
-    const struct kv_range *range;
-    const struct kv_txn_op *get; /* the machine skips gets, so they must not count as reads */
-    bool sees_writes;
-    kv_record_fn *each;
-    void *ctx;
-    size_t next; /* of the writes */
-    bool wants_more;
-    int status;
-};
-
-/* Gives the writes of the range up to and including `key` (NULL: all).  True: `key` is one. */
-static bool pass_writes(struct pass *pass, const struct dkv_slice *key)
+/* The machine skips gets, so they must not count against the limits. */
+static bool is_get(const struct kv_source_read *read)
 {
-    const struct kv_effects *effects = pass->e->effects;
-
-    while (pass->sees_writes && pass->wants_more && pass->next < effects->write_count) {
-        const struct kv_write *write = &effects->writes[pass->next];
-        int order = key != NULL ? kv_key_compare(write->key, *key) : -1;
-
-        if (order > 0 || !kv_range_contains(pass->range, write->key))
-            break;
-        pass->next++;
-        if (write->exists)
-            pass->wants_more = pass->each(pass->ctx, write->key, &write->record);
-        if (order == 0)
-            return true;
-    }
-    return false;
+    return read->op != NULL && read->op->kind == KV_TXN_GET;
 }
 
-static bool pass_record(void *ctx, struct dkv_slice key, const struct kv_record *record)
+/* Does nothing for a pass that is resumed. */
+static int begin_pass(struct kv_txn_run *run, struct kv_source_read read, bool sees_writes)
 {
-    struct pass *pass = ctx;
-    size_t write_count = pass->e->effects->write_count;
+    struct kv_txn_pass *pass = &run->pass;
 
-    if (pass->get == NULL)
-        pass->status = charge(pass->e, 1, kv_change_size(key, record));
-    if (pass->status != DKV_OK)
-        return false;
-    if (pass_writes(pass, &key) || !pass->wants_more)
-        return pass->wants_more;
-    if (pass->sees_writes && is_revoked(pass->e, record->lease))
-        return true;
-    pass->wants_more = pass->each(pass->ctx, key, record);
-    /* A delete has inserted its write at the merge position. */
-    pass->next += pass->e->effects->write_count - write_count;
-    return pass->wants_more;
-}
-
-static int pass_source(struct pass *pass)
-{
-    struct kv_source *source = pass->e->run->source;
-    const struct kv_source_scan scan = {pass->range, pass->get, pass_record, pass};
-    struct kv_record record;
-    int status;
-
-    if (pass->range->kind != KV_RANGE_KEY) {
-        status = pass->get == NULL ? charge(pass->e, KV_RANGE_COST_KEYS, 0) : DKV_OK;
-        return status == DKV_OK ? source->scan(source, &scan) : status;
-    }
-    if (pass->sees_writes && kv_effects_find(pass->e->effects, pass->range->key) != NULL)
+    if (pass->read.range != NULL)
         return DKV_OK;
-    status = source->get(source, pass->range->key, &record);
-    if (status == DKV_OK)
-        (void)pass_record(pass, pass->range->key, &record);
-    return status == DKV_ENOENT ? DKV_OK : status;
+    *pass = (struct kv_txn_pass){.read = read,
+                                 .sees_writes = sees_writes,
+                                 .next_write = kv_effects_position(run->effects, read.range->key)};
+    if (read.range->kind == KV_RANGE_KEY) {
+        pass->is_source_done =
+            sees_writes && kv_effects_find(run->effects, read.range->key) != NULL;
+        return DKV_OK;
+    }
+    run->source->seek(run->source, read.range);
+    return is_get(&read) ? DKV_OK : charge(run, KV_RANGE_COST_KEYS, 0);
 }
 
-static int run_pass(struct pass pass)
+/* Any other status than these two leaves the pass to be resumed. */
+static int end_pass(struct kv_txn_run *run, int status)
 {
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return status;
+    run->pass.read.range = NULL;
+    return DKV_OK;
+}
+
+static int peek_source(struct kv_txn_run *run)
+{
+    struct kv_txn_pass *pass = &run->pass;
+    bool is_one_key = pass->read.range->kind == KV_RANGE_KEY;
     int status;
 
-    pass.next = position_of(pass.e->effects, pass.range->key);
-    pass.wants_more = true;
-    status = pass_source(&pass);
-    if (status == DKV_OK)
-        status = pass.status;
-    if (status == DKV_OK)
-        (void)pass_writes(&pass, NULL);
-    return status;
+    if (pass->has_record || pass->is_source_done)
+        return DKV_OK;
+    pass->key = pass->read.range->key;
+    status = is_one_key ? run->source->get(run->source, &pass->read, &pass->record)
+                        : run->source->next(run->source, &pass->read, &pass->key, &pass->record);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return status;
+    pass->has_record = status == DKV_OK;
+    pass->is_source_done = is_one_key || !pass->has_record;
+    if (!pass->has_record || is_get(&pass->read))
+        return DKV_OK;
+    return charge(run, 1, kv_change_size(pass->key, &pass->record));
+}
+
+/* The next write of the range, unless the source's record comes first.  It hides one of its key. */
+static const struct kv_write *take_write(struct kv_txn_run *run)
+{
+    struct kv_txn_pass *pass = &run->pass;
+    const struct kv_write *write;
+    int order;
+
+    if (!pass->sees_writes || pass->next_write == run->effects->write_count)
+        return NULL;
+    write = &run->effects->writes[pass->next_write];
+    order = pass->has_record ? kv_key_compare(write->key, pass->key) : -1;
+    if (order > 0 || !kv_range_contains(pass->read.range, write->key))
+        return NULL;
+    pass->next_write++;
+    if (order == 0)
+        pass->has_record = false;
+    return write;
+}
+
+/* DKV_ENOENT at the end of the range. */
+static int next_record(struct kv_txn_run *run, struct dkv_slice *key_out,
+                       struct kv_record *record_out)
+{
+    struct kv_txn_pass *pass = &run->pass;
+
+    for (bool exists = false; !exists;) {
+        int status = budget_is_spent(run->budget) ? KV_EYIELD : peek_source(run);
+        const struct kv_write *write;
+
+        if (status != DKV_OK)
+            return status;
+        write = take_write(run);
+        if (write != NULL) {
+            *key_out = write->key;
+            *record_out = write->record;
+            exists = write->exists;
+        } else if (pass->has_record) {
+            pass->has_record = false;
+            *key_out = pass->key;
+            *record_out = pass->record;
+            exists = !pass->sees_writes || !is_revoked(run, record_out->lease);
+        } else {
+            return DKV_ENOENT;
+        }
+        budget_spend(run->budget, BUDGET_KEY);
+    }
+    pass->has_given = true;
+    return DKV_OK;
 }
 
 /* --- conditions --- */
-
-struct verdict {
-    const struct kv_condition *condition;
-    bool is_empty, holds;
-};
 
 static uint64_t number_of(enum kv_target target, const struct kv_record *record)
 {
@@ -251,168 +217,172 @@ static bool holds_for(const struct kv_condition *condition, const struct kv_reco
     return (order == 0) == (condition->relation == KV_EQUAL);
 }
 
-static bool judge_record(void *ctx, struct dkv_slice key, const struct kv_record *record)
-{
-    struct verdict *verdict = ctx;
-
-    (void)key;
-    verdict->is_empty = false;
-    verdict->holds = holds_for(verdict->condition, record);
-    return verdict->holds;
-}
-
-static int judge(struct evaluation *e, const struct kv_condition *condition, bool sees_writes,
+static int judge(struct kv_txn_run *run, const struct kv_condition *condition, bool sees_writes,
                  bool *holds_out)
 {
-    struct verdict verdict = {.condition = condition, .is_empty = true};
-    int status = run_pass((struct pass){.e = e,
-                                        .range = &condition->range,
-                                        .sees_writes = sees_writes,
-                                        .each = judge_record,
-                                        .ctx = &verdict});
-
-    *holds_out = verdict.is_empty ? holds_for(condition, NULL) : verdict.holds;
-    return status;
-}
-
-static int judge_block(struct evaluation *e, const struct kv_txn_block *block, bool *holds_out)
-{
-    int status = DKV_OK;
+    const struct kv_source_read read = {.range = &condition->range,
+                                        .needs_values = condition->target == KV_TARGET_VALUE};
+    struct kv_record record;
+    struct dkv_slice key;
+    int status = begin_pass(run, read, sees_writes);
 
     *holds_out = true;
-    for (size_t i = 0; i < block->condition_count && *holds_out && status == DKV_OK; i++)
-        status = judge(e, &block->conditions[i], false, holds_out);
-    return status;
+    while (status == DKV_OK && *holds_out && (status = next_record(run, &key, &record)) == DKV_OK) {
+        budget_spend(run->budget, read.needs_values ? record.value.len : 0);
+        *holds_out = holds_for(condition, &record);
+    }
+    if (!run->pass.has_given)
+        *holds_out = holds_for(condition, NULL);
+    return end_pass(run, status);
 }
 
 /* --- operations --- */
 
-struct step {
-    struct evaluation *e;
-    const struct kv_txn_op *op;
-    struct kv_op_result result;
-};
-
-static bool show(const struct step *step, struct dkv_slice key, const struct kv_record *record)
+static bool show(const struct kv_txn_run *run, struct dkv_slice key, const struct kv_record *record)
 {
-    const struct kv_txn_visitor *visitor = step->e->run->visitor;
+    const struct kv_txn_visitor *visitor = run->visitor;
 
-    return visitor == NULL || visitor->record == NULL ||
-           visitor->record(visitor->ctx, step->op, key, record);
+    if (visitor == NULL || visitor->record == NULL)
+        return true;
+    budget_spend(run->budget, key.len + record->value.len);
+    return visitor->record(visitor->ctx, run->op, key, record);
 }
 
-static bool get_record(void *ctx, struct dkv_slice key, const struct kv_record *record)
+/* False: the get wants no more. */
+static bool get_record(struct kv_txn_run *run, struct dkv_slice key, struct kv_record record)
 {
-    struct step *step = ctx;
-    const struct kv_txn_op *op = step->op;
-    struct kv_record shown = *record;
+    const struct kv_txn_op *op = run->op;
+    struct kv_op_result *result = &run->op_result;
 
     if (op->flags & KV_GET_KEYS_ONLY)
-        shown.value.len = 0;
-    if (!(op->flags & KV_GET_COUNT_ONLY) && !step->result.has_more)
-        step->result.has_more =
-            (op->limit != 0 && step->result.count == op->limit) || !show(step, key, &shown);
-    if (step->result.has_more && !(op->flags & KV_GET_COUNT))
+        record.value.len = 0;
+    if (!(op->flags & KV_GET_COUNT_ONLY) && !result->has_more)
+        result->has_more =
+            (op->limit != 0 && result->count == op->limit) || !show(run, key, &record);
+    if (result->has_more && !(op->flags & KV_GET_COUNT))
         return false;
-    step->result.count++;
+    result->count++;
     return true;
 }
 
-static bool delete_record(void *ctx, struct dkv_slice key, const struct kv_record *record)
+static int run_get(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    struct step *step = ctx;
-    struct kv_write *write = kv_effects_find(step->e->effects, key);
+    struct kv_source_read *read = &run->pass.read;
+    struct kv_record record;
+    struct dkv_slice key;
+    int status = begin_pass(run, (struct kv_source_read){.range = &op->range, .op = op}, true);
 
-    if (write == NULL)
-        write = add_write(step->e, key, record);
-    if (write == NULL) {
-        step->result.has_more = true;
-        return false;
+    while (status == DKV_OK) {
+        bool only_counts = (op->flags & KV_GET_COUNT_ONLY) || run->op_result.has_more;
+
+        read->needs_values = !only_counts && !(op->flags & KV_GET_KEYS_ONLY);
+        /* One key beyond a limit tells whether there are more. */
+        read->expected = only_counts || op->limit == 0 ? 0 : op->limit - run->op_result.count + 1;
+        status = next_record(run, &key, &record);
+        if (status == DKV_OK && !get_record(run, key, record))
+            break;
     }
-    if (step->op->flags & KV_OP_PREVIOUS)
-        (void)show(step, key, record);
+    return end_pass(run, status);
+}
+
+/* False: the key is beyond the limits of an entry. */
+static bool delete_record(struct kv_txn_run *run, struct dkv_slice key,
+                          const struct kv_record *record)
+{
+    struct kv_write *write = kv_effects_find(run->effects, key);
+
+    if (write == NULL) {
+        write = add_write(run, key, record);
+        if (write == NULL)
+            return false;
+        /* The write was inserted at the merge position. */
+        run->pass.next_write++;
+    }
+    if (run->op->flags & KV_OP_PREVIOUS)
+        (void)show(run, key, record);
     write->exists = false;
-    step->result.count++;
+    run->op_result.count++;
     return true;
 }
 
-static int run_range(struct step *step, kv_record_fn *each)
+static int run_delete(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    return run_pass((struct pass){.e = step->e,
-                                  .range = &step->op->range,
-                                  .get = step->op->kind == KV_TXN_GET ? step->op : NULL,
-                                  .sees_writes = true,
-                                  .each = each,
-                                  .ctx = step});
-}
+    const struct kv_source_read read = {
+        .range = &op->range, .op = op, .needs_values = op->flags & KV_OP_PREVIOUS};
+    struct kv_record record;
+    struct dkv_slice key;
+    int status = begin_pass(run, read, true);
 
-static int run_delete(struct step *step)
-{
-    int status = run_range(step, delete_record);
-
-    if (status != DKV_OK || !step->result.has_more)
-        return status;
-    if (!(step->op->flags & KV_DELETE_STEP))
-        return refuse(step->e, KV_OUTCOME_TOO_MANY);
-    step->e->is_partial = true;
-    return DKV_OK;
+    while (status == DKV_OK && (status = next_record(run, &key, &record)) == DKV_OK) {
+        if (delete_record(run, key, &record))
+            continue;
+        if (!(op->flags & KV_DELETE_STEP))
+            return refuse(run, KV_OUTCOME_TOO_MANY);
+        run->is_partial = run->op_result.has_more = true;
+        break;
+    }
+    return end_pass(run, status);
 }
 
 /* The caller may attach to the lease, or revoke it. */
-static int check_lease(struct evaluation *e, uint64_t id)
+static int check_lease(struct kv_txn_run *run, uint64_t id)
 {
-    const struct kv_txn *txn = e->run->txn;
-    struct kv_source *source = e->run->source;
+    const struct kv_txn *txn = run->txn;
+    struct kv_source *source = run->source;
     const struct kv_lease *lease;
 
-    if (is_revoked(e, id))
-        return refuse(e, KV_OUTCOME_NO_LEASE);
-    if (source->lease == NULL || kv_effects_have(e->effects, KV_TXN_GRANT, id))
+    if (is_revoked(run, id))
+        return refuse(run, KV_OUTCOME_NO_LEASE);
+    if (source->lease == NULL || kv_effects_have(run->effects, KV_TXN_GRANT, id))
         return DKV_OK;
     lease = source->lease(source, id);
     if (lease == NULL)
-        return refuse(e, KV_OUTCOME_NO_LEASE);
+        return refuse(run, KV_OUTCOME_NO_LEASE);
     if (!kv_lease_allows(lease->owner, txn->caller, txn->flags & KV_TXN_ADMIN))
-        return refuse(e, KV_OUTCOME_NOT_OWNER);
+        return refuse(run, KV_OUTCOME_NOT_OWNER);
     return DKV_OK;
 }
 
-static int write_of(struct evaluation *e, struct dkv_slice key, struct kv_write **write_out)
+static int write_of(struct kv_txn_run *run, const struct kv_txn_op *op, struct kv_write **write_out)
 {
-    struct kv_source *source = e->run->source;
+    const struct kv_source_read read = {.range = &op->range,
+                                        .op = op,
+                                        .needs_values =
+                                            op->flags & (KV_OP_PREVIOUS | KV_PUT_IGNORE_VALUE)};
+    struct dkv_slice key = op->range.key;
+    struct kv_source *source = run->source;
     struct kv_record old;
     int status;
 
-    *write_out = kv_effects_find(e->effects, key);
+    *write_out = kv_effects_find(run->effects, key);
     if (*write_out != NULL)
         return DKV_OK;
-    status = source->get(source, key, &old);
+    status = source->get(source, &read, &old);
     if (status == DKV_OK)
-        status = charge(e, 1, kv_change_size(key, &old));
+        status = charge(run, 1, kv_change_size(key, &old));
     if (status != DKV_OK && status != DKV_ENOENT)
         return status;
-    *write_out = add_write(e, key, status == DKV_OK ? &old : NULL);
-    return *write_out != NULL ? DKV_OK : refuse(e, KV_OUTCOME_TOO_MANY);
+    *write_out = add_write(run, key, status == DKV_OK ? &old : NULL);
+    return *write_out != NULL ? DKV_OK : refuse(run, KV_OUTCOME_TOO_MANY);
 }
 
-static int run_put(struct step *step)
+static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    const struct kv_txn_op *op = step->op;
-    uint64_t revision = step->e->run->revision;
+    uint64_t revision = run->revision;
     struct kv_write *write = NULL;
-    int status = op->lease != 0 ? check_lease(step->e, op->lease) : DKV_OK;
+    int status = op->lease != 0 ? check_lease(run, op->lease) : DKV_OK;
 
     if (status == DKV_OK)
-        status = write_of(step->e, op->range.key, &write);
+        status = write_of(run, op, &write);
     if (status != DKV_OK)
         return status;
     if (!write->exists && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)))
-        return refuse(step->e, KV_OUTCOME_NO_KEY);
+        return refuse(run, KV_OUTCOME_NO_KEY);
     if (!write->exists)
         write->record = (struct kv_record){.create_revision = revision};
     else if (op->flags & KV_OP_PREVIOUS)
-        (void)show(step, write->key, &write->record);
-    step->result.count = write->exists;
+        (void)show(run, write->key, &write->record);
+    run->op_result.count = write->exists;
     write->exists = true;
     write->record.changes++;
     write->record.revision = revision;
@@ -423,150 +393,213 @@ static int run_put(struct step *step)
     return DKV_OK;
 }
 
-static int run_grant(struct evaluation *e, const struct kv_txn_op *op)
+static int run_grant(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    struct kv_source *source = e->run->source;
+    struct kv_source *source = run->source;
 
-    if (kv_effects_have(e->effects, KV_TXN_GRANT, op->lease) ||
+    if (kv_effects_have(run->effects, KV_TXN_GRANT, op->lease) ||
         (source->lease != NULL && source->lease(source, op->lease) != NULL))
-        return refuse(e, KV_OUTCOME_LEASE_EXISTS);
-    return add_lease_op(e, op);
+        return refuse(run, KV_OUTCOME_LEASE_EXISTS);
+    return add_lease_op(run, op);
 }
 
-static int run_revoke(struct evaluation *e, const struct kv_txn_op *op)
+static int run_revoke(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    int status = check_lease(e, op->lease);
+    int status = check_lease(run, op->lease);
 
     if (status != DKV_OK)
         return status;
-    for (size_t i = 0; i < e->effects->write_count; i++) {
-        if (e->effects->writes[i].record.lease == op->lease)
-            e->effects->writes[i].exists = false;
+    for (size_t i = 0; i < run->effects->write_count; i++) {
+        if (run->effects->writes[i].record.lease == op->lease)
+            run->effects->writes[i].exists = false;
     }
-    e->has_revoked = true;
-    return add_lease_op(e, op);
+    run->has_revoked = true;
+    return add_lease_op(run, op);
 }
 
-static int run_require(struct evaluation *e, const struct kv_txn_op *op)
+static int run_require(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
     bool holds;
-    int status = judge(e, op->condition, true, &holds);
+    int status = judge(run, op->condition, true, &holds);
 
-    return status == DKV_OK && !holds ? refuse(e, KV_OUTCOME_REQUIRE) : status;
+    return status == DKV_OK && !holds ? refuse(run, KV_OUTCOME_REQUIRE) : status;
 }
 
-static int run_branch(struct evaluation *e, const struct kv_txn_block *block, bool succeeded);
-
-static int run_step(struct step *step)
+static int run_op(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    switch (step->op->kind) {
+    switch (op->kind) {
     case KV_TXN_GET:
-        return step->e->run->visitor != NULL ? run_range(step, get_record) : DKV_OK;
+        return run->visitor != NULL ? run_get(run, op) : DKV_OK;
     case KV_TXN_PUT:
-        return run_put(step);
+        return run_put(run, op);
     case KV_TXN_DELETE:
-        return run_delete(step);
+        return run_delete(run, op);
     case KV_TXN_GRANT:
-        return run_grant(step->e, step->op);
+        return run_grant(run, op);
     case KV_TXN_REVOKE:
-        return run_revoke(step->e, step->op);
+        return run_revoke(run, op);
     case KV_TXN_REQUIRE:
-        return run_require(step->e, step->op);
+        return run_require(run, op);
     case KV_TXN_INNER:
-        return run_branch(step->e, step->op->inner, step->result.succeeded);
+        break;
     }
     return DKV_EINVAL;
 }
 
-static int run_op(struct evaluation *e, const struct kv_txn_op *op)
-{
-    const struct kv_txn_visitor *visitor = e->run->visitor;
-    struct step step = {.e = e, .op = op};
-    int status =
-        op->kind == KV_TXN_INNER ? judge_block(e, op->inner, &step.result.succeeded) : DKV_OK;
+/* --- blocks --- */
 
-    if (status != DKV_OK)
-        return status;
-    if (visitor != NULL && visitor->begin != NULL)
-        visitor->begin(visitor->ctx, op, step.result.succeeded);
-    status = run_step(&step);
-    if (status == DKV_OK && visitor != NULL && visitor->end != NULL)
-        visitor->end(visitor->ctx, op, &step.result);
-    e->last_count = step.result.count;
+/* NULL at the end of the branch. */
+static const struct kv_txn_op *op_at(const struct kv_txn_frame *frame)
+{
+    const struct kv_txn_block *block = frame->block;
+
+    if (frame->succeeded)
+        return frame->next < block->then_count ? &block->then_ops[frame->next] : NULL;
+    return frame->next < block->else_count ? &block->else_ops[frame->next] : NULL;
+}
+
+static void begin_op(const struct kv_txn_run *run, const struct kv_txn_frame *frame, bool succeeded)
+{
+    if (run->visitor != NULL && run->visitor->begin != NULL)
+        run->visitor->begin(run->visitor->ctx, op_at(frame), succeeded);
+}
+
+static void end_op(struct kv_txn_run *run, struct kv_txn_frame *frame,
+                   const struct kv_op_result *result)
+{
+    if (run->visitor != NULL && run->visitor->end != NULL)
+        run->visitor->end(run->visitor->ctx, op_at(frame), result);
+    run->op = NULL;
+    frame->next++;
+}
+
+static void enter_block(struct kv_txn_run *run, const struct kv_txn_block *block)
+{
+    dkv_assert(run->depth < KV_TXN_DEPTH_MAX);
+    run->frames[run->depth++] = (struct kv_txn_frame){.block = block};
+}
+
+static int judge_block(struct kv_txn_run *run, struct kv_txn_frame *frame)
+{
+    bool holds = true;
+
+    for (; holds && frame->next < frame->block->condition_count; frame->next++) {
+        int status = judge(run, &frame->block->conditions[frame->next], false, &holds);
+
+        if (status != DKV_OK)
+            return status;
+    }
+    *frame = (struct kv_txn_frame){.block = frame->block, .is_judged = true, .succeeded = holds};
+    if (run->depth > 1)
+        begin_op(run, frame - 1, holds);
+    return DKV_OK;
+}
+
+static int advance_branch(struct kv_txn_run *run, struct kv_txn_frame *frame)
+{
+    const struct kv_txn_op *op = op_at(frame);
+    int status;
+
+    if (op == NULL) {
+        if (--run->depth > 0)
+            end_op(run, frame - 1, &(struct kv_op_result){.succeeded = frame->succeeded});
+        return DKV_OK;
+    }
+    if (op->kind == KV_TXN_INNER) {
+        enter_block(run, op->inner);
+        return DKV_OK;
+    }
+    if (run->op == NULL) {
+        run->op = op;
+        run->op_result = (struct kv_op_result){0};
+        begin_op(run, frame, false);
+    }
+    status = run_op(run, op);
+    if (status == DKV_OK)
+        end_op(run, frame, &run->op_result);
     return status;
 }
 
-static int run_branch(struct evaluation *e, const struct kv_txn_block *block, bool succeeded)
+static int run_blocks(struct kv_txn_run *run)
 {
-    const struct kv_txn_op *ops = succeeded ? block->then_ops : block->else_ops;
-    size_t count = succeeded ? block->then_count : block->else_count;
     int status = DKV_OK;
 
-    for (size_t i = 0; i < count && status == DKV_OK; i++)
-        status = run_op(e, &ops[i]);
+    while (status == DKV_OK && run->depth > 0) {
+        struct kv_txn_frame *frame = &run->frames[run->depth - 1];
+
+        if (budget_is_spent(run->budget))
+            return KV_EYIELD;
+        status = frame->is_judged ? advance_branch(run, frame) : judge_block(run, frame);
+        budget_spend(run->budget, BUDGET_KEY);
+    }
     return status;
+}
+
+bool kv_txn_run_succeeds(const struct kv_txn_run *run)
+{
+    dkv_assert(run->frames[0].is_judged);
+    return run->frames[0].succeeded;
 }
 
 /* --- the result --- */
 
-static int plain_result(const struct evaluation *e, bool succeeded, struct kv_result *result_out)
+static int plain_result(const struct kv_txn_run *run, bool succeeded, struct kv_result *result_out)
 {
-    const struct kv_txn_block *block = &e->run->txn->block;
+    const struct kv_txn_block *block = &run->txn->block;
     const struct kv_txn_op *op;
     struct kv_record record;
     int status;
 
     dkv_assert(block->then_count > 0);
     op = &block->then_ops[block->then_count - 1];
-    *result_out = (struct kv_result){KV_OUTCOME_DELETED, e->run->revision};
+    *result_out = (struct kv_result){KV_OUTCOME_DELETED, run->revision};
     if (succeeded && op->kind == KV_TXN_PUT)
-        result_out->outcome = e->last_count > 0 ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED;
-    else if (succeeded && e->last_count == 0)
+        result_out->outcome = run->op_result.count > 0 ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED;
+    else if (succeeded && run->op_result.count == 0)
         *result_out = (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
     if (succeeded)
         return DKV_OK;
-    status = e->run->source->get(e->run->source, op->range.key, &record);
+    status = run->source->get(run->source, &(struct kv_source_read){.range = &op->range}, &record);
     *result_out = (struct kv_result){KV_OUTCOME_CONDITION, status == DKV_OK ? record.revision : 0};
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 
-static int evaluate(struct evaluation *e, struct kv_result *result_out)
+static int evaluate(struct kv_txn_run *run, struct kv_result *result_out)
 {
-    const struct kv_txn *txn = e->run->txn;
+    const struct kv_txn *txn = run->txn;
     uint32_t outcome, deleted = 0;
     bool succeeded;
-    int status = judge_block(e, &txn->block, &succeeded);
+    int status = run_blocks(run);
 
-    if (status == DKV_OK)
-        status = run_branch(e, &txn->block, succeeded);
     if (status != DKV_OK)
         return status;
+    succeeded = kv_txn_run_succeeds(run);
     if (txn->flags & KV_TXN_PLAIN)
-        return plain_result(e, succeeded, result_out);
-    for (size_t i = 0; i < e->effects->write_count; i++)
-        deleted += e->effects->writes[i].existed && !e->effects->writes[i].exists;
+        return plain_result(run, succeeded, result_out);
+    for (size_t i = 0; i < run->effects->write_count; i++)
+        deleted += run->effects->writes[i].existed && !run->effects->writes[i].exists;
     outcome = succeeded ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
-    if (e->is_partial)
+    if (run->is_partial)
         outcome = KV_OUTCOME_PARTIAL;
-    *result_out =
-        (struct kv_result){outcome | deleted << KV_RESULT_DELETED_SHIFT, e->run->revision};
+    *result_out = (struct kv_result){outcome | deleted << KV_RESULT_DELETED_SHIFT, run->revision};
     return DKV_OK;
 }
 
-int kv_txn_run(const struct kv_txn_run *run, struct kv_result *result_out)
+int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
 {
-    struct kv_effects unwanted = {0};
-    struct evaluation e = {.run = run, .effects = run->effects != NULL ? run->effects : &unwanted};
     int status;
 
-    e.effects->write_count = e.effects->lease_op_count = 0;
-    status = evaluate(&e, result_out);
-    if (status == EREFUSED) {
-        dkv_assert(e.refusal >= KV_OUTCOME_REQUIRE);
-        *result_out = (struct kv_result){e.refusal, run->revision};
-        status = DKV_OK;
-        e.effects->write_count = e.effects->lease_op_count = 0;
+    if (run->frames[0].block == NULL) {
+        run->effects->write_count = 0;
+        run->effects->lease_op_count = 0;
+        enter_block(run, &run->txn->block);
     }
-    kv_effects_fini(&unwanted);
+    status = evaluate(run, result_out);
+    if (status == EREFUSED) {
+        dkv_assert(run->refusal >= KV_OUTCOME_REQUIRE);
+        *result_out = (struct kv_result){run->refusal, run->revision};
+        status = DKV_OK;
+        run->effects->write_count = run->effects->lease_op_count = 0;
+    }
     return status;
 }

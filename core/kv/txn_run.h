@@ -3,33 +3,36 @@
  * The machine runs it to learn what to write.  The node that has the client runs it to learn what
  * to answer: on the state before the entry's revision, or on the present one if nothing is written.
  *
- * A source may not have a record yet.  It then notes what was asked for and returns DKV_PENDING,
- * which ends the run; its owner fetches that and runs again.  kv_txn_walk lists all keys and ranges
- * beforehand, which saves rounds. */
+ * A run is resumable.  It pauses when its source has to fetch a record or its budget is spent, and
+ * the next call goes on from there, so no work is done twice. */
 #ifndef KV_TXN_RUN_H
 #define KV_TXN_RUN_H
 
+#include "base/budget.h"
 #include "kv/txn.h"
 
-/* Returns true for the next record, false for no more. */
-typedef bool kv_record_fn(void *ctx, struct dkv_slice key, const struct kv_record *record);
+enum { KV_EYIELD = -2212 }; /* The budget is spent. */
 
-struct kv_source_scan {
-    const struct kv_range *range; /* never KV_RANGE_KEY */
-    const struct kv_txn_op *get;  /* the get that asks, for its limit and flags; else NULL */
-    kv_record_fn *each;
-    void *ctx;
+/* A key or range that a run reads.  The last two fields change as the run moves through it. */
+struct kv_source_read {
+    const struct kv_range *range;
+    const struct kv_txn_op *op; /* NULL for a condition */
+    bool needs_values;          /* Otherwise only the limits of kv/txn.h depend on them. */
+    uint64_t expected;          /* The run needs so many more records like this; 0: unknown. */
 };
 
-/* Keys and values must stay valid until the run, and any use of its effects, has ended.  Any status
- * that is not named here ends the run and is returned. */
+/* A record stays valid until the next call.  The keys that a delete reads, and the value that
+ * KV_PUT_IGNORE_VALUE keeps, stay valid for the whole run.  Any status that is not named here
+ * is returned by the run, which repeats the call when it is resumed. */
 struct kv_source {
-    /* DKV_OK, DKV_ENOENT or DKV_PENDING. */
-    int (*get)(struct kv_source *source, struct dkv_slice key, struct kv_record *record_out);
-    /* Calls each() for the users' keys of the range in ascending order.  DKV_OK at their end or when
-     * each() wants no more; DKV_PENDING if it wants more than has been fetched.  Values may be left
-     * out only for a get with KV_GET_KEYS_ONLY or KV_GET_COUNT_ONLY, or beyond its limit. */
-    int (*scan)(struct kv_source *source, const struct kv_source_scan *scan);
+    /* The record of a KV_RANGE_KEY: DKV_OK or DKV_ENOENT. */
+    int (*get)(struct kv_source *source, const struct kv_source_read *read,
+               struct kv_record *record_out);
+    /* Moves the source's one cursor to the start of a range of another kind. */
+    void (*seek)(struct kv_source *source, const struct kv_range *range);
+    /* The next user's key of that range in ascending order: DKV_OK, or DKV_ENOENT at its end. */
+    int (*next)(struct kv_source *source, const struct kv_source_read *read,
+                struct dkv_slice *key_out, struct kv_record *record_out);
     /* The lease, or NULL if there is none.  Only the machine sets it: without it no lease is
      * checked, which is right for a transaction that the machine has accepted. */
     const struct kv_lease *(*lease)(struct kv_source *source, uint64_t id);
@@ -49,7 +52,7 @@ struct kv_txn_visitor {
     /* `succeeded` is that of an inner transaction. */
     void (*begin)(void *ctx, const struct kv_txn_op *op, bool succeeded);
     /* What a get finds, or KV_OP_PREVIOUS asks for.  False from a get declines this record and the
-     * rest, as a limit does. */
+     * rest, as a limit does.  Key and record are borrowed until it returns. */
     bool (*record)(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
                    const struct kv_record *record);
     void (*end)(void *ctx, const struct kv_txn_op *op, const struct kv_op_result *result);
@@ -75,22 +78,57 @@ struct kv_effects {
 };
 
 void kv_effects_fini(struct kv_effects *effects);
+/* The position of the first write whose key is not less. */
+size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice key);
 /* NULL if the key is not written. */
 struct kv_write *kv_effects_find(const struct kv_effects *effects, struct dkv_slice key);
 /* Whether there is this grant or revoke. */
 bool kv_effects_have(const struct kv_effects *effects, enum kv_txn_op_kind kind, uint64_t lease);
 
+/* One pass over a range, which merges the writes so far into what the source has. */
+struct kv_txn_pass {
+    struct kv_source_read read; /* Its range is NULL between passes. */
+    bool sees_writes, has_given;
+    size_t next_write;
+    bool is_source_done, has_record; /* The source's `key` and `record` wait for their turn. */
+    struct dkv_slice key;
+    struct kv_record record;
+};
+
+/* Where a run stands in one block. */
+struct kv_txn_frame {
+    const struct kv_txn_block *block;
+    bool is_judged, succeeded;
+    size_t next; /* of the conditions, and then of the branch's operations */
+};
+
+/* The caller sets the first six fields and zeroes the rest. */
 struct kv_txn_run {
     const struct kv_txn *txn;
     struct kv_source *source;
     uint64_t revision;                    /* that its writes get */
     const struct kv_txn_visitor *visitor; /* NULL: gets are skipped */
-    struct kv_effects *effects;           /* out, or NULL */
+    struct kv_effects *effects;           /* out */
+    struct budget *budget;
+
+    struct kv_txn_frame frames[KV_TXN_DEPTH_MAX];
+    size_t depth;
+    const struct kv_txn_op *op; /* that has begun and not ended; never an inner transaction */
+    struct kv_op_result op_result;
+    struct kv_txn_pass pass;
+    size_t read_keys, read_bytes; /* against KV_READ_* */
+    size_t old_bytes;             /* of the writes, against KV_CHANGE_BYTES_MAX */
+    bool has_revoked, is_partial;
+    enum kv_txn_outcome refusal;
 };
 
-/* DKV_OK with a result, DKV_PENDING, or an error of the source.  The keys of a revoked lease are
+/* Whether the outermost `then` runs.  It is known before the visitor hears anything. */
+bool kv_txn_run_succeeds(const struct kv_txn_run *run);
+
+/* Begins or resumes.  DKV_OK ends the run with a result; KV_EYIELD or a status of the source
+ * pauses it.  A paused run holds nothing, and may be dropped.  The keys of a revoked lease are
  * absent for later operations; the machine deletes them and adds them to kv_result_deleted.  It
  * also handles the receipt and the limits of leases. */
-int kv_txn_run(const struct kv_txn_run *run, struct kv_result *result_out);
+int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out);
 
 #endif

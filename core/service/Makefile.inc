@@ -7,7 +7,8 @@ libdkvcore_a_SOURCES += \
     core/service/keys.h core/service/keys.c \
     core/service/leases.h core/service/leases.c \
     core/service/txn.h core/service/txn_private.h core/service/txn.c core/service/txn_check.c \
-    core/service/txn_read.c core/service/txn_receipt.c core/service/txn_results.c \
+    core/service/txn_read.c \
+    core/service/txn_source.h core/service/txn_source.c core/service/txn_receipt.c core/service/txn_results.c \
     core/service/list.c \
     core/service/lock.h core/service/lock.c \
     core/service/lock_lease.h core/service/lock_lease.c \

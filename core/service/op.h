@@ -143,5 +143,8 @@ bool service_op_is_overdue(const struct service_op *op);
 void service_defer(struct service_op *op, service_done_fn *done);
 /* Spends the budget of this turn, so that other expensive operations wait for the next one. */
 void service_fill_turn(struct service *service);
+/* Spends a part of it, in the unit of base/budget.h. */
+void service_spend(struct service *service, size_t work);
+bool service_is_turn_full(const struct service *service);
 
 #endif

@@ -34,7 +34,7 @@ struct service {
     uint64_t probe_us;
     uint64_t random[32]; /* for lease ids; the first random_count are unused */
     size_t random_count;
-    size_t txn_cache_bytes; /* that all transactions have read for their results */
+    size_t txn_reader_bytes; /* that all transactions have read for their results */
 };
 
 static inline void service__begin(struct service_op *op, service_done_fn *done)

@@ -39,6 +39,7 @@ static int undo_later_changes(struct service_op *op)
         if (change.has_old)
             keep(op, &change.old_record);
     }
+    service_spend(op->service, history_past_work(past));
     history_past_close(&past);
     return DKV_OK;
 }

@@ -13,7 +13,8 @@
 enum {
     PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
     PIECE_BYTES = 1 << 20,
-    PIECE_CHANGES = 2000
+    /* A storage may verify the checksums of values that nobody wants. */
+    PIECE_STORED_BYTES = 16 << 20
 };
 
 /* In range_state.piece, followed by the bytes of key and value. */
@@ -31,9 +32,10 @@ struct range_state {
 
     struct buf piece;
     size_t piece_count, piece_limit;
-    size_t piece_bytes; /* that the storage had to fetch */
-    size_t last_item;   /* its offset */
-    bool is_cut;        /* The storage may have more keys of the range. */
+    size_t piece_bytes;  /* that the storage had to fetch */
+    size_t stored_bytes; /* with the values that were left out */
+    size_t last_item;    /* its offset */
+    bool is_cut;         /* The storage may have more keys of the range. */
 
     size_t pieces;                /* that were begun */
     struct history_status window; /* before the first piece; only for a read of the present */
@@ -155,7 +157,8 @@ static bool merge(struct range_state *s, struct history_past *past)
 {
     struct piece_item item;
     struct kv_change change;
-    size_t offset = 0, changes = 0;
+    size_t offset = 0, work = 0;
+    size_t work_max = BUDGET_STEP + (past != NULL ? history_past_work(past) : 0);
     bool has_item = read_item(s, &offset, &item);
     bool has_change = past != NULL && history_past_next(past, &change);
 
@@ -165,7 +168,9 @@ static bool merge(struct range_state *s, struct history_past *past)
 
         if (!(order < 0 ? offer(s->range, item.key, item.record) : offer_old(s->range, &change)))
             return false;
-        if (order >= 0 && ++changes == PIECE_CHANGES) {
+        if (order >= 0)
+            work += BUDGET_KEY + (s->range->keys_only ? 0 : change.old_record.value.len);
+        if (order >= 0 && work + history_past_work(past) >= work_max) {
             set_key(&s->position, change.key);
             return true;
         }
@@ -235,7 +240,9 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     buf_add(&s->piece, key.data, key.len);
     buf_add(&s->piece, record->value.data, item.record.value.len);
     /* One key beyond the bytes of a page shows that there is another page. */
-    s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES;
+    s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES ||
+                s->stored_bytes >= PIECE_STORED_BYTES;
+    s->stored_bytes += record->value.len;
     /* A storage that answers later fetches the values even if they are not wanted. */
     s->piece_bytes += key.len + (s->op->is_held ? record->value.len : item.record.value.len);
     return s->is_cut;
@@ -261,7 +268,7 @@ static void scan_piece(struct service_op *op)
     if (s->pieces++ == 0 && op->past.revision == 0)
         history_get_status(service_history(op->service), &s->window);
     buf_reset(&s->piece);
-    s->piece_count = s->piece_bytes = 0;
+    s->piece_count = s->piece_bytes = s->stored_bytes = 0;
     s->is_cut = false;
     s->scan.item = on_item;
     s->scan.done = on_scan_done;

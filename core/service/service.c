@@ -96,6 +96,16 @@ void service_fill_turn(struct service *service)
     service->turn_bytes = SERVICE_TURN_BYTES_MAX;
 }
 
+void service_spend(struct service *service, size_t work)
+{
+    service->turn_bytes += work;
+}
+
+bool service_is_turn_full(const struct service *service)
+{
+    return service->turn_bytes >= SERVICE_TURN_BYTES_MAX;
+}
+
 void service_turn(struct service *service)
 {
     struct list *node;

@@ -69,8 +69,21 @@ static int status_of(const struct kv_result *result)
 /* The write is done, so an error only means that there are no results. */
 static void on_results(struct service_op *op, int status)
 {
+    struct service_txn *t = op->compound;
+
+    if (status != DKV_OK)
+        t->results_error = status;
+    finish(t, DKV_OK);
+}
+
+/* These results need no read, so neither a time-out nor a stop withholds them. */
+static void show_result(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
     (void)status;
-    finish(op->compound, DKV_OK);
+    txn__show_result(t);
+    finish(t, DKV_OK);
 }
 
 static bool wants_records(const struct service_txn *t)
@@ -92,10 +105,13 @@ static void on_applied(struct service_op *op, int status)
             finish(t, DKV_OK);
         return;
     }
-    if (t->visitor != NULL && (t->txn.flags & KV_TXN_PLAIN) == 0 &&
-        kv_result_outcome(&t->result) != KV_OUTCOME_REQUIRE)
-        txn__show_result(t);
-    finish(t, DKV_OK);
+    if (t->visitor == NULL || (t->txn.flags & KV_TXN_PLAIN) != 0 ||
+        kv_result_outcome(&t->result) == KV_OUTCOME_REQUIRE)
+        finish(t, DKV_OK);
+    else if (status == DKV_OK && service_is_turn_full(op->service) && txn__has_many_ops(t))
+        service_defer(op, show_result);
+    else
+        show_result(op, DKV_OK);
 }
 
 static void on_written(struct service_op *op, int status)
@@ -193,7 +209,7 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
 
 void service_txn_fini(struct service_txn *txn)
 {
-    txn__free_cache(txn);
+    txn__free_reader(txn);
 }
 
 /* --- a range in steps --- */

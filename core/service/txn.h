@@ -33,10 +33,10 @@ enum {
     SERVICE_ELEASE_FULL = -2385,
     SERVICE_EKEY_REUSED = -2386,
 
-    SERVICE_EANSWER_TOO_LARGE = -2387 /* beyond service_txn.read_bytes_max */
+    SERVICE_EANSWER_TOO_LARGE = -2387 /* see service_txn.on_progress */
 };
 
-struct txn_cache;
+struct txn_reader;
 
 struct service_txn {
     /* The front end sets `block`, and KV_TXN_PLAIN.  The service adds the rest. */
@@ -47,19 +47,21 @@ struct service_txn {
     const struct kv_txn_block *receipt_block;
     enum service_consistency consistency; /* of a transaction without writes */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
-    /* Hears of one whole run just before done(), when `result` is set; NULL if `result` is enough.  The count of a put is
-     * valid only with KV_OP_PREVIOUS. */
+    /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
+     * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
     size_t page_bytes; /* A get ends once it has given so many bytes; 0: no limit. */
-    /* What the service may read for the visitor, also the keys that it only counts; 0: 16 MiB.  If
-     * other transactions hold much memory, reading ends earlier, with DKV_ENOMEM. */
-    size_t read_bytes_max;
+    /* Runs after each step of reading, with the bytes that the service holds for it, and ends the
+     * reading with an error.  If it is NULL, the visitor gets at most 16 MiB, and DKV_ENOMEM comes
+     * earlier while other transactions hold much memory. */
+    int (*on_progress)(struct service_op *op, size_t held_bytes);
 
     /* Results with DKV_OK.  The outcome is at most KV_OUTCOME_REQUIRE.  Without writes, the
      * revision is the one that was read. */
     struct kv_result result;
-    /* The visitor was called.  If not, the write is done, but its records cannot be shown. */
+    /* If not, the write is done, but the client must not see what the visitor has heard. */
     bool has_results;
+    int results_error; /* the last error in reading the results of a write */
 
     /* Results of a request that is invalid or forbidden: its member at fault, if there is one. */
     const struct kv_condition *bad_condition;
@@ -68,7 +70,7 @@ struct service_txn {
     /* The service's own. */
     struct service_op *op;
     service_done_fn *done;
-    struct txn_cache *cache;
+    struct txn_reader *reader;
     uint32_t new_leases;
     bool has_receipt_name;
 };

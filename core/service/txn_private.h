@@ -21,6 +21,8 @@ int txn__add_receipt(struct service_txn *t);
 
 /* Whether the visitor of this branch needs more than the kv_result. */
 bool txn__needs_records(const struct service_txn *t, bool succeeded);
+/* Whether its results are worth a turn of their own. */
+bool txn__has_many_ops(const struct service_txn *t);
 /* Tells the visitor of a branch that needs no records. */
 void txn__show_result(struct service_txn *t);
 
@@ -28,8 +30,8 @@ void txn__show_result(struct service_txn *t);
 
 /* Evaluates the transaction on the state at `revision`, which this node has applied, and tells the
  * visitor.  A write must come to t->result again, and a read sets it.  It is an operation on t->op,
- * and checks the rights again before it shows anything. */
+ * and checks the rights again before it sets t->has_results. */
 void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *done);
-void txn__free_cache(struct service_txn *t);
+void txn__free_reader(struct service_txn *t);
 
 #endif

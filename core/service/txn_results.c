@@ -4,6 +4,8 @@
  * Inner transactions without conditions only group operations. */
 #include "service/txn_private.h"
 
+enum { FEW_OPS = 16, RESULT_WORK = 2 * BUDGET_KEY };
+
 struct branch {
     const struct kv_txn_op *ops;
     size_t count;
@@ -58,10 +60,24 @@ bool txn__needs_records(const struct service_txn *t, bool succeeded)
            (delete_op != NULL && puts_into(branch, &delete_op->range));
 }
 
+static int count_op(void *count, const struct kv_txn_op *op)
+{
+    (void)op;
+    return ++*(size_t *)count > FEW_OPS;
+}
+
+bool txn__has_many_ops(const struct service_txn *t)
+{
+    size_t count = 0;
+
+    return kv_txn_walk(&t->txn, &(struct kv_txn_walker){.op = count_op, .ctx = &count}) != 0;
+}
+
 static void show(const struct service_txn *t, struct branch branch)
 {
     const struct kv_txn_visitor *visitor = t->visitor;
 
+    service_spend(t->op->service, branch.count * RESULT_WORK);
     for (size_t i = 0; i < branch.count; i++) {
         const struct kv_txn_op *op = &branch.ops[i];
         struct kv_op_result result = {.succeeded = op->kind == KV_TXN_INNER};

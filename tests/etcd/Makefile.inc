@@ -1,4 +1,6 @@
+EXTRA_DIST += tests/etcd/check_results.py
 if ETCD_MODULE
+dist_check_SCRIPTS += tests/etcd/results.sh
 dist_check_SCRIPTS += tests/etcd/differential.sh tests/etcd/methods.sh tests/etcd/cluster.sh \
     tests/etcd/access.sh tests/etcd/limits.sh
 if PLUGIN_STORAGE_REDIS

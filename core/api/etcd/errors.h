@@ -27,7 +27,9 @@ enum {
     ETCD_EPAST_IN_WRITE = -2505,
     ETCD_ESTREAM_ORDER = -2506,
     ETCD_ESTREAM_FILTER = -2507,
-    ETCD_ETIMED_OUT = -2508, /* The outcome is unknown, or its records cannot be shown. */
+    ETCD_ETIMED_OUT = -2508,         /* The outcome is unknown, or its records cannot be shown. */
+    ETCD_ERESULTS_TOO_LARGE = -2530, /* After this and the next, the write has taken effect. */
+    ETCD_ERESULTS_COMPACTED = -2531,
     ETCD_EAUTH_OFF = -2509,
     ETCD_EAUTH_FAILED = -2510,
     ETCD_ENO_USER = -2511,

@@ -1,6 +1,7 @@
 /* POST /txn: conditions and two branches in JSON, and the results of the branch that ran. */
 #include "api/rest/routes.h"
 
+#include <event2/buffer.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@
 
 enum {
     PAGE_BYTES = 1 << 20,
+    SPILL_BYTES = 256 << 10,
     SHORT_ANSWER_BYTES = 32 << 10,
     /* Parsing this much takes some tenths of a millisecond.  Longer bodies take turns. */
     PARSE_AT_ONCE_BYTES = 16 << 10
@@ -21,10 +23,11 @@ struct txn_state {
     struct txn_body body;
     struct kv_txn_visitor visitor;
     const struct http_request *request;
+    struct evbuffer *spilled; /* the start of a long answer, or NULL */
     struct buf answer;
-    bool is_shed;              /* The results are long, and there is no room for them. */
-    struct dkv_slice last_key; /* that a get has shown; borrowed during the run */
-    uint64_t granted;          /* the lease of the put with a ttl that follows; else 0 */
+    bool is_shed;        /* The results are long, and there is no room for them. */
+    struct buf last_key; /* that a get has shown */
+    uint64_t granted;    /* the lease of the put with a ttl that follows; else 0 */
 };
 
 static void txn_state_free(struct call *call)
@@ -34,6 +37,9 @@ static void txn_state_free(struct call *call)
     service_txn_fini(&s->txn);
     txn_body_fini(&s->body);
     buf_fini(&s->answer);
+    buf_fini(&s->last_key);
+    if (s->spilled != NULL)
+        evbuffer_free(s->spilled);
     free(s);
 }
 
@@ -59,11 +65,22 @@ static void begin_result(void *ctx, const struct kv_txn_op *op, bool succeeded)
     buf_add_text(&s->answer, op->kind == KV_TXN_GET ? "{\"items\":[" : "{");
 }
 
+/* No step may copy a long answer as a whole, as growing or sending one buffer would. */
+static void spill(struct txn_state *s)
+{
+    if (s->spilled == NULL)
+        s->spilled = evbuffer_new();
+    s->is_shed |=
+        s->spilled == NULL || evbuffer_add(s->spilled, s->answer.data, s->answer.len) != 0;
+    buf_reset(&s->answer);
+}
+
 static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
                      const struct kv_record *record)
 {
     struct txn_state *s = ctx;
-    size_t len = s->answer.len + key.len + record->value.len;
+    size_t len = (s->spilled != NULL ? evbuffer_get_length(s->spilled) : 0) + s->answer.len +
+                 key.len + record->value.len;
 
     (void)op;
     /* The server sheds long answers only to GET, because any other request may have written. */
@@ -75,13 +92,16 @@ static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key
     json_bytes_add(&s->answer, "key", key);
     buf_add_u8(&s->answer, ',');
     json_bytes_add(&s->answer, "value", record->value);
+    if (s->answer.len >= SPILL_BYTES)
+        spill(s);
     if (record->lease != 0) {
         char id[PARAMS_LEASE_TEXT_SIZE];
 
         buf_addf(&s->answer, ",\"lease\":\"%s\"", params_format_lease(record->lease, id));
     }
     buf_addf(&s->answer, ",\"revision\":%" PRIu64 "}", record->revision);
-    s->last_key = key;
+    buf_reset(&s->last_key);
+    buf_add(&s->last_key, key.data, key.len);
     return true;
 }
 
@@ -101,7 +121,7 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     if (op->kind == KV_TXN_GET)
         buf_add_text(&s->answer, result->has_more ? "]," : "]");
     if (op->kind == KV_TXN_GET && result->has_more)
-        json_bytes_add(&s->answer, "next", s->last_key);
+        json_bytes_add(&s->answer, "next", (struct dkv_slice){s->last_key.data, s->last_key.len});
     buf_add_u8(&s->answer, '}');
 }
 
@@ -111,6 +131,8 @@ static void txn_done(struct service_op *op, int status)
     struct txn_state *s = call->state;
     char place[FIELDS_PLACE_SIZE];
     bool has_results = s->txn.has_results && !s->is_shed;
+    struct http_reply_fields fields = {.content_type = "application/json",
+                                       .body_start = has_results ? s->spilled : NULL};
 
     if (status != DKV_OK) {
         call->place = txn_body_place(&s->body, &s->txn, status, place);
@@ -122,12 +144,12 @@ static void txn_done(struct service_op *op, int status)
                       "too many bytes of answers wait for their clients to read them");
         return;
     }
-    if (s->is_shed)
+    if (!has_results)
         buf_reset(&s->answer);
     begin_answer(s, has_results ? "[" : "null");
     buf_add_text(&s->answer, has_results ? "]}\n" : "}\n");
     call->is_replayed = kv_result_is_replayed(&s->txn.result);
-    reply_text(call, 200, "application/json", s->answer.data, s->answer.len);
+    reply_with(call, 200, &fields, s->answer.data, s->answer.len);
 }
 
 /* --- the request --- */

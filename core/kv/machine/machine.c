@@ -63,6 +63,15 @@ void kv_machine_seal(struct kv_machine *machine)
     machine->store->ops->reader_close(reader);
 }
 
+static void forget_entry(struct kv_machine *m)
+{
+    if (m->txn == NULL)
+        return;
+    machine__scan_free(m);
+    free(m->txn);
+    m->txn = NULL;
+}
+
 void kv_machine_close(struct kv_machine **machine)
 {
     struct kv_machine *m = *machine;
@@ -72,6 +81,8 @@ void kv_machine_close(struct kv_machine **machine)
     *machine = NULL;
     if (m->reader != NULL)
         kv_machine_seal(m);
+    forget_entry(m);
+    blob_unref(m->part.encoder.blob);
     overlay_fini(&m->overlay);
     kv_lease_table_fini(&m->leases);
     kv_deadlines_fini(&m->deadlines);
@@ -126,18 +137,21 @@ void machine__reset_history(struct kv_machine *m)
         m->config.history.reset(m->config.history.ctx, kv_state_floor(&m->state), revision);
 }
 
-static int append_changes(const struct kv_machine *m)
+static int append_changes(struct kv_machine *m)
 {
-    const struct buf *changes = &m->part.changes;
-    struct blob *blob;
+    const struct kv_change *changes = (const void *)m->part.changes.data;
+    size_t count = m->part.changes.len / sizeof(*changes);
+    struct kv_changes_encoder *encoder = &m->part.encoder;
 
-    if (!feeds_history(m) || changes->len == 0)
+    if (!feeds_history(m) || count == 0)
         return DKV_OK;
-    blob = kv_changes_encode((const void *)changes->data, changes->len / sizeof(struct kv_change));
-    if (blob == NULL)
+    if (encoder->blob == NULL && !kv_changes_begin(encoder, changes, count))
         return DKV_ENOMEM;
-    m->config.history.append(m->config.history.ctx, blob);
-    blob_unref(blob);
+    if (!kv_changes_encode(encoder, changes, &m->budget))
+        return KV_EYIELD;
+    m->config.history.append(m->config.history.ctx, encoder->blob);
+    blob_unref(encoder->blob);
+    encoder->blob = NULL;
     return DKV_OK;
 }
 
@@ -148,15 +162,6 @@ static void clear_result(const struct kv_batch *batch, size_t i)
     batch->results[i] = (struct kv_result){.outcome = KV_OUTCOME_NONE};
     if (batch->marks != NULL)
         batch->marks[i] = 0;
-}
-
-static void forget_entry(struct kv_machine *m)
-{
-    if (m->txn == NULL)
-        return;
-    machine__scans_free(m);
-    free(m->txn);
-    m->txn = NULL;
 }
 
 static void begin_part(struct kv_machine *m)
@@ -176,7 +181,9 @@ static int carry_out_entry(struct kv_machine *m)
     int status;
 
     m->revision = m->next_state.base + entry->index;
-    status = machine__carry_out(m, entry, &result);
+    status = budget_is_spent(&m->budget) ? KV_EYIELD : machine__carry_out(m, entry, &result);
+    if (status == KV_EYIELD)
+        return status;
     if (status == DKV_PENDING) {
         machine__read_ahead(m);
         return status;
@@ -184,6 +191,7 @@ static int carry_out_entry(struct kv_machine *m)
     forget_entry(m);
     if (status != DKV_OK)
         return status;
+    budget_spend(&m->budget, BUDGET_VISIT);
     m->is_begun = true;
     m->next_state.index = entry->index;
     m->next_state.term = entry->term;
@@ -197,12 +205,18 @@ static int carry_out_entry(struct kv_machine *m)
 
 static int carry_out_part(struct kv_machine *m)
 {
-    int status = DKV_OK;
+    struct machine_part *part = &m->part;
 
-    while (status == DKV_OK && m->cursor < m->batch->count && m->part.bytes < MACHINE__PART_BYTES &&
-           m->part.writes < MACHINE__PART_WRITES)
-        status = carry_out_entry(m);
-    return status == MACHINE__EFULL ? DKV_OK : status;
+    while (!part->is_complete) {
+        int status = carry_out_entry(m);
+
+        if (status != DKV_OK && status != MACHINE__EFULL)
+            return status;
+        part->is_complete = status == MACHINE__EFULL || m->cursor == m->batch->count ||
+                            part->bytes >= MACHINE__PART_BYTES ||
+                            part->writes >= MACHINE__PART_WRITES;
+    }
+    return DKV_OK;
 }
 
 /* --- writing a part --- */
@@ -211,7 +225,7 @@ static int carry_out_part(struct kv_machine *m)
 static int seal_part(struct kv_machine *m)
 {
     size_t state_len = kv_state_size(&m->next_state);
-    uint8_t *state = kv_arena_alloc(&m->overlay.arena, state_len);
+    uint8_t *state;
     int status = append_changes(m);
 
     dkv_assert(m->cursor > m->part.first);
@@ -222,6 +236,7 @@ static int seal_part(struct kv_machine *m)
             machine__mutate(m, item->changed_by, item->get.key,
                             item->exists ? &item->stored : NULL);
     }
+    state = kv_arena_alloc(&m->overlay.arena, state_len);
     kv_state_encode(state, &m->next_state, &m->config.home);
     machine__mutate(m, kv_state_revision(&m->next_state), kv_state_key(),
                     &(struct dkv_slice){state, state_len});
@@ -252,6 +267,9 @@ static int write_part(struct kv_machine *m)
 {
     int status;
 
+    if (budget_is_spent(&m->budget))
+        return KV_EYIELD;
+    budget_spend(&m->budget, m->part.bytes + m->part.writes * BUDGET_KEY);
     m->part.apply.op = (struct dkv_op){.done = apply_done};
     status = machine__of_storage(m->store->ops->apply(m->store, &m->part.apply));
     if (status == DKV_OK)
@@ -290,6 +308,16 @@ static void finish(struct kv_machine *m, int status)
     m->batch = NULL;
 }
 
+static int yield(struct kv_machine *m)
+{
+    dkv_assert(m->reads_pending == 0);
+    m->budget.spent = 0;
+    if (m->config.yield == NULL)
+        return DKV_OK;
+    m->config.yield(m->config.yield_ctx);
+    return DKV_PENDING;
+}
+
 /* Gives the status of the batch, or DKV_PENDING. */
 static int continue_batch(struct kv_machine *m)
 {
@@ -304,11 +332,13 @@ static int continue_batch(struct kv_machine *m)
             status = seal_part(m);
         if (status == DKV_OK)
             status = write_part(m);
+        if (status == KV_EYIELD)
+            status = yield(m);
     }
     return status;
 }
 
-/* The storage has answered a call that was pending. */
+/* After a yield, or when the storage has answered a call that was pending. */
 static void resume(struct kv_machine *m, int status)
 {
     struct kv_batch *batch = m->batch;
@@ -319,6 +349,12 @@ static void resume(struct kv_machine *m, int status)
         return;
     finish(m, status);
     batch->done(batch, status);
+}
+
+void kv_machine_resume(struct kv_machine *machine)
+{
+    dkv_assert(machine->batch != NULL && machine->reads_pending == 0);
+    resume(machine, DKV_OK);
 }
 
 void machine__read_done(struct kv_machine *m)

@@ -57,6 +57,10 @@ struct kv_machine_config {
      * Home thread, before anybody hears of the batch.  Borrows the value.  NULL: nobody wants to know. */
     void (*tokens)(void *ctx, uint64_t revision, struct dkv_slice value);
     void *tokens_ctx;
+    /* The machine has spent its budget, and the batch stays pending until kv_machine_resume, which
+     * belongs into a later iteration of the loop.  NULL: it never yields. */
+    void (*yield)(void *ctx);
+    void *yield_ctx;
     struct kv_history_hooks history;
     bool reports_deadlines; /* somebody calls kv_machine_take_deadlines */
 };
@@ -82,6 +86,8 @@ void kv_machine_close(struct kv_machine **machine);
  * A large batch reaches the storage in several parts, which the caller does not see: it succeeds
  * as a whole, and kv_machine_state() moves only then. */
 int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch);
+/* Once after each yield(), unless the machine was sealed meanwhile. */
+void kv_machine_resume(struct kv_machine *machine);
 
 const struct kv_state *kv_machine_state(const struct kv_machine *machine);
 

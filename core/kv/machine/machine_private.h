@@ -3,7 +3,8 @@
  * The machine carries out one entry after another on the overlay.  An entry first reads all that it
  * needs, and writes only when nothing can fail any more.  So it can be begun again after a read was
  * pending or has failed, and nothing is ever undone.  The entries that reach the storage together
- * are a part; a batch has several if its records would take too much memory.
+ * are a part; a batch has several if its records would take too much memory or time.
+ * Whatever returns KV_EYIELD has kept its place, and is called again with a new budget.
  *
  *   machine.c        batches and parts       machine_read.c   gets, also ahead of their entry
  *   machine_entry.c  the commands            machine_scan.c   ranges
@@ -21,25 +22,37 @@
 
 enum {
     MACHINE__EFULL = -2211, /* the overlay has no room for this entry, which begins the next part */
-    MACHINE__PART_BYTES = KV_CHANGE_BYTES_MAX,
-    MACHINE__PART_WRITES = 32768,
-    MACHINE__OVERLAY_BYTES = 2 * MACHINE__PART_BYTES
+    /* The storage takes a part in one call, which cannot yield. */
+    MACHINE__PART_BYTES = 4 << 20,
+    MACHINE__PART_WRITES = 8192,
+    MACHINE__OVERLAY_BYTES = 2 * KV_CHANGE_BYTES_MAX
 };
 
 /* Each buf here is an array of the type that its comment names. */
 struct machine_part {
-    size_t first;   /* its first entry in the batch */
-    size_t ahead;   /* the keys of the entries before this one have been asked for */
-    size_t bytes;   /* of old and new records that it has written */
-    size_t writes;  /* their number */
-    bool is_sealed; /* `apply` is ready, also after an error */
+    size_t first;     /* its first entry in the batch */
+    size_t ahead;     /* the keys of the entries before this one have been asked for */
+    size_t bytes;     /* of old and new records that it has written */
+    size_t writes;    /* their number */
+    bool is_complete; /* it takes no more entries */
+    bool is_sealed;   /* `apply` is ready, also after an error */
     const struct overlay_item *tokens; /* if it has changed them */
     struct buf mutations;              /* struct dkv_mutation */
     struct buf changes;                /* struct kv_change */
+    struct kv_changes_encoder encoder;
     struct dkv_apply apply;
 };
 
-struct machine_scans;
+struct machine_scan;
+
+enum machine_txn_phase { MACHINE_TXN_EVALUATE, MACHINE_TXN_PLAN, MACHINE_TXN_COMMIT };
+
+struct machine_txn_progress {
+    enum machine_txn_phase phase;
+    struct kv_txn_run run;
+    struct kv_result result;
+    size_t committed; /* of the writes */
+};
 
 /* The stored state while it is read. */
 struct machine_load {
@@ -59,6 +72,8 @@ struct kv_machine {
     struct kv_deadlines deadlines; /* up to that batch, and not taken yet */
     struct kv_lease_table leases;
     bool is_history_closed;
+    struct budget
+        budget; /* since the last yield, because one iteration may apply several batches */
     struct machine_load load;
 
     /* The batch at work.  After an error all but `batch` stays, and a retry goes on from there. */
@@ -76,7 +91,8 @@ struct kv_machine {
     struct kv_txn *txn; /* NULL until it is decoded */
     struct kv_source source;
     struct kv_effects effects;
-    struct machine_scans *scans;
+    struct machine_txn_progress progress;
+    struct machine_scan *scan;
     struct buf emptied; /* uint64_t: leases that may have to end because a key has left them */
     struct buf scratch; /* for one function at a time */
 
@@ -100,7 +116,7 @@ static inline bool machine__is_full(const struct kv_machine *m)
 void machine__read_done(struct kv_machine *m);
 void machine__reset_history(struct kv_machine *m);
 
-/* machine_read.c.  DKV_OK with a known item, DKV_PENDING, MACHINE__EFULL or an error. */
+/* machine_read.c.  DKV_OK with a known item, DKV_PENDING, KV_EYIELD, MACHINE__EFULL or an error. */
 int machine__read(struct kv_machine *m, struct dkv_slice key, struct overlay_item **item_out);
 int machine__read_lease_keys(struct kv_machine *m, const struct kv_lease_entry *entry);
 /* The item of a key that the entry at work has read. */
@@ -110,11 +126,13 @@ void machine__read_ahead(struct kv_machine *m);
 void machine__source_init(struct kv_machine *m);
 
 /* machine_scan.c */
-int machine__scan(struct kv_source *source, const struct kv_source_scan *scan);
-void machine__scans_rewind(struct kv_machine *m); /* before each run of a transaction */
-void machine__scans_free(struct kv_machine *m);
+void machine__seek(struct kv_source *source, const struct kv_range *range);
+int machine__next(struct kv_source *source, const struct kv_source_read *read,
+                  struct dkv_slice *key_out, struct kv_record *record_out);
+void machine__scan_free(struct kv_machine *m);
 
-/* machine_entry.c and machine_txn.c.  Only DKV_OK has any effect; the others are as for a read. */
+/* machine_entry.c and machine_txn.c.  The statuses are those of a read.  An entry that has begun to
+ * write may yield, but does not fail. */
 int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
                        struct kv_result *result_out);
 int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,

@@ -12,7 +12,7 @@ static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
     struct overlay_item *item = container_of(read, struct overlay_item, get.read);
     struct kv_machine *m = item->owner;
 
-    (void)key;
+    budget_spend(&m->budget, key.len + value.len);
     /* Nobody knows the size of a record before it comes, so this is where memory is bounded. */
     if (!item->is_awaited && m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES)
         item->is_dropped = m->has_dropped = true;
@@ -51,6 +51,7 @@ static int fetch(struct kv_machine *m, struct overlay_item *item, bool is_awaite
     int status;
 
     dkv_assert(item->state == OVERLAY_UNKNOWN);
+    budget_spend(&m->budget, BUDGET_KEY);
     item->owner = m;
     item->state = OVERLAY_FETCHING;
     item->is_awaited = is_awaited;
@@ -75,6 +76,8 @@ int machine__read(struct kv_machine *m, struct dkv_slice key, struct overlay_ite
     *item_out = item;
     if (item->state == OVERLAY_KNOWN)
         return DKV_OK;
+    if (budget_is_spent(&m->budget))
+        return KV_EYIELD;
     return machine__is_full(m) ? MACHINE__EFULL : fetch(m, item, true);
 }
 
@@ -98,10 +101,12 @@ int machine__read_lease_keys(struct kv_machine *m, const struct kv_lease_entry *
 
 /* --- the source of kv_txn_run --- */
 
-static int source_get(struct kv_source *source, struct dkv_slice key, struct kv_record *record_out)
+static int source_get(struct kv_source *source, const struct kv_source_read *read,
+                      struct kv_record *record_out)
 {
     struct overlay_item *item;
-    int status = machine__read(container_of(source, struct kv_machine, source), key, &item);
+    int status =
+        machine__read(container_of(source, struct kv_machine, source), read->range->key, &item);
 
     if (status != DKV_OK)
         return status;
@@ -119,7 +124,7 @@ static const struct kv_lease *source_lease(struct kv_source *source, uint64_t id
 
 void machine__source_init(struct kv_machine *m)
 {
-    m->source = (struct kv_source){source_get, machine__scan, source_lease};
+    m->source = (struct kv_source){source_get, machine__seek, machine__next, source_lease};
     m->reads_max = ROUND_READS_MAX;
 }
 

@@ -8,15 +8,24 @@
 #include "base/mem.h"
 #include "kv/machine/machine_private.h"
 
-enum { PIECE_KEYS_MIN = 256, PIECE_KEYS_MAX = 16384, PIECE_BYTES_PER_KEY = 1024 };
+enum {
+    PIECE_KEYS_MIN = 256,
+    PIECE_KEYS_MAX = 1024,
+    /* A storage without order visits all its keys for each piece. */
+    UNORDERED_PIECE_KEYS_MAX = 16384,
+    PIECE_BYTES_PER_KEY = 1024,
+    /* A scan that finds nothing may still pass many deleted keys. */
+    SCAN_WORK = BUDGET_STEP / 4
+};
 
-/* What is known of one range of the transaction at work. */
+/* The newest piece of the range that the transaction reads. */
 struct known_range {
     const struct kv_range *range;
-    struct dkv_slice last; /* all keys up to this one are in `items`; empty: none */
+    struct dkv_slice last; /* of the piece; empty before the first */
     bool is_whole;
     size_t piece_keys;
     struct buf items; /* struct overlay_item *, in order; all exist */
+    size_t offset;    /* of the next item */
 };
 
 /* The key follows the value in the same allocation. */
@@ -25,23 +34,16 @@ struct found {
     void *memory;
 };
 
-struct machine_scans {
+struct machine_scan {
     struct kv_machine *machine;
-    /* Every run of a transaction asks for the same ranges in the same order. */
-    struct known_range *ranges;
-    size_t count, next;
+    struct known_range known;
 
-    struct dkv_scan scan; /* of the newest range */
+    struct dkv_scan scan;
     struct found *found;
     size_t found_count, found_cap, found_bytes;
     bool is_cut; /* the range has keys after all that are in `found` */
     struct dkv_slice cut_at;
 };
-
-static struct known_range *newest(const struct machine_scans *s)
-{
-    return &s->ranges[s->count - 1];
-}
 
 /* --- one piece --- */
 
@@ -50,15 +52,15 @@ static int compare_found(const void *a, const void *b)
     return kv_key_compare(((const struct found *)a)->key, ((const struct found *)b)->key);
 }
 
-static bool is_beyond(const struct machine_scans *s, size_t pieces)
+static bool is_beyond(const struct machine_scan *s, size_t pieces)
 {
-    size_t keys = pieces * newest(s)->piece_keys;
+    size_t keys = pieces * s->known.piece_keys;
 
     return s->found_count > 1 &&
            (s->found_count > keys || s->found_bytes > keys * PIECE_BYTES_PER_KEY);
 }
 
-static void drop_last(struct machine_scans *s)
+static void drop_last(struct machine_scan *s)
 {
     const struct found *last = &s->found[--s->found_count];
 
@@ -67,7 +69,7 @@ static void drop_last(struct machine_scans *s)
 }
 
 /* Keeps the least keys that fit into a piece. */
-static void sort_and_cut(struct machine_scans *s)
+static void sort_and_cut(struct machine_scan *s)
 {
     if (s->found_count > 1)
         qsort(s->found, s->found_count, sizeof(*s->found), compare_found);
@@ -78,7 +80,7 @@ static void sort_and_cut(struct machine_scans *s)
     }
 }
 
-static void keep(struct machine_scans *s, struct dkv_slice key, struct dkv_slice stored)
+static void keep(struct machine_scan *s, struct dkv_slice key, struct dkv_slice stored)
 {
     uint8_t *memory = xmalloc(stored.len + key.len);
 
@@ -92,17 +94,18 @@ static void keep(struct machine_scans *s, struct dkv_slice key, struct dkv_slice
     s->found[s->found_count++] =
         (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory};
     s->found_bytes += stored.len;
+    budget_spend(&s->machine->budget, BUDGET_KEY + key.len + stored.len);
 }
 
 static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
 {
-    struct machine_scans *s = container_of(read, struct machine_scans, scan.read);
+    struct machine_scan *s = container_of(read, struct machine_scan, scan.read);
     bool is_ordered = (s->machine->store->caps & DKV_CAP_ORDERED) != 0;
 
     if (key.len < 2)
         return 0;
     key = (struct dkv_slice){(const uint8_t *)key.data + 1, key.len - 1};
-    if (!kv_range_contains(newest(s)->range, key))
+    if (!kv_range_contains(s->known.range, key))
         return is_ordered; /* the scan has begun inside the range */
     if (s->is_cut && kv_key_compare(key, s->cut_at) > 0)
         return 0;
@@ -118,27 +121,27 @@ static int compare_items(const void *a, const void *b)
                           (*(struct overlay_item *const *)b)->key);
 }
 
-/* Appends the overlay's items after known->last, up to `last` or the end of the range. */
-static void extend(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
+/* Collects the overlay's items after known->last, up to `last` or the end of the range. */
+static void collect_items(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
 {
-    size_t start = known->items.len;
-
+    buf_reset(&known->items);
+    known->offset = 0;
+    budget_spend(&m->budget, SCAN_WORK + m->overlay.table.count * BUDGET_VISIT);
     for (struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
         if (item->exists && kv_range_contains(known->range, item->key) &&
             kv_key_compare(item->key, known->last) > 0 &&
             (known->is_whole || kv_key_compare(item->key, last) <= 0))
             buf_add(&known->items, (const void *)&item, sizeof(void *));
     }
-    if (known->items.len > start)
-        qsort(known->items.data + start, (known->items.len - start) / sizeof(void *),
-              sizeof(void *), compare_items);
+    if (known->items.len > 0)
+        qsort(known->items.data, known->items.len / sizeof(void *), sizeof(void *), compare_items);
     known->last = last;
 }
 
-static int take_piece(struct machine_scans *s)
+static int take_piece(struct machine_scan *s)
 {
     struct kv_machine *m = s->machine;
-    struct known_range *known = newest(s);
+    struct known_range *known = &s->known;
     struct dkv_slice last = known->last;
 
     sort_and_cut(s);
@@ -152,35 +155,37 @@ static int take_piece(struct machine_scans *s)
         last = item->key;
     }
     known->is_whole = !s->is_cut;
-    extend(m, known, last);
-    if (known->piece_keys < PIECE_KEYS_MAX)
+    collect_items(m, known, last);
+    if (known->piece_keys <
+        (m->store->caps & DKV_CAP_ORDERED ? PIECE_KEYS_MAX : UNORDERED_PIECE_KEYS_MAX))
         known->piece_keys *= 4;
     return DKV_OK;
 }
 
-static int end_piece(struct machine_scans *s, int status)
+static int end_piece(struct machine_scan *s, int status)
 {
     if (status == DKV_OK)
         status = take_piece(s);
     while (s->found_count > 0)
         drop_last(s);
     s->is_cut = s->machine->is_scanning = false;
-    return machine__of_storage(status);
+    /* A plugin's error must not pass for the end of the range. */
+    return status == DKV_ENOENT ? DKV_EIO : machine__of_storage(status);
 }
 
 static void scan_done(struct dkv_op *op, int status)
 {
-    struct machine_scans *s = container_of(op, struct machine_scans, scan.read.op);
+    struct machine_scan *s = container_of(op, struct machine_scan, scan.read.op);
 
     s->machine->read_error = end_piece(s, status);
     machine__read_done(s->machine);
 }
 
 /* A bound may be longer than any key that the storage can hold. */
-static int start_scan(struct machine_scans *s, struct dkv_slice after)
+static int start_scan(struct machine_scan *s, struct dkv_slice after)
 {
     struct kv_machine *m = s->machine;
-    const struct known_range *known = newest(s);
+    const struct known_range *known = &s->known;
     struct dkv_slice prefix = kv_range_prefix(known->range);
     size_t key_max = m->store->key_max != 0 ? m->store->key_max - 1 : KV_KEY_BYTES_MAX;
 
@@ -198,14 +203,16 @@ static int start_scan(struct machine_scans *s, struct dkv_slice after)
     return m->store->ops->scan(m->reader, &s->scan);
 }
 
-static int read_piece(struct machine_scans *s)
+static int read_piece(struct machine_scan *s)
 {
     struct kv_machine *m = s->machine;
-    const struct known_range *known = newest(s);
+    const struct known_range *known = &s->known;
     struct dkv_slice after = known->last;
     struct overlay_item *item;
     int status;
 
+    if (budget_is_spent(&m->budget))
+        return KV_EYIELD;
     if (machine__is_full(m))
         return MACHINE__EFULL;
     /* The bound of a scan is exclusive, so the first key of such a range takes a get. */
@@ -227,62 +234,46 @@ static int read_piece(struct machine_scans *s)
 
 /* --- a range --- */
 
-static struct known_range *next_range(struct kv_machine *m, const struct kv_range *range)
-{
-    struct machine_scans *s = m->scans;
-
-    if (s == NULL) {
-        s = m->scans = xcalloc(1, sizeof(*s));
-        s->machine = m;
-    }
-    if (s->next == s->count) {
-        s->ranges = xreallocarray(s->ranges, ++s->count, sizeof(*s->ranges));
-        *newest(s) = (struct known_range){.range = range, .piece_keys = PIECE_KEYS_MIN};
-    }
-    dkv_assert(s->ranges[s->next].range == range);
-    return &s->ranges[s->next++];
-}
-
-int machine__scan(struct kv_source *source, const struct kv_source_scan *scan)
+void machine__seek(struct kv_source *source, const struct kv_range *range)
 {
     struct kv_machine *m = container_of(source, struct kv_machine, source);
-    const struct known_range *known = next_range(m, scan->range);
-    size_t offset = 0;
-    int status = DKV_OK;
 
-    while (status == DKV_OK) {
-        for (; offset < known->items.len; offset += sizeof(void *)) {
-            const struct overlay_item *item;
+    machine__scan_free(m);
+    m->scan = xcalloc(1, sizeof(*m->scan));
+    m->scan->machine = m;
+    m->scan->known = (struct known_range){.range = range, .piece_keys = PIECE_KEYS_MIN};
+}
 
-            memcpy((void *)&item, known->items.data + offset, sizeof(void *));
-            if (!scan->each(scan->ctx, item->key, &item->record))
-                return DKV_OK;
-        }
-        if (known->is_whole)
-            break;
-        dkv_assert(known == newest(m->scans));
-        status = read_piece(m->scans);
+int machine__next(struct kv_source *source, const struct kv_source_read *read,
+                  struct dkv_slice *key_out, struct kv_record *record_out)
+{
+    struct machine_scan *s = container_of(source, struct kv_machine, source)->scan;
+    struct known_range *known = &s->known;
+    const struct overlay_item *item;
+
+    dkv_assert(known->range == read->range);
+    while (known->offset == known->items.len) {
+        int status = known->is_whole ? DKV_ENOENT : read_piece(s);
+
+        if (status != DKV_OK)
+            return status;
     }
-    return status;
+    memcpy((void *)&item, known->items.data + known->offset, sizeof(void *));
+    known->offset += sizeof(void *);
+    *key_out = item->key;
+    *record_out = item->record;
+    return DKV_OK;
 }
 
-void machine__scans_rewind(struct kv_machine *m)
+void machine__scan_free(struct kv_machine *m)
 {
-    if (m->scans != NULL)
-        m->scans->next = 0;
-}
-
-void machine__scans_free(struct kv_machine *m)
-{
-    struct machine_scans *s = m->scans;
+    struct machine_scan *s = m->scan;
 
     if (s == NULL)
         return;
     dkv_assert(s->found_count == 0);
-    for (size_t i = 0; i < s->count; i++)
-        buf_fini(&s->ranges[i].items);
-    free(s->ranges);
+    buf_fini(&s->known.items);
     free(s->found);
     free(s);
-    m->scans = NULL;
+    m->scan = NULL;
 }

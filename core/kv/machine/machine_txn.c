@@ -112,6 +112,7 @@ static int plan(struct kv_machine *m, struct kv_result *result)
     int status = DKV_OK;
 
     if (!count_revoked_keys(m, &revoked_keys)) {
+        budget_spend(&m->budget, (size_t)revoked_keys * BUDGET_VISIT);
         *result = (struct kv_result){KV_OUTCOME_TOO_MANY, m->revision};
         return DKV_OK;
     }
@@ -119,14 +120,14 @@ static int plan(struct kv_machine *m, struct kv_result *result)
         *result = (struct kv_result){KV_OUTCOME_LEASE_FULL, m->revision};
         return DKV_OK;
     }
-    if (!(m->txn->flags & KV_TXN_PLAIN))
-        result->outcome += revoked_keys << KV_RESULT_DELETED_SHIFT;
     for (size_t i = 0; i < m->effects.lease_op_count && status == DKV_OK; i++) {
         const struct kv_lease_entry *entry = revoked_by(m, i);
 
         if (entry != NULL)
             status = machine__read_lease_keys(m, entry);
     }
+    if (status == DKV_OK && !(m->txn->flags & KV_TXN_PLAIN))
+        result->outcome += revoked_keys << KV_RESULT_DELETED_SHIFT;
     return status;
 }
 
@@ -144,7 +145,7 @@ static bool outlives_entry(const struct kv_effects *effects, const struct kv_txn
     return !(grant->flags & KV_GRANT_UNTIL_EMPTY);
 }
 
-static void commit(struct kv_machine *m)
+static void grant_leases(struct kv_machine *m)
 {
     const struct kv_effects *effects = &m->effects;
 
@@ -159,9 +160,20 @@ static void commit(struct kv_machine *m)
                                               .ends_when_empty = op->flags & KV_GRANT_UNTIL_EMPTY,
                                               .owner = m->txn->caller});
     }
-    for (size_t i = 0; i < effects->write_count; i++) {
-        const struct kv_write *write = &effects->writes[i];
+}
 
+static int commit(struct kv_machine *m)
+{
+    const struct kv_effects *effects = &m->effects;
+
+    if (m->progress.phase != MACHINE_TXN_COMMIT)
+        grant_leases(m);
+    m->progress.phase = MACHINE_TXN_COMMIT;
+    for (; m->progress.committed < effects->write_count; m->progress.committed++) {
+        const struct kv_write *write = &effects->writes[m->progress.committed];
+
+        if (budget_is_spent(&m->budget))
+            return KV_EYIELD;
         if (write->existed || write->exists)
             machine__write(m, machine__item(m, write->key), write->exists ? &write->record : NULL);
     }
@@ -171,6 +183,7 @@ static void commit(struct kv_machine *m)
         if (entry != NULL)
             machine__end_lease(m, entry);
     }
+    return DKV_OK;
 }
 
 /* --- the receipt --- */
@@ -201,18 +214,23 @@ static void write_receipt(struct kv_machine *m, struct overlay_item *item, struc
 
 static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_result *result_out)
 {
-    const struct kv_txn_run run = {
-        .txn = m->txn, .source = &m->source, .revision = m->revision, .effects = &m->effects};
-    int status;
+    struct machine_txn_progress *progress = &m->progress;
+    struct kv_result *result = &progress->result;
+    int status = DKV_OK;
 
-    machine__scans_rewind(m);
-    status = kv_txn_run(&run, result_out);
-    if (status == DKV_OK && kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE)
-        status = plan(m, result_out);
+    if (progress->phase == MACHINE_TXN_EVALUATE) {
+        status = kv_txn_run(&progress->run, result);
+        if (status != DKV_OK)
+            return status;
+        progress->phase = MACHINE_TXN_PLAN;
+    }
+    if (progress->phase == MACHINE_TXN_PLAN && kv_result_outcome(result) < KV_OUTCOME_REQUIRE)
+        status = plan(m, result);
+    if (status == DKV_OK && kv_result_outcome(result) < KV_OUTCOME_REQUIRE)
+        status = commit(m);
     if (status != DKV_OK)
         return status;
-    if (kv_result_outcome(result_out) < KV_OUTCOME_REQUIRE)
-        commit(m);
+    *result_out = *result;
     if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE)
         write_receipt(m, receipt, *result_out);
     return DKV_OK;
@@ -225,8 +243,16 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
     struct overlay_item *receipt;
     int status;
 
-    if (m->txn == NULL && kv_txn_decode(payload, &m->txn) != DKV_OK)
-        return DKV_ECORRUPT;
+    if (m->txn == NULL) {
+        if (kv_txn_decode(payload, &m->txn) != DKV_OK)
+            return DKV_ECORRUPT;
+        budget_spend(&m->budget, payload.len);
+        m->progress = (struct machine_txn_progress){.run = {.txn = m->txn,
+                                                            .source = &m->source,
+                                                            .revision = m->revision,
+                                                            .effects = &m->effects,
+                                                            .budget = &m->budget}};
+    }
     if (!(m->txn->flags & KV_TXN_RECEIPT))
         return run(m, NULL, result_out);
     status = machine__read(m, kv_receipt_key(key, m->txn->receipt_name), &receipt);

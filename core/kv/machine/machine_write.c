@@ -60,6 +60,18 @@ static void add_change(struct kv_machine *m, struct dkv_slice key, const struct 
         change->new_record = *after;
 }
 
+static void count_write(struct kv_machine *m)
+{
+    m->part.writes++;
+    budget_spend(&m->budget, BUDGET_KEY);
+}
+
+static void count_bytes(struct kv_machine *m, size_t len)
+{
+    m->part.bytes += len;
+    budget_spend(&m->budget, len);
+}
+
 /* Encodes the record into the arena, and points its value there. */
 static struct dkv_slice store_record(struct kv_machine *m, struct kv_record *record)
 {
@@ -67,7 +79,7 @@ static struct dkv_slice store_record(struct kv_machine *m, struct kv_record *rec
     struct dkv_slice stored = kv_record_encode(at, record);
 
     record->value.data = at + kv_record_header_size(record);
-    m->part.bytes += stored.len;
+    count_bytes(m, stored.len);
     return stored;
 }
 
@@ -81,7 +93,7 @@ static struct kv_digest put_unread(struct kv_machine *m, struct dkv_slice key,
 
     kv_digest_add(&m->next_state.digest, digest);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), &stored);
-    m->part.writes++;
+    count_write(m);
     return digest;
 }
 
@@ -89,7 +101,7 @@ static void delete_unread(struct kv_machine *m, struct dkv_slice key, struct kv_
 {
     kv_digest_subtract(&m->next_state.digest, digest);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), NULL);
-    m->part.writes++;
+    count_write(m);
 }
 
 static void attach(struct kv_machine *m, struct dkv_slice key, uint64_t lease, uint32_t size)
@@ -260,7 +272,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
     if (existed) {
         kv_digest_subtract(&state->digest, kv_digest_of(item->key, item->stored));
         state->keys -= !is_own;
-        m->part.bytes += item->stored.len;
+        count_bytes(m, item->stored.len);
     }
     if (record != NULL) {
         item->record = *record;
@@ -271,7 +283,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
     item->exists = record != NULL;
     item->changed = true;
     item->changed_by = m->revision;
-    m->part.writes++;
+    count_write(m);
     if (!is_own)
         add_change(m, item->key, existed ? &old : NULL, item->exists ? &item->record : NULL);
     else if (is_tokens(item->key))

@@ -25,6 +25,7 @@ struct applier {
     struct mailbox inbox;
     struct list stop_mail; /* only wakes the thread, which looks at the flag before the mail */
     struct event *inbox_event;
+    struct event *resume_event; /* when folded */
     struct list jobs;
     struct apply_job *job;  /* at work */
     struct apply_job *sync; /* pending beside it; the storage takes batches meanwhile */
@@ -235,6 +236,8 @@ static void run_jobs(struct applier *a)
 static void seal(struct applier *a)
 {
     a->is_stopped = true;
+    if (a->resume_event != NULL)
+        event_free(a->resume_event);
     kv_machine_seal(a->machine);
 }
 
@@ -288,11 +291,37 @@ static void run_home(void *ctx)
 
 /* --- for the raft thread --- */
 
+static void on_resume(evutil_socket_t fd, short what, void *arg)
+{
+    struct applier *a = arg;
+
+    (void)fd;
+    (void)what;
+    kv_machine_resume(a->machine);
+}
+
+/* Unlike an activated event, a timer waits until the loop has polled its sockets. */
+static void resume_later(void *ctx)
+{
+    struct applier *a = ctx;
+
+    (void)event_add(a->resume_event, &(struct timeval){0});
+}
+
 static int start_home(struct applier *a, struct dkv_error *err)
 {
+    int status;
+
     if (!a->is_folded)
         return thread_start(&a->thread, "dkv-apply", begin_home, run_home, a, err);
-    return kv_machine_open(a->store, a->base, &a->machine_config, &a->machine, err);
+    a->machine_config.yield = resume_later;
+    a->machine_config.yield_ctx = a;
+    status = kv_machine_open(a->store, a->base, &a->machine_config, &a->machine, err);
+    if (status != DKV_OK)
+        return status;
+    a->resume_event = evtimer_new(a->base, on_resume, a);
+    dkv_assert(a->resume_event != NULL);
+    return DKV_OK;
 }
 
 int applier_open(const struct applier_config *config, struct applier **applier_out,

@@ -8,6 +8,8 @@
 #include "kv/txn.h"
 #include "replica/history/segment.h"
 
+enum { SEEK_WORK = 16 * BUDGET_VISIT, MERGE_WORK = 4 * BUDGET_VISIT };
+
 struct cursor {
     const struct segment *segment;
     const struct segment_index *index;
@@ -22,6 +24,7 @@ struct history_past {
     /* Only the oldest and the newest segment can lack a shared index. */
     struct segment_index *own_indexes[2];
     size_t own_count;
+    size_t work;
     size_t heap_count;
     struct cursor heap[]; /* by key, and then by revision */
 };
@@ -71,6 +74,15 @@ static void seek(struct cursor *cursor, const struct history_keys *keys)
     }
 }
 
+static size_t changes_after(const struct segment_view *view, uint64_t revision)
+{
+    size_t count = 0;
+
+    for (uint32_t i = segment_find(view->segment, view->count, revision); i < view->count; i++)
+        count += kv_changes_count(view->segment->blobs[i]);
+    return count;
+}
+
 static void add_cursor(struct history_past *past, const struct segment_view *view,
                        uint64_t revision)
 {
@@ -82,7 +94,9 @@ static void add_cursor(struct history_past *past, const struct segment_view *vie
         dkv_assert(past->own_count < 2);
         past->own_indexes[past->own_count] = segment_build_index(view, revision, &past->keys);
         cursor.index = past->own_indexes[past->own_count++];
+        past->work += changes_after(view, revision) * BUDGET_VISIT;
     }
+    past->work += SEEK_WORK;
     seek(&cursor, &past->keys);
     if (load(&cursor, &past->keys))
         past->heap[past->heap_count++] = cursor;
@@ -118,12 +132,18 @@ bool history_past_next(struct history_past *past, struct kv_change *change_out)
     *change_out = top->change;
     do {
         dkv_assert(top->change.revision >= change_out->revision);
+        past->work += MERGE_WORK;
         top->position++;
         if (!load(top, &past->keys))
             *top = past->heap[--past->heap_count];
         sift_down(past, 0);
     } while (past->heap_count > 0 && kv_key_compare(top->change.key, change_out->key) == 0);
     return true;
+}
+
+size_t history_past_work(const struct history_past *past)
+{
+    return past->work;
 }
 
 void history_past_close(struct history_past **past)

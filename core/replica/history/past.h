@@ -32,6 +32,8 @@ int history_past_open(struct history *history, uint64_t revision, uint64_t epoch
 /* Gives the first change after the revision of the next key that has one, in the order of the keys;
  * false at the end.  The change is borrowed until the past is closed. */
 bool history_past_next(struct history_past *past, struct kv_change *change_out);
+/* What it has cost so far, in the unit of base/budget.h. */
+size_t history_past_work(const struct history_past *past);
 void history_past_close(struct history_past **past);
 
 #endif

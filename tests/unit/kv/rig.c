@@ -55,6 +55,11 @@ static void run_store(void *ctx)
     (void)fake_store_run(ctx);
 }
 
+static void on_yield(void *ctx)
+{
+    ((struct rig *)ctx)->has_yielded = true;
+}
+
 int rig_reopen(struct rig *rig)
 {
     const struct kv_machine_config config = {
@@ -63,6 +68,8 @@ int rig_reopen(struct rig *rig)
         .wait_ctx = rig->store,
         .tokens = on_tokens,
         .tokens_ctx = rig,
+        .yield = on_yield,
+        .yield_ctx = rig,
         .history = {.append = on_append,
                     .publish = on_publish,
                     .close = on_close,
@@ -152,6 +159,11 @@ int rig_apply(struct rig *rig)
     rig->batch.done = on_done;
     rig->status = kv_machine_apply(rig->machine, &rig->batch);
     (void)fake_store_run(rig->store);
+    for (rig->steps = 1; rig->has_yielded; rig->steps++) {
+        rig->has_yielded = false;
+        kv_machine_resume(rig->machine);
+        (void)fake_store_run(rig->store);
+    }
     assert_int_not_equal(rig->status, DKV_PENDING);
     if (rig->status == DKV_OK) {
         assert_int_equal(rig->batch.state.index, rig->last_index);

@@ -31,6 +31,8 @@ struct rig {
     struct kv_batch batch;
     uint64_t last_index;
     int status;
+    bool has_yielded;
+    size_t steps; /* of the last batch, with a yield between any two */
 
     struct blob *blobs[RIG_BLOBS_MAX]; /* all that were ever appended */
     size_t blob_count;

@@ -195,13 +195,11 @@ struct past {
     struct kv_source source;
     const struct model *model;
     bool is_fetched[MODEL_KEYS];
+    size_t cursor;
 };
 
-static int past_get(struct kv_source *source, struct dkv_slice key, struct kv_record *record_out)
+static int fetch(struct past *past, size_t k, struct kv_record *record_out)
 {
-    struct past *past = container_of(source, struct past, source);
-    size_t k = model_key_index(key);
-
     if (!past->is_fetched[k]) {
         past->is_fetched[k] = true;
         return DKV_PENDING;
@@ -210,32 +208,60 @@ static int past_get(struct kv_source *source, struct dkv_slice key, struct kv_re
     return record_out->revision != 0 ? DKV_OK : DKV_ENOENT;
 }
 
-static int past_scan(struct kv_source *source, const struct kv_source_scan *scan)
+static int past_get(struct kv_source *source, const struct kv_source_read *read,
+                    struct kv_record *record_out)
 {
-    for (size_t k = 0; k < MODEL_KEYS; k++) {
-        struct dkv_slice key = text(model_keys[k]);
-        struct kv_record record;
-        int status =
-            kv_range_contains(scan->range, key) ? past_get(source, key, &record) : DKV_ENOENT;
+    return fetch(container_of(source, struct past, source), model_key_index(read->range->key),
+                 record_out);
+}
 
-        if (status == DKV_PENDING || (status == DKV_OK && !scan->each(scan->ctx, key, &record)))
-            return status;
+static void past_seek(struct kv_source *source, const struct kv_range *range)
+{
+    (void)range;
+    container_of(source, struct past, source)->cursor = 0;
+}
+
+static int past_next(struct kv_source *source, const struct kv_source_read *read,
+                     struct dkv_slice *key_out, struct kv_record *record_out)
+{
+    struct past *past = container_of(source, struct past, source);
+    int status = DKV_ENOENT;
+
+    while (status == DKV_ENOENT && past->cursor < MODEL_KEYS) {
+        *key_out = text(model_keys[past->cursor]);
+        if (kv_range_contains(read->range, *key_out))
+            status = fetch(past, past->cursor, record_out);
+        past->cursor += status != DKV_PENDING;
     }
-    return DKV_OK;
+    if (!read->needs_values)
+        record_out->value.len = 0;
+    return status;
 }
 
 static void assert_answer(const struct model *before, const struct kv_txn *txn,
                           struct kv_result expected, struct buf *expected_text)
 {
-    struct past past = {.source = {.get = past_get, .scan = past_scan}, .model = before};
+    struct past past = {.source = {.get = past_get, .seek = past_seek, .next = past_next},
+                        .model = before};
     struct buf heard = {0};
     const struct kv_txn_visitor visitor = model_visitor(&heard);
-    const struct kv_txn_run run = {txn, &past.source, before->revision + 1, &visitor, NULL};
+    struct kv_effects effects = {0};
+    struct budget budget;
+    struct kv_txn_run run = {.txn = txn,
+                             .source = &past.source,
+                             .revision = before->revision + 1,
+                             .visitor = &visitor,
+                             .effects = &effects,
+                             .budget = &budget};
     struct kv_result result;
     int status;
 
-    while ((status = kv_txn_run(&run, &result)) == DKV_PENDING)
-        buf_reset(&heard);
+    /* With the least budget the run pauses wherever it can. */
+    do {
+        budget.spent = BUDGET_STEP - 1;
+        status = kv_txn_run(&run, &result);
+    } while (status == DKV_PENDING || status == KV_EYIELD);
+    kv_effects_fini(&effects);
     assert_int_equal(status, DKV_OK);
     assert_int_equal(kv_result_outcome(&result), kv_result_outcome(&expected));
     assert_int_equal(result.revision, expected.revision);

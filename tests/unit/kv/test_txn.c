@@ -518,6 +518,57 @@ static void test_lease_ids_are_ordered_with_their_sign(void **state)
     assert_outcome(*state, encode_txn(&txn), KV_OUTCOME_ELSE, 0);
 }
 
+/* --- budgets --- */
+
+/* Each byte of an old record is copied twice: from the storage, and into the history window. */
+static void test_large_deletes_yield(void **state)
+{
+    enum { KEYS = 64, SIZE = MIB / 4 };
+    const struct kv_txn_op ops[] = {delete_prefix("k", 0), revoke_op(1)};
+    struct rig *rig = *state;
+
+    assert_outcome(rig, encode_txn(TXN(grant(1))), KV_OUTCOME_SUCCEEDED, 0);
+    for (size_t i = 0; i < COUNT_OF(ops); i++) {
+        add_keys(rig, 0, KEYS, SIZE, 1);
+        assert_int_equal(rig_apply(rig), DKV_OK);
+        assert_outcome(rig, encode_txn(TXN(ops[i])), KV_OUTCOME_SUCCEEDED, KEYS);
+        assert_true(rig->steps >= 2 * KEYS * SIZE / BUDGET_STEP);
+        rig_check(rig);
+    }
+}
+
+static void test_empty_ranges_yield(void **state)
+{
+    struct kv_txn_op ops[KV_TXN_LIST_MAX];
+    const struct kv_txn txn = {.block = {.then_ops = ops, .then_count = COUNT_OF(ops)}};
+    struct rig *rig = *state;
+
+    for (size_t i = 0; i < COUNT_OF(ops); i++)
+        ops[i] = delete_prefix("k", 0);
+    assert_outcome(rig, encode_txn(&txn), KV_OUTCOME_SUCCEEDED, 0);
+    assert_true(rig->steps >= COUNT_OF(ops) / 16);
+}
+
+static void test_a_stop_at_any_yield_leaves_no_part_of_an_entry(void **state)
+{
+    enum { KEYS = 8 };
+    struct rig *rig = *state;
+    size_t blobs, stops = 0;
+
+    add_keys(rig, 0, KEYS, MIB, 0);
+    assert_int_equal(rig_apply(rig), DKV_OK);
+    rig_add(rig, encode_txn(TXN(delete_prefix("k", 0))));
+    for (blobs = rig->blob_count; rig->blob_count == blobs; stops++) {
+        assert_int_equal(kv_machine_apply(rig->machine, &rig->batch), DKV_PENDING);
+        for (size_t i = 0; i < stops && rig->blob_count == blobs; i++)
+            kv_machine_resume(rig->machine);
+        assert_int_equal(rig_reopen(rig), DKV_OK);
+        assert_int_equal(state_of(rig)->keys, state_of(rig)->index == rig->last_index ? 0 : KEYS);
+        rig_check(rig);
+    }
+    assert_true(stops >= KEYS);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -542,6 +593,9 @@ int main(void)
         WITH(test_a_load_notices_a_missing_attachment),
         WITH(test_a_storage_that_cannot_scan_stops_at_version_3),
         WITH(test_a_late_storage_gets_the_reads_of_a_batch_together),
+        WITH(test_large_deletes_yield),
+        WITH(test_empty_ranges_yield),
+        WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
     };
 
     return cmocka_run_group_tests_name("kv/txn", tests, NULL, NULL);

@@ -69,10 +69,12 @@ static uint64_t append(size_t value_len)
         .old_record = {.changes = 1, .create_revision = 1, .revision = revision - KEYS},
         .new_record = {
             .changes = 2, .create_revision = 1, .revision = revision, .value = {value, value_len}}};
-    struct blob *blob = kv_changes_encode(&change, 1);
+    struct kv_changes_encoder encoder;
 
-    hooks.append(hooks.ctx, blob);
-    blob_unref(blob);
+    assert_true(kv_changes_begin(&encoder, &change, 1));
+    assert_true(kv_changes_encode(&encoder, &change, &(struct budget){0}));
+    hooks.append(hooks.ctx, encoder.blob);
+    blob_unref(encoder.blob);
     return revision;
 }
 

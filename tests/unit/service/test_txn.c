@@ -239,6 +239,46 @@ static void large_results_share_a_limit(void **state)
     assert_in_range(refused, 1, CALLERS - 3);
 }
 
+static bool add_work(void *work, const struct kv_txn_op *op, struct dkv_slice key,
+                     const struct kv_record *record)
+{
+    (void)op;
+    *(size_t *)work += BUDGET_KEY + key.len + record->value.len;
+    return true;
+}
+
+/* Runs 64 such gets in one transaction, and returns the work that the visitor was given. */
+static size_t get_in_turns(struct client *c, struct kv_range range)
+{
+    struct kv_txn_op gets[64];
+    size_t work = 0;
+    const struct kv_txn_visitor visitor = {.record = add_work, .ctx = &work};
+    struct service_txn txn = {.txn.block = {.then_ops = gets, .then_count = 64},
+                              .visitor = &visitor};
+    struct caller caller;
+
+    for (size_t i = 0; i < txn.txn.block.then_count; i++)
+        gets[i] = (struct kv_txn_op){.kind = KV_TXN_GET, .range = range};
+    service_txn(begin(&caller, c), &txn, on_done);
+    while (caller.status == DKV_PENDING) {
+        size_t before = work;
+
+        api_world_turn(c->world);
+        assert_in_range(work - before, 0, 2 * BUDGET_STEP);
+    }
+    assert_int_equal(end(&caller), DKV_OK);
+    service_txn_fini(&txn);
+    return work;
+}
+
+static void results_are_shown_within_the_budget_of_each_turn(void **state)
+{
+    fill(*state, "k", 1500, 1);
+    fill(*state, "m", 1, 200000);
+    assert_int_equal(get_in_turns(*state, between("k", "l")), 64 * 1500 * (BUDGET_KEY + 7));
+    assert_int_equal(get_in_turns(*state, key("m00000")), 64 * (BUDGET_KEY + 200006));
+}
+
 static void a_grant_may_choose_its_id(void **state)
 {
     struct service_lease lease = {.id = 0x2a, .ttl_ms = 2000, .txn.awaits_apply = true};
@@ -279,6 +319,7 @@ int main(void)
         WITH_CLIENT(each_refusal_has_its_status),
         WITH_CLIENT(a_range_is_allowed_as_a_whole),
         WITH_CLIENT(large_results_share_a_limit),
+        WITH_CLIENT(results_are_shown_within_the_budget_of_each_turn),
         WITH_CLIENT(a_grant_may_choose_its_id),
         WITH_CLIENT(compact_needs_write_on_all_keys),
     };

@@ -7,6 +7,7 @@
 #include "api/etcd/handlers/keys.h"
 
 struct plan_block;
+struct range_result;
 
 /* One RequestOp. */
 struct plan_step {
@@ -16,6 +17,7 @@ struct plan_step {
     /* For the caller: the packed response, and which branch of an inner transaction ran. */
     struct evbuffer *response;
     bool succeeded;
+    struct range_result *range; /* of a Range, until its response is packed */
 };
 
 /* steps[i] belongs to ops[i]. */

@@ -15,7 +15,6 @@
 enum {
     STREAM_MESSAGE_BYTES = 1 << 20,
     RANGE_RESPONSE_FIELD = 1, /* of RangeStreamResponse */
-    SORTED_PER_TURN = 2000,
     KEYS_PER_PROGRESS = 128,
     REMEMBERED_REST_MIN = 64
 };
@@ -53,7 +52,7 @@ static void on_selected(struct service_op *op, int status)
 
     if (!rpc_goes_on(read->rpc, status))
         return;
-    if (!selection_pack(&read->selection, SORTED_PER_TURN)) {
+    if (!selection_pack(&read->selection, &(struct budget){0})) {
         rpc_note_progress(read->rpc);
         service_fill_turn(op->service);
         service_defer(op, on_selected);

@@ -9,8 +9,18 @@
 #include "service/txn.h"
 #include "base/assert.h"
 
+enum { CHUNK_BYTES = 8 << 10, POP_WORK = 2 * BUDGET_KEY };
+
+/* Candidates share chunks, because a canceled call could not free a million of them in one step. */
+struct chunk {
+    struct list link;
+    size_t size, used, live;
+    uint64_t bytes[];
+};
+
 /* Key and value follow it. */
 struct candidate {
+    struct chunk *chunk;
     struct dkv_slice key;
     struct kv_record record;
 };
@@ -112,18 +122,50 @@ static size_t size_of(const struct candidate *candidate)
     return sizeof(*candidate) + candidate->key.len + candidate->record.value.len;
 }
 
+static struct candidate *allocate(struct selection *s, const struct candidate *given)
+{
+    size_t len = (size_of(given) + 7) & ~(size_t)7;
+    struct chunk *chunk =
+        list_is_empty(&s->chunks) ? NULL : container_of(s->chunks.prev, struct chunk, link);
+    struct candidate *copy;
+
+    if (chunk == NULL || chunk->used + len > chunk->size) {
+        size_t size = len > CHUNK_BYTES / 4 ? len : CHUNK_BYTES;
+
+        chunk = xmalloc(sizeof(*chunk) + size);
+        *chunk = (struct chunk){.size = size};
+        list_push(&s->chunks, &chunk->link);
+        s->heap_bytes += size;
+    }
+    copy = (void *)((uint8_t *)chunk->bytes + chunk->used);
+    *copy = *given;
+    copy->chunk = chunk;
+    chunk->used += len;
+    chunk->live++;
+    return copy;
+}
+
+static void release(struct selection *s, const struct candidate *candidate)
+{
+    struct chunk *chunk = candidate->chunk;
+
+    if (--chunk->live > 0)
+        return;
+    s->heap_bytes -= chunk->size;
+    list_remove(&chunk->link);
+    free(chunk);
+}
+
 static void push(struct selection *s, const struct candidate *given)
 {
-    struct candidate *copy = xmalloc(size_of(given)), **heap;
+    struct candidate *copy = allocate(s, given), **heap;
     uint8_t *bytes = (uint8_t *)(copy + 1);
     size_t at = heap_len(s);
 
-    *copy = *given;
     copy->key.data = memcpy(bytes, given->key.data, given->key.len);
     copy->record.value.data = bytes + given->key.len;
     if (given->record.value.len > 0)
         memcpy(bytes + given->key.len, given->record.value.data, given->record.value.len);
-    s->heap_bytes += size_of(copy);
     (void)buf_reserve(&s->heap, sizeof(void *));
     s->heap.len += sizeof(void *);
     for (heap = heap_of(s); at > 0 && comes_after(s, copy, heap[(at - 1) / 2]); at = (at - 1) / 2)
@@ -145,7 +187,6 @@ static struct candidate *pop(struct selection *s)
     }
     heap[at] = heap[len];
     s->heap.len -= sizeof(void *);
-    s->heap_bytes -= size_of(top);
     return top;
 }
 
@@ -154,15 +195,19 @@ static struct candidate *pop(struct selection *s)
 void selection_init(struct selection *selection, const Pb__RangeRequest *request)
 {
     *selection = (struct selection){.request = request, .kvs = message_buffer_new()};
+    list_init(&selection->chunks);
 }
 
 void selection_fini(struct selection *selection)
 {
-    for (size_t i = 0; i < heap_len(selection); i++)
-        free(heap_of(selection)[i]);
+    if (selection->kvs == NULL)
+        return;
+    for (struct list *at = selection->chunks.next, *next; at != &selection->chunks; at = next) {
+        next = at->next;
+        free(container_of(at, struct chunk, link));
+    }
     buf_fini(&selection->heap);
-    if (selection->kvs != NULL)
-        evbuffer_free(selection->kvs);
+    evbuffer_free(selection->kvs);
     *selection = (struct selection){0};
 }
 
@@ -192,7 +237,7 @@ static bool select_record(struct selection *s, const struct candidate *candidate
     if (is_full && comes_after(s, candidate, heap_of(s)[0]))
         return true;
     if (is_full)
-        free(pop(s));
+        release(s, pop(s));
     push(s, candidate);
     return true;
 }
@@ -206,7 +251,7 @@ bool selection_offer(struct selection *selection, struct dkv_slice key,
     if (request->count_only || (read_limit != 0 && selection->taken == read_limit))
         return false;
     if (passes_filters(request, record) &&
-        !select_record(selection, &(struct candidate){key, *record}))
+        !select_record(selection, &(struct candidate){.key = key, .record = *record}))
         return false;
     selection->taken++;
     return true;
@@ -218,24 +263,25 @@ size_t selection_bytes(const struct selection *selection)
 }
 
 /* The heap gives the last record first, so each batch goes before the earlier ones. */
-bool selection_pack(struct selection *selection, size_t most)
+bool selection_pack(struct selection *selection, struct budget *budget)
 {
-    size_t len = heap_len(selection), count = len < most ? len : most;
+    size_t len = heap_len(selection), count = 0;
     struct candidate **heap = heap_of(selection);
     struct evbuffer *batch;
     int failed;
 
     if (len == 0)
         return true;
-    for (size_t i = 1; i <= count; i++) {
+    while (count < len && !budget_is_spent(budget)) {
         struct candidate *top = pop(selection);
 
-        heap[len - i] = top;
+        heap[len - ++count] = top;
+        budget_spend(budget, POP_WORK + size_of(top));
     }
     batch = message_buffer_new();
     for (size_t i = len - count; i < len; i++) {
         pack(selection, heap[i], batch);
-        free(heap[i]);
+        release(selection, heap[i]);
     }
     failed = evbuffer_prepend_buffer(selection->kvs, batch);
     dkv_assert(failed == 0);
@@ -248,7 +294,7 @@ void selection_finish(struct selection *selection, Pb__Header *header, uint64_t 
 {
     Pb__RangeResponse head = PB__RANGE_RESPONSE__INIT, tail = PB__RANGE_RESPONSE__INIT;
 
-    (void)selection_pack(selection, SIZE_MAX);
+    dkv_assert(heap_len(selection) == 0);
     head.header = header;
     tail.more = selection->has_more;
     tail.count = (int64_t)count;

@@ -6,6 +6,8 @@
 #define API_ETCD_HANDLERS_SELECTION_H
 
 #include "api/etcd/handlers/keys.h"
+#include "base/budget.h"
+#include "base/list.h"
 
 struct selection {
     const Pb__RangeRequest *request;
@@ -13,7 +15,8 @@ struct selection {
     uint64_t taken;       /* records, also those that a filter or the limit has dropped */
     uint64_t selected;
     bool has_more;
-    struct buf heap; /* of pointers, with the last record of the answer on top */
+    struct buf heap;    /* of pointers, with the last record of the answer on top */
+    struct list chunks; /* that hold its records, so the struct must not move */
     size_t heap_bytes;
 };
 
@@ -32,9 +35,9 @@ void selection_fini(struct selection *selection);
 bool selection_offer(struct selection *selection, struct dkv_slice key,
                      const struct kv_record *record);
 size_t selection_bytes(const struct selection *selection);
-/* After the last record: packs up to so many of the heap.  True when all are packed. */
-bool selection_pack(struct selection *selection, size_t most);
-/* Appends the whole RangeResponse. */
+/* After the last record: packs the heap within the budget.  True when all are packed. */
+bool selection_pack(struct selection *selection, struct budget *budget);
+/* Appends the whole RangeResponse, once all records are packed. */
 void selection_finish(struct selection *selection, Pb__Header *header, uint64_t count,
                       struct evbuffer *to);
 

@@ -1,5 +1,6 @@
 /* KV/Txn: runs the plan, and packs the response of each step that ran. */
 #include <event2/buffer.h>
+#include <stdlib.h>
 
 #include "api/etcd/methods.h"
 #include "api/etcd/handlers/plan.h"
@@ -8,8 +9,15 @@
 #include "service/op.h"
 #include "service/service.h"
 #include "service/txn.h"
+#include "base/mem.h"
 
 enum { RESPONSES_FIELD = 3 }; /* of TxnResponse */
+
+struct range_result {
+    struct selection selection;
+    Pb__Header header;
+    uint64_t count;
+};
 
 struct txn {
     struct range_read past; /* range.h wants it first */
@@ -17,14 +25,14 @@ struct txn {
     struct kv_txn_visitor visitor;
     struct plan plan;
     struct buf ran;   /* pointers to the steps that have a response, in their order */
-    size_t past_step; /* in `ran` */
+    size_t completed; /* of `ran` */
     size_t bytes;     /* of the responses */
 
     /* The visitor's place. */
     const struct plan_branch *branches[KV_TXN_DEPTH_MAX];
     size_t depth;
-    struct selection selection;
-    bool has_changed; /* an earlier step has written a key */
+    const struct plan_step *step; /* that has begun, and is not in `bytes` yet */
+    bool has_changed;             /* an earlier step has written a key */
 };
 
 static struct plan_step *ran_step(const struct txn *t, size_t i)
@@ -52,6 +60,32 @@ static Pb__Header *step_header(const struct txn *t, Pb__Header *header_out)
     return header_out;
 }
 
+static size_t step_bytes(const struct plan_step *step)
+{
+    return evbuffer_get_length(step->response) +
+           (step->range != NULL ? selection_bytes(&step->range->selection) : 0);
+}
+
+static void free_range(struct plan_step *step)
+{
+    if (step->range != NULL)
+        selection_fini(&step->range->selection);
+    free(step->range);
+    step->range = NULL;
+}
+
+/* False: the budget is spent first. */
+static bool pack_range(struct plan_step *step, struct budget *budget)
+{
+    struct range_result *range = step->range;
+
+    if (!selection_pack(&range->selection, budget))
+        return false;
+    selection_finish(&range->selection, &range->header, range->count, step->response);
+    free_range(step);
+    return true;
+}
+
 /* --- the visitor --- */
 
 static struct plan_step *step_of(const struct txn *t, const struct kv_txn_op *op)
@@ -68,6 +102,7 @@ static void begin_step(void *ctx, const struct kv_txn_op *op, bool succeeded)
     struct txn *t = ctx;
     struct plan_step *step = step_of(t, op);
 
+    t->step = step;
     step->response = message_buffer_new();
     buf_add(&t->ran, (const void *)&step, sizeof(void *));
     if (op->kind == KV_TXN_INNER) {
@@ -75,7 +110,8 @@ static void begin_step(void *ctx, const struct kv_txn_op *op, bool succeeded)
         step->succeeded = succeeded;
         t->branches[t->depth++] = &step->inner->branches[succeeded];
     } else if (op->kind == KV_TXN_GET && !step->is_past) {
-        selection_init(&t->selection, step->request->request_range);
+        step->range = xmalloc(sizeof(*step->range));
+        selection_init(&step->range->selection, step->request->request_range);
     }
 }
 
@@ -87,9 +123,7 @@ static bool take_record(void *ctx, const struct kv_txn_op *op, struct dkv_slice 
 
     if (op->kind != KV_TXN_GET)
         etcd_add_previous(step->response, op, key, record);
-    else if (!step->is_past)
-        (void)selection_offer(&t->selection, key, record);
-    return true;
+    return step->range == NULL || selection_offer(&step->range->selection, key, record);
 }
 
 static void end_step(void *ctx, const struct kv_txn_op *op, const struct kv_op_result *result)
@@ -103,15 +137,27 @@ static void end_step(void *ctx, const struct kv_txn_op *op, const struct kv_op_r
     step = step_of(t, op);
     t->has_changed |= op->kind == KV_TXN_PUT || (op->kind == KV_TXN_DELETE && result->count > 0);
     if (op->kind == KV_TXN_GET && !step->is_past) {
-        selection_finish(&t->selection, step_header(t, &header), result->count, step->response);
-        selection_fini(&t->selection);
+        (void)step_header(t, &step->range->header);
+        step->range->count = result->count;
+        /* Sorting may take many turns, and a visitor cannot pause the run. */
+        if (step->range->selection.selected <= 1)
+            (void)pack_range(step, &(struct budget){0});
     } else if (op->kind == KV_TXN_PUT || op->kind == KV_TXN_DELETE) {
         /* The header is the first field of the response of a put too. */
         write.header = step_header(t, &header);
         write.deleted = op->kind == KV_TXN_DELETE ? (int64_t)result->count : 0;
         message_add(step->response, &write);
     }
-    t->bytes += evbuffer_get_length(step->response);
+    t->bytes += step_bytes(step);
+    t->step = NULL;
+}
+
+static int on_progress(struct service_op *op, size_t held_bytes)
+{
+    const struct txn *t = rpc_of(op)->state;
+
+    return etcd_hold_results(rpc_of(op), t->bytes + (t->step != NULL ? step_bytes(t->step) : 0),
+                             held_bytes);
 }
 
 /* --- the response --- */
@@ -155,25 +201,27 @@ static void respond(struct rpc *rpc)
     evbuffer_free(response);
 }
 
-/* --- ranges at a revision, which no later write can change --- */
+/* --- after the run: sorting, and ranges at a revision, which no later write can change --- */
 
-static void read_past(struct rpc *rpc);
+static void complete_steps(struct rpc *rpc);
 
 static void on_turn(struct service_op *op, int status)
 {
     struct txn *t = rpc_of(op)->state;
 
+    if (status != DKV_OK && t->plan.writes)
+        status = etcd_results_error(status);
     if (!rpc_goes_on(rpc_of(op), status))
         return;
     range_read_fini(&t->past);
-    read_past(rpc_of(op));
+    complete_steps(rpc_of(op));
 }
 
 /* A read may end before its function returns, and thousands of them must not nest. */
 static void on_past(struct range_read *read)
 {
     struct txn *t = read->rpc->state;
-    struct evbuffer *response = ran_step(t, t->past_step++)->response;
+    struct evbuffer *response = ran_step(t, t->completed++)->response;
     Pb__Header header;
 
     selection_finish(&read->selection, step_header(t, &header), read->count, response);
@@ -181,18 +229,28 @@ static void on_past(struct range_read *read)
     service_defer(&read->rpc->op, on_turn);
 }
 
-static void read_past(struct rpc *rpc)
+static void complete_steps(struct rpc *rpc)
 {
     struct txn *t = rpc->state;
+    struct budget budget = {0};
 
-    while (t->past_step < ran_count(t) && !ran_step(t, t->past_step)->is_past)
-        t->past_step++;
-    if (t->past_step == ran_count(t)) {
-        respond(rpc);
-        return;
+    for (; t->completed < ran_count(t); t->completed++) {
+        struct plan_step *step = ran_step(t, t->completed);
+
+        if (step->is_past) {
+            service_spend(rpc->op.service, budget.spent);
+            t->past.other_bytes = t->bytes;
+            range_read(rpc, step->request->request_range, SERVICE_STALE, on_past);
+            return;
+        }
+        if (step->range != NULL && !pack_range(step, &budget)) {
+            rpc_note_progress(rpc);
+            service_fill_turn(rpc->op.service);
+            service_defer(&rpc->op, on_turn);
+            return;
+        }
     }
-    t->past.other_bytes = t->bytes;
-    range_read(rpc, ran_step(t, t->past_step)->request->request_range, SERVICE_STALE, on_past);
+    respond(rpc);
 }
 
 /* --- the method --- */
@@ -202,26 +260,23 @@ static void on_done(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const struct txn *t = rpc->state;
 
-    /* The call has been given room for a short response, and a write cannot be undone. */
-    if (status == DKV_OK && t->bytes > RPC_SHORT_RESPONSE_BYTES && !rpc_may_hold(rpc, t->bytes))
-        status = t->plan.writes ? ETCD_ETIMED_OUT : DKV_ENOMEM;
     if (status == DKV_OK && !t->request.has_results)
-        status = ETCD_ETIMED_OUT;
+        status = etcd_results_error(t->request.results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, t->request.result.revision, status)))
         return;
-    if (t->plan.reads_past)
-        rpc_set_state_bytes(rpc, t->bytes);
-    read_past(rpc);
+    rpc_set_state_bytes(rpc, t->bytes);
+    complete_steps(rpc);
 }
 
 static void fini(struct rpc *rpc)
 {
     struct txn *t = rpc->state;
 
-    for (size_t i = 0; i < ran_count(t); i++)
+    for (size_t i = 0; i < ran_count(t); i++) {
         evbuffer_free(ran_step(t, i)->response);
+        free_range(ran_step(t, i));
+    }
     buf_fini(&t->ran);
-    selection_fini(&t->selection);
     range_read_fini(&t->past);
     service_txn_fini(&t->request);
 }
@@ -239,6 +294,6 @@ void etcd_txn(struct rpc *rpc)
     t->request.consistency = t->plan.is_serializable ? SERVICE_STALE : SERVICE_LINEARIZABLE;
     t->request.awaits_apply = true;
     t->request.visitor = &t->visitor;
-    t->request.read_bytes_max = ETCD_TXN_READ_BYTES_MAX;
+    t->request.on_progress = on_progress;
     service_txn(&rpc->op, &t->request, on_done);
 }

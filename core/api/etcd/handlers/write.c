@@ -17,7 +17,6 @@ struct write {
     struct kv_txn_op put;
     struct kv_txn_visitor visitor;
     struct evbuffer *previous; /* NULL without prev_kv */
-    bool lacks_memory;
 };
 
 void etcd_add_previous(struct evbuffer *to, const struct kv_txn_op *op, struct dkv_slice key,
@@ -39,16 +38,45 @@ int etcd_check_applied(const struct service_op *op, uint64_t revision, int statu
                                                                                : status;
 }
 
+int etcd_hold_results(struct rpc *rpc, size_t result_bytes, size_t held_bytes)
+{
+    rpc_note_progress(rpc);
+    rpc_set_state_bytes(rpc, result_bytes + held_bytes);
+    /* The call has been given room for a short response, and a write cannot be undone. */
+    if (rpc->op.is_write && result_bytes <= RPC_SHORT_RESPONSE_BYTES)
+        return DKV_OK;
+    return result_bytes + held_bytes <= RPC_SHORT_RESPONSE_BYTES || rpc_may_hold(rpc, 0)
+               ? DKV_OK
+               : DKV_ENOMEM;
+}
+
+int etcd_results_error(int error)
+{
+    if (error == DKV_ENOMEM)
+        return ETCD_ERESULTS_TOO_LARGE;
+    return error == SERVICE_ECOMPACTED ? ETCD_ERESULTS_COMPACTED : ETCD_ETIMED_OUT;
+}
+
+static int on_progress(struct service_op *op, size_t held_bytes)
+{
+    struct write *write = rpc_of(op)->state;
+
+    /* The remaining steps of a delete go on without their records. */
+    if (write->request.lacks_results) {
+        (void)evbuffer_drain(write->previous, evbuffer_get_length(write->previous));
+        (void)etcd_hold_results(rpc_of(op), 0, 0);
+        return write->request.step.results_error;
+    }
+    return etcd_hold_results(rpc_of(op), evbuffer_get_length(write->previous), held_bytes);
+}
+
 static bool keep_previous(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
                           const struct kv_record *record)
 {
     struct rpc *rpc = ctx;
     struct write *write = rpc->state;
 
-    write->lacks_memory |= !rpc_may_hold(rpc, kv_change_size(key, record));
-    if (!write->lacks_memory)
-        etcd_add_previous(write->previous, op, key, record);
-    rpc_set_state_bytes(rpc, evbuffer_get_length(write->previous));
+    etcd_add_previous(write->previous, op, key, record);
     return true;
 }
 
@@ -71,7 +99,7 @@ static struct write *begin(struct rpc *rpc, bool wants_previous)
         write->previous = message_buffer_new();
         write->visitor = (struct kv_txn_visitor){.record = keep_previous, .ctx = rpc};
         write->request.step.visitor = &write->visitor;
-        write->request.step.read_bytes_max = ETCD_TXN_READ_BYTES_MAX;
+        write->request.step.on_progress = on_progress;
     }
     return write;
 }
@@ -110,8 +138,8 @@ static void on_put(struct service_op *op, int status)
     const struct service_txn *txn = &write->request.step;
     Pb__Header header;
 
-    if (status == DKV_OK && write->previous != NULL && (!txn->has_results || write->lacks_memory))
-        status = ETCD_ETIMED_OUT;
+    if (status == DKV_OK && write->previous != NULL && !txn->has_results)
+        status = etcd_results_error(txn->results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, txn->result.revision, status)))
         return;
     response.header = rpc_header(rpc, txn->result.revision, &header);
@@ -145,9 +173,10 @@ static void on_deleted(struct service_op *op, int status)
     Pb__Header header;
 
     /* Any other error would say that no key was deleted. */
-    if (status == DKV_OK ? write->request.lacks_results || write->lacks_memory
-                         : write->request.deleted > 0)
+    if (status != DKV_OK && write->request.deleted > 0)
         status = ETCD_ETIMED_OUT;
+    if (status == DKV_OK && write->request.lacks_results)
+        status = etcd_results_error(write->request.step.results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, write->request.revision, status)))
         return;
     response.header = rpc_header(rpc, write->request.revision, &header);

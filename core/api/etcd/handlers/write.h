@@ -5,8 +5,13 @@
 #include "api/etcd/handlers/keys.h"
 #include "service/op.h"
 
-/* What a transaction may read for its response. */
-enum { ETCD_TXN_READ_BYTES_MAX = 48 << 20 };
+struct rpc;
+
+/* For service_txn.on_progress: restarts the time-out, and counts the memory of the results so far
+ * and of the service.  DKV_ENOMEM beyond etcd.max_response_bytes. */
+int etcd_hold_results(struct rpc *rpc, size_t result_bytes, size_t held_bytes);
+/* The status of a write that took effect, but whose results failed with this error. */
+int etcd_results_error(int error);
 
 /* Appends an old record to the packed fields of the response of a put or a delete. */
 void etcd_add_previous(struct evbuffer *to, const struct kv_txn_op *op, struct dkv_slice key,

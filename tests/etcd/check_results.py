@@ -1,0 +1,62 @@
+"""Transactions whose ranges hold more than a response may. results.sh allows responses of 8 MiB."""
+import json
+
+import tap
+from client import Status, etcd_error, prefix
+from nodes import Cluster, numbered
+from tap import equal
+
+check = tap.check("results")
+VALUE = b"v" * 50_000
+
+
+@check
+def limits_and_filters(node):
+    """a range in a transaction holds only what it returns"""
+    node.put_all(numbered(b"q/", 1100), VALUE)
+    last = node.put_all([b"q/00500"], VALUE)
+    for fields, keys in (({"limit": 1}, [b"q/00000"]), ({"count_only": True}, []),
+                         ({"limit": 2, "sort_order": "DESCEND"}, [b"q/01099", b"q/01098"]),
+                         ({"min_mod_revision": last}, [b"q/00500"])):
+        for writes in ([], [{"request_put": {"key": b"done"}}]):
+            answer = node.grpc.call("Txn", success=[{"request_range": {**prefix(b"q/"), **fields}}] + writes)
+            found = answer.responses[0].response_range
+            equal([(kv.key, kv.value) for kv in found.kvs], [(key, VALUE) for key in keys])
+            equal((found.count, found.more), (1100, "limit" in fields))
+
+
+@check
+def sorted_in_turns(node):
+    """ranges that take several turns to sort see the writes before them"""
+    keys = numbered(b"s/", 6000)
+    node.put_all(keys)
+    read = {"request_range": {**prefix(b"s/"), "sort_order": "DESCEND"}}
+    answer = node.grpc.call("Txn", success=[read, {"request_delete_range": prefix(b"s/00")}, read])
+    for place, wanted in ((0, keys), (2, keys[1000:])):
+        equal([kv.key for kv in answer.responses[place].response_range.kvs], wanted[::-1])
+
+
+@check
+def too_large(node):
+    """a write whose results do not fit says that it took effect"""
+    node.put_all(numbered(b"r/", 200), VALUE)
+    read = {"request_range": prefix(b"r/")}
+    written = Status(2, "dkv: the write took effect, but its results exceed etcd.max_response_bytes")
+    equal(node.grpc.outcome("Txn", success=[read]), etcd_error(8, "too many requests"))
+    equal(node.grpc.outcome("Txn", success=[read, {"request_put": {"key": b"r/new"}}]), written)
+    equal(node.grpc.call("Range", key=b"r/new").count, 1)
+    equal(node.grpc.outcome("DeleteRange", **prefix(b"r/"), prev_kv=True), written)
+    equal(node.grpc.call("Range", **prefix(b"r/")).count, 0)
+
+
+@check
+def long_json(node):
+    """a long answer of POST /txn arrives whole"""
+    node.put_all([b"json"], b"\1" * 100_000)
+    status, body = node.rest("POST", "/txn", json.dumps({"then": [{"get": {"key": "json"}}] * 20}))
+    equal(status, 200)
+    equal([result["items"][0]["value"] for result in json.loads(body)["results"]], ["\1" * 100_000] * 20)
+
+
+if __name__ == "__main__":
+    tap.main(Cluster)
