@@ -107,7 +107,7 @@ kills() {
     if [[ $1 = *.sh ]]; then
         build all
         relink dkvd "$own/build/dkvd"
-        relink dkvctl "$own/build/dkvctl"
+        [[ $files != *cli/* ]] || relink dkvctl "$own/build/dkvctl"
         with_mutant=$program
     else
         build "$program"
