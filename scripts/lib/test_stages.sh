@@ -6,6 +6,7 @@
 run_gcc_suite() {
     local rc=0
     run_suite "$1" gcc || rc=1
+    [ -z "$failed" ] || return "$rc"
     say "dkv-plugin-check over each plugin:"
     (cd "$work/gcc/tests/conformance" && plugin_counts storage_*.log transport_*.log)
     return "$rc"
