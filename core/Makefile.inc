@@ -18,6 +18,7 @@ include core/access/Makefile.inc
 include core/net/Makefile.inc
 include core/replica/Makefile.inc
 include core/datadir/Makefile.inc
+include core/admission/Makefile.inc
 include core/service/Makefile.inc
 include core/http/Makefile.inc
 include core/api/Makefile.inc

@@ -1,5 +1,5 @@
 libdkvcore_a_SOURCES += \
-    core/base/address.h core/base/address.c \
+    core/base/address.h core/base/address.c core/base/address_parse.c \
     core/base/assert.h core/base/panic.c \
     core/base/blob.h \
     core/base/budget.h core/base/buf.h core/base/buf.c \

@@ -10,7 +10,6 @@ libdkvcore_a_SOURCES += \
     core/node/descriptors.h core/node/descriptors.c \
     core/node/first_token.h core/node/first_token.c \
     core/tools/health_probe.h core/tools/health_probe.c \
-    core/node/identity.h core/node/identity.c \
     core/node/node.h core/node/node.c core/node/node_private.h \
     core/node/node_access.c core/node/node_cluster.c \
     core/node/node_backend.c core/node/node_history.c \

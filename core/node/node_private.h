@@ -14,7 +14,7 @@
 #include "node/daemon_env.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"
-#include "node/identity.h"
+#include "admission/identity.h"
 #include "datadir/known_peers.h"
 #include "node/node.h"
 #include "node/storage/opener.h"

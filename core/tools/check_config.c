@@ -15,7 +15,7 @@
 #include "datadir/datadir.h"
 #include "node/addresses.h"
 #include "node/descriptors.h"
-#include "node/identity.h"
+#include "admission/identity.h"
 
 static bool has_been_used(const struct settings *s)
 {

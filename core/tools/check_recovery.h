@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "node/identity.h"
+#include "admission/identity.h"
 #include "replica/snapshot/folder.h"
 #include "wal/wal.h"
 

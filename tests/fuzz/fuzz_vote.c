@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "datadir/datadir.h"
 #include "fs_mem.h"
-#include "node/identity.h"
+#include "admission/identity.h"
 #include "wal/format.h"
 #include "wal/vote.h"
 

@@ -19,7 +19,7 @@
 #include "kv/command.h"
 #include "net/frame.h"
 #include "net/hello.h"
-#include "node/identity.h"
+#include "admission/identity.h"
 
 enum { PATIENCE_S = 120 };
 

@@ -26,6 +26,7 @@ core/replica/repair base/ replica/backup/api.h replica/repair/ kv/check.h kv/fil
 core/replica/snapshot base/ replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h
 core/replica/status base/ replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
+core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
@@ -39,10 +40,10 @@ core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/metho
 core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/revisions.h service/rights.h service/service.h service/txn.h service/watch.h event2/
 core/api/hraftd base/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
-core/node    base/ conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
+core/node    base/ admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h node/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/main.c  tools/ base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE

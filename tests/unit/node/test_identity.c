@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/mem.h"
-#include "node/identity.h"
+#include "admission/identity.h"
 
 static void set_members(struct identity *identity, const char *const *names, size_t count)
 {

@@ -1,6 +1,6 @@
 /* Who this node is and who the others are, out of the configuration. */
-#ifndef NODE_IDENTITY_H
-#define NODE_IDENTITY_H
+#ifndef ADMISSION_IDENTITY_H
+#define ADMISSION_IDENTITY_H
 
 #include "conf/settings.h"
 #include "datadir/datadir.h"

@@ -1,4 +1,4 @@
-#include "node/identity.h"
+#include "admission/identity.h"
 
 #include <stdio.h>
 #include <stdlib.h>

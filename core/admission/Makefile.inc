@@ -1,0 +1,2 @@
+libdkvcore_a_SOURCES += \
+    core/admission/identity.h core/admission/identity.c
