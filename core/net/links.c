@@ -18,7 +18,6 @@ struct peer {
     uint64_t id;
     struct link *link;
     uint64_t dropped, sent_bytes;
-    uint32_t verdict; /* of its last answer; NET_WELCOME: none, or it let this node in */
 };
 
 struct links {
@@ -74,7 +73,6 @@ static void on_ready(void *ctx, uint64_t peer_id)
 {
     struct links *links = ctx;
 
-    find(links, peer_id)->verdict = NET_WELCOME;
     links->config.ready(links->config.ctx, peer_id);
 }
 
@@ -89,7 +87,6 @@ static void on_refused(void *ctx, uint64_t peer_id, const struct net_hello_answe
 {
     struct links *links = ctx;
 
-    find(links, peer_id)->verdict = answer->verdict;
     links->config.refused(links->config.ctx, peer_id, answer);
 }
 
@@ -254,20 +251,6 @@ uint64_t links_peer_at(const struct links *links, uint32_t i)
     return i < links->count ? links->peers[i].id : 0;
 }
 
-uint32_t links_refusals(const struct links *links, uint32_t verdict)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < links->count; i++)
-        count += links->peers[i].verdict == verdict;
-    return count;
-}
-
-void links_set_members_index(struct links *links, uint64_t index)
-{
-    links->config.hello.members_index = index;
-}
-
 void links_tell_lost(const struct links *links, char *text_out, size_t size)
 {
     text_out[0] = '\0';
@@ -278,13 +261,6 @@ void links_tell_lost(const struct links *links, char *text_out, size_t size)
         if (lost[0] != '\0')
             snprintf(text_out + used, size - used, "%s%s", used > 0 ? "; " : "", lost);
     }
-}
-
-void links_set_known(struct links *links, const struct net_known *known, uint32_t count)
-{
-    dkv_assert(count <= MEMBERS_MAX);
-    memcpy(links->config.hello.known, known, count * sizeof(*known));
-    links->config.hello.known_count = count;
 }
 
 bool links_is_ready(const struct links *links, uint64_t peer_id)

@@ -16,7 +16,7 @@ struct links_config {
     struct env *env;
     struct event_base *base;
     struct dkv_transport *transport;
-    struct net_hello hello; /* ours; `to` is ignored */
+    struct net_hello hello; /* ours, before `complete`; `to` is ignored */
     const char *listen_address;
     size_t queue_bytes_max;
     uint64_t connect_timeout_us, redial_us;
@@ -50,16 +50,10 @@ uint64_t links_peer_at(const struct links *links, uint32_t i); /* 0 behind the l
  * with 0 as the id.  Nothing is logged.  Beyond MEMBERS_MAX such nodes, it does nothing. */
 void links_call(struct links *links, const char *name, const char *address);
 void links_end_calls(struct links *links); /* not from inside a callback */
-/* How many peers gave this verdict last. */
-uint32_t links_refusals(const struct links *links, uint32_t verdict);
 
 /* "n1: why; n3: why", of the peers that cannot be reached, as far as there is room. */
 void links_tell_lost(const struct links *links, char *text_out, size_t size);
 
-/* What hellos from now on say that this node has met. */
-/* And the newest committed entry about members. */
-void links_set_members_index(struct links *links, uint64_t index);
-void links_set_known(struct links *links, const struct net_known *known, uint32_t count);
 bool links_is_ready(const struct links *links, uint64_t peer_id);
 /* Both are 0 for an unknown peer. */
 void links_measure(const struct links *links, uint64_t peer_id, uint64_t *rtt_us_out,

@@ -13,7 +13,7 @@ libdkvcore_a_SOURCES += \
     core/node/node.h core/node/node.c core/node/node_private.h \
     core/node/node_access.c core/node/node_cluster.c \
     core/node/node_backend.c core/node/node_history.c \
-    core/node/node_join.c core/node/node_certificates.c core/node/node_limits.c core/node/node_loop.c \
+    core/node/node_certificates.c core/node/node_limits.c core/node/node_loop.c \
     core/node/node_peers.c core/node/node_reload.c core/node/node_storage.c core/node/node_urls.c \
     core/node/node_monitor.c core/node/system_stats.h core/node/system_stats.c \
     core/node/node_probe.c core/node/node_serve.c \

@@ -36,9 +36,6 @@ enum {
     SPARE_SEGMENTS = 3,               /* log files made ahead; two are a reserve */
     STORAGE_CHECK_BYTES = 4 << 20     /* read at once, to look for damage */
 };
-#define HOLD_US ((uint64_t)2 * 1000 * 1000)
-/* An empty node founds nothing before every member of an existing cluster has had time to call it. */
-#define LISTEN_US        ((uint64_t)(LINK_RETRY_MAX_MS + 200) * 1000)
 #define STORAGE_CHECK_US ((uint64_t)24 * 3600 * 1000 * 1000)
 
 static int fail(struct node *n, int status, struct dkv_error *err)
@@ -200,11 +197,11 @@ static int open_data(struct node *n)
 /* It counts only while the log is empty. */
 static uint64_t hold_us(const struct node *n)
 {
-    if (!n->is_held)
+    const struct settings *s = n->settings;
+
+    if (s->peer.listen.host == NULL)
         return 0;
-    if (!n->settings->cluster.bootstrap && !n->settings->dev)
-        return UINT64_MAX / 2;
-    return n->identity.members_count > 1 ? HOLD_US : LISTEN_US;
+    return admission_hold_us(&n->identity, s->cluster.bootstrap || s->dev);
 }
 
 void node__configure_replica(struct node *n, struct replica_config *c)
@@ -228,7 +225,7 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .is_joining = n->identity.is_joining,
                                  .auto_join = s->cluster.auto_join,
                                  .hold_us = hold_us(n),
-                                 .listen_us = LISTEN_US,
+                                 .listen_us = ADMISSION_LISTEN_US,
                                  .http_address = s->http.advertise.text,
                                  .etcd_url = n->etcd_url,
                                  .header = &n->header,
@@ -281,8 +278,6 @@ static int open_replica(struct node *n)
     struct dkv_error err = {0};
     int status;
 
-    n->is_held = !n->identity.is_joining && n->identity.dir.joined_index == 0 &&
-                 n->settings->peer.listen.host != NULL;
     node__configure_replica(n, &config);
     notify_status("recovering the log and restoring the content");
     status = replica_open(&config, node__restore, &n->replica, &err);
@@ -392,6 +387,7 @@ static void close_all(struct node *n)
     node__close_history(n);
     outlast_promise(n);
     replica_close(&n->replica);
+    admission_close(&n->admission);
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);
     node__close_loop(n);

@@ -58,37 +58,20 @@ void node__adopt_limits(struct node *n)
         worker_set_limits(n->workers[i], &rest);
 }
 
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A storage that is away has not told its limits, and its node must keep taking the log. */
 struct size_limits node__size_limits(const struct node *n)
 {
     return size_limits_derive(n->conf, n->is_storage_away ? NULL : n->store, n->state.is_v2);
 }
 
-void node__find_size_limits(struct node *n)
+void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max)
 {
-    const struct settings_cluster *configured = &n->settings->cluster;
-    const struct size_limits own = node__size_limits(n);
-    uint32_t key_max = own.key_max, value_max = own.value_max;
+    struct node *n = ctx;
 
-    for (uint32_t i = 0; i < n->known.count; i++) {
-        const struct datadir_peer *peer = &n->known.items[i];
-
-        if (peer->key_max == 0)
-            continue;
-        key_max = least(key_max, peer->key_max);
-        value_max = least(value_max, peer->value_max);
-    }
-    if (key_max == n->key_max && value_max == n->value_max)
-        return;
     n->key_max = key_max;
     n->value_max = value_max;
     node__adopt_limits(n);
-    if (key_max < configured->key_max || value_max < configured->value_max)
+    if (key_max < n->settings->cluster.key_max || value_max < n->settings->cluster.value_max)
         log_info("node", "node.size_limits",
                  "not every member holds what cluster.key_max and cluster.value_max of this node "
                  "allow; until they do, this is accepted",

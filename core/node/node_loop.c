@@ -68,6 +68,8 @@ static void begin_stop(struct node *n, int exit_code)
     n->exit_code = exit_code;
     n->stop = NODE_RESIGNING;
     n->stop_deadline_us = clock_now_us() + RESIGN_US;
+    if (n->admission != NULL)
+        admission_stop(n->admission);
 }
 
 void node__stop(struct node *n, int exit_code)
@@ -231,7 +233,6 @@ static void turn(struct node *n)
     node__tell_role(n);
     node__store_urls(n);
     node__monitor(n);
-    known_peers_tick(&n->known);
     flush(n);
     if (n->stop != NODE_RUNNING)
         go_on_stopping(n);

@@ -6,6 +6,7 @@
 #include <event2/event.h>
 #include <stdatomic.h>
 
+#include "admission/admission.h"
 #include "conf/conf.h"
 #include "net/links.h"
 #include "node/size_limits.h"
@@ -14,8 +15,6 @@
 #include "node/daemon_env.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"
-#include "admission/identity.h"
-#include "datadir/known_peers.h"
 #include "node/node.h"
 #include "node/storage/opener.h"
 #include "node/plugins.h"
@@ -36,15 +35,6 @@ enum node_stop {
     NODE_STOPPED
 };
 
-enum { NODE_STRANGERS_MAX = 16 };
-
-/* A member of an existing cluster that has called this node while it was in none. */
-struct node_sponsor {
-    char name[NET_NAME_MAX];
-    char address[NET_ADDRESS_MAX];
-};
-enum { NODE_SPONSORS_MAX = 16 };
-
 /* Of node_cluster.c. */
 struct node_cluster {
     struct cluster_identity stored, writing; /* in the file IDENTITY; on its way there */
@@ -52,7 +42,6 @@ struct node_cluster {
     bool is_busy;
     int status;
     uint64_t write_again_us;
-    uint64_t calls_version; /* of the configuration whose former members are called */
 };
 
 struct node_keys_trouble {
@@ -86,8 +75,6 @@ struct node {
     const struct settings *settings;
     struct identity identity;
     struct node_cluster cluster;
-    struct node_sponsor sponsors[NODE_SPONSORS_MAX];
-    uint32_t sponsors_count, sponsors_asked;
     char cluster_text[33]; /* its id, for plugins */
 
     struct datadir *datadir; /* NULL with --dev */
@@ -118,9 +105,8 @@ struct node {
     struct client_urls urls;
     uint64_t urls_due_us;
 
-    struct known_peers known;
+    struct admission *admission;
     uint32_t key_max, value_max; /* of writes; every member that was met holds them */
-    uint64_t members_version;    /* of the list that the connections follow */
 
     struct node_monitor *monitor;
     uint64_t reported_roles;
@@ -139,11 +125,7 @@ struct node {
         bool is_busy;
     } keys;
 
-    atomic_int verdict; /* as kv_reader_open's; on any thread */
-    bool has_guests;    /* nodes that are no members here are still called, or known */
-    uint64_t strangers[NODE_STRANGERS_MAX]; /* those of them that this node has never known */
-    uint32_t strangers_count;
-    bool is_held;                /* no leader is elected yet */
+    atomic_int verdict;          /* as kv_reader_open's; on any thread */
     struct env_job identity_job; /* writes what has changed in identity.dir */
     bool identity_is_busy;
     bool begins_anew; /* is_anew of the next life */
@@ -186,8 +168,8 @@ struct rest_limits node__rest_limits(const struct node *n);
 /* Of this node alone, with the storage and its state as they were at the start. */
 struct size_limits node__size_limits(const struct node *n);
 int node__reserve_descriptors(struct node *n, struct dkv_error *err);
-void node__adopt_limits(struct node *n);     /* after a change of the settings */
-void node__find_size_limits(struct node *n); /* after a change of what the members hold */
+void node__adopt_limits(struct node *n); /* after a change of the settings */
+void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max); /* ctx is the node */
 
 /* node_storage.c */
 /* DKV_ECANCELED: the process was asked to stop. */
@@ -245,33 +227,12 @@ void node__stats(void *ctx, struct node_stats *stats_out); /* any thread: as las
 /* node_probe.c */
 int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);
 void node__end_probe(void *ctx);
-/* The first member of which the caller knows another data directory; NULL if there is none. */
-const struct net_known *node__contradiction(const struct node *n, const struct net_hello *hello);
 
 /* node_cluster.c */
 int node__read_cluster_identity(struct node *n, struct dkv_error *err); /* at the start */
-void node__follow_cluster(struct node *n);                              /* each turn of the loop */
-struct replica_contact node__describe_caller(const struct node *n, const struct net_hello *hello);
-/* These two fill in the answer if they return false. */
-bool node__admits_cluster(struct node *n, const struct net_hello *hello,
-                          const struct replica_contact *caller, struct net_hello_answer *answer);
-bool node__admits_joiner_version(const struct node *n, const struct net_hello *hello,
-                                 struct net_hello_answer *answer);
-/* For struct links_config; ctx is the node. */
-void node__complete_hello(void *ctx, struct net_hello *hello);
-void node__check_welcome(void *ctx, uint64_t peer_id, struct net_hello_answer *answer);
-
-/* node_join.c */
-/* An empty node is called by a member of an existing cluster: it founds none, and asks to join. */
-void node__join_caller(struct node *n, const struct net_hello *hello);
-void node__ask_sponsors(struct node *n); /* each turn of the loop, while it is joining */
-void node__ask_to_join(struct node *n);  /* those that the configuration tells of */
-void node__greet_joiner(struct node *n, const struct net_hello *hello,
-                        struct net_hello_answer *answer_out);
-/* False if a refusal is as for every other node. */
-bool node__hear_of_cluster(struct node *n, const struct net_hello_answer *answer);
-void node__note_members(
-    struct node *n); /* in the data directory: who is alone, and who is not any more */
+void node__store_cluster(struct node *n);                               /* each turn of the loop */
+/* Writes what a NET_JOINED answer says, and blocks for that. */
+int node__store_joined_cluster(struct node *n, const struct net_hello_answer *answer);
 
 /* node_backend.c */
 void node__tell_role(struct node *n);

@@ -147,7 +147,7 @@ static bool was_met(raft_id id)
         if (n->identity.members[i].id == id)
             return true;
     }
-    return known_peers_find(&n->known, id) != NULL;
+    return admission_known_peer(n->admission, id) != NULL;
 }
 
 static void check_welcome(const struct net_hello *hello, uint8_t number)

@@ -5,13 +5,14 @@
 . "$(dirname "$0")/lib.sh"
 
 # Folders that must be pure, and the objects that they may lean on.
-pure='core/raft/*.o core/wal/*.o core/kv/*.o core/replica/*.o'
-pure_base='assert blob buf cluster_identity codec error list map mem panic rng site table'
+pure='core/raft/*.o core/wal/*.o core/kv/*.o core/replica/*.o core/admission/*.o
+core/datadir/known_peers.o core/datadir/files.o'
+pure_base='address_parse assert blob buf cluster_identity codec error list map mem panic rng site table'
 # The log takes lines and decides nothing; a simulator captures them.
 log='log__event log__level'
 # From libc: bytes, text in memory, the heap, the end.
 libc='memcpy memmove memset memcmp memchr memrchr bcmp strlen strnlen strcmp strncmp strchr strrchr
-strstr strspn strcspn strtol strtoul strtoll strtoull sscanf snprintf vsnprintf malloc calloc
+strsep strstr strspn strcspn strtol strtoul strtoll strtoull sscanf snprintf vsnprintf malloc calloc
 realloc free qsort bsearch abort __errno_location __ctype_b_loc __isoc99_sscanf __isoc23_sscanf
 __isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __stack_chk_fail
 _GLOBAL_OFFSET_TABLE_ __assert_fail'

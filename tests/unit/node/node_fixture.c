@@ -74,8 +74,9 @@ static int open_replica(struct node_fixture *f, struct dkv_error *err)
     struct replica_config config;
     int status;
 
-    n->is_held = f->listens;
     node__configure_replica(n, &config);
+    if (!f->listens)
+        config.hold_us = 0;
     config.spare_segments = 1; /* most of a start is to fill them */
     status = replica_open(&config, node__restore, &n->replica, err);
     if (status != DKV_OK || n->identity.is_joining)
@@ -146,6 +147,7 @@ static void stop(struct node_fixture *f)
     applier_close(&n->applier);
     node__close_history(n);
     replica_close(&n->replica);
+    admission_close(&n->admission);
     fake_store_free(container_of(n->store, struct fake_store, base));
     event_base_free(n->base);
     free(n);
@@ -191,7 +193,6 @@ void node_fixture_turn(struct node_fixture *f)
         dkv_assert(turns++ < TURNS_MAX);
         replica_turn(n->replica);
         node__follow_members(n);
-        known_peers_tick(&n->known);
         links_flush(n->links);
         env_test_run(&f->e);
     } while (f->e.exit_code == 0 &&

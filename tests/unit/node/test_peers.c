@@ -123,12 +123,12 @@ static void test_a_member_is_forgotten_if_a_start_came_during_its_removal(void *
     assert_int_equal(call("n3", N3), NET_WELCOME);
     append(0, 0, false);
     restart();
-    assert_non_null(known_peers_find(&f.n->known, N3)); /* the removal may yet be undone */
+    assert_non_null(admission_known_peer(f.n->admission, N3)); /* the removal may yet be undone */
     assert_int_equal(call("n2", N2), NET_WELCOME);
     append(0, 0, true);
     restart();
-    assert_null(known_peers_find(&f.n->known, N3));
-    assert_non_null(known_peers_find(&f.n->known, N2));
+    assert_null(admission_known_peer(f.n->admission, N3));
+    assert_non_null(admission_known_peer(f.n->admission, N2));
 }
 
 /* True if the node takes the answer.  `id` is what the list says for the node itself. */

@@ -1,0 +1,270 @@
+/* Judges an inbound hello: cluster identity, recipient, membership, incarnations and size limits.
+ *
+ * The order matters, because the caller acts on the first refusal, and some make it exit. Each check
+ * returns false after it has set the verdict. */
+#include "admission/private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+
+/* --- the cluster --- */
+
+static bool is_own_address(const struct admission *a, const char *address)
+{
+    return strcmp(address, replica_logged_address(a->replica, a->identity->self)) == 0 ||
+           (a->config.address != NULL && strcmp(address, a->config.address) == 0);
+}
+
+static bool disputes_own_incarnation(const struct admission *a, const struct net_hello *hello)
+{
+    for (uint32_t i = 0; i < hello->known_count; i++) {
+        if (hello->known[i].id == a->identity->self)
+            return hello->known[i].incarnation != a->identity->dir.incarnation;
+    }
+    return false;
+}
+
+static struct replica_contact describe_caller(const struct admission *a,
+                                              const struct net_hello *hello)
+{
+    const struct datadir_identity *dir = &a->identity->dir;
+    bool is_named = strcmp(hello->to_name, dir->node_name) == 0;
+    bool is_disputed = disputes_own_incarnation(a, hello);
+    struct replica_contact caller = {
+        .id = hello->from,
+        .name = hello->name,
+        .address = hello->peer,
+        .members_count = hello->known_count + 1,
+        .claim = hello->claim,
+        .has_same_cluster_id =
+            memcmp(hello->cluster_id, dir->cluster_id, sizeof(dir->cluster_id)) == 0,
+        .calls_this_name = is_named || hello->to == a->identity->self,
+        .calls_this_member = is_named && is_own_address(a, hello->to_address),
+        .calls_other_id = is_named && hello->to != a->identity->self,
+        .knows_other_data = is_disputed || admission__disputed_member(a, hello) != NULL};
+
+    /* Release 0.2 does not say whether it has data, so that is inferred from its known peers. */
+    if (!hello->claim.is_present) {
+        caller.claim.has_data = hello->members_index > 0 || is_disputed ||
+                                (hello->known_count > 0 && !admission__is_member(a, hello->from));
+        caller.calls_this_member = is_disputed;
+    }
+    return caller;
+}
+
+static enum replica_verdict judge_identity(struct admission *a, const struct net_hello *hello,
+                                           const struct replica_contact *caller)
+{
+    /* Another name gives another cluster id, which is refused next. Release 0.1 sends no name. */
+    if (hello->cluster[0] != '\0' && strcmp(hello->cluster, a->identity->dir.cluster_name) != 0)
+        return VERDICT_COMPATIBLE;
+    return replica_judge_caller(a->replica, caller);
+}
+
+static bool check_cluster(const struct admission *a, enum replica_verdict verdict,
+                          const struct replica_contact *caller, struct net_hello_answer *answer)
+{
+    const struct datadir_identity *dir = &a->identity->dir;
+
+    switch (verdict) {
+    case VERDICT_COMPATIBLE:
+        break;
+    case VERDICT_JOIN:
+    case VERDICT_LATER:
+        answer->verdict = NET_LATER;
+        return false;
+    case VERDICT_TOO_OLD:
+        return admission__refuse_too_old(a, caller->name, answer);
+    case VERDICT_UNRELATED:
+        return admission__refuse(
+            answer, NET_WRONG_CLUSTER,
+            "node %s is of another cluster that is called %s too; check the addresses "
+            "that node %s has for its members",
+            dir->node_name, dir->cluster_name, caller->name);
+    case VERDICT_CONFLICT:
+        return admission__refuse(
+            answer, NET_CONFLICT,
+            "nodes %s and %s belong to two clusters that are both called %s, and "
+            "exchange no entries; see \"conflict\" in GET /node",
+            dir->node_name, caller->name, dir->cluster_name);
+    }
+    /* A mistyped address must not make an empty caller join an unrelated cluster. */
+    if (caller->claim.is_present && !caller->calls_this_name &&
+        !replica_is_related(a->replica, caller))
+        answer->has_cluster = false;
+    if (!caller->has_same_cluster_id)
+        return admission__refuse(
+            answer, NET_WRONG_CLUSTER,
+            "node %s is of cluster %s with another list of first members; cluster.name and "
+            "cluster.peers must be the same on every node",
+            dir->node_name, dir->cluster_name);
+    return true;
+}
+
+/* --- the two nodes --- */
+
+static bool check_recipient(const struct admission *a, const struct net_hello *hello,
+                            struct net_hello_answer *answer)
+{
+    const struct replica_member *wanted = replica_member(a->replica, hello->to);
+    const struct replica_member *self = replica_member(a->replica, a->identity->self);
+    const char *name = a->identity->dir.node_name;
+
+    if (hello->to == a->identity->self)
+        return true;
+    /* This node was wiped, and is about to replace the member that it was. */
+    if (wanted != NULL && strcmp(wanted->name, name) == 0) {
+        answer->verdict = NET_LATER;
+        return false;
+    }
+    if (wanted != NULL && self != NULL && strcmp(wanted->address, self->address) != 0)
+        return admission__refuse(answer, NET_WRONG_NODE,
+                                 "this address is node %s; correct cluster.peers of node %s", name,
+                                 hello->name);
+    /* A replacement gets the calls for its predecessor, whose id it may never have seen. */
+    return admission__refuse(
+        answer, NET_WRONG_NODE,
+        "node %s at this address is not the member that node %s calls. That is normal "
+        "while a node is replaced; otherwise check the addresses in GET /cluster",
+        name, hello->name);
+}
+
+static bool is_in_data_directory(const struct admission *a, const struct net_hello *hello)
+{
+    const struct datadir_peer *known = admission_known_peer(a, hello->from);
+
+    for (size_t i = 0; i < a->identity->members_count; i++) {
+        if (a->identity->members[i].id == hello->from)
+            return strcmp(a->identity->members[i].name, hello->name) == 0;
+    }
+    return known != NULL && known->incarnation == hello->incarnation;
+}
+
+/* A certificate proves a name but not membership. So a member must vouch for the stranger, and this
+ * asks the members if none has. */
+static bool verify_stranger(struct admission *a, const struct net_hello *hello)
+{
+    if (!admission__can_dial_stranger(a, hello) ||
+        !replica_admits_stranger(a->replica, hello->from, hello->members_index))
+        return false;
+    /* Without authentication, the caller could just as well use a member's name. */
+    if (!a->config.authenticates_names)
+        return true;
+    if (replica_has_old_members(a->replica, a->identity->dir.joined_index) &&
+        is_in_data_directory(a, hello))
+        return true;
+    return replica_believes_stranger(a->replica, hello->from, hello->name);
+}
+
+static bool check_membership(struct admission *a, const struct net_hello *hello,
+                             const struct replica_contact *caller, struct net_hello_answer *answer)
+{
+    const char *name = a->identity->dir.node_name;
+
+    if (hello->from == a->identity->self)
+        return admission__refuse(answer, NET_UNKNOWN_NODE,
+                                 "the caller says that it is node %s itself", name);
+    if (replica_confirms_removal(a->replica, caller) &&
+        replica_was_removed(a->replica, hello->from, hello->members_index))
+        return admission__refuse(answer, NET_REMOVED, "node %s was removed from the cluster",
+                                 hello->name);
+    if (!admission__is_member(a, hello->from) && !verify_stranger(a, hello))
+        return admission__refuse(answer, NET_UNKNOWN_NODE,
+                                 "node %s is no member of the cluster that node %s knows",
+                                 hello->name, name);
+    return true;
+}
+
+static bool check_incarnations(const struct admission *a, const struct net_hello *hello,
+                               struct net_hello_answer *answer)
+{
+    const struct replica_member *disputed = admission__disputed_member(a, hello);
+    const char *name = a->identity->dir.node_name;
+
+    if (admission__knows_other_incarnation(a, hello->from, hello->incarnation))
+        return admission__refuse(
+            answer, NET_OTHER_INCARNATION,
+            "node %s comes back with another data directory than node %s knows: what it had "
+            "promised to keep is gone, so it may not vote. Put its data directory back; if that "
+            "is lost, see RECOVERY in dkvd(8)",
+            hello->name, name);
+    if (disputed != NULL)
+        return admission__refuse(
+            answer, NET_OTHER_INCARNATION,
+            "node %s and node %s have met different data directories of node %s, which was "
+            "emptied in between: they may have acknowledged different writes. Keep all data "
+            "directories, and see \"Two clusters\" in docs/recovery.md",
+            hello->name, name, disputed->name);
+    return true;
+}
+
+static bool check_limits(const struct admission *a, const struct net_hello *hello,
+                         struct net_hello_answer *answer)
+{
+    if (admission__limits_fit(a, hello))
+        return true;
+    return admission__refuse(
+        answer, NET_OTHER_LIMITS,
+        "node %s has cluster.key_max = %u and cluster.value_max = %u, node %s has %" PRIu64
+        " and %" PRIu64
+        "; they must be the same on every node, and may be raised node by node, not lowered",
+        hello->name, hello->key_max, hello->value_max, a->identity->dir.node_name,
+        a->config.cluster->key_max, a->config.cluster->value_max);
+}
+
+/* --- the verdict --- */
+
+static void welcome(struct admission *a, const struct net_hello *hello)
+{
+    if (!admission__is_member(a, hello->from))
+        admission__dial_stranger(a, hello);
+    admission__learn(a, hello);
+    replica_peer_http(a->replica, hello->from, hello->http, hello->storage);
+    replica_peer_etcd(a->replica, hello->from, hello->etcd);
+    replica_peer_reads(a->replica, hello->from, 1 + hello->features);
+    replica_peer_claims(a->replica, hello->from, &hello->claim);
+}
+
+static enum admission_action judge_as_member(struct admission *a, const struct net_hello *hello,
+                                             struct net_hello_answer *answer)
+{
+    const struct replica_contact caller = describe_caller(a, hello);
+    enum replica_verdict verdict = judge_identity(a, hello, &caller);
+    char why[NET_WHY_MAX];
+
+    if (check_cluster(a, verdict, &caller, answer) && check_recipient(a, hello, answer) &&
+        check_membership(a, hello, &caller, answer) && check_incarnations(a, hello, answer) &&
+        check_limits(a, hello, answer))
+        welcome(a, hello);
+    if (verdict != VERDICT_JOIN || !admission__may_join_instead(a))
+        return ADMISSION_CONTINUE;
+    snprintf(why, sizeof(why), "node %s has called, and has data of this cluster", hello->name);
+    return admission__join_instead(a, why);
+}
+
+enum admission_action admission_judge_hello(struct admission *a, const struct net_hello *hello,
+                                            struct net_hello_answer *answer_out)
+{
+    enum admission_action action = ADMISSION_CONTINUE;
+
+    dkv_assert(a->config.has_network && hello->known_count <= MEMBERS_MAX);
+    *answer_out = (struct net_hello_answer){.verdict = NET_WELCOME};
+    answer_out->has_cluster = !a->identity->is_joining && !replica_is_new(a->replica);
+    if (hello->to == 0) {
+        admission__judge_join_request(a, hello, answer_out);
+    } else if (a->identity->is_joining) {
+        admission__note_sponsor(a, hello);
+        answer_out->verdict = NET_LATER;
+    } else if (a->restarts_as_joiner) {
+        answer_out->verdict = NET_LATER;
+    } else {
+        action = judge_as_member(a, hello, answer_out);
+    }
+    /* The hello may have fenced this cluster, so the claim is taken last. */
+    replica_claim(a->replica, &answer_out->claim);
+    snprintf(answer_out->name, sizeof(answer_out->name), "%s", a->identity->dir.node_name);
+    return action;
+}

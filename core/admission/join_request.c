@@ -1,0 +1,118 @@
+/* Answers a node that asks to join. Each check returns false after it has set the verdict. */
+#include "admission/private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+static bool check_joiner(const struct admission *a, const struct net_hello *hello,
+                         struct net_hello_answer *answer)
+{
+    const struct replica_contact joiner = {.claim.is_present = hello->claim.is_present};
+    const char *cluster = a->config.cluster->name;
+
+    if (strcmp(hello->cluster, cluster) != 0)
+        return admission__refuse(
+            answer, NET_WRONG_CLUSTER,
+            "node %s is of cluster %s, and node %s asks to join cluster %s (cluster.name)",
+            a->identity->dir.node_name, cluster, hello->name, hello->cluster);
+    if (!identity_is_valid(hello->name, hello->peer))
+        return admission__refuse(
+            answer, NET_UNKNOWN_NODE,
+            "a node asks to join with a name or an address that no node can have");
+    if (hello->key_max < a->key_max || hello->value_max < a->value_max)
+        return admission__refuse(
+            answer, NET_OTHER_LIMITS,
+            "node %s holds shorter keys or values than the cluster has: it needs "
+            "cluster.key_max = %u and cluster.value_max = %u",
+            hello->name, a->key_max, a->value_max);
+    if (replica_judge_welcome(a->replica, &joiner) == VERDICT_TOO_OLD)
+        return admission__refuse_too_old(a, hello->name, answer);
+    if (!replica_admits_version(a->replica, 1 + hello->features))
+        return admission__refuse(
+            answer, NET_UNKNOWN_NODE,
+            "the cluster uses transactions or leases, which node %s cannot apply: it needs "
+            "dkvd 0.3 or newer, and a storage that can hold leases",
+            hello->name);
+    return true;
+}
+
+/* Only a node that knows the committed membership may speak for the cluster. */
+static bool check_self(const struct admission *a, struct net_hello_answer *answer,
+                       raft_index *members_index_out)
+{
+    const struct identity *self = a->identity;
+
+    if (replica_is_fenced(a->replica))
+        return admission__refuse(
+            answer, NET_ASKED,
+            "node %s is of a cluster that is fenced, because an older one has its name",
+            self->dir.node_name);
+    if (self->is_joining || !replica_members_are_settled(a->replica, members_index_out) ||
+        *members_index_out < self->dir.joined_index)
+        return admission__refuse(
+            answer, NET_ASKED, "node %s is in no cluster itself, or knows no leader now%s",
+            self->dir.node_name,
+            self->is_joining && !a->config.cluster->bootstrap ? " (it has cluster.bootstrap = no)"
+                                                              : "");
+    return true;
+}
+
+static void forward_to_leader(struct admission *a, const struct net_hello *hello,
+                              struct net_hello_answer *answer)
+{
+    struct replica_member joiner = admission__member(hello->from, hello->name, hello->peer);
+
+    replica_wants_to_join(a->replica, &joiner);
+    (void)admission__refuse(
+        answer, NET_ASKED,
+        "node %s has heard that node %s asks to join: an operator lets it in (POST "
+        "/cluster/members on any member; /cluster/replace if it was a member before), or "
+        "cluster.auto_join",
+        a->identity->dir.node_name, hello->name);
+}
+
+/* The joiner may replace a member of the same name, and the text can hold each name only once. */
+static int write_members(const struct admission *a, const struct net_hello *hello,
+                         char text_out[NET_MEMBERS_MAX])
+{
+    struct replica_member *members = xcalloc(MEMBERS_MAX, sizeof(*members));
+    const struct replica_member *member;
+    size_t count = 0;
+    int status;
+
+    for (size_t i = 0; (member = replica_member_at(a->replica, i)) != NULL; i++) {
+        if (member->id == hello->from || strcmp(member->name, hello->name) != 0)
+            members[count++] = *member;
+    }
+    status = identity_write_members(text_out, members, count);
+    free(members);
+    return status;
+}
+
+void admission__judge_join_request(struct admission *a, const struct net_hello *hello,
+                                   struct net_hello_answer *answer)
+{
+    raft_index members_index = 0;
+
+    dkv_assert(hello->to == 0);
+    if (!check_joiner(a, hello, answer) || !check_self(a, answer, &members_index))
+        return;
+    if (!admission__is_member(a, hello->from)) {
+        forward_to_leader(a, hello, answer);
+        return;
+    }
+    if (write_members(a, hello, answer->members) != DKV_OK) {
+        (void)admission__refuse(
+            answer, NET_ASKED,
+            "the names and addresses of all members have more than %d bytes together: remove "
+            "a member, or use shorter ones",
+            NET_MEMBERS_MAX - 1);
+        return;
+    }
+    answer->verdict = NET_JOINED;
+    answer->members_index = members_index;
+    memcpy(answer->cluster_id, a->identity->dir.cluster_id, sizeof(answer->cluster_id));
+}

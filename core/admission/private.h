@@ -1,0 +1,94 @@
+/* The state of core/admission, and the calls between its files. */
+#ifndef ADMISSION_PRIVATE_H
+#define ADMISSION_PRIVATE_H
+
+#include "admission/admission.h"
+#include "datadir/known_peers.h"
+#include "replica/identity/identity.h"
+
+struct admission_peer {
+    raft_id id;
+    uint32_t verdict; /* of its last answer; NET_WELCOME before the first */
+    bool is_ready;
+    bool is_stranger;
+};
+
+struct admission {
+    struct admission_config config;
+    struct replica *replica;
+    const struct identity *identity;
+    bool is_stopping;
+
+    /* known.c */
+    struct known_peers known;
+    uint32_t key_max, value_max;
+
+    /* peers.c */
+    struct admission_peer peers[ADMISSION_PEERS_MAX];
+    uint32_t peers_count;
+    uint64_t members_version; /* that the peers follow */
+    uint64_t calls_version;   /* of the configuration whose former members are called */
+    raft_index members_index; /* for hellos */
+    bool needs_review;        /* even if the membership stays the same, as while there are guests */
+    bool is_held;             /* the first election waits for all initial members */
+
+    /* joiner.c */
+    struct replica_member sponsors[ADMISSION_SPONSORS_MAX];
+    uint32_t sponsors_count, sponsors_dialed;
+    bool has_dialed_configured;
+    bool restarts_as_joiner;
+};
+
+static inline bool admission__is_member(const struct admission *a, raft_id id)
+{
+    return replica_member(a->replica, id) != NULL;
+}
+
+/* A bootstrap node is among the initial members of its cluster. */
+static inline bool admission__is_bootstrap_node(const struct identity *identity)
+{
+    return !identity->is_joining && identity->dir.joined_index == 0;
+}
+
+/* known.c */
+void admission__update_limits(struct admission *a);
+bool admission__limits_fit(const struct admission *a, const struct net_hello *hello);
+bool admission__knows_other_incarnation(const struct admission *a, raft_id id,
+                                        uint64_t incarnation);
+/* The first member that the caller knows with another incarnation, or NULL. */
+const struct replica_member *admission__disputed_member(const struct admission *a,
+                                                        const struct net_hello *hello);
+void admission__learn(struct admission *a, const struct net_hello *hello);
+/* Returns false if some must be kept for now. */
+bool admission__forget_former_members(struct admission *a);
+
+/* peers.c */
+struct admission_peer *admission__find_peer(struct admission *a, raft_id id);
+struct replica_member admission__member(raft_id id, const char *name, const char *address);
+struct admission_peer *admission__connect(struct admission *a, const struct replica_member *member);
+bool admission__can_dial_stranger(struct admission *a, const struct net_hello *hello);
+void admission__dial_stranger(struct admission *a, const struct net_hello *hello);
+void admission__follow_members(struct admission *a);
+
+/* joiner.c */
+void admission__ask_to_join(struct admission *a);
+void admission__note_sponsor(struct admission *a, const struct net_hello *hello);
+bool admission__may_join_instead(const struct admission *a);
+enum admission_action admission__join_instead(struct admission *a, const char *why);
+enum admission_action admission__judge_join_answer(struct admission *a,
+                                                   const struct net_hello_answer *answer);
+
+/* join_request.c */
+void admission__judge_join_request(struct admission *a, const struct net_hello *hello,
+                                   struct net_hello_answer *answer);
+
+/* verdict.c */
+/* Both return false, so that a check can end with them. */
+bool admission__refuse(struct net_hello_answer *answer, enum net_verdict verdict, const char *fmt,
+                       ...) DKV_PRINTF(3, 4);
+bool admission__refuse_too_old(const struct admission *a, const char *name,
+                               struct net_hello_answer *answer);
+/* Returns the action, which is this node's last. */
+enum admission_action admission__end_with(struct admission *a, enum admission_action action);
+
+#endif

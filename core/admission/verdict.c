@@ -1,0 +1,39 @@
+/* Builds refusals and actions. */
+#include "admission/private.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+
+bool admission__refuse(struct net_hello_answer *answer, enum net_verdict verdict, const char *fmt,
+                       ...)
+{
+    va_list ap;
+
+    dkv_assert(verdict != NET_WELCOME && verdict != NET_JOINED);
+    answer->verdict = verdict;
+    va_start(ap, fmt);
+    vsnprintf(answer->why, sizeof(answer->why), fmt, ap);
+    va_end(ap);
+    return false;
+}
+
+bool admission__refuse_too_old(const struct admission *a, const char *name,
+                               struct net_hello_answer *answer)
+{
+    return admission__refuse(
+        answer, NET_UNKNOWN_NODE,
+        "node %s runs dkvd 0.2 or older, which cannot read the log of the cluster of "
+        "node %s: upgrade node %s",
+        name, a->identity->dir.node_name, name);
+}
+
+enum admission_action admission__end_with(struct admission *a, enum admission_action action)
+{
+    dkv_assert(!a->is_stopping && action != ADMISSION_CONTINUE);
+    a->is_stopping = true;
+    /* Clients that wait for a leader would otherwise delay the shutdown. */
+    replica_was_refused(a->replica);
+    return action;
+}
