@@ -3,9 +3,7 @@
  * cluster.auto_join.  The first ones have cluster.peers, and the others cluster.join with those. */
 #include "clusters.h"
 
-#include <string.h>
-
-#include "datadir/identity_file.h"
+#include "endpoint.h"
 #include "raft/raft.h"
 
 enum { ASK_US = 400000, RESTART_US = 10000 };
@@ -19,7 +17,7 @@ static void wipe(struct node *n, bool is_joining)
     host_replace_disk(n->host, fs_mem_new());
     host_replace_storage(n->host, fake_store_new());
     n->host->has_log = false;
-    memset(n->host->remembers, 0, sizeof(n->host->remembers));
+    endpoint_free(n);
     n->dir = (struct directory){.incarnation = incarnation, .is_joining = is_joining};
     n->id = REPLICA_ID(n->number) + (is_joining ? incarnation * NODES_MAX : 0);
     n->members_count = n->joined_index = 0;
@@ -54,71 +52,13 @@ void clusters_open(struct world *w)
     }
 }
 
-/* --- joiners, which run without a replica --- */
-
-static bool reaches(const struct node *n, const struct node *other)
-{
-    const struct world *w = n->world;
-
-    return node_is_up(other) && w->now_us >= other->paused_until_us &&
-           w->now_us >= w->links[n->number][other->number].cut_until_us &&
-           w->now_us >= w->links[other->number][n->number].cut_until_us;
-}
-
-static void join(struct node *n, const struct replica *sponsor, raft_index index)
-{
-    const struct replica_member *m;
-
-    for (size_t i = 0; (m = replica_member_at(sponsor, i)) != NULL; i++) {
-        if (m->id != n->id && place_of(m->id) == n->number)
-            continue;
-        n->members[n->members_count] = *m;
-        n->members[n->members_count++].is_learner = m->id == n->id;
-    }
-    n->joined_index = index;
-    n->dir.is_joining = false;
-    if (identity_file_write(n->host->fs, replica_identity(sponsor)) != DKV_OK)
-        world_fail(n->world, n->number, "the file IDENTITY cannot be written");
-    world_note(n->world, n->number, "is a member", index, n->id);
-    node_start(n);
-}
-
-static void ask(struct node *n, struct node *other)
-{
-    struct replica *r = other->host->replica;
-    struct replica_member who = host_member(n->number);
-    struct cluster_claim claim;
-    raft_index index;
-
-    node_touch(other);
-    replica_claim(r, &claim);
-    if (claim.state == CLAIM_FENCED)
-        return;
-    if (other->number < n->world->plan->settings.nodes ||
-        (claim.has_data && greeting_is_due(other, n->number)))
-        n->dir.sponsors |= 1u << other->number;
-    if ((n->dir.sponsors >> other->number & 1) == 0 || !replica_members_are_settled(r, &index) ||
-        index == 0)
-        return;
-    who.id = n->id;
-    if (replica_member(r, n->id) != NULL) {
-        join(n, r, index);
-        return;
-    }
-    replica_wants_to_join(r, &who);
-    node_touched(other);
-}
-
 void clusters_ask_to_join(struct node *n)
 {
     struct world *w = n->world;
 
     n->starts_us = w->now_us + ASK_US;
     node_look_later(n, ASK_US);
-    for (uint32_t i = 0; i < w->count && n->dir.is_joining; i++) {
-        if (reaches(n, w->nodes[i]))
-            ask(n, w->nodes[i]);
-    }
+    greeting_ask_to_join(n, n->dir.asks_all ? w->count : (uint32_t)w->plan->settings.nodes);
 }
 
 /* --- the operator --- */
@@ -238,7 +178,7 @@ static bool let_others_join(struct node *leader)
             (history_of(n) == history_of(leader) && replica_leader(n->host->replica) == leader->id))
             continue;
         empty(n, true, RESTART_US);
-        n->dir.sponsors = UINT32_MAX;
+        n->dir.asks_all = true;
         has_acted = true;
     }
     return has_acted;

@@ -25,8 +25,9 @@ void greeting_after_turn(struct node *n);
 bool greeting_is_due(const struct node *caller, uint32_t to);
 /* True if the caller is let in.  A refusal may end either node. */
 bool greeting_exchange(struct node *caller, struct node *callee);
-/* Whom the node expects at that place; 0: no member. */
-raft_id greeting_member_at(const struct node *n, uint32_t place);
+/* One round of requests to the first `places` nodes and to sponsors. It may start the node. */
+void greeting_ask_to_join(struct node *n, uint32_t places);
+void greeting_send_bad_hellos(struct node *n);
 void greeting_upgrade(struct node *n, uint64_t down_us);
 void greeting_heal(struct node *n);
 void greeting_check_end(struct world *w); /* of a world with one cluster */

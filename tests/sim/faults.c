@@ -85,6 +85,9 @@ static void to_process(struct node *n, const struct plan_item *item)
         node_touch(n);
         node_touched(n);
         break;
+    case PLAN_BAD_HELLO:
+        greeting_send_bad_hellos(n);
+        break;
     case PLAN_DAMAGE:
         node_touch(n);
         replica_storage_damaged(n->host->replica, "as planned");

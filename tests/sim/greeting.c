@@ -1,13 +1,13 @@
-/* Hellos and their answers under a plan, as in core/node/node_peers.c, node_cluster.c and
- * node_join.c.  The replica judges them, and the verdicts are checked here. */
+/* Carries hellos and answers between the admissions of two nodes, carries out their actions, and
+ * checks their verdicts. */
 #include "clusters.h"
 
 #include <string.h>
 
 #include "datadir/identity_file.h"
-#include "net/hello.h"
+#include "endpoint.h"
 
-enum { HOLD_US = 2000000, LISTEN_US = 700000, WRITE_AGAIN_US = 5000000, CALL_US = 20000 };
+enum { WRITE_AGAIN_US = 5000000 };
 #define NOBODY        UINT64_MAX
 #define WALL_CLOCK_US ((uint64_t)1 << 50)
 #define STOPPED_US    ((uint64_t)1 << 50)
@@ -27,18 +27,17 @@ void greeting_configure(struct node *n, struct replica_config *config)
         world_fail(n->world, n->number, "the file IDENTITY cannot be read");
     config->identity = n->stored;
     config->wall_clock_us = WALL_CLOCK_US + n->world->now_us;
-    n->configurations = n->store_again_us = 0;
-    if (!world_has_clusters(n->world))
-        return;
     config->self = n->id;
     config->incarnation += dir->incarnation * NODES_MAX;
+    n->store_again_us = 0;
+    endpoint_configure(n, config);
+    if (!world_has_clusters(n->world))
+        return;
     config->has_company = dir->has_company;
     config->alone_term = dir->alone_term;
     config->auto_join = true;
-    config->listen_us = LISTEN_US;
-    n->is_held = n->joined_index == 0;
-    if (n->is_held)
-        config->hold_us = config->members_count > 1 ? HOLD_US : LISTEN_US;
+    config->listen_us = ADMISSION_LISTEN_US;
+    config->hold_us = admission_hold_us(&n->endpoint->identity, true);
 }
 
 /* The daemon writes it in the background, so a crash may come first. */
@@ -59,271 +58,232 @@ static void store_identity(struct node *n)
         n->store_again_us = w->now_us + WRITE_AGAIN_US;
 }
 
-static const struct met *find_met(const struct node *n, raft_id id)
-{
-    for (uint32_t i = 0; i < n->dir.met_count; i++) {
-        if (n->dir.met[i].id == id)
-            return &n->dir.met[i];
-    }
-    return NULL;
-}
-
-static void learn(struct node *n, struct met met)
-{
-    if (met.id != n->id && find_met(n, met.id) == NULL && n->dir.met_count < MET_MAX &&
-        replica_member(replica_of(n), met.id) != NULL)
-        n->dir.met[n->dir.met_count++] = met;
-}
-
-static void forget_former_members(struct node *n)
-{
-    const struct replica *r = replica_of(n);
-
-    for (uint32_t i = n->dir.met_count; i > 0; i--) {
-        raft_id id = n->dir.met[i - 1].id;
-
-        if (replica_member(r, id) == NULL && !replica_keeps_guest(r, id) &&
-            !replica_has_old_members(r, n->joined_index))
-            n->dir.met[i - 1] = n->dir.met[--n->dir.met_count];
-    }
-}
-
-/* --- after each turn --- */
-
-static void close_foreign_peers(struct node *n)
-{
-    raft_id id;
-
-    while ((id = replica_foreign_peer(replica_of(n))) != 0) {
-        if (!world_has_clusters(n->world))
-            world_fail(n->world, n->number, "R-C6: takes a member for a node of another cluster");
-        net_reset(n->world, n->number, place_of(id));
-        net_reset(n->world, place_of(id), n->number);
-        replica_peer_closed(replica_of(n), id);
-    }
-}
-
-static bool are_all_connected(const struct node *n)
-{
-    for (uint32_t i = 0; i < n->world->plan->settings.nodes; i++) {
-        if (i != n->number && !n->world->links[n->number][i].is_up)
-            return false;
-    }
-    return true;
-}
-
 void greeting_after_turn(struct node *n)
 {
-    struct world *w = n->world;
     const struct replica *r = replica_of(n);
     raft_index index;
 
     store_identity(n);
-    close_foreign_peers(n);
-    if (!world_has_clusters(w))
+    if (!world_has_clusters(n->world) && replica_foreign_peer(r) != 0)
+        world_fail(n->world, n->number, "R-C6: takes a member for a node of another cluster");
+    endpoint_turn(n);
+    if (!world_has_clusters(n->world))
         return;
     histories_turn(n);
-    forget_former_members(n);
-    if (n->is_held && are_all_connected(n)) {
-        n->is_held = false;
-        replica_release(replica_of(n));
-    }
     n->dir.has_company = n->dir.has_company || replica_member_at(r, 1) != NULL;
     if (replica_members_are_settled(r, &index))
         n->dir.alone_term = 0;
-    for (uint32_t i = 0; i < w->count && n->configurations != replica_configurations(r); i++) {
-        if (i != n->number)
-            net_look_later(w, n->number, i, world_chance(w, CALL_US));
-    }
-    n->configurations = replica_configurations(r);
 }
 
-/* --- whom it calls --- */
-
-raft_id greeting_member_at(const struct node *n, uint32_t place)
-{
-    const struct replica_member *m;
-    raft_id found = 0;
-
-    for (size_t i = 0; (m = replica_member_at(replica_of(n), i)) != NULL; i++) {
-        if (place_of(m->id) == place && found != n->world->nodes[place]->id)
-            found = m->id;
-    }
-    return found;
-}
+/* --- hellos --- */
 
 bool greeting_is_due(const struct node *caller, uint32_t to)
 {
-    const struct former_member *former;
-
-    if (caller->world->links[caller->number][to].is_wanted)
-        return true;
-    for (size_t i = 0; (former = replica_member_to_call(replica_of(caller), i)) != NULL; i++) {
-        if (strcmp(former->address, host_member(to).address) == 0)
-            return true;
-    }
-    return false;
+    return endpoint_peer_at(caller, to) != 0 || caller->endpoint->calls_former[to];
 }
 
 static raft_id called_id(const struct node *caller, const struct node *callee)
 {
-    const struct link *link = &caller->world->links[caller->number][callee->number];
-    raft_id member = greeting_member_at(caller, callee->number);
+    raft_id id = endpoint_peer_at(caller, callee->number);
 
-    if (!link->is_wanted)
-        return NOBODY;
-    return member == 0 || link->is_stranger ? link->peer : member;
+    return id == 0 ? NOBODY : id;
 }
 
-/* --- the callee --- */
-
-static struct cluster_claim claim_of(const struct node *n)
+/* Release 0.2 neither sends nor reads a claim. */
+static void drop_claim_if_old(const struct node *a, const struct node *b,
+                              struct cluster_claim *claim)
 {
-    struct cluster_claim claim = {.has_data = n->members_index > 0};
-
-    if (!n->is_old)
-        replica_claim(replica_of(n), &claim);
-    return claim;
+    if (a->is_old || b->is_old)
+        *claim = (struct cluster_claim){0};
 }
 
-static bool knows_other_data(const struct node *caller, const struct node *callee)
+static struct net_hello make_hello(const struct node *caller, const struct node *callee, raft_id to)
 {
-    const struct met *self = find_met(caller, callee->id);
+    const struct replica_member *place = &caller->endpoint->places[callee->number];
+    struct net_hello hello = {.features = caller->host->entry_version - 1,
+                              .to = to,
+                              .http = "127.0.0.1:1",
+                              .storage = "fake"};
 
-    for (uint32_t i = 0; i < caller->dir.met_count; i++) {
-        const struct met *theirs = &caller->dir.met[i], *ours = find_met(callee, theirs->id);
-
-        if (ours != NULL && ours->incarnation != theirs->incarnation &&
-            replica_member(replica_of(callee), ours->id) != NULL)
-            return true;
-    }
-    return self != NULL && self->incarnation != callee->dir.incarnation;
+    memcpy(hello.to_name, place->name, sizeof(hello.to_name));
+    memcpy(hello.to_address, place->address, sizeof(hello.to_address));
+    admission_complete_hello(admission_of(caller), &hello);
+    drop_claim_if_old(caller, callee, &hello.claim);
+    return hello;
 }
 
-static uint32_t judge_member(struct node *n, const struct node *from,
-                             const struct replica_contact *caller)
+static void carry_out(struct node *n, const struct node *other, enum admission_action action)
 {
-    const struct replica *r = replica_of(n);
-    const struct met *met = find_met(n, from->id);
-    struct link *back = &n->world->links[n->number][from->number];
-    bool is_member = replica_member(r, from->id) != NULL;
-
-    if (caller->calls_other_id)
-        return replica_member(r, called_id(from, n)) != NULL ? NET_LATER : NET_WRONG_NODE;
-    if (replica_was_removed(r, from->id, from->members_index) &&
-        replica_confirms_removal(r, caller))
-        return NET_REMOVED;
-    if (!is_member && !replica_admits_stranger(r, from->id, from->members_index))
-        return NET_UNKNOWN_NODE;
-    if ((met != NULL && met->incarnation != from->dir.incarnation) || caller->knows_other_data)
-        return NET_OTHER_INCARNATION;
-    if (!is_member) {
-        back->is_stranger = back->is_stranger || !back->is_wanted || back->peer != from->id;
-        back->is_wanted = n->has_guests = true;
-        back->peer = from->id;
-        net_look_later(n->world, n->number, from->number, world_chance(n->world, CALL_US));
-    }
-    learn(n, (struct met){from->id, from->dir.incarnation});
-    for (uint32_t i = 0; i < from->dir.met_count; i++)
-        learn(n, from->dir.met[i]);
-    if (!n->is_old)
-        replica_peer_claims(replica_of(n), from->id, &caller->claim);
-    return NET_WELCOME;
-}
-
-static uint32_t judge_hello(struct node *n, struct node *from)
-{
-    struct world *w = n->world;
-    struct replica_member who = host_member(from->number);
-    struct replica_contact caller = {.id = from->id,
-                                     .name = who.name,
-                                     .address = who.address,
-                                     .members_count = from->dir.met_count + 1,
-                                     .claim = claim_of(from),
-                                     .has_same_cluster_id = true,
-                                     .calls_this_name = true,
-                                     .calls_this_member = true,
-                                     .calls_other_id = called_id(from, n) != n->id,
-                                     .knows_other_data = knows_other_data(from, n)};
-    enum replica_verdict verdict =
-        n->is_old ? VERDICT_COMPATIBLE : replica_judge_caller(replica_of(n), &caller);
-
-    if (verdict == VERDICT_COMPATIBLE)
-        return judge_member(n, from, &caller);
-    world_note(w, n->number, "refuses node, verdict", from->number + 1, verdict);
-    if (verdict == VERDICT_TOO_OLD && from->is_old)
-        return NET_UNKNOWN_NODE;
-    if (!world_has_clusters(w))
-        world_fail(w, n->number, "R-C6: takes n%u for a node of another cluster", from->number + 1);
-    if (verdict == VERDICT_JOIN)
-        clusters_join_instead(n);
-    return verdict == VERDICT_CONFLICT ? NET_CONFLICT : NET_LATER;
-}
-
-/* --- the caller --- */
-
-static void hear_conflict(struct node *n, struct node *from)
-{
-    struct cluster_claim claim = claim_of(from);
-    bool was_fenced = replica_is_fenced(replica_of(n));
-
-    replica_hear_conflict(replica_of(n), host_member(from->number).name, &claim);
-    if (!was_fenced && replica_is_fenced(replica_of(n)))
-        histories_check_fence(n, from);
-    node_touched(n);
-    node_touched(from);
-}
-
-static void hear_refusal(struct node *n, const struct node *from, uint32_t verdict)
-{
-    struct cluster_claim claim = claim_of(from);
-
-    if (world_has_clusters(n->world) && !replica_is_new(replica_of(from)) && n->joined_index == 0 &&
-        replica_is_new(replica_of(n))) {
-        clusters_join_instead(n);
-        return;
-    }
-    if (verdict == NET_WRONG_NODE || (!n->is_old && !replica_believes(replica_of(n), &claim)))
+    if (action == ADMISSION_CONTINUE)
         return;
     if (!world_has_clusters(n->world)) {
         members_leave(n);
         return;
     }
-    if (history_of(n) != NULL && history_of(n) != history_of(from))
+    if (action == ADMISSION_RESTART_AS_JOINER) {
+        clusters_join_instead(n);
+        return;
+    }
+    if (history_of(n) != NULL && history_of(n) != history_of(other))
         world_fail(n->world, n->number, "R-C3: stops at the word of another cluster");
-    world_note(n->world, n->number, "is refused, and stops", from->number + 1, verdict);
+    world_note(n->world, n->number, "is refused, and stops", other->number + 1, action);
     node_end(n, END_STOP, FS_MEM_KEEP_ALL, STOPPED_US);
 }
 
-static bool takes_welcome(const struct node *n, const struct node *from)
+static void deliver_hello(struct node *n, struct node *from, const struct net_hello *hello,
+                          struct net_hello_answer *answer_out)
 {
-    struct replica_contact callee = {.id = from->id, .claim = claim_of(from)};
+    bool was_fenced = replica_is_fenced(replica_of(n));
+    enum admission_action action;
 
-    return n->is_old || replica_judge_welcome(replica_of(n), &callee) == VERDICT_COMPATIBLE;
+    node_touch(n);
+    action = admission_judge_hello(admission_of(n), hello, answer_out);
+    drop_claim_if_old(n, from, &answer_out->claim);
+    if (answer_out->verdict != NET_WELCOME)
+        world_note(n->world, n->number, "answers node, verdict", from->number + 1,
+                   answer_out->verdict);
+    if (!world_has_clusters(n->world) &&
+        (answer_out->verdict == NET_CONFLICT || answer_out->verdict == NET_WRONG_CLUSTER ||
+         answer_out->verdict == NET_LATER))
+        world_fail(n->world, n->number, "R-C6: takes n%u for a node of another cluster",
+                   from->number + 1);
+    if (!was_fenced && replica_is_fenced(replica_of(n)))
+        histories_check_fence(n, from);
+    carry_out(n, from, action);
+}
+
+static void deliver_refusal(struct node *n, struct node *from, raft_id id,
+                            const struct net_hello_answer *answer)
+{
+    bool was_fenced = replica_is_fenced(replica_of(n));
+    enum admission_action action = admission_judge_refusal(admission_of(n), id, answer);
+
+    if (!was_fenced && replica_is_fenced(replica_of(n)))
+        histories_check_fence(n, from);
+    carry_out(n, from, action);
+    if (node_is_up(n))
+        node_touched(n);
+    if (node_is_up(from))
+        node_touched(from);
 }
 
 bool greeting_exchange(struct node *caller, struct node *callee)
 {
-    bool was_fenced = replica_is_fenced(replica_of(callee));
     bool can_meet = world_has_clusters(caller->world) && histories_can_meet(caller, callee);
-    uint32_t verdict;
+    struct net_hello_answer answer;
+    struct net_hello hello;
 
     node_touch(caller);
-    node_touch(callee);
-    verdict = judge_hello(callee, caller);
-    if (verdict == NET_WELCOME)
-        return takes_welcome(caller, callee);
-    if (verdict == NET_CONFLICT) {
-        if (!was_fenced && replica_is_fenced(replica_of(callee)))
-            histories_check_fence(callee, caller);
-        hear_conflict(caller, callee);
-    } else if (verdict != NET_LATER && verdict != NET_UNKNOWN_NODE &&
-               called_id(caller, callee) != NOBODY) {
-        hear_refusal(caller, callee, verdict);
+    hello = make_hello(caller, callee, called_id(caller, callee));
+    deliver_hello(callee, caller, &hello, &answer);
+    if (answer.verdict == NET_WELCOME) {
+        admission_check_welcome(admission_of(caller), hello.to, &answer);
+        return answer.verdict == NET_WELCOME;
     }
+    deliver_refusal(caller, callee, hello.to == NOBODY ? 0 : hello.to, &answer);
     if (can_meet && node_is_up(caller) && node_is_up(callee))
         histories_meet(caller, callee);
     return false;
+}
+
+/* --- joining --- */
+
+static bool reaches(const struct node *n, const struct node *other)
+{
+    const struct world *w = n->world;
+
+    return node_is_up(other) && w->now_us >= other->paused_until_us &&
+           w->now_us >= w->links[n->number][other->number].cut_until_us &&
+           w->now_us >= w->links[other->number][n->number].cut_until_us;
+}
+
+static void restart_as_member(struct node *n, const struct net_hello_answer *answer)
+{
+    struct identity *identity = &n->endpoint->identity;
+    struct dkv_error err = {0};
+
+    endpoint_close(n);
+    memcpy(identity->dir.members, answer->members, sizeof(answer->members));
+    identity->dir.joined_index = n->joined_index = answer->members_index;
+    if (identity_adopt_members(identity, "sim", &err) != DKV_OK ||
+        identity->members_count > NODES_MAX ||
+        identity_file_write(n->host->fs, &answer->claim.identity) != DKV_OK)
+        world_fail(n->world, n->number, "it cannot store the cluster that it joins: %s", err.text);
+    n->members_count = identity->members_count;
+    memcpy(n->members, identity->members, n->members_count * sizeof(n->members[0]));
+    n->dir.is_joining = false;
+    n->is_there = true;
+    world_note(n->world, n->number, "is a member", n->joined_index, n->id);
+    node_start(n);
+}
+
+static void ask_to_join(struct node *n, struct node *other)
+{
+    struct net_hello_answer answer;
+    struct net_hello hello;
+    raft_id link;
+
+    /* This call may make the other node a sponsor. */
+    if (greeting_is_due(other, n->number)) {
+        node_touch(other);
+        hello = make_hello(other, n, called_id(other, n));
+        (void)admission_judge_hello(admission_of(n), &hello, &answer);
+    }
+    endpoint_turn(n);
+    link = n->endpoint->join_links[other->number];
+    if (link == 0)
+        return;
+    hello = make_hello(n, other, 0);
+    deliver_hello(other, n, &hello, &answer);
+    node_touched(other);
+    if (admission_judge_refusal(admission_of(n), link, &answer) == ADMISSION_RESTART_AS_MEMBER)
+        restart_as_member(n, &answer);
+}
+
+void greeting_ask_to_join(struct node *n, uint32_t places)
+{
+    if (admission_of(n) == NULL)
+        endpoint_open_joiner(n, places);
+    for (uint32_t i = 0; i < n->world->count && n->joined_index == 0; i++) {
+        if (reaches(n, n->world->nodes[i]))
+            ask_to_join(n, n->world->nodes[i]);
+    }
+}
+
+/* --- hellos that must be refused --- */
+
+static void expect_refusal(struct node *n, struct node *from, const struct net_hello *hello,
+                           const char *violation)
+{
+    struct net_hello_answer answer;
+
+    deliver_hello(n, from, hello, &answer);
+    if (answer.verdict == NET_WELCOME)
+        world_fail(n->world, n->number, "%s", violation);
+}
+
+void greeting_send_bad_hellos(struct node *n)
+{
+    struct world *w = n->world;
+
+    for (uint32_t i = 0; i < w->count && !world_has_clusters(w); i++) {
+        struct net_hello hello;
+
+        if (i == n->number || !node_is_up(w->nodes[i]) || w->now_us < n->paused_until_us)
+            continue;
+        hello = make_hello(w->nodes[i], n, n->id);
+        hello.value_max--;
+        expect_refusal(n, w->nodes[i], &hello, "A-2: a node with lower size limits is let in");
+        if (w->plan->settings.tls == 0)
+            continue;
+        hello = make_hello(w->nodes[i], n, n->id);
+        hello.from += NODES_MAX;
+        hello.members_index = UINT32_MAX;
+        hello.claim = (struct cluster_claim){.is_present = hello.claim.is_present};
+        snprintf(hello.name, sizeof(hello.name), "outsider");
+        expect_refusal(n, w->nodes[i], &hello, "A-1: TLS lets in a node that was never a member");
+    }
+    node_touched(n);
 }
 
 /* --- upgrades --- */

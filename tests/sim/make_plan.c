@@ -94,6 +94,7 @@ static void set_common(struct plan_settings *s, uint64_t seed, uint64_t seconds)
                                 .deletes_percent = 8,
                                 .conditions_percent = 15,
                                 .txn_percent = seed % 8 == 1 ? 0 : 30,
+                                .tls = seed % 3 == 1,
                                 .delay_us = 200,
                                 .jitter_us = 200,
                                 .disk_us = 300,
@@ -280,6 +281,15 @@ static void add_groups(struct rng *rng, struct plan *plan, uint64_t calm_ms, con
     }
 }
 
+static void add_bad_hellos(struct rng *rng, struct plan *plan)
+{
+    for (uint32_t n = 1; n <= HOSTS_MAX; n++)
+        plan_add(plan,
+                 &(struct plan_item){.at_us = between(rng, 0, plan->settings.seconds * 1000000),
+                                     .verb = PLAN_BAD_HELLO,
+                                     .node = n});
+}
+
 static void draw_faults(struct rng *rng, bool *is_on)
 {
     uint32_t on = 0;
@@ -420,5 +430,6 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         add_groups(&rng, plan_out, p->calm_ms, is_on);
     else
         add_faults(&rng, plan_out, pause_ms, is_on, 3000000, seconds * 1000000);
+    add_bad_hellos(&rng, plan_out);
     return true;
 }

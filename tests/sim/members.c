@@ -1,4 +1,4 @@
-/* Members that come and go, as the daemon does it (core/node/node_join.c): a new node asks all that it can reach
+/* Members that come and go: a new node asks all that it can reach
  * whether it may join, an operator lets it in, and it starts with what a member tells it.  A removed node hears
  * of it from a member that knows it for certain, and ends. */
 #include "world.h"
@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "datadir/identity_file.h"
-#include "replica/identity/identity.h"
+#include "clusters.h"
+#include "endpoint.h"
 
 enum { LOOK_US = 300000, TRIES = 10, VOTERS_MIN = 3 };
 
@@ -32,13 +32,6 @@ static void look_later(struct world *w)
 static void name_of(char name[MEMBER_NAME_MAX], uint32_t node)
 {
     (void)snprintf(name, MEMBER_NAME_MAX, "n%u", node + 1);
-}
-
-static bool reach(const struct world *w, uint32_t from, uint32_t to)
-{
-    return node_is_up(w->nodes[to]) && w->now_us >= w->nodes[to]->paused_until_us &&
-           w->now_us >= w->links[from][to].cut_until_us &&
-           w->now_us >= w->links[to][from].cut_until_us;
 }
 
 static bool is_member(const struct world *w, uint32_t node)
@@ -82,50 +75,6 @@ static void ask(struct world *w, struct change *c)
     node_touch(w->nodes[n]);
     replica_ask(w->nodes[n]->host->replica, &c->request.head);
     node_touched(w->nodes[n]);
-}
-
-/* --- who joins --- */
-
-static void want_to_join(struct world *w, uint32_t node, raft_id id)
-{
-    struct replica_member who = host_member(node);
-
-    who.id = id;
-    for (uint32_t i = 0; i < w->count; i++) {
-        if (i == node || !reach(w, node, i))
-            continue;
-        node_touch(w->nodes[i]);
-        replica_wants_to_join(w->nodes[i]->host->replica, &who);
-        node_touched(w->nodes[i]);
-    }
-}
-
-/* A member knows for certain that it is one too: the node begins with the members that are there. */
-static void begin(struct world *w, uint32_t node)
-{
-    struct node *n = w->nodes[node];
-
-    for (uint32_t i = 0; i < w->count; i++) {
-        const struct replica_member *m;
-        const struct replica *r = w->nodes[i]->host->replica;
-        raft_index index;
-
-        if (i == node || !reach(w, node, i) || !replica_members_are_settled(r, &index) ||
-            replica_member(r, node + 1) == NULL)
-            continue;
-        for (size_t k = 0; (m = replica_member_at(r, k)) != NULL; k++) {
-            n->members[k] = *m;
-            n->members[k].is_learner = m->id == node + 1;
-            n->members_count = k + 1;
-        }
-        n->joined_index = index;
-        n->is_there = true;
-        if (identity_file_write(n->host->fs, replica_identity(r)) != DKV_OK)
-            world_fail(w, node, "the file IDENTITY cannot be written");
-        world_note(w, node, "is a member", index, 0);
-        node_start(n);
-        return;
-    }
 }
 
 /* --- who leaves --- */
@@ -181,13 +130,13 @@ void members_look(struct world *w)
         }
         if (c->node != NODES_MAX && w->nodes[c->node]->members_count == 0 &&
             w->now_us >= c->starts_us)
-            want_to_join(w, c->node, REPLICA_ID(c->node));
+            greeting_ask_to_join(w->nodes[c->node], NODES_MAX);
         if (!c->is_open)
             ask(w, c);
     }
     for (uint32_t i = 0; i < w->count; i++) {
-        if (!w->nodes[i]->is_there && !w->nodes[i]->has_left)
-            begin(w, i);
+        if (!w->nodes[i]->is_there && !w->nodes[i]->has_left && is_member(w, i))
+            greeting_ask_to_join(w->nodes[i], NODES_MAX);
         else if (is_forgotten(w, i))
             members_leave(w->nodes[i]);
     }
@@ -245,7 +194,10 @@ static void add_emptied(struct world *w, uint64_t away_us)
     c = w->changes[w->changes_count - 1];
     c->dead_id = REPLICA_ID(dead);
     c->starts_us = w->now_us + away_us;
-    want_to_join(w, c->node, c->dead_id);
+    w->nodes[c->node]->id = c->dead_id;
+    greeting_ask_to_join(w->nodes[c->node], NODES_MAX);
+    endpoint_free(w->nodes[c->node]);
+    w->nodes[c->node]->id = REPLICA_ID(c->node);
 }
 
 /* Also if all that was ever asked for is done. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "clusters.h"
+#include "endpoint.h"
 #include "raft/message.h"
 #include "replica/wire.h"
 
@@ -149,12 +150,22 @@ static void end_probe(void *ctx)
     (void)ctx;
 }
 
+static void remember(void *ctx, const struct replica_acknowledged *acknowledged)
+{
+    struct node *n = node_of(ctx);
+
+    if (n->world->hand != NULL)
+        host_remember(ctx, acknowledged);
+    else if (admission_of(n) != NULL)
+        admission_remember(admission_of(n), acknowledged);
+}
+
 const struct replica_ops net_ops = {.send = send_frame,
                                     .is_reachable = is_reachable,
                                     .probe = probe,
                                     .end_probe = end_probe,
                                     .apply = host_apply,
-                                    .remember = host_remember,
+                                    .remember = remember,
                                     .storage_damaged = storage_damaged,
                                     .sync_storage = host_sync_at_start,
                                     .begin_anew = begin_anew};
@@ -187,6 +198,15 @@ void net_deliver(struct world *w, struct event *frame)
 
 /* --- connections --- */
 
+/* A scripted test connects all nodes without a hello. */
+static void introduce(const struct node *a, struct node *b)
+{
+    if (a->host->remembers[b->number].term != 0 && a->host->remembers[b->number].member == b->id)
+        replica_remembered(b->host->replica, &a->host->remembers[b->number]);
+    replica_peer_http(b->host->replica, a->id, "127.0.0.1:1", "fake");
+    replica_peer_reads(b->host->replica, a->id, a->host->entry_version);
+}
+
 void net_connect(struct world *w, uint32_t from, uint32_t to)
 {
     struct node *a = w->nodes[from], *b = w->nodes[to];
@@ -197,15 +217,16 @@ void net_connect(struct world *w, uint32_t from, uint32_t to)
     link->appends = 0;
     link->last_us[0] = link->last_us[1] = 0;
     node_touch(b);
-    if (a->host->remembers[to].term != 0 && a->host->remembers[to].member == b->id)
-        replica_remembered(b->host->replica, &a->host->remembers[to]);
-    replica_peer_http(b->host->replica, a->id, "127.0.0.1:1", "fake");
-    replica_peer_reads(b->host->replica, a->id, a->host->entry_version);
+    if (w->hand != NULL)
+        introduce(a, b);
     node_touched(b);
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_ready(a->host->replica, b->id);
+    if (w->hand != NULL)
+        replica_peer_ready(a->host->replica, b->id);
+    else
+        admission_peer_ready(admission_of(a), b->id);
     node_touched(a);
 }
 
@@ -218,7 +239,10 @@ void net_disconnect(struct world *w, uint32_t from, uint32_t to)
     if (!node_is_up(a))
         return;
     node_touch(a);
-    replica_peer_lost(a->host->replica, w->links[from][to].peer);
+    if (w->hand != NULL)
+        replica_peer_lost(a->host->replica, w->links[from][to].peer);
+    else
+        admission_peer_lost(admission_of(a), w->links[from][to].peer);
     node_touched(a);
 }
 
@@ -259,62 +283,16 @@ void net_look(struct world *w, uint32_t from, uint32_t to)
         call(w, from, to);
 }
 
-static void follow_member(struct node *n, uint32_t other)
-{
-    struct world *w = n->world;
-    struct link *link = &w->links[n->number][other];
-    bool is_member = greeting_member_at(n, other) != 0;
-
-    if (link->is_up && replica_member(n->host->replica, link->peer) == NULL)
-        link->is_stranger = true; /* a member with another id may have that place */
-
-    if (link->is_wanted && (!is_member || link->is_stranger) &&
-        replica_member(n->host->replica, link->peer) == NULL &&
-        replica_keeps_guest(n->host->replica, link->peer)) {
-        n->has_guests = true;
-        return;
-    }
-    if (link->is_wanted && (!is_member || link->is_stranger)) {
-        net_reset(w, n->number, other);
-        net_reset(w, other, n->number);
-    }
-    if (is_member && !link->is_wanted)
-        net_look_later(w, n->number, other, world_chance(w, CONNECT_US));
-    if (is_member && !link->is_up)
-        link->peer = greeting_member_at(n, other);
-    link->is_wanted = is_member;
-    link->is_stranger = false;
-}
-
-void net_follow_members(struct node *n)
-{
-    const struct replica *r = n->host->replica;
-    raft_index index;
-
-    if (replica_members_are_settled(r, &index) && index > n->members_index &&
-        replica_member(r, n->id) != NULL)
-        n->members_index = index;
-    if (n->members_version == replica_members_version(r) && !n->has_guests)
-        return;
-    n->members_version = replica_members_version(r);
-    n->has_guests = false;
-    for (uint32_t i = 0; i < n->world->count; i++) {
-        if (i != n->number)
-            follow_member(n, i);
-    }
-}
-
 void net_node_changed(struct world *w, uint32_t n)
 {
     bool is_up = node_is_up(w->nodes[n]);
     uint64_t call_us = world_has_clusters(w) ? ABSENT_US : 2 * CONNECT_US;
 
-    w->nodes[n]->members_version = NEVER;
     for (uint32_t i = 0; i < w->count; i++) {
         if (i == n)
             continue;
         if (!is_up) { /* frames that it has sent are lost with its sockets */
-            w->links[n][i].is_up = w->links[n][i].is_wanted = false;
+            w->links[n][i].is_up = false;
             w->links[n][i].epoch++;
             w->links[i][n].epoch++;
         }

@@ -8,6 +8,7 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "clusters.h"
+#include "endpoint.h"
 
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
@@ -148,7 +149,6 @@ static void turn(struct node *n)
         greeting_after_turn(n);
     if (has_ended(n))
         return;
-    net_follow_members(n);
     deadline = replica_deadline_us(n->host->replica);
     n->restless_turns = deadline <= n->host->e.now_us ? n->restless_turns + 1 : 0;
     if (n->restless_turns > RESTLESS_TURNS_MAX)
@@ -282,7 +282,6 @@ void node_start(struct node *n)
     n->host->may_stop = w->now_us < n->full_until_us;
     n->host->may_be_damaged = !world_has_clusters(w);
     n->host->entry_version = n->is_old ? KV_COMMAND_VERSION_TXN - 1 : KV_COMMAND_VERSION;
-    n->members_index = n->joined_index;
     n->starts_us = NEVER;
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
@@ -296,6 +295,7 @@ void node_start(struct node *n)
         node_look_later(n, START_AGAIN_US);
         return;
     }
+    endpoint_open(n);
     w->totals.starts++;
     n->turn_us = w->now_us;
     plan_lanes(n);
@@ -315,6 +315,7 @@ void node_halt(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, u
         host_kill(n->host);
     else
         host_power_cut(n->host, mode, seed);
+    endpoint_close(n);
     n->is_dying = false;
 }
 
@@ -389,6 +390,7 @@ void node_free(struct node *n)
     if (node_is_up(n))
         node_halt(n, END_STOP, FS_MEM_KEEP_ALL, 0);
     losses_free(n);
+    endpoint_free(n);
     host_fini(n->host);
     free(n->window);
     free(n);

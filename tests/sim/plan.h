@@ -32,6 +32,7 @@ struct plan_settings {
     uint64_t check_ms;  /* how often storage is looked through for damage; 0: never */
     uint64_t old_nodes; /* the first nodes begin as release 0.2 */
     uint64_t clusters;  /* there may be several, so the ledger is not kept */
+    uint64_t tls;       /* the transport authenticates the names of nodes */
     uint64_t bug;       /* enum host_sabotage, which must be found */
 };
 
@@ -82,6 +83,7 @@ enum plan_verb {
     PLAN_MISTYPE,     /* node: a voter is to get an address where nobody listens */
     PLAN_LEAD,        /* node: takes the lead */
     PLAN_UPGRADE,     /* node, for: it is stopped, and starts as this release */
+    PLAN_BAD_HELLO,   /* node: gets hellos with lower limits, and with `tls` from a non-member */
     PLAN_EMPTY,       /* nodes, for: they are killed, and start with empty data directories */
     PLAN_GROW,        /* a node with cluster.join starts */
     PLAN_RECOVER_ALONE, /* node, for: it is stopped, and starts without the others */

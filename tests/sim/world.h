@@ -27,9 +27,7 @@ enum {
 /* As one node makes it to another; the other has one of its own. */
 struct link {
     bool is_up;
-    raft_id peer;      /* who has answered there, or has called as a stranger */
-    bool is_wanted;    /* the other one is a member or a guest for this one */
-    bool is_stranger;  /* wanted only because the other one has called */
+    raft_id peer;      /* who has answered there */
     uint64_t again_us; /* it was refused, and is tried again then */
     uint32_t frames;   /* on their way */
     uint64_t appends,
@@ -57,17 +55,10 @@ struct seen {
     } kept;
 };
 
-enum { MET_MAX = 2 * HOSTS_MAX };
-
-/* The files NODE and PEERS, where there may be several clusters. */
+/* The file NODE, where there may be several clusters. */
 struct directory {
     uint64_t incarnation; /* how often the node was emptied */
-    struct met {
-        raft_id id;
-        uint64_t incarnation;
-    } met[MET_MAX];
-    uint32_t met_count;
-    uint32_t sponsors; /* a bit for each node that it asks to let it in */
+    bool asks_all;        /* cluster.join names all places */
     raft_term alone_term;
     bool is_joining, has_company;
 };
@@ -79,18 +70,16 @@ struct node {
     raft_id id;
     struct directory dir;
     struct cluster_identity stored; /* in its file IDENTITY */
-    uint64_t store_again_us, configurations;
+    uint64_t store_again_us;
+    struct endpoint *endpoint;                /* NULL before its first start under a plan */
     struct request_members lift;              /* of a fence; open while it has a done() */
-    bool is_held;                             /* an empty log waits for the other first members */
     bool is_old;                              /* it makes no claim and reads none, as release 0.2 */
     bool is_there;                            /* places are taken and left when members change */
     bool has_left;                            /* and no place is taken twice */
     struct replica_member members[HOSTS_MAX]; /* with which it began, if it joined */
     size_t members_count;
-    raft_index joined_index, members_index; /* as its data directory and its greetings say */
-    uint64_t members_version;               /* that its links follow */
-    uint32_t replaces;                      /* the bit of that node, or 0 */
-    bool has_guests;
+    raft_index joined_index;
+    uint32_t replaces;                /* the bit of that node, or 0 */
     bool is_to_leave, is_demoted;     /* the operator has asked for it */
     bool has_io_error;                /* its disk has failed, or is about to */
     bool log_has_failed;              /* and it was a job of the log */
@@ -249,7 +238,6 @@ void net_disconnect(struct world *w, uint32_t from, uint32_t to);
 void net_look(struct world *w, uint32_t from, uint32_t to);
 void net_look_later(struct world *w, uint32_t from, uint32_t to, uint64_t in_us);
 void net_node_changed(struct world *w, uint32_t n); /* it came or went */
-void net_follow_members(struct node *n);            /* after a turn */
 void net_cut(struct world *w, uint32_t from, uint32_t to, uint64_t for_us);
 void net_reset(struct world *w, uint32_t from, uint32_t to);
 
