@@ -26,6 +26,7 @@ include tests/unit/service/Makefile.inc
 include tests/unit/api/Makefile.inc
 include tests/unit/replica/Makefile.inc
 include tests/unit/datadir/Makefile.inc
+include tests/unit/admission/Makefile.inc
 include tests/unit/node/Makefile.inc
 include tests/unit/cli/Makefile.inc
 include tests/plugins/Makefile.inc
