@@ -116,7 +116,7 @@ static void check_write(struct operation *o)
     case KV_OUTCOME_CREATED:
     case KV_OUTCOME_REPLACED:
     case KV_OUTCOME_DELETED:
-        if (result->revision <= o->since)
+        if (result->revision <= ledger_revision_of(w, o->since))
             world_fail(w, o->node, "I-19: a write took effect before it was asked");
         ledger_claim(w, o->node, o->key, o->put, result->revision);
         return;
@@ -203,7 +203,8 @@ static void check_txn(struct operation *o)
 
     w->totals.writes++;
     if (o->txn.is_renewal)
-        txn_check_renewal(w->nodes[o->node], &o->renewal, o->since, o->txn_asked_us);
+        txn_check_renewal(w->nodes[o->node], &o->renewal, ledger_revision_of(w, o->since),
+                          o->txn_asked_us);
     else
         ledger_claim_result(w, o->node, o->txn_hash, o->since, &o->write.result);
 }

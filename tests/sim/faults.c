@@ -88,6 +88,9 @@ static void to_process(struct node *n, const struct plan_item *item)
     case PLAN_BAD_HELLO:
         greeting_send_bad_hellos(n);
         break;
+    case PLAN_RESTORE:
+        restore_clients_begin(n);
+        break;
     case PLAN_DAMAGE:
         node_touch(n);
         replica_storage_damaged(n->host->replica, "as planned");

@@ -19,13 +19,14 @@ struct record { /* an entry */
     uint64_t hash;   /* 0: it is committed, and nobody has applied it yet */
     uint64_t digest; /* of the state after it; 0: no node has stopped there */
     uint64_t mark;   /* of that state, by the first node that has applied the entry */
+    uint64_t base;   /* its revision minus its index */
     struct kv_result result;
     bool is_claimed;
 };
 
 struct version { /* of a key */
     raft_index since;
-    uint64_t put; /* 0: it was deleted */
+    uint64_t put, revision; /* 0: it was deleted */
 };
 
 struct key {
@@ -81,6 +82,21 @@ raft_term ledger_term(const struct world *w, raft_index index)
     return index == 0 || index > w->ledger->committed ? 0 : w->ledger->records[index].term;
 }
 
+uint64_t ledger_revision_of(const struct world *w, raft_index index)
+{
+    return index == 0 ? 0 : w->ledger->records[index].base + index;
+}
+
+/* 0 if no applied entry has this revision. Answers are about recent entries. */
+static raft_index index_of(const struct world *w, uint64_t revision)
+{
+    raft_index index = w->ledger->applied;
+
+    while (ledger_revision_of(w, index) > revision)
+        index--;
+    return ledger_revision_of(w, index) == revision ? index : 0;
+}
+
 static struct record *record_at(struct ledger *l, raft_index index)
 {
     if (index >= l->max) {
@@ -92,6 +108,37 @@ static struct record *record_at(struct ledger *l, raft_index index)
         l->max = max;
     }
     return &l->records[index];
+}
+
+static void change(struct key *key, raft_index index, uint64_t put, uint64_t revision)
+{
+    if (key->count == key->max) {
+        key->max = key->max == 0 ? 16 : key->max * 2;
+        key->versions = xreallocarray(key->versions, key->max, sizeof(*key->versions));
+    }
+    key->versions[key->count++] =
+        (struct version){.since = index, .put = put, .revision = put == 0 ? 0 : revision};
+}
+
+/* No batch has a RESTORE, so the ledger applies it as soon as it is committed and next in line. */
+static void apply_restores(struct world *w, uint32_t node)
+{
+    struct ledger *l = w->ledger;
+    const struct restored *content;
+
+    while ((content = restore_clients_apply(w, l->applied + 1)) != NULL) {
+        if (content->revision <= ledger_revision_of(w, l->applied) ||
+            content->revision <= content->key_revision)
+            world_fail(w, node, "I-19: a restore goes back to revision %llu",
+                       (unsigned long long)content->revision);
+        l->applied++;
+        l->records[l->applied].base = content->revision - l->applied;
+        for (uint32_t key = 0; key < l->keys_count; key++)
+            change(&l->keys[key], l->applied, restored_has_key(content, key) ? content->put : 0,
+                   content->key_revision);
+        model_restore(w, content);
+        w->totals.restores++;
+    }
 }
 
 void ledger_commit(struct world *w, uint32_t node, raft_index index, raft_term term)
@@ -110,6 +157,7 @@ void ledger_commit(struct world *w, uint32_t node, raft_index index, raft_term t
         world_fail(w, node, "I-5: commit %llu leaves a gap", (unsigned long long)index);
     l->committed = index;
     r->term = term;
+    apply_restores(w, node);
 }
 
 /* --- what it does --- */
@@ -133,15 +181,6 @@ static struct key *find_key(struct world *w, struct dkv_slice name)
 static const struct version *newest(const struct key *key)
 {
     return key->count == 0 ? NULL : &key->versions[key->count - 1];
-}
-
-static void change(struct key *key, raft_index index, uint64_t put)
-{
-    if (key->count == key->max) {
-        key->max = key->max == 0 ? 16 : key->max * 2;
-        key->versions = xreallocarray(key->versions, key->max, sizeof(*key->versions));
-    }
-    key->versions[key->count++] = (struct version){.since = index, .put = put};
 }
 
 static void note_put(struct world *w, uint32_t node, uint64_t put, raft_index index)
@@ -172,17 +211,17 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
     const struct version *now;
     struct kv_command c;
     struct key *key;
-    uint64_t revision, put = 0;
+    uint64_t own = ledger_revision_of(w, e->index), revision, put = 0;
 
     if (e->type != RAFT_ENTRY_DATA)
         return (struct kv_result){KV_OUTCOME_NONE, 0};
     if (kv_command_decode(e->data, e->len, &c) != DKV_OK)
         world_fail(w, node, "I-3: entry %llu is no command", (unsigned long long)e->index);
     if (model_judges(&c))
-        return model_apply(w, node, &c, e->index);
+        return model_apply(w, node, &c, own);
     key = find_key(w, c.key);
     now = newest(key);
-    revision = now == NULL || now->put == 0 ? 0 : now->since;
+    revision = now == NULL ? 0 : now->revision;
     if (c.op == KV_OP_PUT) {
         put = get_u64(c.value.data);
         note_put(w, node, put, e->index);
@@ -191,10 +230,10 @@ static struct kv_result judge(struct world *w, uint32_t node, const struct raft_
         return (struct kv_result){KV_OUTCOME_CONDITION, revision};
     if (c.op == KV_OP_DELETE && revision == 0)
         return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
-    change(key, e->index, put);
+    change(key, e->index, put, own);
     if (c.op == KV_OP_DELETE)
-        return (struct kv_result){KV_OUTCOME_DELETED, e->index};
-    return (struct kv_result){revision == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED, e->index};
+        return (struct kv_result){KV_OUTCOME_DELETED, own};
+    return (struct kv_result){revision == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED, own};
 }
 
 /* Each node ends its batches elsewhere. */
@@ -223,9 +262,11 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         r = record_at(l, e->index);
         if (e->index == l->applied + 1) {
             r->hash = ledger_hash(e);
+            r->base = l->records[l->applied].base;
             /* A unit test writes any keys and commands, so the first node sets the measure. */
             r->result = w->hand == NULL ? judge(w, n->number, e) : *result;
             l->applied = e->index;
+            apply_restores(w, n->number);
         }
         if (r->term != e->term || r->hash != ledger_hash(e))
             world_fail(w, n->number, "I-5: applies something else as entry %llu than others",
@@ -290,19 +331,20 @@ void ledger_refuse(struct world *w, uint32_t node, uint64_t put)
 void ledger_claim(struct world *w, uint32_t node, uint32_t key, uint64_t put, uint64_t revision)
 {
     struct ledger *l = w->ledger;
+    raft_index index = index_of(w, revision);
     struct record *r;
 
-    if (revision == 0 || revision > l->applied)
+    if (index == 0)
         world_fail(w, node, "I-19: a write is done with revision %llu, which nobody has applied",
                    (unsigned long long)revision);
-    r = record_at(l, revision);
+    r = record_at(l, index);
     if (r->is_claimed)
         world_fail(w, node, "D3-11: entry %llu is the answer to two requests",
-                   (unsigned long long)revision);
+                   (unsigned long long)index);
     r->is_claimed = true;
-    if (put != 0 ? l->puts[put] != revision : ledger_revision(w, key, revision) != 0)
+    if (put != 0 ? l->puts[put] != index : ledger_revision(w, key, index) != 0)
         world_fail(w, node, "D3-11: entry %llu is the answer to another request",
-                   (unsigned long long)revision);
+                   (unsigned long long)index);
 }
 
 void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_index since,
@@ -337,7 +379,7 @@ uint64_t ledger_revision(const struct world *w, uint32_t key, raft_index index)
 {
     const struct version *v = version_at(&w->ledger->keys[key], index);
 
-    return v == NULL || v->put == 0 ? 0 : v->since;
+    return v == NULL ? 0 : v->revision;
 }
 
 uint64_t ledger_put(const struct world *w, uint32_t key, raft_index index)
@@ -352,7 +394,7 @@ bool ledger_had(const struct world *w, uint32_t key, uint64_t revision, raft_ind
     const struct key *k = &w->ledger->keys[key];
 
     for (uint32_t i = k->count; i > 0 && k->versions[i - 1].since > since; i--) {
-        if ((k->versions[i - 1].put == 0 ? 0 : k->versions[i - 1].since) == revision)
+        if (k->versions[i - 1].revision == revision)
             return true;
     }
     return ledger_revision(w, key, since) == revision;

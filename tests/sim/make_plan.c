@@ -290,6 +290,20 @@ static void add_bad_hellos(struct rng *rng, struct plan *plan)
                                      .node = n});
 }
 
+/* A restore takes milliseconds, so half of them get a fault of their own. */
+static void add_restores(struct rng *rng, struct plan *plan, const bool *is_on)
+{
+    uint64_t end_us = plan->settings.seconds * 1000000;
+
+    for (uint64_t at_us = 0; (at_us += 1000 * between(rng, 1, 60000)) < end_us;) {
+        uint32_t node = (uint32_t)between(rng, 1, HOSTS_MAX);
+
+        plan_add(plan, &(struct plan_item){.at_us = at_us, .verb = PLAN_RESTORE, .node = node});
+        if (rng_below(rng, 2) == 0)
+            add_fault(rng, plan, is_on, at_us + rng_below(rng, 100000));
+    }
+}
+
 static void draw_faults(struct rng *rng, bool *is_on)
 {
     uint32_t on = 0;
@@ -431,5 +445,7 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
     else
         add_faults(&rng, plan_out, pause_ms, is_on, 3000000, seconds * 1000000);
     add_bad_hellos(&rng, plan_out);
+    if (p->is_drawn && rng_below(&rng, 2) == 0)
+        add_restores(&rng, plan_out, is_on);
     return true;
 }

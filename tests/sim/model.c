@@ -57,14 +57,14 @@ uint64_t model_new_request(struct world *w)
     return m->requests_count++;
 }
 
-const struct model_version *model_version_at(const struct world *w, raft_index index)
+const struct model_version *model_version_at(const struct world *w, uint64_t revision)
 {
     size_t low = 0, high = w->model->versions_count;
 
     while (high - low > 1) {
         size_t middle = low + (high - low) / 2;
 
-        if (w->model->versions[middle].index <= index)
+        if (w->model->versions[middle].revision <= revision)
             low = middle;
         else
             high = middle;
@@ -114,7 +114,7 @@ static void begin_timer(struct step *s, struct model_timer *timer, uint64_t numb
     *timer = (struct model_timer){.exists = true,
                                   .lives = timer->lives + 1,
                                   .deadline_ms = m->clock_ms + ttl_ms,
-                                  .begun = s->after.index,
+                                  .begun = s->after.revision,
                                   .promised_us = m->requests[number].asked_us + 1000 * ttl_ms};
 }
 
@@ -124,7 +124,7 @@ static void end_lease(struct step *s, uint64_t id)
 
     dkv_assert(lease->exists);
     lease->exists = false;
-    lease->ended = s->after.index;
+    lease->ended = s->after.revision;
     s->world->model->leases--;
     for (uint32_t i = 0; i < MODEL_KEYS; i++) {
         if (s->after.keys[i].lease == id)
@@ -148,7 +148,7 @@ static void expire(struct step *s, const struct kv_timer *named)
     else
         m->receipts--;
     timer->exists = false;
-    timer->ended = s->after.index;
+    timer->ended = s->after.revision;
     timer->expired_us = model_now_us(s->world);
     s->world->totals.expired++;
     check_promise(s->world, s->node, timer, number);
@@ -209,7 +209,7 @@ static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
     struct kv_result result;
 
     if (of->receipt.exists && of->receipt_request != txn->receipt_request[0])
-        return (struct kv_result){KV_OUTCOME_KEY_REUSED, s->after.index};
+        return (struct kv_result){KV_OUTCOME_KEY_REUSED, s->after.revision};
     if (of->receipt.exists) {
         s->world->totals.replays++;
         return (struct kv_result){of->result.outcome | KV_RESULT_REPLAYED, of->result.revision};
@@ -232,7 +232,7 @@ static struct kv_result apply_encoded_txn(struct step *s, struct dkv_slice paylo
     struct kv_result result;
 
     if (kv_txn_decode(payload, &txn) != DKV_OK)
-        world_fail(s->world, s->node, "I-3: entry %llu is no transaction", U(s->after.index));
+        world_fail(s->world, s->node, "I-3: entry %llu is no transaction", U(s->after.revision));
     result = apply_txn(s, txn);
     free(txn);
     return result;
@@ -256,7 +256,7 @@ static uint32_t compact(struct step *s, uint64_t revision)
 {
     if (revision <= s->world->model->compacted)
         return KV_OUTCOME_COMPACTED;
-    if (revision >= s->after.index)
+    if (revision >= s->after.revision)
         return KV_OUTCOME_FUTURE;
     s->world->model->compacted = revision;
     return KV_OUTCOME_SUCCEEDED;
@@ -273,7 +273,7 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
     if (command->op == KV_OP_TXN)
         return apply_encoded_txn(s, command->payload);
     if (command->op == KV_OP_COMPACT)
-        return (struct kv_result){compact(s, get_u64(command->payload.data)), s->after.index};
+        return (struct kv_result){compact(s, get_u64(command->payload.data)), s->after.revision};
     if (command->op == KV_OP_TICK) {
         m->clock_ms += kv_tick_elapsed_ms(command);
         m->ticked_us = s->world->now_us;
@@ -282,17 +282,17 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
         renew(m, &renewal);
     for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
         expire(s, &timer);
-    return (struct kv_result){KV_OUTCOME_SUCCEEDED, s->after.index};
+    return (struct kv_result){KV_OUTCOME_SUCCEEDED, s->after.revision};
 }
 
 struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
-                             raft_index index)
+                             uint64_t revision)
 {
-    const struct model_version *before = model_version_at(w, index);
+    const struct model_version *before = model_version_at(w, revision);
     struct step step = {.world = w, .node = node, .after = *before};
     struct kv_result result;
 
-    step.after.index = index;
+    step.after.revision = revision;
     result = apply(&step, command);
     for (uint32_t i = 0; i < MODEL_KEYS; i++) {
         if (step.after.keys[i].revision != before->keys[i].revision) {
@@ -301,4 +301,35 @@ struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_com
         }
     }
     return result;
+}
+
+/* --- restores --- */
+
+static void drop_timer(struct model_timer *timer, uint64_t revision)
+{
+    if (timer->exists)
+        timer->ended = revision;
+    timer->exists = false;
+}
+
+void model_restore(struct world *w, const struct restored *content)
+{
+    const struct model_key key = {.created = 1,
+                                  .revision = content->key_revision,
+                                  .changes = 1,
+                                  .value = (uint8_t)content->put};
+    struct model_version version = {.revision = content->revision};
+    struct model *m = w->model;
+
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (restored_has_key(content, i))
+            version.keys[i] = key;
+    }
+    add_version(m, &version);
+    for (uint64_t i = 0; i < m->requests_count; i++) {
+        drop_timer(&m->requests[i].lease, content->revision);
+        drop_timer(&m->requests[i].receipt, content->revision);
+    }
+    m->clock_ms = content->clock_ms;
+    m->compacted = m->leases = m->receipts = 0;
 }

@@ -19,7 +19,7 @@ struct model_key {
 
 /* The keys from an entry on. */
 struct model_version {
-    raft_index index;
+    uint64_t revision;
     struct model_key keys[MODEL_KEYS];
 };
 
@@ -28,7 +28,7 @@ struct model_timer {
     bool exists;
     uint32_t lives; /* how often it was created */
     uint64_t deadline_ms;
-    raft_index begun, ended;
+    uint64_t begun, ended;
     uint64_t promised_us; /* by model_now_us: it must not expire before */
     uint64_t expired_us;  /* likewise; 0: it has not */
 };
@@ -58,12 +58,13 @@ void model_free(struct world *w);
 uint64_t model_new_request(struct world *w);
 /* True time, as fast as the fastest clock that a node can have. */
 uint64_t model_now_us(const struct world *w);
-const struct model_version *model_version_at(const struct world *w, raft_index index);
+const struct model_version *model_version_at(const struct world *w, uint64_t revision);
 struct dkv_slice model_key_name(uint32_t key);
 bool model_judges(const struct kv_command *command);
 /* The next entry of the log; returns the result that it must have. */
 struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
-                             raft_index index);
+                             uint64_t revision);
+void model_restore(struct world *w, const struct restored *content);
 /* A client was told that the lease lives until then. */
 void model_promise(struct world *w, uint32_t node, uint64_t lease, uint64_t until_us);
 
@@ -80,7 +81,7 @@ struct model_run {
 struct kv_result model_run_txn(struct model_run *run);
 
 /* model_check.c */
-void model_check_key(struct node *n, const char *what, uint32_t key, raft_index index,
+void model_check_key(struct node *n, const char *what, uint32_t key, uint64_t revision,
                      const struct kv_record *record); /* NULL: absent */
 /* False if the node's storage lacks the key.  The record is borrowed until the storage changes. */
 bool model_read_stored(struct node *n, uint32_t key, struct kv_record *record_out);
@@ -100,8 +101,8 @@ struct txn_request {
 };
 struct txn_request txn_choose(struct world *w);
 struct blob *txn_encode(const struct txn_request *request);
-/* since: ledger_applied when this attempt was made; asked_us: model_now_us then. */
-void txn_check_renewal(struct node *n, const struct request_renew *renewal, raft_index since,
+/* since: the applied revision when this attempt was made; asked_us: model_now_us then. */
+void txn_check_renewal(struct node *n, const struct request_renew *renewal, uint64_t since,
                        uint64_t asked_us);
 
 #endif

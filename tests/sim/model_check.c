@@ -3,10 +3,10 @@
 
 #define U(x) ((unsigned long long)(x))
 
-void model_check_key(struct node *n, const char *what, uint32_t key, raft_index index,
+void model_check_key(struct node *n, const char *what, uint32_t key, uint64_t revision,
                      const struct kv_record *record)
 {
-    const struct model_key *want = &model_version_at(n->world, index)->keys[key];
+    const struct model_key *want = &model_version_at(n->world, revision)->keys[key];
 
     if (record == NULL
             ? want->revision == 0
@@ -17,7 +17,7 @@ void model_check_key(struct node *n, const char *what, uint32_t key, raft_index 
     world_fail(n->world, n->number,
                "%s: key t%u at revision %llu has revision %llu and lease %llu; the log says %llu "
                "and %llu",
-               what, key, U(index), U(record == NULL ? 0 : record->revision),
+               what, key, U(revision), U(record == NULL ? 0 : record->revision),
                U(record == NULL ? 0 : record->lease), U(want->revision), U(want->lease));
 }
 
@@ -42,7 +42,7 @@ void model_check_node(struct node *n, const struct kv_state *state)
     if (state->index != ledger_applied(n->world))
         return;
     for (uint32_t key = 0; key < MODEL_KEYS; key++)
-        model_check_key(n, "L-3: the storage differs", key, state->index,
+        model_check_key(n, "L-3: the storage differs", key, kv_state_revision(state),
                         model_read_stored(n, key, &record) ? &record : NULL);
     if (state->clock_ms != m->clock_ms || state->compacted != m->compacted ||
         state->leases != m->leases || state->receipts != m->receipts)

@@ -98,8 +98,8 @@ static unsigned put(struct model_run *run, const struct kv_txn_op *op)
     if (key->revision == 0 && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)) != 0)
         return KV_OUTCOME_NO_KEY;
     if (key->revision == 0)
-        key->created = run->after.index;
-    key->revision = run->after.index;
+        key->created = run->after.revision;
+    key->revision = run->after.revision;
     key->changes++;
     if ((op->flags & KV_PUT_IGNORE_VALUE) == 0)
         key->value = *(const uint8_t *)op->value.data;
@@ -166,9 +166,9 @@ static struct kv_result plain_result(const struct model_run *run, bool is_then)
         return (struct kv_result){KV_OUTCOME_CONDITION, had};
     if (op->kind == KV_TXN_PUT)
         return (struct kv_result){had == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED,
-                                  run->after.index};
+                                  run->after.revision};
     return had == 0 ? (struct kv_result){KV_OUTCOME_NOT_FOUND, 0}
-                    : (struct kv_result){KV_OUTCOME_DELETED, run->after.index};
+                    : (struct kv_result){KV_OUTCOME_DELETED, run->after.revision};
 }
 
 struct kv_result model_run_txn(struct model_run *run)
@@ -177,7 +177,7 @@ struct kv_result model_run_txn(struct model_run *run)
     uint32_t outcome = run_block(run, &run->txn->block);
 
     if (outcome != 0)
-        return (struct kv_result){outcome, run->after.index};
+        return (struct kv_result){outcome, run->after.revision};
     if ((run->txn->flags & KV_TXN_PLAIN) != 0)
         return plain_result(run, is_then);
     outcome = is_then ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
@@ -185,5 +185,5 @@ struct kv_result model_run_txn(struct model_run *run)
         if (run->before->keys[i].revision != 0 && run->after.keys[i].revision == 0)
             outcome += 1u << KV_RESULT_DELETED_SHIFT;
     }
-    return (struct kv_result){outcome, run->after.index};
+    return (struct kv_result){outcome, run->after.revision};
 }

@@ -57,6 +57,7 @@ void past_entry(struct node *n, const struct raft_entry *e, raft_term term_befor
         world_fail(n->world, n->number, "I-3: another log differs up to entry %llu of term %llu",
                    U(e->index), U(e->term));
     *known = now;
+    restore_clients_see_entry(n, e);
 }
 
 /* --- members --- */

@@ -58,6 +58,7 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_LEAD] = "lead",
     [PLAN_UPGRADE] = "upgrade",
     [PLAN_BAD_HELLO] = "bad-hello",
+    [PLAN_RESTORE] = "restore",
     [PLAN_EMPTY] = "empty",
     [PLAN_GROW] = "grow",
     [PLAN_RECOVER_ALONE] = "recover-alone",

@@ -84,6 +84,7 @@ enum plan_verb {
     PLAN_LEAD,        /* node: takes the lead */
     PLAN_UPGRADE,     /* node, for: it is stopped, and starts as this release */
     PLAN_BAD_HELLO,   /* node: gets hellos with lower limits, and with `tls` from a non-member */
+    PLAN_RESTORE,     /* node: a client uploads a backup to it */
     PLAN_EMPTY,       /* nodes, for: they are killed, and start with empty data directories */
     PLAN_GROW,        /* a node with cluster.join starts */
     PLAN_RECOVER_ALONE, /* node, for: it is stopped, and starts without the others */

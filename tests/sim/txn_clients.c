@@ -235,7 +235,7 @@ struct blob *txn_encode(const struct txn_request *request)
 
 /* --- answers --- */
 
-void txn_check_renewal(struct node *n, const struct request_renew *renewal, raft_index since,
+void txn_check_renewal(struct node *n, const struct request_renew *renewal, uint64_t since,
                        uint64_t asked_us)
 {
     const struct model_request *of = &n->world->model->requests[renewal->lease];

@@ -214,6 +214,7 @@ static void settle(struct world *w)
     }
     elections = w->totals.elections;
     run_until(w, w->now_us + 2 * SETTLE_US, NULL);
+    expect(w, restore_clients_are_answered(w), "a restore has no answer");
     greeting_check_end(w);
     model_check_end(w);
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
@@ -284,6 +285,7 @@ void world_close(struct world *w)
     if (w->clients != NULL)
         clients_free(w);
     members_free(w);
+    restore_clients_free(w);
     histories_free(w);
     ledger_free(w);
     model_free(w);

@@ -169,12 +169,13 @@ struct world {
     struct model *model;
     struct past *past;
     struct clients *clients;
+    struct restore_client *restores; /* a list */
     struct change *changes[CHANGES_MAX];
     uint32_t changes_count;
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
-        uint64_t renewals, expired, replays, watched, past_reads;
+        uint64_t renewals, expired, replays, watched, past_reads, restores;
     } totals;
 };
 
@@ -267,6 +268,24 @@ void clients_check_content(struct node *n);    /* every key, against the history
 void clients_stop(struct world *w);            /* no new operations */
 bool clients_are_quiet(const struct world *w); /* and none is open */
 
+/* restore_clients.c */
+/* What a restore leaves. The model's keys have the lowest byte of `put` as their value. */
+struct restored {
+    uint64_t put, key_revision; /* of all its keys */
+    uint64_t clock_ms;
+    uint64_t revision; /* of the entry */
+};
+static inline bool restored_has_key(const struct restored *content, uint32_t key)
+{
+    return (content->put + key) % 3 != 0;
+}
+void restore_clients_begin(struct node *n);
+void restore_clients_see_entry(struct node *n, const struct raft_entry *e);
+/* The ledger has reached this entry. NULL: it is no committed RESTORE. */
+const struct restored *restore_clients_apply(struct world *w, raft_index index);
+bool restore_clients_are_answered(const struct world *w);
+void restore_clients_free(struct world *w);
+
 /* members.c */
 void members_change(struct world *w, const struct plan_item *item);
 void members_look(struct world *w);           /* the next step of all that is under way */
@@ -281,6 +300,8 @@ void ledger_commit(struct world *w, uint32_t node, raft_index index, raft_term t
 raft_term ledger_term(const struct world *w, raft_index index); /* 0: not committed yet */
 raft_index ledger_committed(const struct world *w);
 raft_index ledger_applied(const struct world *w);
+/* The revision of an applied entry, which is its index until the first restore. */
+uint64_t ledger_revision_of(const struct world *w, raft_index index);
 uint64_t ledger_hash(const struct raft_entry *e); /* never 0 */
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch);
 void ledger_state(struct world *w, struct node *n, const struct kv_state *state);
