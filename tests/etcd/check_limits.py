@@ -290,18 +290,5 @@ def blocked_stream(node):
         equal(connection.finish(listing).messages()[0].count, 30)
 
 
-@check
-def unfinished_requests(node):
-    """requests that never end count against http.max_bytes_in_flight"""
-    almost = framed(pb.PutRequest(key=b"unfinished", value=bytes(MIB // 2)))[:-1]
-    with Connection(node.address) as connection:
-        for _ in range(100):
-            stream = connection.open("Put", almost, end=False)
-            if stream.ended:
-                break
-        connection.ping()
-        assert etcd_error(8, "too many requests") in [stream.status() for stream in connection.streams.values()]
-
-
 if __name__ == "__main__":
     tap.main(Cluster)

@@ -289,8 +289,7 @@ static void check_stalled_client(struct run *r)
     etcd_world_settle(r->world);
     etcd_world_pass_time(r->world, server->limits.write_timeout_us);
     etcd_world_settle(r->world);
-    dkv_assert(server->request_bytes <=
-               server->limits.request_bytes_max / 2 + r->client.call_count * FREE_INPUT_BYTES);
+    dkv_assert(server->request_bytes == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -36,6 +36,8 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
     core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
+    core/api/etcd/wire/rpc_memory.c \
+    core/api/etcd/wire/rpc_queue.c \
     core/api/etcd/wire/rpc_input.c \
     core/api/etcd/wire/rpc_settle.c
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)

@@ -17,6 +17,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
     (void)what;
     server->now_us = server->clock_us();
     rpc_run_due(server);
+    rpc_run_queued(server);
 }
 
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
@@ -54,6 +55,9 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     list_init(&server->due);
     list_init(&server->over);
     list_init(&server->spare);
+    list_init(&server->for_bytes);
+    list_init(&server->for_slot);
+    rpc_lane_init(&server->gateway_lane);
     list_init(&server->awaiting_progress);
     grpc_open(server);
     *handler_out = (struct http_handler){.ctx = server,
@@ -76,6 +80,8 @@ static void flush(struct etcd_server *server)
     etcd_watch_answer_progress(server);
     grpc_flush(server);
     rpc_recycle(server);
+    if (rpc_may_dequeue(server))
+        etcd_server_want_turn(server);
 }
 
 static void drain(struct etcd_server *server)

@@ -12,6 +12,18 @@
 struct event;
 struct rpc_routes;
 
+/* The calls of one connection that wait for the same thing, oldest first. */
+struct rpc_lane {
+    struct list link; /* in the server's queue, unless it is empty */
+    struct list calls;
+};
+
+static inline void rpc_lane_init(struct rpc_lane *lane)
+{
+    list_init(&lane->link);
+    list_init(&lane->calls);
+}
+
 struct etcd_server {
     struct event_base *base;
     struct service *service;
@@ -30,8 +42,12 @@ struct etcd_server {
     struct list over;  /* to be reused after the flush, when no caller can know them any more */
     struct list spare; /* to be reused now */
     size_t spare_count;
-    size_t calls;         /* in flight */
-    size_t request_bytes; /* on the heap */
+
+    /* rpc_queue.c and rpc_memory.c */
+    struct list for_bytes, for_slot; /* lanes, in the order of their turns */
+    struct rpc_lane gateway_lane;    /* for a slot; all connections of the gateway share it */
+    size_t calls, request_bytes;     /* in flight */
+    size_t reserved_bytes, queued_bytes;
 
     /* grpc.c */
     struct list connections, dirty;

@@ -287,7 +287,7 @@ void etcd_txn(struct rpc *rpc)
     struct txn *t = rpc_add_state(rpc, sizeof(*t), &hooks);
     int status = plan_txn(rpc->request, &rpc->arena, service_key_max(rpc->op.service), &t->plan);
 
-    if (!rpc_goes_on(rpc, status == DKV_OK ? rpc_check_request_bytes(rpc) : status))
+    if (!rpc_goes_on(rpc, status))
         return;
     t->visitor = (struct kv_txn_visitor){begin_step, take_record, end_step, t};
     t->request.txn.block = t->plan.root.kv;

@@ -9,8 +9,6 @@
 
 enum {
     STREAMS_MAX = 4096,
-    /* The usual 64 kB slow a large put down. */
-    STREAM_WINDOW_BYTES = 1 << 20,
     CONNECTION_WINDOW_BYTES = 4 << 20,
     WRITES_PER_FLUSH = 4,
     READ_BYTES_MAX = 256 << 10,
@@ -168,7 +166,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     static const struct http_tunnel_ops ops = {.lost = on_lost};
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES}};
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, RPC_FIRST_WINDOW_BYTES}};
     struct grpc_connection *c = xcalloc(1, sizeof(*c));
     int failed;
 
@@ -177,6 +175,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     c->bev = bev;
     list_init(&c->in_dirty);
     list_init(&c->rpcs);
+    rpc_share_init(&c->share);
     list_push(&c->server->connections, &c->link);
     etcd_server_want_sweep(server);
     c->active_us = c->written_us = c->server->now_us;

@@ -131,9 +131,10 @@ static void wake(struct rpc *rpc)
                                   has_data ? &provider : NULL);
 }
 
-static void consumed(struct rpc *rpc, size_t len)
+static void open_window(struct rpc *rpc, size_t len)
 {
-    (void)nghttp2_session_consume_stream(connection_of(rpc)->session, rpc->stream_id, len);
+    (void)nghttp2_submit_window_update(connection_of(rpc)->session, NGHTTP2_FLAG_NONE,
+                                       rpc->stream_id, (int32_t)len);
     grpc__mark(connection_of(rpc));
 }
 
@@ -160,7 +161,7 @@ static const char *identity(const struct rpc *rpc)
 }
 
 static const struct rpc_transport transport = {
-    .wake = wake, .consumed = consumed, .reset = reset, .peer = peer, .identity = identity};
+    .wake = wake, .open_window = open_window, .reset = reset, .peer = peer, .identity = identity};
 
 /* The stream would stay open until the client has ended its side. */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *connection)
@@ -279,6 +280,9 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     rpc = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (rpc != NULL && opens_stream(frame))
         begin_call(rpc);
+    /* Padding uses the window too, and the call does not know of it. */
+    if (rpc != NULL && frame->hd.type == NGHTTP2_DATA && frame->data.padlen > 0)
+        open_window(rpc, frame->data.padlen);
     if (rpc != NULL && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0)
         rpc_end_input(rpc);
     return 0;

@@ -3,7 +3,6 @@
 
 #include <event2/buffer.h>
 #include <stdarg.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,61 +20,7 @@
 #include "service/service.h"
 #include "service/watch.h"
 
-enum {
-    SPARE_MAX = 256,
-    /* The struct, what nghttp2 has for a stream, and a short request. */
-    CALL_BYTES = sizeof(struct rpc) + (5 << 10),
-    /* Each connection may hold this much even if others have used up etcd.max_response_bytes. */
-    CONNECTION_SHARE_BYTES = 128 << 10,
-    DRAIN_STREAMS_US = 2 * 1000 * 1000,
-    TURN_US = 2 * 1000
-};
-
-/* Of all threads, because one connection may need nearly all of the limit. */
-static atomic_size_t held_bytes;
-
-/* --- memory --- */
-
-void rpc__count_bytes(struct rpc *rpc)
-{
-    size_t held = CALL_BYTES + evbuffer_get_length(rpc->output) + rpc->state_bytes;
-    size_t request = rpc->input.cap + rpc->arena.bytes;
-
-    if (rpc->transport == NULL && rpc->is_released)
-        held = 0;
-    if (held != rpc->held_bytes)
-        atomic_fetch_add_explicit(&held_bytes, held - rpc->held_bytes, memory_order_relaxed);
-    if (rpc->share != NULL)
-        rpc->share->held_bytes += held - rpc->held_bytes;
-    rpc->held_bytes = held;
-    rpc->server->request_bytes += request - rpc->request_bytes;
-    rpc->request_bytes = request;
-}
-
-static bool may_hold(const struct etcd_server *server, size_t own_bytes, size_t len)
-{
-    return own_bytes + len <= CONNECTION_SHARE_BYTES ||
-           atomic_load_explicit(&held_bytes, memory_order_relaxed) + len <=
-               server->limits.response_bytes_max;
-}
-
-bool rpc_may_hold(const struct rpc *rpc, size_t len)
-{
-    return may_hold(rpc->server, rpc->share != NULL ? rpc->share->held_bytes : rpc->held_bytes,
-                    len);
-}
-
-void rpc_set_state_bytes(struct rpc *rpc, size_t len)
-{
-    rpc->state_bytes = len;
-    rpc__count_bytes(rpc);
-}
-
-void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight)
-{
-    rpc->server->calls += (size_t)is_in_flight - (size_t)rpc->is_in_flight;
-    rpc->is_in_flight = is_in_flight;
-}
+enum { SPARE_MAX = 256, DRAIN_STREAMS_US = 2 * 1000 * 1000, TURN_US = 2 * 1000 };
 
 /* --- what the service asks --- */
 
@@ -146,21 +91,12 @@ static const struct service_front_end front_end = {.credentials = credentials,
 
 /* --- the beginning --- */
 
-/* Otherwise clients without a token could take the memory of those that have one. */
-static bool may_open(const struct etcd_server *server, const struct rpc_share *share)
-{
-    if (share == NULL || share->held_bytes + CALL_BYTES <= CONNECTION_SHARE_BYTES)
-        return true;
-    return (share->is_authenticated || !service_requires_tokens(server->service)) &&
-           may_hold(server, share->held_bytes, CALL_BYTES);
-}
-
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
                     void *channel, struct rpc_share *share)
 {
     struct rpc *rpc;
 
-    if (!may_open(server, share))
+    if (!rpc__may_open(server, share))
         return NULL;
     if (server->spare_count > 0) {
         rpc = container_of(list_pop(&server->spare), struct rpc, link);
@@ -176,9 +112,11 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     rpc->transport = transport;
     rpc->channel = channel;
     rpc->share = share;
+    rpc->window_end = RPC_FIRST_WINDOW_BYTES;
     rpc->began_us = rpc->since_us = rpc->input_us = server->now_us;
     list_init(&rpc->in_due);
     list_init(&rpc->in_channel);
+    list_init(&rpc->in_lane);
     list_push(&server->rpcs, &rpc->link);
     service_op_init(&rpc->op, server->service, &front_end);
     rpc__count_bytes(rpc);
@@ -275,6 +213,7 @@ static void end_with(struct rpc *rpc, enum grpc_code code)
     if (!rpc->has_ended) {
         rpc->has_ended = true;
         rpc->code = code;
+        rpc__leave_queue(rpc);
         if (rpc->method != NULL)
             count_call(rpc);
         if (rpc->transport != NULL)
@@ -337,6 +276,7 @@ bool rpc_goes_on(struct rpc *rpc, int status)
 void rpc_detach(struct rpc *rpc)
 {
     dkv_assert(rpc->transport != NULL);
+    rpc__leave_queue(rpc);
     if (rpc->share != NULL)
         rpc->share->held_bytes -= rpc->held_bytes;
     rpc->share = NULL;
@@ -444,6 +384,7 @@ void rpc_await_room(struct rpc *rpc)
     /* A client that does not read must not take the places of others. */
     if (rpc->op.done == NULL)
         rpc__set_in_flight(rpc, false);
+    rpc__count_bytes(rpc);
     if (!rpc_is_output_full(rpc))
         rpc_schedule(rpc);
 }
@@ -502,6 +443,18 @@ void rpc_run_due(struct etcd_server *server)
         etcd_server_want_turn(server);
 }
 
+void rpc_run_queued(struct etcd_server *server)
+{
+    uint64_t until_us = server->clock_us() + TURN_US;
+    struct rpc *rpc;
+
+    while (server->clock_us() < until_us && (rpc = rpc__dequeue(server)) != NULL) {
+        /* The wait does not count against the client. */
+        rpc->since_us = rpc->input_us = server->now_us;
+        rpc__take_input(rpc);
+    }
+}
+
 /* --- time --- */
 
 /* A watcher may pause as long as it likes, unless memory is scarce. */
@@ -512,9 +465,7 @@ static bool is_output_late(const struct rpc *rpc, enum rpc_kind kind)
     if (evbuffer_get_length(rpc->output) == 0 ||
         server->now_us - rpc->output_us < server->limits.write_timeout_us)
         return false;
-    return rpc->has_ended || kind != RPC_BIDIRECTIONAL ||
-           atomic_load(&held_bytes) > server->limits.response_bytes_max / 2 ||
-           (rpc->input.len > 0 && server->request_bytes > server->limits.request_bytes_max / 2);
+    return rpc->has_ended || kind != RPC_BIDIRECTIONAL || rpc__is_memory_scarce(server);
 }
 
 /* Watches get their last progress notices over several turns. */

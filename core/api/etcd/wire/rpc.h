@@ -14,6 +14,10 @@
 enum {
     RPC_PREFIX_BYTES = 5,
     RPC_SMALL_REQUEST_MAX = 64 << 10,
+    /* Input of this size is counted with the call. */
+    RPC_SHORT_REQUEST_BYTES = 4 << 10,
+    /* What a client may send of a call unasked, and so what a waiting call holds at most. */
+    RPC_FIRST_WINDOW_BYTES = 16 << 10,
     RPC_OUTPUT_HIGH = 256 << 10, /* A stream pauses while so much of it is unsent. */
     RPC_SHORT_RESPONSE_BYTES = 4 << 10,
     RPC_SECRET_MAX = 256,
@@ -22,9 +26,10 @@ enum {
 
 struct rpc;
 
-/* What the calls of one connection share.  It starts zeroed. */
+/* What the calls of one connection share. */
 struct rpc_share {
-    size_t held_bytes;
+    size_t held_bytes, reserved_bytes;
+    struct rpc_lane for_bytes, for_slot;
     bool is_authenticated; /* One of its calls had a valid token. */
 };
 
@@ -47,8 +52,8 @@ struct rpc_method {
 struct rpc_transport {
     /* The output has grown, or the call has ended. */
     void (*wake)(struct rpc *rpc);
-    /* So many bytes of input have been processed.  May be NULL. */
-    void (*consumed)(struct rpc *rpc, size_t len);
+    /* The client may send so many more bytes.  NULL: all input comes at once. */
+    void (*open_window)(struct rpc *rpc, size_t len);
     /* After rpc_schedule, in a later turn.  May be NULL. */
     void (*turn)(struct rpc *rpc);
     /* Drops the output, tells the client that it is incomplete, and detaches. */
@@ -97,7 +102,11 @@ struct rpc {
     size_t secret_len;
     struct buf input; /* that waits, from input_offset on */
     size_t input_offset;
-    size_t held_bytes, request_bytes; /* as last counted */
+    uint64_t window_end;   /* The client may send until input_received is this. */
+    struct rpc_lane *lane; /* in which it waits, or NULL */
+    struct list in_lane;
+    size_t reserved_bytes;                          /* for its request, until that is in flight */
+    size_t held_bytes, request_bytes, queued_bytes; /* as last counted */
     uint64_t began_us;
     uint64_t since_us;  /* of the present request, or of its last progress */
     uint64_t input_us;  /* of the last bytes from the client */
@@ -128,6 +137,10 @@ static inline void rpc_put_prefix(uint8_t prefix[RPC_PREFIX_BYTES], size_t len)
     for (size_t i = RPC_PREFIX_BYTES - 1; i > 0; i--, len >>= 8)
         prefix[i] = (uint8_t)len;
 }
+
+void rpc_share_init(struct rpc_share *share);
+/* Counts `len` bytes against etcd.max_response_bytes in place of *counted, and sets that. */
+void rpc_count_held(size_t *counted, size_t len);
 
 /* NULL if this connection has its share of memory, and memory is exhausted or it has shown no token. */
 struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *transport,
@@ -166,8 +179,8 @@ void rpc_send_header(struct rpc *rpc, uint64_t revision);
 
 /* Whether the call may hold so many more bytes (etcd.max_response_bytes). */
 bool rpc_may_hold(const struct rpc *rpc, size_t len);
-/* After the arena has grown.  DKV_ENOMEM: requests hold more than http.max_bytes_in_flight. */
-int rpc_check_request_bytes(struct rpc *rpc);
+/* The same with a reserve, for what keeps leases alive. */
+bool rpc_may_hold_urgent(const struct rpc *rpc, size_t len);
 void rpc_set_state_bytes(struct rpc *rpc, size_t len);
 bool rpc_is_output_full(const struct rpc *rpc);
 /* has_room() follows in a later turn, when the output is not full. */
@@ -180,16 +193,29 @@ void rpc_next(struct rpc *rpc);
 /* --- for module.c --- */
 
 void rpc_run_due(struct etcd_server *server);
+/* Whether rpc_run_queued has a call whose wait is over. */
+bool rpc_may_dequeue(const struct etcd_server *server);
+void rpc_run_queued(struct etcd_server *server);
 /* Ends the calls whose time is over, and those that a stopping node does not wait for. */
 void rpc_sweep(struct etcd_server *server);
 void rpc_recycle(struct etcd_server *server);
 void rpc_close_all(struct etcd_server *server);
 
-/* --- between rpc.c and rpc_input.c --- */
+/* --- between the files rpc*.c --- */
 
 /* Brings the sums of memory up to date. */
 void rpc__count_bytes(struct rpc *rpc);
+bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share);
+bool rpc__may_keep_input(const struct rpc *rpc);
+bool rpc__is_memory_scarce(const struct etcd_server *server);
+
+/* False: the call has joined a queue.  When rpc__dequeue gives it, the same function says true. */
+bool rpc__acquire_bytes(struct rpc *rpc);
+bool rpc__acquire_slot(struct rpc *rpc);
+struct rpc *rpc__dequeue(struct etcd_server *server);
+void rpc__leave_queue(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
+
 void rpc__take_input(struct rpc *rpc);
 void rpc__handle_when_settled(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);

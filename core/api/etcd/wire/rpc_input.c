@@ -6,8 +6,8 @@
 #include "service/rights.h"
 
 enum {
-    /* Input of this size is counted with the call, and never refused. */
-    FREE_INPUT_BYTES = 4 << 10,
+    /* Several of the longest requests, and more renewals than share a commit. */
+    STREAM_WINDOW_BYTES = 4 * RPC_SMALL_REQUEST_MAX,
     REQUESTS_PER_TURN = 512,
     INPUT_US_PER_BYTE = 1000 /* the lowest rate, as for bodies of HTTP/1.1 */
 };
@@ -17,10 +17,22 @@ static bool is_stream(const struct rpc *rpc)
     return rpc->method->kind == RPC_BIDIRECTIONAL;
 }
 
-static void consume(struct rpc *rpc, size_t len)
+static void open_window(struct rpc *rpc, uint64_t end)
 {
-    if (len > 0 && rpc->transport != NULL && rpc->transport->consumed != NULL)
-        rpc->transport->consumed(rpc, len);
+    if (end <= rpc->window_end || rpc->transport->open_window == NULL)
+        return;
+    rpc->transport->open_window(rpc, end - rpc->window_end);
+    rpc->window_end = end;
+}
+
+/* The window follows the requests that have been handled, which limits the stream's queue. */
+static void move_stream_window(struct rpc *rpc)
+{
+    uint64_t end = rpc->input_taken + STREAM_WINDOW_BYTES;
+
+    if (rpc->input_received > RPC_SHORT_REQUEST_BYTES &&
+        end >= rpc->window_end + STREAM_WINDOW_BYTES / 4)
+        open_window(rpc, end);
 }
 
 /* Thousands of streams with a full output each would far exceed etcd.max_response_bytes. */
@@ -32,47 +44,20 @@ static bool has_room_for_response(const struct rpc *rpc)
 
 static bool may_take(const struct rpc *rpc)
 {
-    return !rpc->has_ended && !rpc->is_busy && rpc->transport != NULL && has_room_for_response(rpc);
-}
-
-/* One request alone may exceed the limit, which can be less than an entry of the log. */
-int rpc_check_request_bytes(struct rpc *rpc)
-{
-    const struct etcd_server *server = rpc->server;
-
-    rpc__count_bytes(rpc);
-    return server->request_bytes > server->limits.request_bytes_max &&
-                   server->request_bytes > rpc->request_bytes &&
-                   rpc->request_bytes > FREE_INPUT_BYTES
-               ? DKV_ENOMEM
-               : DKV_OK;
-}
-
-/* Clients never resume a watch after status 8, and probes ask just when the node is full. */
-static bool has_too_many_calls(const struct rpc *rpc)
-{
-    uint64_t max = rpc->server->limits.calls_max;
-
-    return !is_stream(rpc) &&
-           rpc->server->calls >= (rpc->method->needs == NEEDS_NOTHING ? max + max / 8 + 1 : max);
+    return !rpc->has_ended && !rpc->is_busy && rpc->lane == NULL && rpc->transport != NULL &&
+           has_room_for_response(rpc);
 }
 
 static int unpack(struct rpc *rpc, struct dkv_slice message)
 {
-    int status;
-
-    if (has_too_many_calls(rpc))
-        return DKV_ENOMEM;
     message_arena_reset(&rpc->arena, message.len);
-    status = message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
-    return status == DKV_OK ? rpc_check_request_bytes(rpc) : status;
+    return message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
 }
 
 static void dispatch(struct rpc *rpc)
 {
     rpc->is_busy = true;
     rpc->since_us = rpc->server->now_us;
-    rpc__set_in_flight(rpc, true);
     rpc__handle_when_settled(rpc);
 }
 
@@ -108,12 +93,9 @@ static void drop_input(struct rpc *rpc, size_t len)
 
     rpc->input_offset += len;
     rpc->input_taken += len;
-    if (is_stream(rpc))
-        consume(rpc, len);
     if (left == 0 || !is_stream(rpc)) {
         buf_fini(&rpc->input);
         rpc->input_offset = 0;
-        rpc__count_bytes(rpc);
     } else if (rpc->input_offset > left) {
         memmove(rpc->input.data, rpc->input.data + rpc->input_offset, left);
         rpc->input.len = left;
@@ -129,21 +111,31 @@ static void end_of_input(struct rpc *rpc)
         rpc_end(rpc, DKV_OK);
 }
 
-void rpc__take_input(struct rpc *rpc)
+/* `len` is that of the message, or 0 while its prefix is incomplete. */
+static void await_rest(struct rpc *rpc, size_t len)
+{
+    if (rpc->has_input_ended)
+        end_of_input(rpc);
+    else if (!is_stream(rpc) && RPC_PREFIX_BYTES + len > rpc->window_end && rpc__acquire_bytes(rpc))
+        open_window(rpc, RPC_PREFIX_BYTES + len);
+}
+
+static void take_requests(struct rpc *rpc)
 {
     for (unsigned taken = 0; may_take(rpc); taken++) {
         struct dkv_slice message = {0};
         int status = find_message(rpc, waiting_input(rpc), &message);
 
         if (status == DKV_PENDING) {
-            if (rpc->has_input_ended)
-                end_of_input(rpc);
+            await_rest(rpc, message.len);
             return;
         }
         if (taken == REQUESTS_PER_TURN) {
             rpc_schedule(rpc);
             return;
         }
+        if (status == DKV_OK && !rpc__acquire_slot(rpc))
+            return;
         if (!rpc_goes_on(rpc, status == DKV_OK ? unpack(rpc, message) : status))
             return;
         drop_input(rpc, RPC_PREFIX_BYTES + message.len);
@@ -151,14 +143,24 @@ void rpc__take_input(struct rpc *rpc)
     }
 }
 
-/* A caller without a token must not use up http.max_bytes_in_flight. */
-static int check_waiting_input(struct rpc *rpc)
+void rpc__take_input(struct rpc *rpc)
 {
-    int status = DKV_OK;
+    take_requests(rpc);
+    if (!rpc->has_ended && rpc->transport != NULL && is_stream(rpc))
+        move_stream_window(rpc);
+    rpc__count_bytes(rpc);
+}
 
-    if (rpc->method->needs == NEEDS_NOTHING && rpc->input.cap > FREE_INPUT_BYTES)
-        status = service_admit(&rpc->op, NEEDS_TOKEN);
-    return status == DKV_OK ? rpc_check_request_bytes(rpc) : status;
+static void keep_input(struct rpc *rpc, const uint8_t *data, size_t len)
+{
+    buf_add(&rpc->input, data, len);
+    /* A caller without a token must not use up the memory of the others. */
+    if (rpc->method->needs == NEEDS_NOTHING && rpc->input.cap > RPC_SHORT_REQUEST_BYTES &&
+        !rpc_goes_on(rpc, service_admit(&rpc->op, NEEDS_TOKEN)))
+        return;
+    rpc__take_input(rpc);
+    if (!rpc->has_ended && !rpc__may_keep_input(rpc))
+        rpc_end(rpc, DKV_ENOMEM);
 }
 
 void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
@@ -168,9 +170,6 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
     if (rpc->has_ended)
         return;
     dkv_assert(rpc->method != NULL);
-    /* The window of a stream stays closed until its requests are handled, which limits its queue. */
-    if (!is_stream(rpc))
-        consume(rpc, len);
     if (rpc->is_busy && !is_stream(rpc))
         return;
     if (rpc->input.len == 0 && !rpc->is_busy)
@@ -179,14 +178,14 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
     rpc->input_received += len;
     /* Most requests come in one piece, and need no copy. */
     if (rpc->input.len == 0 && !is_stream(rpc) &&
-        find_message(rpc, (struct dkv_slice){data, len}, &message) == DKV_OK) {
+        find_message(rpc, (struct dkv_slice){data, len}, &message) == DKV_OK &&
+        rpc__acquire_slot(rpc)) {
         if (rpc_goes_on(rpc, unpack(rpc, message)))
             dispatch(rpc);
+        rpc__count_bytes(rpc);
         return;
     }
-    buf_add(&rpc->input, data, len);
-    if (rpc_goes_on(rpc, check_waiting_input(rpc)))
-        rpc__take_input(rpc);
+    keep_input(rpc, data, len);
 }
 
 void rpc_end_input(struct rpc *rpc)
@@ -203,7 +202,6 @@ void rpc_next(struct rpc *rpc)
     rpc->is_busy = false;
     rpc->request = NULL;
     message_arena_reset(&rpc->arena, 0);
-    rpc__set_in_flight(rpc, false);
     rpc__count_bytes(rpc);
     if (rpc->input.len > 0 || rpc->has_input_ended)
         rpc_schedule(rpc);
