@@ -8,6 +8,7 @@ libdkvcore_a_SOURCES += \
     core/http/identity.c \
     core/http/listen.c \
     core/http/parser.h core/http/parser.c \
+    core/http/queue.c \
     core/http/reply.c \
     core/http/server.h core/http/server.c \
     core/http/sweep.c \

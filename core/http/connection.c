@@ -22,6 +22,13 @@ static bool is_crowded(const struct http_server *server)
     return server->buffered_bytes > server->config.in_flight_bytes_max;
 }
 
+/* Behind an answer that never ends, a body would keep its reservation for ever. */
+static bool needs_front(const struct http_conn *conn)
+{
+    return conn->state == CONN_WHOLE || (conn->server->handler.queues &&
+                                         (conn->state == CONN_BODY || conn->state == CONN_CHUNKS));
+}
+
 /* Beyond these limits the client's bytes wait, first in our buffer and then in its own.  In a crowd
  * everybody gets one answer at a time. */
 bool http__conn_may_take(const struct http_conn *conn)
@@ -38,7 +45,8 @@ bool http__conn_may_take(const struct http_conn *conn)
         return false;
     if (conn->state == CONN_HEAD && conn->outstanding >= pipeline_max)
         return false;
-    if (conn->state == CONN_WHOLE && conn->pipeline.next != &conn->reading->link)
+    if (!list_is_empty(&conn->in_queue) ||
+        (needs_front(conn) && conn->pipeline.next != &conn->reading->link))
         return false;
     return evbuffer_get_length(bufferevent_get_output(conn->bev)) <= output_max;
 }
@@ -59,6 +67,7 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
         ex = http__exchange_new(conn);
     enqueue(conn, ex);
     conn->reading = NULL;
+    list_remove(&conn->in_queue);
     conn->state = CONN_NOTHING;
     conn->head_since_us = 0;
     ex->is_last = true;
@@ -139,7 +148,7 @@ static void dispatch(struct http_conn *conn, struct exchange *ex)
     struct http_server *server = conn->server;
     uint64_t id = ex->request.id;
 
-    if (has_to_wait(conn, ex)) {
+    if (has_to_wait(conn, ex) || (server->handler.queues && !http__queue_acquire_slot(conn))) {
         conn->state = CONN_WHOLE;
         return;
     }
@@ -266,6 +275,8 @@ static size_t take(struct http_conn *conn, const uint8_t *data, size_t len)
     struct http_head *head;
 
     while (at < len && conn->state != CONN_WHOLE && http__conn_may_take(conn)) {
+        if (conn->state != CONN_HEAD && !http__queue_acquire_body(conn, len - at))
+            break;
         switch (conn->state) {
         case CONN_BODY:
             used = take_body(conn, data + at, len - at);
@@ -465,6 +476,7 @@ struct http_conn *http__conn_new(struct http_server *server, const struct http_t
     list_init(&conn->dirty);
     list_init(&conn->idle);
     list_init(&conn->idle_of_source);
+    list_init(&conn->in_queue);
     list_init(&conn->pipeline);
     conn->idle_since_us = server->now_us;
     conn->may_be_tunnel = server->handler.take_over != NULL;
@@ -477,6 +489,7 @@ void http__conn_drop_pipeline(struct http_conn *conn, enum http_abort why)
     struct http_server *server = conn->server;
     struct list *node;
 
+    list_remove(&conn->in_queue);
     conn->outstanding = 0;
     if (conn->reading != NULL)
         http__exchange_free(conn->reading); /* in the pipeline or not: nobody else knows it */

@@ -12,6 +12,7 @@
 #include "http/parser.h"
 
 #define EXCHANGE_ROOM   1536u         /* head and body up to here need no allocation */
+#define HTTP_SHORT_BODY 8192u         /* So much of a body never waits for memory. */
 #define HTTP_INPUT_MAX  (64u * 1024u) /* received and not looked at yet */
 #define HTTP_OUTPUT_LOW (64u * 1024u) /* on_drain is called from here down */
 #define HTTP_OUTPUT_HIGH                                                                           \
@@ -53,6 +54,7 @@ struct exchange {
     uint64_t out_left;                /* of an answer of known length */
     uint8_t *head_bytes, *body_bytes; /* in room or on the heap */
     size_t body_cap, held;            /* of the heap, and counted by the server */
+    size_t reserved;                  /* for its body, by queue.c */
     struct evbuffer *out;             /* the answer until it is its turn; kept for the next use */
     struct http_head head;
     uint8_t room[EXCHANGE_ROOM];
@@ -90,8 +92,10 @@ struct http_conn {
     struct list dirty; /* in the server's list of those to flush */
     struct list idle;  /* in the server's list, while nothing is under way */
     struct list idle_of_source;
-    struct list pipeline;     /* exchanges, oldest first */
-    struct exchange *reading; /* in the pipeline once its head is complete */
+    struct list in_queue;       /* while `reading` waits for a limit */
+    const struct list *turn_in; /* the queue in which it has waited long enough, or NULL */
+    struct list pipeline;       /* exchanges, oldest first */
+    struct exchange *reading;   /* in the pipeline once its head is complete */
     uint32_t outstanding;
     uint32_t requests;
     uint8_t state; /* enum conn_reading */
@@ -133,6 +137,15 @@ bool http__conn_may_take(const struct http_conn *conn);
 void http__conn_count_buffered(struct http_conn *conn);
 /* After bytes were taken from its input: pauses or resumes reading. */
 void http__conn_pace_reading(struct http_conn *conn);
+
+/* queue.c */
+/* For `reading`; the second before `len` more bytes of its body.  False: the connection waits. */
+bool http__queue_acquire_slot(struct http_conn *conn);
+bool http__queue_acquire_body(struct http_conn *conn, size_t len);
+void http__queue_release_body(struct exchange *ex);
+/* Whether http__queue_run has a connection whose wait is over. */
+bool http__queue_is_ready(const struct http_server *server);
+void http__queue_run(struct http_server *server, uint64_t until_us);
 
 /* upload.c */
 void http__upload_begin(struct http_conn *conn, struct exchange *ex);

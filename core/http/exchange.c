@@ -44,6 +44,7 @@ void http__exchange_free(struct exchange *ex)
     if (ex->body_cap > 0)
         free(ex->body_bytes);
     server->held_bytes -= ex->held;
+    http__queue_release_body(ex);
     if (server->spares_count == HTTP_SPARES_MAX) {
         if (ex->out != NULL)
             evbuffer_free(ex->out);
@@ -57,12 +58,12 @@ void http__exchange_free(struct exchange *ex)
 }
 
 /* Counts size bytes before they are taken, so that the limit is one.  One request alone may exceed it:
- * its body has its own limit, and no repetition would find more room. */
+ * its body has its own limit, and no repetition would find more room.  With queues, queue.c keeps it. */
 static int hold(struct exchange *ex, size_t size)
 {
     struct http_server *server = ex->server;
 
-    if (server->held_bytes > ex->held &&
+    if (!server->handler.queues && server->held_bytes > ex->held &&
         server->held_bytes + size > server->config.in_flight_bytes_max)
         return DKV_ETOOBIG;
     server->held_bytes += size;
@@ -192,6 +193,7 @@ bool http_request_park(struct http_request *req)
     server->stats.in_flight--;
     server->stats.waiting++;
     server->parked_bytes += ex->held;
+    http__queue_release_body(ex);
     if (ex->conn != NULL && ex->conn->pipeline.prev == &ex->link)
         ex->conn->has_parked = true;
     return true;

@@ -263,6 +263,8 @@ struct http_handler {
     /* Whether a request is handed over although in_flight_max are: for probes, which ask just then.
      * Some are even then too many (HTTP_URGENT_MAX).  NULL: none is. */
     bool (*is_urgent)(void *ctx, const struct http_request *req);
+    /* Requests beyond in_flight_max or in_flight_bytes_max wait, in place of getting 429. */
+    bool queues;
     /* Appends the body of an error to body and returns its content type.  NULL: RFC 9457
      * problem+json with code and outcome "none". */
     const char *(*error_body)(void *ctx, const struct http_error *error, struct buf *body);

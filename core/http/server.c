@@ -129,6 +129,7 @@ void http_server_flush(struct http_server *server)
         event_del(server->flush);
     server->flush_is_due = false;
     server->is_flushing = true;
+    http__queue_run(server, until_us);
     for (int round = 0; round < FLUSH_ROUNDS && !list_is_empty(&server->dirty); round++) {
         flush_dirty(server, until_us);
         if (server->config.turn_max_us > 0 && server->now_us >= until_us)
@@ -141,7 +142,7 @@ void http_server_flush(struct http_server *server)
     server->accepted_now = server->handshakes_now = 0;
     server->turn_since_us = 0;
     server->is_flushing = false;
-    if (!list_is_empty(&server->dirty)) {
+    if (!list_is_empty(&server->dirty) || http__queue_is_ready(server)) {
         server->flush_is_due = true;
         event_add(server->flush, &at_once);
     }
@@ -205,6 +206,8 @@ struct http_server *http_server_new(const struct http_config *config, struct eve
     list_init(&server->orphans);
     list_init(&server->spares);
     list_init(&server->listeners);
+    for (size_t i = 0; i < HTTP_QUEUES; i++)
+        list_init(&server->queues[i]);
     server->flush = event_new(base, -1, 0, on_flush, server);
     server->sweep = event_new(base, -1, 0, on_sweep, server);
     dkv_assert(server->flush != NULL && server->sweep != NULL);

@@ -23,6 +23,8 @@ struct http_source {
     uint8_t ip[16], ip_len;
 };
 
+enum http_queue { HTTP_QUEUE_URGENT, HTTP_QUEUE_SLOT, HTTP_QUEUE_BODY, HTTP_QUEUES };
+
 struct http_server {
     struct http_config config;
     struct http_handler handler;
@@ -34,10 +36,12 @@ struct http_server {
     uint32_t arrivals_count, handshakes_now;
     struct list orphans, spares;
     uint32_t spares_count;
-    uint64_t held_bytes;     /* of requests */
-    uint64_t parked_bytes;   /* the part of held_bytes that parked requests have */
-    uint64_t unsent_bytes;   /* of long answers that the clients have not taken yet */
-    uint64_t buffered_bytes; /* in the connections' buffers, both ways, when last counted */
+    uint64_t held_bytes;             /* of requests */
+    uint64_t parked_bytes;           /* the part of held_bytes that parked requests have */
+    uint64_t unsent_bytes;           /* of long answers that the clients have not taken yet */
+    uint64_t buffered_bytes;         /* in the connections' buffers, both ways, when last counted */
+    uint64_t reserved_bytes;         /* for long bodies, by queue.c */
+    struct list queues[HTTP_QUEUES]; /* by http_conn.in_queue, the oldest first */
     uint64_t next_id;
     void *per_ip; /* struct http_source: a tree of tsearch(3) */
     struct event *sweep, *flush;

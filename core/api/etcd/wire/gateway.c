@@ -239,12 +239,6 @@ static bool is_page(struct dkv_slice path)
     return slice_is(path, "/health") || slice_is(path, "/version");
 }
 
-bool gateway_is_probe(void *server, const struct http_request *request)
-{
-    (void)server;
-    return is_page(request->path);
-}
-
 /* What follows the version; empty if the path has none. */
 static struct dkv_slice url_of(struct dkv_slice path)
 {
@@ -258,6 +252,15 @@ static struct dkv_slice url_of(struct dkv_slice path)
             return url;
     }
     return (struct dkv_slice){"", 0};
+}
+
+/* Probes, watches and keep-alives pass a burst of other requests. */
+bool gateway_is_urgent(void *server, const struct http_request *request)
+{
+    const struct rpc_method *method =
+        routes_find_url(((struct etcd_server *)server)->routes, url_of(request->path));
+
+    return method != NULL ? method->kind == RPC_BIDIRECTIONAL : is_page(request->path);
 }
 
 static void refuse_path(const struct etcd_server *server, struct http_request *request)

@@ -9,7 +9,7 @@
 
 void gateway_request(void *server, struct http_request *request);
 uint64_t gateway_body_limit(void *server, struct http_request *request);
-bool gateway_is_probe(void *server, const struct http_request *request);
+bool gateway_is_urgent(void *server, const struct http_request *request);
 const char *gateway_error_body(void *server, const struct http_error *error, struct buf *body);
 int gateway_error_status(void *server, const struct http_error *error);
 
