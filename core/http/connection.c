@@ -338,13 +338,18 @@ void http__conn_pace_reading(struct http_conn *conn)
         bufferevent_enable(conn->bev, EV_READ);
 }
 
+void http__conn_set_buffered(struct http_conn *conn, size_t input, size_t output)
+{
+    conn->server->buffered_bytes += input + output - conn->buffered;
+    conn->server->output_bytes += output - conn->output;
+    conn->buffered = input + output;
+    conn->output = output;
+}
+
 void http__conn_count_buffered(struct http_conn *conn)
 {
-    size_t buffered = evbuffer_get_length(bufferevent_get_input(conn->bev)) +
-                      evbuffer_get_length(bufferevent_get_output(conn->bev));
-
-    conn->server->buffered_bytes += buffered - conn->buffered;
-    conn->buffered = buffered;
+    http__conn_set_buffered(conn, evbuffer_get_length(bufferevent_get_input(conn->bev)),
+                            evbuffer_get_length(bufferevent_get_output(conn->bev)));
 }
 
 void http__conn_input(struct http_conn *conn)
@@ -534,7 +539,7 @@ void http__conn_free(struct http_conn *conn)
     struct evbuffer *out = bufferevent_get_output(conn->bev);
 
     http__server_conn_gone(conn->server, conn);
-    conn->server->buffered_bytes -= conn->buffered;
+    http__conn_set_buffered(conn, 0, 0);
     list_remove(&conn->link);
     /* libevent frees a bufferevent in a later turn, and the server may be gone by then. */
     evbuffer_unfreeze(out, 1);

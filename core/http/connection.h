@@ -111,6 +111,7 @@ struct http_conn {
     uint64_t head_since_us, body_since_us, body_last_us, idle_since_us, linger_since_us;
     uint64_t write_since_us, written, discarded;
     size_t buffered;               /* counted in the server's buffered_bytes */
+    size_t output;                 /* and in its output_bytes */
     uint64_t body_limit, body_got; /* body_got: since body_since_us */
     struct http_chunks chunks;
     struct http_upload upload;
@@ -135,6 +136,7 @@ void http__conn_refuse(struct http_conn *conn, int status, const char *code, con
 bool http__conn_may_take(const struct http_conn *conn);
 /* After a change of its buffers, for the server's sum. */
 void http__conn_count_buffered(struct http_conn *conn);
+void http__conn_set_buffered(struct http_conn *conn, size_t input, size_t output);
 /* After bytes were taken from its input: pauses or resumes reading. */
 void http__conn_pace_reading(struct http_conn *conn);
 

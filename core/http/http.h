@@ -276,6 +276,8 @@ struct http_handler {
     /* Once for every answer, also for the server's own; status as for slow.  elapsed_us is
      * HTTP_NOT_TIMED if the request was parked, lengthy or never handed over.  May be NULL. */
     void (*answered)(void *ctx, const struct http_request *req, int status, uint64_t elapsed_us);
+    /* After each flush: the bytes of answers that no socket has taken yet.  May be NULL. */
+    void (*flushed)(void *ctx, uint64_t unsent_bytes);
     /* A connection begins with "PRI * HTTP/2.0".  These bytes are still in the input, and no read
      * callback follows for them.  The callee sets the bufferevent's callbacks and calls
      * http_tunnel_bind; it never frees the bufferevent.  NULL: such a request is malformed. */

@@ -136,6 +136,8 @@ void http_server_flush(struct http_server *server)
             break;
     }
     free_dead(server);
+    if (server->handler.flushed != NULL)
+        server->handler.flushed(server->handler.ctx, server->output_bytes);
     if (server->accepts_after_flush)
         http__listeners_resume(server);
     server->accepts_after_flush = false;

@@ -40,6 +40,7 @@ struct http_server {
     uint64_t parked_bytes;           /* the part of held_bytes that parked requests have */
     uint64_t unsent_bytes;           /* of long answers that the clients have not taken yet */
     uint64_t buffered_bytes;         /* in the connections' buffers, both ways, when last counted */
+    uint64_t output_bytes;           /* the part of buffered_bytes that is on its way out */
     uint64_t reserved_bytes;         /* for long bodies, by queue.c */
     struct list queues[HTTP_QUEUES]; /* by http_conn.in_queue, the oldest first */
     uint64_t next_id;

@@ -24,8 +24,7 @@ static void hand_over(struct http_conn *conn)
     conn->head_since_us = 0;
     http__conn_wakes(conn);
     list_remove(&conn->dirty);
-    server->buffered_bytes -= conn->buffered;
-    conn->buffered = 0;
+    http__conn_set_buffered(conn, 0, 0);
     bufferevent_setcb(conn->bev, NULL, NULL, NULL, NULL);
     server->handler.take_over(server->handler.ctx, &conn->tunnel, conn->bev);
     dkv_assert(conn->state != CONN_TUNNEL || conn->tunnel.ops != NULL);

@@ -214,6 +214,8 @@ static void end_piece(struct range_state *s, int status)
     }
     goes_on = status == DKV_OK && merge(s, past);
     history_past_close(&past);
+    /* A thousand reads may wait for their next turn, and no limit counts their pieces. */
+    buf_fini(&s->piece);
     if (!goes_on) {
         reads_finish_list(op, status);
         return;

@@ -67,6 +67,7 @@ static struct etcd_server *open_server(const struct etcd_config *config,
                                          .queues = true,
                                          .error_body = gateway_error_body,
                                          .error_status = gateway_error_status,
+                                         .flushed = gateway_flushed,
                                          .take_over = grpc_take_over};
     return server;
 }
@@ -98,6 +99,7 @@ static void close_server(struct etcd_server *server)
 {
     grpc_close(server);
     rpc_close_all(server);
+    gateway_flushed(server, 0);
     rest_counts_free(&server->counts);
     event_free(server->turn);
     event_free(server->sweep);

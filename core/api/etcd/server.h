@@ -48,6 +48,7 @@ struct etcd_server {
     struct rpc_lane gateway_lane;    /* for a slot; all connections of the gateway share it */
     size_t calls, request_bytes;     /* in flight */
     size_t reserved_bytes, queued_bytes;
+    size_t gateway_unsent_bytes; /* as last counted */
 
     /* grpc.c */
     struct list connections, dirty;

@@ -191,6 +191,11 @@ static void write_output(struct rpc *rpc)
     buf_fini(&piece);
 }
 
+void gateway_flushed(void *server, uint64_t unsent_bytes)
+{
+    rpc_count_held(&((struct etcd_server *)server)->gateway_unsent_bytes, unsent_bytes);
+}
+
 static void on_drain(struct http_request *request)
 {
     struct rpc *rpc = request->user;

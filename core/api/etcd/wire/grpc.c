@@ -22,6 +22,7 @@ static void free_connection(struct grpc_connection *c)
 {
     while (!list_is_empty(&c->rpcs))
         rpc_detach(container_of(c->rpcs.next, struct rpc, in_channel));
+    rpc_count_held(&c->held_bytes, 0);
     nghttp2_session_del(c->session);
     list_remove(&c->link);
     list_remove(&c->in_dirty);
@@ -97,6 +98,7 @@ static bool flush_connection(struct grpc_connection *c)
         close_connection(c);
         return true;
     }
+    rpc_count_held(&c->held_bytes, unsent_bytes(c));
     pace_reading(c);
     if (!is_full || unsent_bytes(c) >= GRPC_OUTPUT_HIGH)
         return true;

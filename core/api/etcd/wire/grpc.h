@@ -46,6 +46,7 @@ struct grpc_connection {
     uint64_t active_us;       /* when it last had a call */
     uint64_t queued, written; /* bytes: given to the socket's buffer, and gone from it at a sweep */
     uint64_t written_us;
+    size_t held_bytes; /* of the socket's buffer, as last counted */
 };
 
 void grpc__mark(struct grpc_connection *connection);

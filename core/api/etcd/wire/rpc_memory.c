@@ -40,9 +40,12 @@ static void recount(size_t *sum, size_t *counted, size_t len)
     *counted = len;
 }
 
+/* On the gateway, which has no shares, base64 will add a third. */
 static size_t response_bytes(const struct rpc *rpc)
 {
-    return evbuffer_get_length(rpc->output) + rpc->state_bytes;
+    size_t len = evbuffer_get_length(rpc->output) + rpc->state_bytes;
+
+    return rpc->share == NULL ? len + len / 3 : len;
 }
 
 void rpc__count_bytes(struct rpc *rpc)
