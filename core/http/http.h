@@ -185,6 +185,9 @@ struct evbuffer *http_reply_buffer(struct http_request *req);
 /* DKV_OK; DKV_PENDING when taken, but the client is slow: go on after on_drain; DKV_ECANCELED when
  * nobody wants the body: go to http_reply_end. */
 int http_reply_chunk(struct http_request *req, const void *data, size_t len);
+/* The same for a chunk that begins with the content of `first`, which is moved.  That may be NULL. */
+int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, const void *data,
+                           size_t len);
 /* For streams that can wait, and of which there may be thousands.  False while unread answers fill
  * half of in_flight_bytes_max, unless the chunk is short and this client keeps up.  No on_drain follows. */
 bool http_reply_has_room(const struct http_request *req, size_t len);

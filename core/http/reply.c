@@ -370,7 +370,7 @@ struct evbuffer *http_reply_buffer(struct http_request *req)
     return target_of(ex);
 }
 
-static void add_chunk(struct evbuffer *out, const void *data, size_t len)
+static void add_chunk_size(struct evbuffer *out, size_t len)
 {
     static const char hex[] = "0123456789abcdef";
     char size[18];
@@ -381,33 +381,40 @@ static void add_chunk(struct evbuffer *out, const void *data, size_t len)
     for (; left > 0; left >>= 4)
         size[--n] = hex[left & 15];
     evbuffer_add(out, size + n, sizeof(size) - n);
-    evbuffer_add(out, data, len);
-    evbuffer_add(out, "\r\n", 2);
 }
 
-int http_reply_chunk(struct http_request *req, const void *data, size_t len)
+int http_reply_chunk_after(struct http_request *req, struct evbuffer *first, const void *data,
+                           size_t len)
 {
+    size_t total = len + (first != NULL ? evbuffer_get_length(first) : 0);
     struct exchange *ex = exchange_of(req);
     struct evbuffer *out;
 
     dkv_assert(ex->state == EXCHANGE_ANSWERING);
     if (ex->conn == NULL || ex->out_bodiless)
         return DKV_ECANCELED;
-    if (len == 0)
+    if (total == 0)
         return DKV_OK; /* a chunk without data would be the last */
     out = target_of(ex);
     if (ex->out_chunked) {
-        add_chunk(out, data, len);
-    } else {
-        if (ex->out_left != HTTP_LENGTH_CHUNKED) {
-            dkv_assert(len <= ex->out_left);
-            ex->out_left -= len;
-        }
-        evbuffer_add(out, data, len);
+        add_chunk_size(out, total);
+    } else if (ex->out_left != HTTP_LENGTH_CHUNKED) {
+        dkv_assert(total <= ex->out_left);
+        ex->out_left -= total;
     }
+    if (first != NULL)
+        evbuffer_add_buffer(out, first);
+    evbuffer_add(out, data, len);
+    if (ex->out_chunked)
+        evbuffer_add(out, "\r\n", 2);
     http__server_mark(ex->server, ex->conn);
     ex->wants_drain = evbuffer_get_length(out) > HTTP_OUTPUT_HIGH || !is_turn(ex);
     return ex->wants_drain ? DKV_PENDING : DKV_OK;
+}
+
+int http_reply_chunk(struct http_request *req, const void *data, size_t len)
+{
+    return http_reply_chunk_after(req, NULL, data, len);
 }
 
 bool http_reply_has_room(const struct http_request *req, size_t len)

@@ -18,6 +18,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
     server->now_us = server->clock_us();
     rpc_run_due(server);
     rpc_run_queued(server);
+    rpc_continue_sweep(server);
 }
 
 static void on_sweep(evutil_socket_t fd, short what, void *arg)

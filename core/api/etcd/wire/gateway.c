@@ -21,6 +21,9 @@ static const char content_type[] = "application/json";
 struct exchange {
     struct http_request *request;
     struct json_writer writer;
+    /* The JSON so far of a stream's long message, or NULL, and its length as last counted. */
+    struct evbuffer *partial;
+    size_t partial_bytes;
     bool waits_for_drain;
     bool is_replying; /* The server is being called, and may call back. */
     bool has_lost_client;
@@ -81,6 +84,23 @@ static bool is_stream(const struct rpc *rpc)
     return rpc->method->kind != RPC_UNARY;
 }
 
+/* Some clients parse a stream chunk by chunk, so each of its messages is one chunk. */
+static void add_to_partial(struct exchange *x, const struct buf *piece)
+{
+    if (x->partial == NULL)
+        x->partial = message_buffer_new();
+    message_add_bytes(x->partial, piece->data, piece->len);
+    rpc_count_held(&x->partial_bytes, evbuffer_get_length(x->partial));
+}
+
+static void free_partial(struct exchange *x)
+{
+    if (x->partial != NULL)
+        evbuffer_free(x->partial);
+    x->partial = NULL;
+    rpc_count_held(&x->partial_bytes, 0);
+}
+
 /* Gives the request, which the caller answers. */
 static struct http_request *detach(struct rpc *rpc)
 {
@@ -90,6 +110,7 @@ static struct http_request *detach(struct rpc *rpc)
     request->on_abort = NULL;
     request->on_drain = NULL;
     rpc_detach(rpc);
+    free_partial(x);
     free(x);
     return request;
 }
@@ -122,14 +143,14 @@ static void send_chunk(struct rpc *rpc, const struct buf *chunk)
     if (!rpc->has_begun_response)
         http_reply_start(x->request, 200, &fields, HTTP_LENGTH_CHUNKED);
     rpc->has_begun_response = true;
-    status = http_reply_chunk(x->request, chunk->data, chunk->len);
+    status = http_reply_chunk_after(x->request, x->partial, chunk->data, chunk->len);
+    free_partial(x);
     x->is_replying = false;
     x->waits_for_drain = status == DKV_PENDING;
     if (status == DKV_ECANCELED || x->has_lost_client)
         reset(rpc);
 }
 
-/* Some clients parse a stream chunk by chunk, so each of its messages is one piece. */
 static void write_piece(struct rpc *rpc, struct buf *to)
 {
     struct json_writer *writer = &((struct exchange *)rpc->channel)->writer;
@@ -141,8 +162,8 @@ static void write_piece(struct rpc *rpc, struct buf *to)
         buf_add_text(to, is_stream(rpc) ? "{\"result\":" : "");
         json_writer_begin(writer, rpc->method->response, rpc_message_len(prefix), to);
     }
-    json_writer_run(writer, rpc->output, to, is_stream(rpc) ? SIZE_MAX : PIECE_BYTES);
-    buf_add_text(to, is_stream(rpc) ? "}\n" : "");
+    json_writer_run(writer, rpc->output, to, PIECE_BYTES);
+    buf_add_text(to, is_stream(rpc) && writer->depth == 0 ? "}\n" : "");
     rpc_output_taken(rpc);
 }
 
@@ -183,6 +204,8 @@ static void write_output(struct rpc *rpc)
         written += piece.len;
         if (!is_stream(rpc) && !rpc->has_begun_response && evbuffer_get_length(rpc->output) == 0)
             reply_whole(rpc, &piece);
+        else if (is_stream(rpc) && ((struct exchange *)rpc->channel)->writer.depth > 0)
+            add_to_partial(rpc->channel, &piece);
         else
             send_chunk(rpc, &piece);
     }

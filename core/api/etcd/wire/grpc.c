@@ -11,7 +11,9 @@ enum {
     STREAMS_MAX = 4096,
     CONNECTION_WINDOW_BYTES = 4 << 20,
     WRITES_PER_FLUSH = 4,
-    READ_BYTES_MAX = 256 << 10,
+    FLUSH_US = 5 * 1000,
+    CLOSES_PER_SWEEP = 256,
+    READ_BYTES_MAX = 64 << 10,
     /* Each frame of a client can ask for one of ours, which waits in nghttp2 until it reads. */
     QUEUED_FRAMES_MAX = 1024
 };
@@ -80,15 +82,15 @@ static void pace_reading(struct grpc_connection *c)
     c->is_paused = is_clogged;
 }
 
-/* False: the socket would take more, but others have their turn first. */
-static bool flush_connection(struct grpc_connection *c)
+/* It stays marked if the socket would take more, because others have their turn first. */
+static void flush_connection(struct grpc_connection *c)
 {
     bool is_full = true;
 
     for (int i = 0; i < WRITES_PER_FLUSH && is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH; i++) {
         if (!take_frames(c)) {
             close_connection(c);
-            return true;
+            return;
         }
         is_full = unsent_bytes(c) >= GRPC_OUTPUT_HIGH;
         http_tunnel_flush(c->tunnel);
@@ -96,26 +98,33 @@ static bool flush_connection(struct grpc_connection *c)
     if (!nghttp2_session_want_read(c->session) && !nghttp2_session_want_write(c->session) &&
         unsent_bytes(c) == 0) {
         close_connection(c);
-        return true;
+        return;
     }
     rpc_count_held(&c->held_bytes, unsent_bytes(c));
     pace_reading(c);
-    if (!is_full || unsent_bytes(c) >= GRPC_OUTPUT_HIGH)
-        return true;
-    grpc__mark(c);
-    return false;
+    if (is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH)
+        grpc__mark(c);
 }
 
+/* A node that stops may have no further turn. */
 void grpc_flush(struct etcd_server *server)
 {
     struct list dirty, *node;
-    bool is_done = true;
+    uint64_t until_us;
 
+    if (list_is_empty(&server->dirty))
+        return;
+    until_us = server->draining_us != 0 ? UINT64_MAX : server->clock_us() + FLUSH_US;
     list_init(&dirty);
     list_splice(&dirty, &server->dirty);
-    while ((node = list_pop(&dirty)) != NULL)
-        is_done &= flush_connection(container_of(node, struct grpc_connection, in_dirty));
-    if (!is_done)
+    while ((node = list_pop(&dirty)) != NULL) {
+        flush_connection(container_of(node, struct grpc_connection, in_dirty));
+        if (server->clock_us() >= until_us)
+            break;
+    }
+    list_splice(&dirty, &server->dirty);
+    list_splice(&server->dirty, &dirty);
+    if (!list_is_empty(&server->dirty))
         etcd_server_want_turn(server);
 }
 
@@ -218,12 +227,15 @@ static bool is_overdue(struct grpc_connection *c)
 
 void grpc_sweep(struct etcd_server *server)
 {
+    unsigned closed = 0;
+
     for (struct list *at = server->connections.next, *next; at != &server->connections; at = next) {
         struct grpc_connection *c = container_of(at, struct grpc_connection, link);
 
         next = at->next;
-        if (!is_overdue(c))
+        if (!is_overdue(c) || closed == CLOSES_PER_SWEEP)
             continue;
+        closed++;
         say_goaway(c);
         (void)take_frames(c);
         close_connection(c);

@@ -31,6 +31,7 @@ struct json_writer {
     } levels[JSON_DEPTH_MAX];
     size_t depth; /* 0: the message is complete */
     uint64_t position;
+    uint64_t bytes_left; /* of the field of bytes that is being written */
 };
 
 void json_writer_begin(struct json_writer *writer, const ProtobufCMessageDescriptor *type,

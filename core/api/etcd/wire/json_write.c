@@ -71,20 +71,38 @@ static void add_number(const ProtobufCFieldDescriptor *field, uint64_t value, st
     buf_add_text(to, text);
 }
 
-static void add_bytes(struct json_writer *w, const ProtobufCFieldDescriptor *field, size_t len,
-                      struct evbuffer *from, struct buf *to)
+static const void *peek(struct evbuffer *from, size_t len)
 {
     const void *data = len > 0 ? (const void *)evbuffer_pullup(from, (ev_ssize_t)len) : "";
 
     dkv_assert(data != NULL);
-    if (field->type == PROTOBUF_C_TYPE_STRING) {
-        text_add_go_string(to, data, len);
-    } else {
-        buf_add_u8(to, '"');
-        text_add_base64(to, data, len);
-        buf_add_u8(to, '"');
-    }
+    return data;
+}
+
+static void continue_bytes(struct json_writer *w, struct evbuffer *from, struct buf *to)
+{
+    /* A multiple of three needs no padding. */
+    enum { PART_BYTES = 48 << 10 };
+    size_t len = w->bytes_left < PART_BYTES ? w->bytes_left : PART_BYTES;
+
+    text_add_base64(to, peek(from, len), len);
     drop(w, from, len);
+    w->bytes_left -= len;
+    if (w->bytes_left == 0)
+        buf_add_u8(to, '"');
+}
+
+static void add_bytes(struct json_writer *w, const ProtobufCFieldDescriptor *field, size_t len,
+                      struct evbuffer *from, struct buf *to)
+{
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        text_add_go_string(to, peek(from, len), len);
+        drop(w, from, len);
+        return;
+    }
+    buf_add_u8(to, '"');
+    w->bytes_left = len;
+    continue_bytes(w, from, to);
 }
 
 static void add_field(struct json_writer *w, struct evbuffer *from, struct buf *to)
@@ -122,10 +140,12 @@ void json_writer_run(struct json_writer *writer, struct evbuffer *from, struct b
             end_list(level, to);
             buf_add_u8(to, '}');
             writer->depth--;
-        } else if (to->len < until) {
-            add_field(writer, from, to);
-        } else {
+        } else if (to->len >= until) {
             return;
+        } else if (writer->bytes_left > 0) {
+            continue_bytes(writer, from, to);
+        } else {
+            add_field(writer, from, to);
         }
     }
 }

@@ -118,6 +118,7 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     list_init(&rpc->in_channel);
     list_init(&rpc->in_lane);
     list_push(&server->rpcs, &rpc->link);
+    server->rpc_count++;
     service_op_init(&rpc->op, server->service, &front_end);
     rpc__count_bytes(rpc);
     return rpc;
@@ -497,17 +498,30 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
         rpc_end(rpc, DKV_ECANCELED);
 }
 
-void rpc_sweep(struct etcd_server *server)
+/* Each call moves to the end of the list, so the next turn goes on with the first. */
+void rpc_continue_sweep(struct etcd_server *server)
 {
     bool is_leaderless = etcd_server_is_leaderless(server);
-    struct list unseen, *node;
+    uint64_t until_us = server->clock_us() + TURN_US;
 
-    list_init(&unseen);
-    list_splice(&unseen, &server->rpcs);
-    while ((node = list_pop(&unseen)) != NULL) {
+    for (; server->unswept > 0 && !list_is_empty(&server->rpcs); server->unswept--) {
+        struct list *node = server->rpcs.next;
+
+        list_remove(node);
         list_push(&server->rpcs, node);
         sweep_call(container_of(node, struct rpc, link), is_leaderless);
+        if (server->clock_us() >= until_us) {
+            etcd_server_want_turn(server);
+            return;
+        }
     }
+    server->unswept = 0;
+}
+
+void rpc_sweep(struct etcd_server *server)
+{
+    server->unswept = server->rpc_count;
+    rpc_continue_sweep(server);
 }
 
 /* --- freeing --- */
@@ -525,6 +539,7 @@ void rpc_recycle(struct etcd_server *server)
 
         next = at->next;
         list_remove(at);
+        server->rpc_count--;
         explicit_bzero(rpc->secret, rpc->secret_len);
         free(rpc->state);
         if (server->spare_count == SPARE_MAX) {

@@ -198,6 +198,8 @@ bool rpc_may_dequeue(const struct etcd_server *server);
 void rpc_run_queued(struct etcd_server *server);
 /* Ends the calls whose time is over, and those that a stopping node does not wait for. */
 void rpc_sweep(struct etcd_server *server);
+/* In each turn: does what did not fit into the last. */
+void rpc_continue_sweep(struct etcd_server *server);
 void rpc_recycle(struct etcd_server *server);
 void rpc_close_all(struct etcd_server *server);
 
