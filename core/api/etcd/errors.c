@@ -91,20 +91,21 @@ struct etcd_error etcd_error_of(int status)
 static const struct {
     const char *name;
     int http_status;
+    const char *http_reason;
 } codes[] = {
-    [GRPC_OK] = {"OK", 200},
-    [GRPC_CANCELED] = {"Canceled", 499},
-    [GRPC_UNKNOWN] = {"Unknown", 500},
-    [GRPC_INVALID_ARGUMENT] = {"InvalidArgument", 400},
-    [GRPC_NOT_FOUND] = {"NotFound", 404},
-    [GRPC_PERMISSION_DENIED] = {"PermissionDenied", 403},
-    [GRPC_RESOURCE_EXHAUSTED] = {"ResourceExhausted", 429},
-    [GRPC_FAILED_PRECONDITION] = {"FailedPrecondition", 412},
-    [GRPC_OUT_OF_RANGE] = {"OutOfRange", 400},
-    [GRPC_UNIMPLEMENTED] = {"Unimplemented", 501},
-    [GRPC_INTERNAL] = {"Internal", 500},
-    [GRPC_UNAVAILABLE] = {"Unavailable", 503},
-    [GRPC_UNAUTHENTICATED] = {"Unauthenticated", 401},
+    [GRPC_OK] = {"OK", 200, "OK"},
+    [GRPC_CANCELED] = {"Canceled", 499, "Client Closed Request"},
+    [GRPC_UNKNOWN] = {"Unknown", 500, "Internal Server Error"},
+    [GRPC_INVALID_ARGUMENT] = {"InvalidArgument", 400, "Bad Request"},
+    [GRPC_NOT_FOUND] = {"NotFound", 404, "Not Found"},
+    [GRPC_PERMISSION_DENIED] = {"PermissionDenied", 403, "Forbidden"},
+    [GRPC_RESOURCE_EXHAUSTED] = {"ResourceExhausted", 429, "Too Many Requests"},
+    [GRPC_FAILED_PRECONDITION] = {"FailedPrecondition", 412, "Precondition Failed"},
+    [GRPC_OUT_OF_RANGE] = {"OutOfRange", 400, "Bad Request"},
+    [GRPC_UNIMPLEMENTED] = {"Unimplemented", 501, "Not Implemented"},
+    [GRPC_INTERNAL] = {"Internal", 500, "Internal Server Error"},
+    [GRPC_UNAVAILABLE] = {"Unavailable", 503, "Service Unavailable"},
+    [GRPC_UNAUTHENTICATED] = {"Unauthenticated", 401, "Unauthorized"},
 };
 
 const char *etcd_code_name(enum grpc_code code)
@@ -115,4 +116,9 @@ const char *etcd_code_name(enum grpc_code code)
 int etcd_code_http_status(enum grpc_code code)
 {
     return codes[code].http_status;
+}
+
+const char *etcd_code_http_reason(enum grpc_code code)
+{
+    return codes[code].http_reason;
 }

@@ -48,5 +48,6 @@ struct etcd_error etcd_error_of(int status);
 /* The name that Go gives the code, and the HTTP status of the gateway. */
 const char *etcd_code_name(enum grpc_code code);
 int etcd_code_http_status(enum grpc_code code);
+const char *etcd_code_http_reason(enum grpc_code code);
 
 #endif

@@ -36,7 +36,8 @@ static void add_error(struct buf *to, enum grpc_code code, const char *text, boo
 {
     buf_add_text(to, "{\"error\":");
     if (is_stream)
-        buf_addf(to, "{\"grpc_code\":%d,\"http_code\":%d", code, etcd_code_http_status(code));
+        buf_addf(to, "{\"grpc_code\":%d,\"http_code\":%d,\"http_status\":\"%s\"", code,
+                 etcd_code_http_status(code), etcd_code_http_reason(code));
     else
         text_add_go_string(to, text, strlen(text));
     buf_addf(to, ",\"code\":%d,\"message\":", code);
