@@ -51,6 +51,7 @@ struct exchange {
     bool wants_drain;
     int out_status;                   /* 0: no answer yet */
     uint64_t handed_us;               /* when the handler got it */
+    uint64_t arrived_us;              /* when its head was complete */
     uint64_t out_left;                /* of an answer of known length */
     uint8_t *head_bytes, *body_bytes; /* in room or on the heap */
     size_t body_cap, held;            /* of the heap, and counted by the server */

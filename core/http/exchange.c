@@ -150,6 +150,7 @@ void http__exchange_publish(struct exchange *ex)
     if (head->has_query)
         req->query = slice_of(ex, head->query);
     req->id = ++ex->server->next_id;
+    ex->arrived_us = ex->server->now_us;
 }
 
 void http__exchange_leave_handler(struct exchange *ex)
@@ -273,6 +274,11 @@ uint64_t http_request_age_us(const struct http_request *req)
     const struct exchange *ex = exchange_of(req);
 
     return http__now(ex->server) - ex->handed_us;
+}
+
+uint64_t http_request_delay_us(const struct http_request *req)
+{
+    return exchange_of(req)->handed_us - exchange_of(req)->arrived_us;
 }
 
 const char *http_method_text(enum http_method method)

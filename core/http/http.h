@@ -102,6 +102,8 @@ struct dkv_slice http_request_header(const struct http_request *req, const char 
 bool http_request_header_at(const struct http_request *req, size_t position,
                             struct dkv_slice *name_out, struct dkv_slice *value_out);
 uint64_t http_request_age_us(const struct http_request *req); /* since it was handed over */
+/* From the end of its head until it was handed over. */
+uint64_t http_request_delay_us(const struct http_request *req);
 /* False when nobody will read the answer.  It has to be given all the same. */
 bool http_request_has_client(const struct http_request *req);
 /* The client sends no more, or is gone: on_abort has been called, or would have been. */

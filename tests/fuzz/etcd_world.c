@@ -303,6 +303,7 @@ bool etcd_world_knows_code(long long code)
 {
     static const enum grpc_code known[] = {GRPC_OK,
                                            GRPC_INVALID_ARGUMENT,
+                                           GRPC_DEADLINE_EXCEEDED,
                                            GRPC_NOT_FOUND,
                                            GRPC_PERMISSION_DENIED,
                                            GRPC_RESOURCE_EXHAUSTED,

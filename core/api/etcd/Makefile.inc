@@ -38,6 +38,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
     core/api/etcd/wire/rpc_memory.c \
     core/api/etcd/wire/rpc_queue.c \
+    core/api/etcd/wire/rpc_deadline.c \
     core/api/etcd/wire/rpc_input.c \
     core/api/etcd/wire/rpc_settle.c
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)

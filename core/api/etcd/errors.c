@@ -97,6 +97,7 @@ static const struct {
     [GRPC_CANCELED] = {"Canceled", 499, "Client Closed Request"},
     [GRPC_UNKNOWN] = {"Unknown", 500, "Internal Server Error"},
     [GRPC_INVALID_ARGUMENT] = {"InvalidArgument", 400, "Bad Request"},
+    [GRPC_DEADLINE_EXCEEDED] = {"DeadlineExceeded", 504, "Gateway Timeout"},
     [GRPC_NOT_FOUND] = {"NotFound", 404, "Not Found"},
     [GRPC_PERMISSION_DENIED] = {"PermissionDenied", 403, "Forbidden"},
     [GRPC_RESOURCE_EXHAUSTED] = {"ResourceExhausted", 429, "Too Many Requests"},

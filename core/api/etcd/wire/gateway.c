@@ -405,6 +405,18 @@ static int read_body(const struct rpc *rpc, struct dkv_slice body, struct buf *t
     }
 }
 
+static int take_timeout(struct rpc *rpc, const struct http_request *request, char *why)
+{
+    struct dkv_slice timeout = http_request_header(request, "Grpc-Timeout");
+
+    /* To etcd's gateway a timeout of zero is none. */
+    if (timeout.len == 0 || (timeout.len == 2 && slice_begins_with(timeout, "0")) ||
+        rpc_set_timeout(rpc, timeout, http_request_delay_us(request)))
+        return DKV_OK;
+    (void)snprintf(why, JSON_WHY_MAX, RPC_BAD_TIMEOUT);
+    return DKV_EINVAL;
+}
+
 void gateway_request(void *server, struct http_request *request)
 {
     struct rpc *rpc = begin_call(server, request);
@@ -414,7 +426,9 @@ void gateway_request(void *server, struct http_request *request)
 
     if (rpc == NULL)
         return;
-    status = read_body(rpc, request->body, &messages, why);
+    status = take_timeout(rpc, request, why);
+    if (status == DKV_OK)
+        status = read_body(rpc, request->body, &messages, why);
     if (status == DKV_OK && rpc->method->outlives_input && !http_request_park(request))
         status = DKV_ENOMEM;
     if (rpc->method->kind == RPC_SERVER_STREAM)

@@ -29,7 +29,7 @@ struct grpc_headers {
     const struct rpc_method *method;
     const char *advice; /* for a path that is no method */
     size_t bytes;
-    bool is_post, is_grpc;
+    bool is_post, is_grpc, has_bad_timeout;
 };
 
 struct grpc_connection {

@@ -26,9 +26,11 @@ static nghttp2_nv field(const char *name, const char *value, uint8_t flags)
                         NGHTTP2_NV_FLAG_NO_COPY_NAME | flags};
 }
 
-static size_t add_head(nghttp2_nv *to, const char *http_status)
+static size_t add_head(nghttp2_nv *to, const struct rpc *rpc, char http_status[4])
 {
-    to[0] = field(":status", http_status, NGHTTP2_NV_FLAG_NO_COPY_VALUE);
+    if (rpc->http_status != 0)
+        (void)snprintf(http_status, 4, "%u", (unsigned)rpc->http_status % 1000);
+    to[0] = field(":status", rpc->http_status != 0 ? http_status : "200", 0);
     to[1] = field("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
     return 2;
 }
@@ -114,6 +116,7 @@ static void wake(struct rpc *rpc)
     struct grpc_connection *c = connection_of(rpc);
     bool has_data = evbuffer_get_length(rpc->output) > 0;
     struct trailer_text text;
+    char http_status[4];
     nghttp2_nv fields[4];
     size_t count;
 
@@ -123,7 +126,7 @@ static void wake(struct rpc *rpc)
         return;
     }
     rpc->has_begun_response = true;
-    count = add_head(fields, rpc->http_status == 0 ? "200" : "415");
+    count = add_head(fields, rpc, http_status);
     /* An end without a message is one HEADERS frame, which clients need for their retries. */
     if (!has_data)
         count += add_trailers(fields + count, rpc, &text);
@@ -230,6 +233,8 @@ static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice
     } else if (slice_is(name, "token") ||
                (slice_is(name, "authorization") && rpc->secret_kind == CREDENTIALS_NONE)) {
         rpc_set_secret(rpc, value);
+    } else if (slice_is(name, "grpc-timeout")) {
+        headers->has_bad_timeout = !rpc_set_timeout(rpc, value, 0);
     } else if (slice_is(name, "hasleader")) {
         rpc->requires_leader = slice_is(value, "true");
     }
@@ -260,6 +265,9 @@ static void begin_call(struct rpc *rpc)
         rpc->http_status = 415;
         rpc_fail(rpc, GRPC_INVALID_ARGUMENT,
                  "dkv: HTTP/2 on this port is for gRPC; the JSON gateway speaks HTTP/1.1");
+    } else if (headers->has_bad_timeout) {
+        rpc->http_status = 400;
+        rpc_fail(rpc, GRPC_INTERNAL, "dkv: " RPC_BAD_TIMEOUT);
     } else if (headers->method == NULL) {
         rpc_fail(rpc, GRPC_UNIMPLEMENTED, "dkv: %s",
                  headers->advice != NULL ? headers->advice

@@ -489,6 +489,8 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
         rpc->transport->reset(rpc);
     else if (rpc->has_ended)
         return;
+    else if (rpc__is_past_deadline(rpc))
+        rpc__end_for_deadline(rpc);
     else if (rpc__is_input_late(rpc))
         rpc_end(rpc, ETCD_ESLOW_REQUEST);
     else if (kind == RPC_BIDIRECTIONAL && rpc->requires_leader && is_leaderless)

@@ -108,9 +108,10 @@ struct rpc {
     size_t reserved_bytes;                          /* for its request, until that is in flight */
     size_t held_bytes, request_bytes, queued_bytes; /* as last counted */
     uint64_t began_us;
-    uint64_t since_us;  /* of the present request, or of its last progress */
-    uint64_t input_us;  /* of the last bytes from the client */
-    uint64_t output_us; /* since when the output has not moved */
+    uint64_t deadline_us; /* 0: none */
+    uint64_t since_us;    /* of the present request, or of its last progress */
+    uint64_t input_us;    /* of the last bytes from the client */
+    uint64_t output_us;   /* since when the output has not moved */
 
     struct service_op op;
     struct evbuffer *output;
@@ -147,6 +148,9 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
                     void *channel, struct rpc_share *share);
 /* Takes a token, with or without "Bearer ". */
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
+/* Takes a value of grpc-timeout, of which passed_us have passed.  False: it is malformed. */
+bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_us);
+#define RPC_BAD_TIMEOUT "grpc-timeout takes up to 8 digits and one of the units H, M, S, m, u and n"
 /* After the metadata.  False: the caller is refused, and the call has ended. */
 bool rpc_begin(struct rpc *rpc, const struct rpc_method *method);
 void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len);
@@ -221,5 +225,7 @@ void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 void rpc__take_input(struct rpc *rpc);
 void rpc__handle_when_settled(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);
+bool rpc__is_past_deadline(const struct rpc *rpc);
+void rpc__end_for_deadline(struct rpc *rpc);
 
 #endif

@@ -54,8 +54,25 @@ static int unpack(struct rpc *rpc, struct dkv_slice message)
     return message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
 }
 
+/* Since the call began, its token may have expired or been revoked, and the leader may be gone. */
+static int readmit(struct rpc *rpc)
+{
+    if (rpc->server->now_us == rpc->began_us)
+        return DKV_OK;
+    if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
+        return DKV_EUNAVAIL;
+    return rpc->method->needs == NEEDS_NOTHING ? DKV_OK
+                                               : service_admit(&rpc->op, rpc->method->needs);
+}
+
 static void dispatch(struct rpc *rpc)
 {
+    if (rpc__is_past_deadline(rpc)) {
+        rpc__end_for_deadline(rpc);
+        return;
+    }
+    if (!rpc_goes_on(rpc, readmit(rpc)))
+        return;
     rpc->is_busy = true;
     rpc->since_us = rpc->server->now_us;
     rpc__handle_when_settled(rpc);
