@@ -42,6 +42,7 @@ struct etcd_server {
     struct list over;  /* to be reused after the flush, when no caller can know them any more */
     struct list spare; /* to be reused now */
     size_t spare_count;
+    size_t canceled;  /* calls without a client that the service has not released yet */
     size_t rpc_count; /* in `rpcs` and `over` */
     size_t unswept;   /* calls that the sweep has yet to look at */
 

@@ -1,5 +1,6 @@
 #include "api/etcd/wire/grpc.h"
 
+#include <dlfcn.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <stdlib.h>
@@ -177,6 +178,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     static const struct http_tunnel_ops ops = {.lost = on_lost};
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_METADATA_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, RPC_FIRST_WINDOW_BYTES}};
     struct grpc_connection *c = xcalloc(1, sizeof(*c));
     int failed;
@@ -248,6 +250,23 @@ void grpc_drain(struct etcd_server *server)
         say_goaway(container_of(at, struct grpc_connection, link));
 }
 
+/* nghttp2 ends a connection after 1,000 cancellations in a burst, or at long metadata.  Here
+ * rpc__may_open and GRPC_METADATA_MAX bound both, and fail only calls.  Distributions have added
+ * these limits to older versions, so only the library at hand can say whether it has them. */
+static void relax_limits(nghttp2_option *options)
+{
+    enum { CONTINUATIONS_MAX = 64 };
+    void (*set_reset_rate)(nghttp2_option *, uint64_t burst, uint64_t rate);
+    void (*set_continuations)(nghttp2_option *, size_t);
+
+    *(void **)&set_reset_rate = dlsym(RTLD_DEFAULT, "nghttp2_option_set_stream_reset_rate_limit");
+    *(void **)&set_continuations = dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_continuations");
+    if (set_reset_rate != NULL)
+        set_reset_rate(options, UINT32_MAX, UINT32_MAX);
+    if (set_continuations != NULL)
+        set_continuations(options, CONTINUATIONS_MAX);
+}
+
 void grpc_open(struct etcd_server *server)
 {
     int failed =
@@ -261,6 +280,7 @@ void grpc_open(struct etcd_server *server)
     nghttp2_option_set_no_http_messaging(server->options, 1);
     nghttp2_option_set_no_auto_window_update(server->options, 1);
     nghttp2_option_set_no_closed_streams(server->options, 1);
+    relax_limits(server->options);
 }
 
 void grpc_close(struct etcd_server *server)

@@ -24,6 +24,9 @@ void grpc_close(struct etcd_server *server);
 /* What waits for the socket is ahead of every watch on the connection, so it is kept short. */
 enum { GRPC_OUTPUT_HIGH = 256 << 10 };
 
+/* Clients are told, because nghttp2 ends the connection at a single field that is longer. */
+enum { GRPC_METADATA_MAX = 64 << 10 };
+
 /* The headers of the stream that is being opened.  HTTP/2 sends those of one stream at a time. */
 struct grpc_headers {
     const struct rpc_method *method;

@@ -11,7 +11,7 @@
 #include "api/etcd/wire/routes.h"
 #include "http/http.h"
 
-enum { FRAME_HEADER_BYTES = 9, HEADER_BYTES_MAX = 32 << 10, COPIED_DATA_MAX = 4 << 10 };
+enum { FRAME_HEADER_BYTES = 9, COPIED_DATA_MAX = 4 << 10 };
 
 static struct grpc_connection *connection_of(const struct rpc *rpc)
 {
@@ -32,7 +32,10 @@ static size_t add_head(nghttp2_nv *to, const struct rpc *rpc, char http_status[4
         (void)snprintf(http_status, 4, "%u", (unsigned)rpc->http_status % 1000);
     to[0] = field(":status", rpc->http_status != 0 ? http_status : "200", 0);
     to[1] = field("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
-    return 2;
+    if (!rpc->has_encoding)
+        return 2;
+    to[2] = field("grpc-accept-encoding", "identity", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
+    return 3;
 }
 
 struct trailer_text {
@@ -117,7 +120,7 @@ static void wake(struct rpc *rpc)
     bool has_data = evbuffer_get_length(rpc->output) > 0;
     struct trailer_text text;
     char http_status[4];
-    nghttp2_nv fields[4];
+    nghttp2_nv fields[5];
     size_t count;
 
     grpc__mark(c);
@@ -235,6 +238,8 @@ static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice
         rpc_set_secret(rpc, value);
     } else if (slice_is(name, "grpc-timeout")) {
         headers->has_bad_timeout = !rpc_set_timeout(rpc, value, 0);
+    } else if (slice_is(name, "grpc-encoding")) {
+        rpc->has_encoding = value.len > 0 && !slice_is(value, "identity");
     } else if (slice_is(name, "hasleader")) {
         rpc->requires_leader = slice_is(value, "true");
     }
@@ -250,9 +255,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 
     (void)flags;
     c->headers.bytes += name_len + value_len + FIELD_OVERHEAD;
-    if (c->headers.bytes > HEADER_BYTES_MAX)
-        return NGHTTP2_ERR_CALLBACK_FAILURE;
-    if (rpc != NULL && opens_stream(frame))
+    if (rpc != NULL && opens_stream(frame) && c->headers.bytes <= GRPC_METADATA_MAX)
         take_header(rpc, (struct dkv_slice){name, name_len}, (struct dkv_slice){value, value_len});
     return 0;
 }
@@ -261,10 +264,16 @@ static void begin_call(struct rpc *rpc)
 {
     const struct grpc_headers *headers = &connection_of(rpc)->headers;
 
-    if (!headers->is_post || !headers->is_grpc) {
+    if (headers->bytes > GRPC_METADATA_MAX) {
+        rpc_fail(rpc, GRPC_RESOURCE_EXHAUSTED, "dkv: the metadata is longer than %d bytes",
+                 GRPC_METADATA_MAX);
+    } else if (!headers->is_grpc) {
         rpc->http_status = 415;
         rpc_fail(rpc, GRPC_INVALID_ARGUMENT,
                  "dkv: HTTP/2 on this port is for gRPC; the JSON gateway speaks HTTP/1.1");
+    } else if (!headers->is_post) {
+        rpc->http_status = 405;
+        rpc_fail(rpc, GRPC_INTERNAL, "dkv: a gRPC call has the :method POST");
     } else if (headers->has_bad_timeout) {
         rpc->http_status = 400;
         rpc_fail(rpc, GRPC_INTERNAL, "dkv: " RPC_BAD_TIMEOUT);

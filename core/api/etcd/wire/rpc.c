@@ -80,6 +80,7 @@ static void release(struct service_op *op)
     rpc->input_offset = 0;
     rpc__set_in_flight(rpc, false);
     rpc->is_released = true;
+    rpc->server->canceled -= rpc->transport == NULL;
     retire_if_over(rpc);
 }
 
@@ -278,8 +279,11 @@ void rpc_detach(struct rpc *rpc)
 {
     dkv_assert(rpc->transport != NULL);
     rpc__leave_queue(rpc);
-    if (rpc->share != NULL)
+    rpc->server->canceled += !rpc->is_released;
+    if (rpc->share != NULL) {
         rpc->share->held_bytes -= rpc->held_bytes;
+        rpc->share->cancellations += !rpc->is_released;
+    }
     rpc->share = NULL;
     rpc->transport = NULL;
     rpc->channel = NULL;

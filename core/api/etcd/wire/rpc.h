@@ -30,6 +30,7 @@ struct rpc;
 struct rpc_share {
     size_t held_bytes, reserved_bytes;
     struct rpc_lane for_bytes, for_slot;
+    uint64_t cancellations;
     bool is_authenticated; /* One of its calls had a valid token. */
 };
 
@@ -87,6 +88,7 @@ struct rpc {
     int32_t stream_id;
     bool has_begun_response;
     bool requires_leader; /* the metadata `hasleader` */
+    bool has_encoding;    /* The metadata names a compression. */
 
     /* The handler's. */
     void *request; /* valid until the call ends, or until rpc_next */

@@ -88,7 +88,7 @@ static int find_message(const struct rpc *rpc, struct dkv_slice input,
     if (input.len < RPC_PREFIX_BYTES)
         return DKV_PENDING;
     if (bytes[0] != 0)
-        return bytes[0] == 1 ? ETCD_ECOMPRESSED : ETCD_EMALFORMED;
+        return bytes[0] == 1 && rpc->has_encoding ? ETCD_ECOMPRESSED : ETCD_EMALFORMED;
     len = rpc_message_len(bytes);
     if (len > (rpc->method->has_values ? KV_TXN_BYTES_MAX : RPC_SMALL_REQUEST_MAX))
         return DKV_ETOOBIG;

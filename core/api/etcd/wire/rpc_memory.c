@@ -16,7 +16,9 @@ enum {
     CONNECTION_SHARE_BYTES = 128 << 10,
     /* Input and renewals may exceed that limit by this part, so that unread answers end no lease. */
     URGENT_PART = 16,
-    QUEUE_BYTES_MAX = 256 << 20
+    QUEUE_BYTES_MAX = 256 << 20,
+    CANCELED_MAX = 16384,
+    FEW_CANCELLATIONS = 1000
 };
 
 /* Of all threads, because one connection may need nearly all of the limit. */
@@ -100,13 +102,16 @@ bool rpc__may_keep_input(const struct rpc *rpc)
     return rpc->input.cap <= RPC_SHORT_REQUEST_BYTES || rpc_may_hold_urgent(rpc, 0);
 }
 
-/* Otherwise clients without a token could take the memory of those that have one. */
 bool rpc__may_open(const struct etcd_server *server, const struct rpc_share *share)
 {
     if (share == NULL)
         return true;
+    /* A canceled call frees its stream at once, but may still wait for the cluster. */
+    if (server->canceled >= CANCELED_MAX && share->cancellations > FEW_CANCELLATIONS)
+        return false;
     if (share->held_bytes + OPEN_CALL_BYTES <= CONNECTION_SHARE_BYTES)
         return true;
+    /* Otherwise clients without a token could take the memory of those that have one. */
     return (share->is_authenticated || !service_requires_tokens(server->service)) &&
            may_hold(server, share->held_bytes, OPEN_CALL_BYTES);
 }
