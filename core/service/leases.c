@@ -121,68 +121,124 @@ static void on_range(struct service_op *op, int status)
 
 /* --- renew --- */
 
-static void on_renewed(struct request *request)
+static void count_answer(struct service_lease *lease)
 {
-    struct service_lease *lease = container_of(request, struct service_lease, renewal.write.head);
+    bool is_single = lease->renewals == &lease->renewal;
 
-    lease->ttl_ms = lease->renewal.ttl_ms;
-    service__finish(lease->op, request->status == DKV_ENOENT ? SERVICE_ENO_LEASE : request->status);
+    if (--lease->unanswered > 0)
+        return;
+    lease->ttl_ms = lease->renewals[0].ttl_ms;
+    service__finish(lease->op, is_single ? lease->renewal.status : DKV_OK);
 }
 
-static void ask_renewal(struct service_lease *lease)
+static void on_renewed(struct request *request)
+{
+    struct service_renewal *renewal =
+        container_of(request, struct service_renewal, request.write.head);
+
+    renewal->ttl_ms = renewal->request.ttl_ms;
+    renewal->status = request->status == DKV_ENOENT ? SERVICE_ENO_LEASE : request->status;
+    count_answer(renewal->lease);
+}
+
+/* The leader puts the renewals of one turn into one entry. */
+static void ask_renewals(struct service_lease *lease)
 {
     struct service_op *op = lease->op;
     struct service_backend *backend = op->service->backend;
+    const struct request head = {
+        .kind = REQUEST_RENEW, .tokens_revision = op->tokens_revision, .done = on_renewed};
 
     service__begin(op, lease->done);
     lease->done = NULL;
-    lease->renewal = (struct request_renew){.write.head = {.kind = REQUEST_RENEW,
-                                                           .tokens_revision = op->tokens_revision,
-                                                           .done = on_renewed},
-                                            .lease = lease->id};
-    backend->ops->ask(backend, &lease->renewal.write.head);
+    /* An answer that comes at once must not end the operation within the loop. */
+    lease->unanswered = 1;
+    for (size_t i = 0; i < lease->renewal_count; i++) {
+        struct service_renewal *renewal = &lease->renewals[i];
+
+        if (renewal->status != DKV_OK)
+            continue;
+        renewal->lease = lease;
+        renewal->request = (struct request_renew){.write.head = head, .lease = renewal->id};
+        lease->unanswered++;
+        backend->ops->ask(backend, &renewal->request.write.head);
+    }
+    count_answer(lease);
 }
 
-static void on_owner_read(struct service_op *op, int status)
-{
-    status = take_read(op->compound, status);
-    if (status == DKV_OK)
-        ask_renewal(op->compound);
-    else
-        finish(op->compound, status);
-}
+static void check_owners(struct service_lease *lease);
 
-static void on_owner_readable(struct service_op *op, int status)
+static void on_owners_readable(struct service_op *op, int status)
 {
-    if (pass_barrier(op->compound, status))
-        read_record(op->compound, on_owner_read);
+    struct service_lease *lease = op->compound;
+
+    lease->has_barrier = true;
+    lease->status = status;
+    check_owners(lease);
 }
 
 /* An owner never changes, so the local record may allow a renewal.  To refuse one takes a barrier,
- * because this node may not have applied the grant yet. */
-static void on_local_owner_read(struct service_op *op, int status)
+ * because this node may not have applied the grant yet.  DKV_PENDING asks for it. */
+static void on_owner_read(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
 
     status = take_read(lease, status);
-    if (status == DKV_OK)
-        ask_renewal(lease);
-    else if (status == SERVICE_ENO_LEASE || status == SERVICE_ENOT_OWNER)
-        service_await_readable(op, SERVICE_LINEARIZABLE, on_owner_readable);
+    if (status != DKV_OK && status != SERVICE_ENO_LEASE && status != SERVICE_ENOT_OWNER)
+        lease->status = status;
+    else if (status != DKV_OK && !lease->has_barrier)
+        lease->status = DKV_PENDING;
     else
-        finish(lease, status);
+        lease->renewals[lease->checked++].status = status;
+    if (!lease->is_checking)
+        check_owners(lease);
+}
+
+/* A read may end before its function returns, and thousands of them must not nest. */
+static void check_owners(struct service_lease *lease)
+{
+    while (lease->status == DKV_OK && lease->checked < lease->renewal_count) {
+        lease->id = lease->renewals[lease->checked].id;
+        if (lease->id == 0) {
+            lease->checked++;
+            continue;
+        }
+        lease->is_checking = true;
+        read_record(lease, on_owner_read);
+        lease->is_checking = false;
+        if (lease->op->done != NULL)
+            return;
+    }
+    if (lease->status == DKV_PENDING)
+        service_await_readable(lease->op, SERVICE_LINEARIZABLE, on_owners_readable);
+    else if (lease->status != DKV_OK)
+        finish(lease, lease->status);
+    else
+        ask_renewals(lease);
+}
+
+void service_lease_renew_all(struct service_op *op, struct service_lease *lease,
+                             struct service_renewal *renewals, size_t count, service_done_fn *done)
+{
+    dkv_assert(count > 0);
+    if (!begin(op, lease, true, done))
+        return;
+    for (size_t i = 0; i < count; i++) {
+        renewals[i].status = renewals[i].id == 0 ? SERVICE_ENO_LEASE : DKV_OK;
+        renewals[i].ttl_ms = 0;
+    }
+    lease->renewals = renewals;
+    lease->renewal_count = count;
+    lease->checked = service_is_admin_of_all(op) ? count : 0;
+    lease->has_barrier = false;
+    lease->status = DKV_OK;
+    check_owners(lease);
 }
 
 void service_lease_renew(struct service_op *op, struct service_lease *lease, service_done_fn *done)
 {
-    if (!begin(op, lease, true, done))
-        return;
-    if (lease->id == 0)
-        finish(lease, SERVICE_ENO_LEASE);
-    else if (service_is_admin_of_all(op))
-        ask_renewal(lease);
-    else
-        read_record(lease, on_local_owner_read);
+    lease->renewal.id = lease->id;
+    service_lease_renew_all(op, lease, &lease->renewal, 1, done);
 }
 
 /* --- read --- */

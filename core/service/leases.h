@@ -9,6 +9,17 @@
 #include "service/revisions.h"
 #include "service/txn.h"
 
+struct service_renewal {
+    uint64_t id;
+    /* Results. */
+    int status;
+    uint64_t ttl_ms;
+
+    /* The service's own. */
+    struct service_lease *lease;
+    struct request_renew request;
+};
+
 struct service_lease {
     uint64_t id;           /* grant: 0 lets the service choose, and set it */
     uint64_t ttl_ms;       /* in for grant; out for the others but revoke */
@@ -33,13 +44,17 @@ struct service_lease {
     struct service_op *op;
     service_done_fn *done;
     struct kv_txn_op change;
-    struct request_renew renewal;
+    struct service_renewal renewal; /* for service_lease_renew */
+    struct service_renewal *renewals;
+    size_t renewal_count, checked, unanswered;
+    bool has_barrier; /* since the renewals were asked for */
+    bool is_checking; /* A read of an owner has been started, and its function has not returned. */
     struct service_range range;
     uint8_t own_key[KV_LEASE_KEY_BYTES];
     uint64_t clock_ms; /* of the barrier */
     uint64_t count;
     bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */
-    int status;      /* that has ended the range */
+    int status;      /* that has ended the range, or the reads of owners */
 };
 
 void service_lease_grant(struct service_op *op, struct service_lease *lease, service_done_fn *done);
@@ -49,6 +64,10 @@ void service_lease_revoke(struct service_op *op, struct service_lease *lease,
 /* With DKV_OK the lease lives for at least ttl_ms from the time of the call.  The struct may be used
  * for one renewal after another. */
 void service_lease_renew(struct service_op *op, struct service_lease *lease, service_done_fn *done);
+/* The same for several leases, which then share a log entry.  It borrows the array.  With DKV_OK each
+ * item has a status of its own. */
+void service_lease_renew_all(struct service_op *op, struct service_lease *lease,
+                             struct service_renewal *renewals, size_t count, service_done_fn *done);
 /* This and the list are linearizable, and set op->revision. */
 void service_lease_read(struct service_op *op, struct service_lease *lease, service_done_fn *done);
 /* The leases that the caller may use, in the order of their ids. */

@@ -1,16 +1,18 @@
 /* The service Lease.  etcd counts in seconds, and dkv in milliseconds. */
 #include <event2/buffer.h>
+#include <stdatomic.h>
 
 #include "api/etcd/methods.h"
 #include "service/leases.h"
 #include "service/rights.h"
 
-enum { TTL_MIN_S = 2, MS_PER_S = 1000 };
+enum { TTL_MIN_S = 2, MS_PER_S = 1000, BATCH_MAX = 4096, RENEWALS_MAX = 12288 };
 
 struct lease {
     struct service_lease base;
     struct evbuffer *items; /* packed keys or leases; NULL if the method has none */
     bool lacks_memory;
+    struct buf renewals; /* struct service_renewal, while they are in flight */
 };
 
 static void fini(struct rpc *rpc)
@@ -44,9 +46,9 @@ static Pb__LeaseResponse response_for(const struct rpc *rpc, uint64_t revision, 
 }
 
 /* The native API grants less than a second too, and to clients 0 means that the lease has ended. */
-static int64_t granted_s(const struct lease *lease)
+static int64_t seconds_of(uint64_t ttl_ms)
 {
-    return lease->base.ttl_ms < MS_PER_S ? 1 : (int64_t)(lease->base.ttl_ms / MS_PER_S);
+    return ttl_ms < MS_PER_S ? 1 : (int64_t)(ttl_ms / MS_PER_S);
 }
 
 static void add_item(struct service_lease *base, const void *message)
@@ -72,7 +74,7 @@ static void on_granted(struct service_op *op, int status)
     if (!rpc_goes_on(rpc, status))
         return;
     response = response_for(rpc, lease->base.txn.result.revision, &header);
-    response.ttl = granted_s(lease);
+    response.ttl = seconds_of(lease->base.ttl_ms);
     rpc_send(rpc, &response, NULL);
 }
 
@@ -106,27 +108,93 @@ void etcd_lease_revoke(struct rpc *rpc)
 
 /* --- keep-alive --- */
 
+/* Of all threads.  The leader limits the requests that its followers may have pending. */
+static atomic_size_t renewals_in_flight;
+
+static struct service_renewal *renewals_of(const struct lease *lease)
+{
+    return (void *)lease->renewals.data;
+}
+
+static size_t renewal_count(const struct lease *lease)
+{
+    return lease->renewals.len / sizeof(struct service_renewal);
+}
+
+/* Each stream takes at most half of what is free, so that busy ones get equal parts. */
+static size_t batch_max(void)
+{
+    size_t used = atomic_load(&renewals_in_flight);
+    size_t half = used < RENEWALS_MAX ? (RENEWALS_MAX - used) / 2 : 0;
+
+    return half < BATCH_MAX ? half : BATCH_MAX;
+}
+
+/* A renewal may be repeated.  As with etcd, a stream then outlasts the loss of the leader. */
+static bool must_repeat(const struct rpc *rpc)
+{
+    const struct lease *lease = rpc->state;
+
+    for (size_t i = 0; i < renewal_count(lease); i++) {
+        if (renewals_of(lease)[i].status == DKV_EUNCERTAIN)
+            return !rpc->has_ended && rpc->server->draining_us == 0 &&
+                   !service_op_is_overdue(&rpc->op);
+    }
+    return false;
+}
+
+static void send_renewals(struct rpc *rpc, const struct service_renewal *renewals, size_t count)
+{
+    Pb__Header header;
+    Pb__LeaseResponse response = response_for(rpc, 0, &header);
+
+    for (size_t i = 0; i < count; i++) {
+        int status = renewals[i].status;
+
+        if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status))
+            return;
+        response.id = (int64_t)renewals[i].id;
+        response.ttl = status == DKV_OK ? seconds_of(renewals[i].ttl_ms) : 0;
+        rpc_send(rpc, &response, NULL);
+    }
+}
+
 static void on_renewed(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
-    Pb__LeaseResponse response;
-    Pb__Header header;
+    struct lease *lease = rpc->state;
 
-    if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status))
+    if (status == DKV_OK && must_repeat(rpc)) {
+        service_lease_renew_all(op, &lease->base, renewals_of(lease), renewal_count(lease),
+                                on_renewed);
         return;
-    response = response_for(rpc, 0, &header);
-    response.ttl = status == DKV_OK ? granted_s(rpc->state) : 0;
-    rpc_send(rpc, &response, NULL);
+    }
+    rpc_set_state_bytes(rpc, 0);
+    if (rpc_goes_on(rpc, status))
+        send_renewals(rpc, renewals_of(lease), renewal_count(lease));
+    atomic_fetch_sub(&renewals_in_flight, renewal_count(lease));
+    buf_fini(&lease->renewals);
     rpc_next(rpc);
 }
 
-/* The stream may be older than a change of access.mode, or the end of its token. */
+/* Go's client has one stream for all its leases.  The requests that have arrived share a commit, and
+ * are answered in their order. */
 void etcd_lease_keep_alive(struct rpc *rpc)
 {
-    const Pb__Lease *request = rpc->request;
+    struct lease *lease = begin(rpc, 0);
+    size_t most = batch_max();
 
-    if (rpc_goes_on(rpc, service_admit(&rpc->op, rpc->method->needs)))
-        service_lease_renew(&rpc->op, &begin(rpc, request->id)->base, on_renewed);
+    dkv_assert(lease->renewals.len == 0);
+    do {
+        const struct service_renewal renewal = {.id = (uint64_t)((Pb__Lease *)rpc->request)->id};
+
+        buf_add(&lease->renewals, &renewal, sizeof(renewal));
+    } while (renewal_count(lease) < most && rpc_may_hold_urgent(rpc, lease->renewals.len) &&
+             rpc_take_another(rpc));
+    atomic_fetch_add(&renewals_in_flight, renewal_count(lease));
+    rpc_set_state_bytes(rpc, lease->renewals.len);
+    service_lease_renew_all(&rpc->op, &lease->base, renewals_of(lease), renewal_count(lease),
+                            on_renewed);
 }
 
 /* --- reading --- */
@@ -154,7 +222,7 @@ static void on_read(struct service_op *op, int status)
         return;
     response = response_for(rpc, 0, &header);
     response.ttl = status == DKV_OK ? (int64_t)(lease->base.remaining_ms / MS_PER_S) : -1;
-    response.grantedttl = status == DKV_OK ? granted_s(lease) : 0;
+    response.grantedttl = status == DKV_OK ? seconds_of(lease->base.ttl_ms) : 0;
     rpc_send(rpc, &response, lease->items);
 }
 

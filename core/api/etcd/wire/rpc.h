@@ -195,6 +195,8 @@ void rpc_await_room(struct rpc *rpc);
 void rpc_note_progress(struct rpc *rpc);
 /* The handler of a bidirectional stream is ready for the next request. */
 void rpc_next(struct rpc *rpc);
+/* Before that: ends rpc->request, and sets it to the next one.  False: none has arrived. */
+bool rpc_take_another(struct rpc *rpc);
 
 /* --- for module.c --- */
 

@@ -211,6 +211,20 @@ void rpc_end_input(struct rpc *rpc)
     rpc__take_input(rpc);
 }
 
+/* A request that is not valid stays, and ends the stream when it is its turn. */
+bool rpc_take_another(struct rpc *rpc)
+{
+    struct dkv_slice message;
+
+    dkv_assert(is_stream(rpc) && rpc->is_busy && !rpc->has_ended);
+    if (find_message(rpc, waiting_input(rpc), &message) != DKV_OK || unpack(rpc, message) != DKV_OK)
+        return false;
+    drop_input(rpc, RPC_PREFIX_BYTES + message.len);
+    if (rpc->transport != NULL)
+        move_stream_window(rpc);
+    return true;
+}
+
 void rpc_next(struct rpc *rpc)
 {
     dkv_assert(is_stream(rpc) && rpc->is_busy);
