@@ -213,10 +213,15 @@ void replica__forward(struct replica *r)
         relay(r);
 }
 
-static struct request_write *find_relayed(struct replica *r, uint64_t ticket)
+/* Tickets rise, and so do most results of a frame, but thousands of renewals may overtake others.  So
+ * the search begins at `hint`, the link after the last match, unless the ticket lies before. */
+static struct request_write *find_relayed(struct replica *r, uint64_t ticket, struct list *hint)
 {
-    for (struct list *at = r->client->writes_relayed.next; at != &r->client->writes_relayed;
-         at = at->next) {
+    struct list *relayed = &r->client->writes_relayed;
+
+    if (hint == relayed || container_of(hint, struct request_write, head.link)->ticket > ticket)
+        hint = relayed->next;
+    for (struct list *at = hint; at != relayed; at = at->next) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         if (write->ticket == ticket)
@@ -247,16 +252,17 @@ static void take_back(struct replica *r, struct list *returned)
 void replica__on_forward_result(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct relay_result result;
-    struct list returned;
+    struct list returned, *hint = &r->client->writes_relayed;
     struct decoder d;
 
     list_init(&returned);
     decoder_init(&d, payload->bytes, payload->len);
     while (relay_result_next(&d, &result)) {
-        struct request_write *write = find_relayed(r, result.ticket);
+        struct request_write *write = find_relayed(r, result.ticket, hint);
 
         if (write == NULL || write->relayed_to != from)
             continue; /* answered already: its time was up */
+        hint = write->head.link.next;
         if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED) {
             /* Certainly not done there; somebody else may lead now. */
             r->client->refused_by = from;
