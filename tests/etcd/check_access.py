@@ -8,8 +8,8 @@ import tap
 from client import HTTP_STATUS, Gateway, Grpc, Status, etcd_error, prefix
 from messages import pb
 from nodes import Cluster, created
-from raw import Connection
-from tap import check, equal
+from raw import WINDOW_LARGE, Connection, framed
+from tap import check, equal, wait_for
 
 DENIED = etcd_error(7, "permission denied")
 INVALID = etcd_error(16, "invalid auth token")
@@ -344,6 +344,37 @@ def time_to_live_of_others(node):
             node.grpc.call("Put", key=b"private", lease=lease)
             equal(refusal(reader, "LeaseTimeToLive", ID=lease, keys=True), DENIED)
             equal(reader.call("LeaseTimeToLive", ID=lease).grantedTTL, 3600)
+
+
+@check("tokens")
+def token_ends_in_open_call(node):
+    """a token that expires or is revoked fails in the calls that were opened with it"""
+    node.put_all([b"app/long/%d" % number for number in range(8)], bytes(500_000))
+    for name, fields in ("expiring", {"ttl": "2s"}), ("leaving", {}):
+        secret = node.token(name, APP, **fields)
+        with Connection(node.address, window=1000) as connection, node.client(Grpc, secret) as client:
+            headers = {"token": secret}
+            streams = [connection.open(method, end=False, headers=headers) for method in ("Range", "Put")]
+            listing = connection.open("RangeStream", framed(pb.RangeRequest(**prefix(b"app/long/"))), headers=headers)
+            connection.read_until(lambda: listing.headers)
+            if not fields:
+                node.as_root("DELETE", "/access/tokens/" + name)
+            wait_for(lambda: refusal(client, "Range", key=b"app/x") == INVALID)
+            for stream in streams:
+                connection.send(stream, framed(pb.RangeRequest(key=b"app/late")), end=True)
+            connection.grant(listing.number, WINDOW_LARGE)
+            equal([connection.finish(stream).status() for stream in [*streams, listing]], [INVALID] * 3, name)
+
+
+@check("tokens")
+def renewals_of_several_owners(node):
+    """each of the renewals that arrive together is checked for its owner"""
+    secret = node.token("renewer", APP)
+    with Connection(node.address) as connection, node.client(Grpc, secret) as client:
+        own, foreign = (granter.call("LeaseGrant", TTL=3600).ID for granter in (client, node.grpc))
+        requests = [framed(pb.LeaseKeepAliveRequest(ID=lease)) for lease in [own, 0, 12345] * 2000 + [foreign, own]]
+        stream = connection.call("LeaseKeepAlive", b"".join(requests), headers={"token": secret})
+        equal(([answer.TTL for answer in stream.messages()], stream.status()), ([3600, 0, 0] * 2000, DENIED))
 
 
 if __name__ == "__main__":

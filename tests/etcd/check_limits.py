@@ -6,7 +6,7 @@ import socket
 import struct
 
 import tap
-from client import METHODS, PATIENCE, Gateway, Status, etcd_error, prefix
+from client import METHODS, PATIENCE, Gateway, Status, prefix
 from messages import pb
 from nodes import Cluster, created, numbered
 from raw import (DATA, END_HEADERS, END_STREAM, HEADERS, MAX_CONCURRENT_STREAMS, PING, PREFACE, RST_STREAM, SETTINGS,
