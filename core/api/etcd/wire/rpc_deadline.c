@@ -27,7 +27,7 @@ bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_
 
 bool rpc__is_past_deadline(const struct rpc *rpc)
 {
-    return rpc->deadline_us != 0 && rpc->server->now_us >= rpc->deadline_us;
+    return rpc->deadline_us != 0 && rpc->server->clock_us() >= rpc->deadline_us;
 }
 
 void rpc__end_for_deadline(struct rpc *rpc)

@@ -21,7 +21,9 @@ static void on_settled(struct service_op *op, int status)
     service_header(op->service, &header);
     if (status == DKV_EUNCERTAIN && header.leader_id == 0)
         status = DKV_EUNAVAIL;
-    if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, service_admit(op, rpc->method->needs)))
+    if (rpc__is_past_deadline(rpc))
+        rpc__end_for_deadline(rpc);
+    else if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, service_admit(op, rpc->method->needs)))
         rpc->method->handle(rpc);
 }
 
