@@ -70,7 +70,7 @@ def unread_answers(node):
             connection.read_until(lambda: all(stream.headers or stream.ended for stream in streams))
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(post_unread(node, b"kv/range", b'{"key":"b25l"}')) for _ in range(80)]
-        equal({client.recv(12) for client in clients}, {b"HTTP/1.1 200", b"HTTP/1.1 429"})
+        equal({client.recv(12) for client in clients} - {b"HTTP/1.1 429"}, {b"HTTP/1.1 200"})
     growth = node.peak_memory() - before
     assert "TEST_MEASURES_MEMORY" not in os.environ or growth < 1.6 * MAX_RESPONSE_BYTES, growth // MIB
 

@@ -148,6 +148,9 @@ static void send_chunk(struct rpc *rpc, const struct buf *chunk)
     free_partial(x);
     x->is_replying = false;
     x->waits_for_drain = status == DKV_PENDING;
+    /* A client that does not read must not keep others in the queue. */
+    if (x->waits_for_drain && rpc->has_ended)
+        (void)http_request_park(x->request);
     if (status == DKV_ECANCELED || x->has_lost_client)
         reset(rpc);
 }

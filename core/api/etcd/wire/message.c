@@ -18,6 +18,7 @@ enum {
     BYTES_PER_BYTE = 2,
     /* Each level of a transaction has itself and an operation. */
     DEPTH_MAX = 2 * KV_TXN_DEPTH_MAX + 2,
+    BLOCK_BYTES = 60 << 10,
     SMALL_MESSAGE_BYTES = 512
 };
 
@@ -183,11 +184,15 @@ struct evbuffer *message_buffer_new(void)
     return buffer;
 }
 
+/* libevent rounds a block up to a power of two, and frees it only when all of it has been sent. */
 void message_add_bytes(struct evbuffer *to, const void *data, size_t len)
 {
-    int failed = len > 0 ? evbuffer_add(to, data, len) : 0;
+    for (size_t at = 0; at < len; at += BLOCK_BYTES) {
+        int failed = evbuffer_add(to, (const uint8_t *)data + at,
+                                  len - at < BLOCK_BYTES ? len - at : BLOCK_BYTES);
 
-    dkv_assert(failed == 0);
+        dkv_assert(failed == 0);
+    }
 }
 
 void message_move(struct evbuffer *to, struct evbuffer *from)
