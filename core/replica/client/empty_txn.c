@@ -37,6 +37,8 @@ static void on_done(struct request *request)
     struct empty_txn *e = container_of(request, struct empty_txn, write.head);
 
     e->is_pending = false;
+    if (request->status == DKV_OK)
+        e->revision = e->write.result.revision;
     e->was_refused = request->status == DKV_ENOSPC || request->status == DKV_ENOTSUP;
 }
 
@@ -50,7 +52,8 @@ static bool may_propose(const struct replica *r)
 /* Entries that are on their way move the revision too. */
 static bool has_caught_up(const struct replica *r)
 {
-    return r->state.term == r->term && r->state.index >= r->commit_index;
+    return r->state.term == r->term && r->state.index >= r->commit_index &&
+           kv_state_revision(&r->state) >= r->client->empty_txn.revision;
 }
 
 static void propose(struct replica *r)
@@ -58,7 +61,9 @@ static void propose(struct replica *r)
     struct empty_txn *e = &r->client->empty_txn;
 
     dkv_assert(!e->is_pending);
-    e->retry_us = r->now_us + RETRY_ELECTIONS * r->config.election_us;
+    /* Reads wait for the entry, and most refusals pass soon, such as that at the end of a restore. */
+    e->retry_us = r->now_us + (e->was_refused ? RETRY_ELECTIONS * r->config.election_us
+                                              : r->config.heartbeat_us);
     e->write = (struct request_write){.head = {.kind = REQUEST_WRITE, .done = on_done}};
     if (kv_txn_encode(&(struct kv_txn){0}, &e->write.command) != DKV_OK)
         return;
@@ -110,7 +115,7 @@ static void ask_first_barrier(struct replica *r)
 static bool will_leave_floor(const struct replica *r)
 {
     return !r->client->empty_txn.was_refused && !replica__lacks_space(r) && !replica_is_fenced(r) &&
-           (r->leader == 0 || r->state.is_v2 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
+           (r->leader == 0 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
 }
 
 /* Each response reads the header, so its cache line is not written without need. */

@@ -20,7 +20,8 @@ struct tokens_news {
 struct empty_txn {
     struct request_barrier first_barrier;
     enum { FIRST_BARRIER_DUE, FIRST_BARRIER_ASKED, FIRST_BARRIER_OVER } first_barrier_state;
-    bool was_refused; /* for a reason that may last */
+    uint64_t revision; /* of the last one that was committed */
+    bool was_refused;  /* for a reason that may last */
     struct request_write write;
     bool is_pending;
     uint64_t retry_us; /* none is proposed before */

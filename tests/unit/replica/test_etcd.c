@@ -120,6 +120,7 @@ static void test_a_read_after_a_restart_is_above_the_floor(void **state)
 
     restart(all, n);
     assert_int_equal(floor_of(all, n), revision);
+    assert_true(headers[n].is_behind && headers[n].leaves_floor);
     replicas_read(all, n, &read);
     replicas_run(all, 20 * T_US);
     assert_int_equal(read.done, 1);
@@ -144,6 +145,7 @@ static void test_the_revision_moves_after_a_snapshot(void **state)
     replicas_run(all, 20 * T_US);
     assert_equal_states(all);
     assert_true(floor_of(all, n) > 0);
+    assert_false(headers[n].is_behind);
     assert_true(replicas_view(all, n).revision > floor_of(all, n));
 }
 
@@ -156,7 +158,7 @@ static void test_a_restore_raises_the_term_and_moves_the_revision(void **state)
     struct client_backup restore;
 
     assert_int_equal(restores_run(all, leader, &restore, &file), DKV_OK);
-    replicas_run(all, 5 * T_US);
+    replicas_run(all, T_US);
     for (uint32_t n = 0; n < 3; n++) {
         assert_true(headers[n].term > KV_RESTORE_REVISION_GAP / 2);
         assert_int_equal(headers[n].term, headers[leader].term);
