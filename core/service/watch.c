@@ -51,7 +51,9 @@ bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
         return true;
     w->spent += WATCH_CALLBACK_COST;
     keys = watch__keys(watch->group);
-    status = service_watch_authorize(watch, &keys);
+    /* A client that has left has no certificate any more, which must not be logged as a refusal. */
+    status = watch->op->front_end->is_connected(watch->op) ? service_watch_authorize(watch, &keys)
+                                                           : SERVICE_EGONE;
     if (status != DKV_OK)
         watch__end(w, watch, status);
     return status == DKV_OK;
@@ -216,7 +218,7 @@ void service_watch_cancel(struct service_watch *watch)
     watch->timer = NULL;
     if (w->current == watch)
         w->current = NULL;
-    w->service->turn_bytes += WATCH_CALLBACK_COST;
+    w->service->turn_bytes += (size_t)2 * WATCH_CALLBACK_COST;
     watch__group_leave(&w->index, watch->group);
     watch->group = NULL;
     if (--w->count == 0)

@@ -52,8 +52,8 @@ struct service_watch_ops {
      * paused, and before the end when the node stops.  May be NULL. */
     void (*progress)(struct service_watch *watch, uint64_t revision);
     /* The last call.  The status is SERVICE_EWAIT_OVER, SERVICE_ECOMPACTED, DKV_ECANCELED when the
-     * node stops, a refusal of rights.h, or why the node has been unable to follow the cluster for
-     * the request timeout: SERVICE_EAWAY or the status of a barrier. */
+     * node stops, SERVICE_EGONE, a refusal of rights.h, or why the node has been unable to follow
+     * the cluster for the request timeout: SERVICE_EAWAY or the status of a barrier. */
     void (*ended)(struct service_watch *watch, int status);
     /* The watch is no longer synced, although it took all that it was offered.  May be NULL. */
     void (*fell_behind)(struct service_watch *watch);

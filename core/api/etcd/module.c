@@ -8,6 +8,7 @@
 #include "api/etcd/methods.h"
 #include "base/mem.h"
 #include "service/service.h"
+#include "service/watch.h"
 
 static void on_turn(evutil_socket_t fd, short what, void *arg)
 {
@@ -32,6 +33,9 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
     service_header(server->service, &header);
     if (header.leader_id != 0)
         server->leader_us = server->now_us;
+    /* The time for reading the last progress notices begins when all are written. */
+    if (server->draining_us != 0 && service_watch_count(server->service) > 0)
+        server->draining_us = server->now_us;
     rpc_sweep(server);
     grpc_sweep(server);
     if (!list_is_empty(&server->rpcs) || !list_is_empty(&server->connections))
@@ -80,6 +84,7 @@ static void set_limits(struct etcd_server *server, const struct etcd_limits *lim
 
 static void flush(struct etcd_server *server)
 {
+    server->watch_requests = 0;
     etcd_watch_answer_progress(server);
     grpc_flush(server);
     rpc_recycle(server);

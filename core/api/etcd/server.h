@@ -59,6 +59,7 @@ struct etcd_server {
     struct nghttp2_option *options;
 
     struct list awaiting_progress; /* watch.c */
+    size_t watch_requests;         /* watch.c; since the last flush */
     struct rest_counts *counts;    /* counts.c; NULL until a page is read */
 };
 

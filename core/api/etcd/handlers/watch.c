@@ -27,6 +27,7 @@ enum {
     /* So many watches of a stream are looked at in one step, and so many are freed. */
     STEP_WATCHES = 4096,
     STEP_FREES = 256,
+    TURN_REQUESTS = 1024, /* of all streams */
     ID_TRIES = 64
 };
 
@@ -442,6 +443,13 @@ static void retry_request(struct service_op *op, int status)
         end_stream(rpc, status);
 }
 
+static void retry_next_turn(struct rpc *rpc)
+{
+    rpc_note_progress(rpc);
+    service_fill_turn(rpc->op.service);
+    service_defer(&rpc->op, retry_request);
+}
+
 static void on_barrier(struct service_op *op, int status)
 {
     struct stream *s = rpc_of(op)->state;
@@ -462,9 +470,7 @@ static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, stru
         s->asked_input = rpc->input_received;
         service_try_barrier(&rpc->op, on_barrier);
     } else if (request->watch_id == 0 && !skip_used_ids(s)) {
-        rpc_note_progress(rpc);
-        service_fill_turn(rpc->op.service);
-        service_defer(&rpc->op, retry_request);
+        retry_next_turn(rpc);
     } else {
         start(s, request, keys);
         return true;
@@ -558,6 +564,10 @@ void etcd_watch(struct rpc *rpc)
     const Pb__WatchRequest *request = rpc->request;
     struct stream *s = rpc->state != NULL ? rpc->state : open_stream(rpc);
 
+    if (++rpc->server->watch_requests > TURN_REQUESTS) {
+        retry_next_turn(rpc);
+        return;
+    }
     if (request->kind_case == PB__WATCH_REQUEST__KIND_CANCEL_REQUEST)
         cancel(s, request->cancel_request->watch_id);
     else if (request->kind_case == PB__WATCH_REQUEST__KIND_PROGRESS_REQUEST)
