@@ -70,7 +70,9 @@ EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/p
     tests/plugins/outside/Makefile
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
+EXTRA_DIST += tests/integration/etcd_restarts.py
 if ETCD_MODULE
+dist_check_SCRIPTS += tests/integration/etcd_restarts.sh
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
 endif

@@ -1,6 +1,8 @@
 #!/bin/bash
 # Two Patroni members with real PostgreSQL servers on three nodes, set up as in docs/etcd.md.
 # The death of dkv's leader causes no failover of PostgreSQL, and that of the primary exactly one.
+# It also fails over after restarts of all nodes, and after a restore. RESTART_ORDERS='123 132 213 231 312 321'
+# tries each order.
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/clients/lib.sh
@@ -154,4 +156,37 @@ is "PostgreSQL is on its second timeline" 2 "$(timeline 2)"
 is "Patroni's history has exactly one failover" '1 pg2' "$(read_key history && jq -r '"\(length) \(.[0][4])"' "$work/body")"
 is "patronictl lists both" 'pg1 Replica pg2 Leader' \
     "$(patronictl -c "$home/pg1.yml" list -f json | jq -r '.[] | .Member, .Role' | xargs)"
+
+# --- Patroni's cache follows dkv through restarts and a restore ---
+
+primary=2
+is_replica() { [ "$(sql "$1" 'SELECT status FROM pg_stat_wal_receiver')" = streaming ]; }
+
+# The primary stops and deletes its leader key, which the replica learns only from its watch.
+fails_over() {
+    local old=$primary
+    primary=$((3 - old))
+    await_cycles 1 2 || return 1
+    kill -TERM "${members[old]}"
+    wait "${members[old]}"
+    unset "members[old]"
+    patiently is_primary "$primary" || return 1
+    start_member "$old"
+    patiently is_replica "$old"
+}
+
+for order in ${RESTART_ORDERS:-231}; do
+    # A change just before the stop makes the newest revision one that the node cannot watch afterwards.
+    quietly admin put restarts "$order" || give_up "a key is written"
+    node_stop "${order:0:1}"
+    node_kill "${order:1:1}"
+    node_stop "${order:2:1}"
+    for i in 0 1 2; do node_start "${order:i:1}"; done
+    wait_for 60 all_ready || give_up "the nodes return"
+    check "PostgreSQL fails over after the nodes have restarted in the order $order" fails_over
+done
+quietly admin snapshot save "$work/backup" || give_up "a backup is saved"
+quietly admin snapshot restore --yes "$work/backup" || give_up "it is restored"
+check "PostgreSQL fails over after a restore" fails_over
+check "and has all rows" has_rows "$primary" 'apple banana cherry'
 finish

@@ -1,0 +1,121 @@
+"""A node's revisions never fall, and a watch can begin with each one that it gives out."""
+import concurrent.futures
+import importlib
+import subprocess
+import sys
+
+import nodes
+from nodes import equal, wait_for
+
+sys.path.append(nodes.SRCDIR + "/tests/etcd")
+client = importlib.import_module("client")
+
+THREADS = "[threads]\nworkers = 2\napply = on\n"
+GET = {"key": b"k", "serializable": True}
+LOCAL_CALLS = [("Range", GET), ("Range", {**GET, "range_end": b"l"}), ("Txn", {"success": [{"request_range": GET}]}),
+               ("Status", {}), ("Alarm", {}), ("AuthStatus", {}), ("MemberList", {})]
+END = client.Status(0, "")
+
+
+class Cluster(nodes.Cluster):
+    def __init__(self, *args):
+        super().__init__(*args)
+        for node in self.nodes:
+            node.etcd = f"127.0.0.1:{nodes.free_port()}"
+
+    def configuration(self, node):
+        return super().configuration(node) + f"[etcd]\nlisten = {node.etcd}\n"
+
+
+def outcome(node, name, **fields):
+    def attempt():
+        try:
+            with client.Gateway(node.etcd) as gateway:
+                return gateway.outcome(name, **fields)
+        except ConnectionError:
+            return None
+    return wait_for(attempt, "a connection")
+
+
+def revision_of(node, name, **fields):
+    """The first revision that the node gives in answer to this call."""
+    def attempt():
+        answer = outcome(node, name, **fields)
+        return not isinstance(answer, client.Status) and answer.header.revision
+    return wait_for(attempt, f"a revision from {name}")
+
+
+def watch(node, **fields):
+    stream = client.Gateway(node.etcd).watch(key=b"k", **fields)
+    assert stream.receive().created
+    return stream
+
+
+def check_first_revisions(node, shown, meanwhile=lambda: None):
+    with concurrent.futures.ThreadPoolExecutor(len(LOCAL_CALLS)) as pool:
+        calls = [pool.submit(revision_of, node, name, **fields) for name, fields in LOCAL_CALLS]
+        meanwhile()
+    revisions = [call.result() for call in calls]
+    assert min(revisions) >= shown, f"{revisions} follow {shown}"
+    stream = watch(node, start_revision=min(revisions))
+    node.put("k", "")
+    answer = stream.receive()
+    assert answer.events, answer
+
+
+def restart_all(storage, conf):
+    with Cluster(3, storage, conf + "[raft]\nelection_timeout = 1s\n") as cluster:
+        for end in nodes.Node.stop, nodes.Node.kill:
+            node = cluster.follower()
+            shown = max(revision_of(node, "Put", key=b"k") for _ in range(20))
+            for each in sorted(cluster.nodes, key=lambda each: each is not node):
+                end(each)
+            node.start()
+            outcome(node, "MemberList")
+            stale = node.ask("GET", "/kv/k?consistency=stale")
+            if stale.status != 503 or (storage == "lmdb" and end is nodes.Node.stop):
+                assert int(stale.headers["Dkv-Applied-Index"]) >= shown, stale.headers
+            check_first_revisions(node, shown, cluster.start)
+
+
+def test_revisions_after_a_stop_and_a_crash_on_lmdb():
+    restart_all("lmdb", "")
+
+
+def test_revisions_after_a_stop_and_a_crash_in_memory_with_threads():
+    restart_all("trie", THREADS)
+
+
+def test_a_restore_ends_the_response_of_a_watch():
+    with Cluster(3, "lmdb", THREADS) as cluster:
+        node = cluster.follower()
+        shown = revision_of(node, "Put", key=b"k")
+        stream = watch(node)
+        for step in ["save"], ["restore", "--yes"]:
+            subprocess.run([nodes.BUILDDIR + "/dkvctl", "--endpoints", node.url, "--timeout", "120s", "snapshot", *step,
+                            node.path + ".backup"], check=True, capture_output=True)
+        check_first_revisions(node, shown)
+        for ended in stream, watch(node, start_revision=shown), watch(node, range_end=b"a"):
+            assert all(answer.canceled for answer in iter(ended.receive, END))
+
+
+def test_revisions_do_not_fall_with_threads():
+    def converse(node):
+        revisions = []
+        with client.Gateway(node.etcd) as gateway:
+            for call in LOCAL_CALLS * 15:
+                for name, fields in ("Put", {"key": b"k"}), ("Range", {**GET, "key": b"still"}), ("Range", GET), call:
+                    revisions.append(gateway.call(name, **fields).header.revision)
+        equal(revisions, sorted(revisions))
+
+    with Cluster(1, "lmdb", THREADS + "[http]\nrequest_timeout = 2m\n") as cluster:
+        cluster.nodes[0].put("still", "")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(converse, cluster.nodes * 4))
+
+
+if __name__ == "__main__":
+    tap = nodes.Tap()
+    for test in nodes.tests_of(dict(globals())):
+        tap.run(test)
+    tap.finish()
