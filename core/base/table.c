@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/siphash.h"
 
-enum { BUCKETS_MIN = 256, SPARSE_RATIO = 8 };
+enum { BUCKETS_MIN = 256, SPARSE_RATIO = 8, CLEAR_STEP_BUCKETS = 4096 };
 
 static struct kv_table_link **bucket_of(const struct kv_table *table, uint64_t hash)
 {
@@ -94,6 +94,24 @@ void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link
         set_capacity(table, table->bucket_count);
     }
     table->count = 0;
+}
+
+bool kv_table_clear_step(struct kv_table *table, void (*release)(struct kv_table_link *link))
+{
+    for (size_t i = 0; i < CLEAR_STEP_BUCKETS && table->bucket_count > BUCKETS_MIN; i++) {
+        struct kv_table_link **last = &table->buckets[table->bucket_count - 1], *link;
+
+        while ((link = *last) != NULL) {
+            *last = link->next;
+            table->count--;
+            release(link);
+        }
+        remove_bucket(table);
+    }
+    if (table->bucket_count > BUCKETS_MIN)
+        return false;
+    kv_table_clear(table, release);
+    return true;
 }
 
 uint64_t kv_table_hash(const struct kv_table *table, struct dkv_slice key)

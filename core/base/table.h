@@ -4,6 +4,7 @@
 #ifndef BASE_TABLE_H
 #define BASE_TABLE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "dkv/types.h"
@@ -26,6 +27,8 @@ void kv_table_init(struct kv_table *table, const uint64_t hash_key[2],
 void kv_table_fini(struct kv_table *table);
 /* Empties it.  release() gets each member, and may be NULL. */
 void kv_table_clear(struct kv_table *table, void (*release)(struct kv_table_link *link));
+/* Removes and releases some thousand members.  True when it is empty. */
+bool kv_table_clear_step(struct kv_table *table, void (*release)(struct kv_table_link *link));
 
 uint64_t kv_table_hash(const struct kv_table *table, struct dkv_slice key);
 /* NULL if there is none. */

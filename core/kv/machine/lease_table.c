@@ -29,15 +29,16 @@ void kv_lease_table_init(struct kv_lease_table *table, const uint64_t hash_key[2
     kv_table_init(&table->members, hash_key, key_of);
 }
 
-void kv_lease_table_clear(struct kv_lease_table *table)
+bool kv_lease_table_clear_step(struct kv_lease_table *table)
 {
-    kv_table_clear(&table->leases, release);
-    kv_table_clear(&table->members, release);
+    return kv_table_clear_step(&table->members, release) &&
+           kv_table_clear_step(&table->leases, release);
 }
 
 void kv_lease_table_fini(struct kv_lease_table *table)
 {
-    kv_lease_table_clear(table);
+    kv_table_clear(&table->leases, release);
+    kv_table_clear(&table->members, release);
     kv_table_fini(&table->leases);
     kv_table_fini(&table->members);
 }

@@ -46,7 +46,8 @@ static inline struct kv_lease_member *kv_lease_member_at(struct list *node)
 
 void kv_lease_table_init(struct kv_lease_table *table, const uint64_t hash_key[2]);
 void kv_lease_table_fini(struct kv_lease_table *table);
-void kv_lease_table_clear(struct kv_lease_table *table);
+/* True when it is empty.  Until then only this and kv_lease_table_fini may be called. */
+bool kv_lease_table_clear_step(struct kv_lease_table *table);
 
 /* Both give NULL if there is none. */
 struct kv_lease_entry *kv_lease_table_find(const struct kv_lease_table *table, uint64_t id);

@@ -22,9 +22,12 @@ static int load_and_wait(struct kv_machine *machine, const struct kv_machine_con
 {
     struct first_load first = {.load = {.done = first_load_done}};
 
+    /* Nothing else waits for the thread yet, and the owner has no machine to resume. */
+    machine->config.yield = NULL;
     first.status = kv_machine_load(machine, &first.load);
     while (first.status == DKV_PENDING)
         config->wait(config->wait_ctx);
+    machine->config.yield = config->yield;
     if (first.status != DKV_OK)
         *err = first.load.err;
     return first.status;
@@ -353,6 +356,10 @@ static void resume(struct kv_machine *m, int status)
 
 void kv_machine_resume(struct kv_machine *machine)
 {
+    if (machine->load.request != NULL) {
+        machine__resume_load(machine);
+        return;
+    }
     dkv_assert(machine->batch != NULL && machine->reads_pending == 0);
     resume(machine, DKV_OK);
 }

@@ -57,7 +57,7 @@ struct kv_machine_config {
      * Home thread, before anybody hears of the batch.  Borrows the value.  NULL: nobody wants to know. */
     void (*tokens)(void *ctx, uint64_t revision, struct dkv_slice value);
     void *tokens_ctx;
-    /* The machine has spent its budget, and the batch stays pending until kv_machine_resume, which
+    /* The machine has spent its budget, and the batch or load stays pending until kv_machine_resume, which
      * belongs into a later iteration of the loop.  NULL: it never yields. */
     void (*yield)(void *ctx);
     void *yield_ctx;

@@ -60,6 +60,8 @@ struct machine_load {
     size_t step;
     struct dkv_get get;
     struct dkv_scan scan;
+    size_t scanned;         /* records of this piece */
+    struct dkv_slice after; /* where the next piece begins; empty if there is none */
     struct kv_state state, counts;
     int status; /* of what was stored */
 };
@@ -115,6 +117,9 @@ static inline bool machine__is_full(const struct kv_machine *m)
 /* machine.c.  A get or scan that was pending has ended. */
 void machine__read_done(struct kv_machine *m);
 void machine__reset_history(struct kv_machine *m);
+
+/* machine_state.c */
+void machine__resume_load(struct kv_machine *m);
 
 /* machine_read.c.  DKV_OK with a known item, DKV_PENDING, KV_EYIELD, MACHINE__EFULL or an error. */
 int machine__read(struct kv_machine *m, struct dkv_slice key, struct overlay_item **item_out);

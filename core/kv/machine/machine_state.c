@@ -5,6 +5,8 @@
 #include "base/list.h"
 #include "kv/machine/machine_private.h"
 
+enum { PIECE_RECORDS = 4096 };
+
 static const uint8_t tokens_key[] = {KV_SPACE_OWN, 0, 'a', 'c', 'c', 'e', 's', 's'};
 
 /* --- what is read --- */
@@ -87,12 +89,22 @@ static int record_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_s
     if (key.len == 0 ||
         !take_record(m, (struct dkv_slice){(const uint8_t *)key.data + 1, key.len - 1}, value))
         m->load.status = KV_EDAMAGED;
+    if (++m->load.scanned == m->load.scan.limit)
+        m->load.after = kv_arena_copy(&m->overlay.arena, key);
     return m->load.status != DKV_OK;
 }
 
-/* --- the steps; each gives a status or DKV_PENDING --- */
+/* --- the steps; each gives a status, DKV_PENDING, or KV_EYIELD to be repeated --- */
 
-enum step { STEP_STATE, STEP_LEASES, STEP_ATTACHMENTS, STEP_RECEIPTS, STEP_TOKENS, STEP_COUNT };
+enum step {
+    STEP_CLEAR,
+    STEP_STATE,
+    STEP_LEASES,
+    STEP_ATTACHMENTS,
+    STEP_RECEIPTS,
+    STEP_TOKENS,
+    STEP_COUNT
+};
 
 static void get_done(struct dkv_op *op, int status);
 static void scan_done(struct dkv_op *op, int status);
@@ -115,7 +127,11 @@ static int scan(struct kv_machine *m, const char *own_prefix, uint64_t expected)
         .read = {.op = {.done = scan_done}, .emit = record_emit},
         .prefix =
             overlay_stored_key(&m->overlay, (struct dkv_slice){own_prefix, KV_OWN_PREFIX_BYTES}),
+        .after = m->load.after,
+        .limit = m->config.yield != NULL && (m->store->caps & DKV_CAP_ORDERED) ? PIECE_RECORDS : 0,
     };
+    m->load.scanned = 0;
+    m->load.after.len = 0;
     return m->store->ops->scan(m->reader, &m->load.scan);
 }
 
@@ -125,6 +141,11 @@ static int begin_step(struct kv_machine *m)
 
     if (m->reader == NULL)
         return DKV_ECANCELED;
+    if (m->load.step == STEP_CLEAR)
+        return kv_lease_table_clear_step(&m->leases) ? DKV_OK : KV_EYIELD;
+    /* Nothing was ever applied, so the storage has no state. */
+    if (state->index == 0)
+        return DKV_OK;
     switch (m->load.step) {
     case STEP_STATE:
         return get(m, kv_state_key(), state_emit);
@@ -192,6 +213,8 @@ static int finish_load(struct kv_machine *m, int status)
 
 static int end_step(struct machine_load *load, int status)
 {
+    if (status == DKV_OK && load->status == DKV_OK && load->after.len > 0)
+        return KV_EYIELD;
     if (load->step == STEP_TOKENS && status == DKV_ENOENT)
         status = DKV_OK;
     if (status == DKV_OK && load->step == STEP_RECEIPTS &&
@@ -205,7 +228,11 @@ static int continue_load(struct kv_machine *m, int status)
 {
     while (status != DKV_PENDING) {
         status = end_step(&m->load, status);
-        if (status != DKV_OK || ++m->load.step == STEP_COUNT)
+        if (status == KV_EYIELD && m->config.yield != NULL) {
+            m->config.yield(m->config.yield_ctx);
+            break;
+        }
+        if (status != KV_EYIELD && (status != DKV_OK || ++m->load.step == STEP_COUNT))
             return finish_load(m, status);
         status = begin_step(m);
     }
@@ -231,6 +258,11 @@ static void scan_done(struct dkv_op *op, int status)
     step_done(container_of(op, struct kv_machine, load.scan.read.op), status);
 }
 
+void machine__resume_load(struct kv_machine *m)
+{
+    step_done(m, begin_step(m));
+}
+
 int kv_machine_load(struct kv_machine *machine, struct kv_load *load)
 {
     struct kv_machine *m = machine;
@@ -243,10 +275,7 @@ int kv_machine_load(struct kv_machine *machine, struct kv_load *load)
                              "ask storage for its index: %s", status_text(status));
     m->is_begun = false;
     overlay_reset(&m->overlay);
-    kv_lease_table_clear(&m->leases);
     kv_deadlines_fini(&m->next_deadlines);
     m->load = (struct machine_load){.request = load, .state = {.index = applied.index}};
-    if (applied.index == 0)
-        return finish_load(m, DKV_OK); /* nothing was ever applied, so it has no state */
     return continue_load(m, begin_step(m));
 }

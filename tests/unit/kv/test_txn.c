@@ -569,6 +569,32 @@ static void test_a_stop_at_any_yield_leaves_no_part_of_an_entry(void **state)
     assert_true(stops >= KEYS);
 }
 
+static void on_loaded(struct kv_load *load, int status)
+{
+    (void)load;
+    assert_int_equal(status, DKV_OK);
+}
+
+static void test_a_load_yields(void **state)
+{
+    enum { KEYS = 8192 };
+    struct kv_load load = {.done = on_loaded};
+    struct rig *rig = *state;
+    size_t yields = 0;
+
+    rig_add(rig, encode_txn(TXN(grant(1))));
+    add_keys(rig, 0, KEYS, 0, 1);
+    assert_int_equal(rig_apply(rig), DKV_OK);
+    assert_int_equal(kv_machine_load(rig->machine, &load), DKV_PENDING);
+    for (; rig->has_yielded; yields++) {
+        rig->has_yielded = false;
+        kv_machine_resume(rig->machine);
+    }
+    assert_true(yields >= 3);
+    assert_outcome(rig, encode_txn(TXN(revoke_op(1))), KV_OUTCOME_SUCCEEDED, KEYS);
+    rig_check(rig);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -595,6 +621,7 @@ int main(void)
         WITH(test_a_late_storage_gets_the_reads_of_a_batch_together),
         WITH(test_large_deletes_yield),
         WITH(test_empty_ranges_yield),
+        WITH(test_a_load_yields),
         WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
     };
 
