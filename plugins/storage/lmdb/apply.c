@@ -61,11 +61,24 @@ static int insert(struct lmdb_store *store, const struct dkv_apply *apply)
     return DKV_OK;
 }
 
+#define LARGE_BATCH ((size_t)8 << 20)
+
+/* Page faults are most of the cost of a large batch, so they are spread over iterations of the loop. */
+static bool may_prefault(const struct lmdb_store *store, size_t cost)
+{
+    return cost > LARGE_BATCH && store->settled_event != NULL &&
+           store->options.sync != LMDB_SYNC_ALWAYS;
+}
+
 int apply_try(struct lmdb_store *store, const struct dkv_apply *apply)
 {
     size_t cost = generation_cost(apply->mutations, apply->count);
     int status;
 
+    if (may_prefault(store, cost) && !chunk_prefault(&store->spare_chunk, cost)) {
+        pending_wake(store);
+        return DKV_PENDING;
+    }
     pthread_mutex_lock(&store->lock);
     /* Lack of space stops the committer, not the overlay: what a majority has committed stays
      * readable, and the log has it until it is durable here. */
@@ -79,6 +92,7 @@ int apply_try(struct lmdb_store *store, const struct dkv_apply *apply)
         pthread_cond_signal(&store->wake);
         status = DKV_PENDING;
     } else {
+        chunks_adopt(&store->current->chunks, &store->spare_chunk);
         status = insert(store, apply);
     }
     pthread_mutex_unlock(&store->lock);

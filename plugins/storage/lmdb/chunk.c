@@ -5,6 +5,8 @@
 #define CHUNK_SIZE ((size_t)512 * 1024)
 #define CHUNK_OWN  (CHUNK_SIZE / 4) /* An allocation of this size gets a chunk for itself. */
 
+#define PREFAULT_STEP ((size_t)2 << 20)
+
 struct chunk {
     struct chunk *next;
     size_t size;
@@ -63,6 +65,34 @@ void *chunks_allocate(struct chunk **chunks, struct chunk_pool *pool, size_t byt
     }
     chunk->used += bytes;
     return chunk->bytes + chunk->used - bytes;
+}
+
+bool chunk_prefault(struct chunk **spare, size_t bytes)
+{
+    struct chunk *chunk = *spare;
+
+    if (chunk == NULL) {
+        chunk = mmap(NULL, sizeof(*chunk) + bytes, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        if (chunk == MAP_FAILED)
+            return true;
+        chunk->size = sizeof(*chunk) + bytes;
+        *spare = chunk;
+    }
+    for (size_t end = chunk->used + PREFAULT_STEP; chunk->used < end; chunk->used += 4096) {
+        if (chunk->used >= chunk->size - sizeof(*chunk))
+            return true;
+        chunk->bytes[chunk->used] = 0;
+    }
+    return false;
+}
+
+void chunks_adopt(struct chunk **chunks, struct chunk **spare)
+{
+    if (*spare == NULL)
+        return;
+    (*spare)->used = 0;
+    push(chunks, pop(spare));
 }
 
 void chunks_free(struct chunk *chunks)

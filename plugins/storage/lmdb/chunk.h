@@ -6,6 +6,7 @@
 #ifndef LMDB_CHUNK_H
 #define LMDB_CHUNK_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct chunk;
@@ -21,6 +22,12 @@ struct chunk_pool {
  * NULL. The memory is aligned like a pointer if every size is. */
 void *chunks_allocate(struct chunk **chunks, struct chunk_pool *pool, size_t bytes);
 void chunks_free(struct chunk *chunks);
+
+/* Maps a spare chunk of so many bytes if there is none, and faults in some of its pages.  True when
+ * all are in, or when there is no memory for it. */
+bool chunk_prefault(struct chunk **spare, size_t bytes);
+/* Makes the spare, if there is one, the chunk of the list that is filled next. */
+void chunks_adopt(struct chunk **chunks, struct chunk **spare);
 
 /* Moves the chunks of the usual size from the list to the pool. */
 void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks);

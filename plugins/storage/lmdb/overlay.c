@@ -78,32 +78,43 @@ static struct slot *slot_find(struct slot *slots, size_t capacity, uint64_t hash
     return &slots[at];
 }
 
-/* Readers walk the old table meanwhile, so the new one is filled beside it; generation_publish()
- * is called under the gate, and only there the pointer is turned. */
-static int table_reserve(struct generation *generation, size_t more)
+static void table_migrate(struct generation *generation, size_t count)
 {
-    size_t capacity = generation->capacity != 0 ? generation->capacity : SLOTS_FIRST;
-    struct slot *slots;
+    size_t mask = generation->grown_capacity - 1;
 
-    while (generation->used + more > SLOT_LIMIT(capacity))
-        capacity *= 2;
-    if (capacity == generation->capacity)
-        return DKV_OK;
-    slots = calloc(capacity, sizeof(*slots));
-    if (slots == NULL)
-        return DKV_ENOMEM;
-    for (size_t i = 0; i < generation->capacity; i++) {
-        const struct slot *old = &generation->slots[i];
-        size_t at = (size_t)old->hash & (capacity - 1);
+    for (; count > 0 && generation->migrated < generation->capacity; count--) {
+        const struct slot *old = &generation->slots[generation->migrated++];
+        size_t at = (size_t)old->hash & mask;
 
         if (old->entry == NULL)
             continue;
-        while (slots[at].entry != NULL)
-            at = (at + 1) & (capacity - 1);
-        slots[at] = *old;
+        while (generation->grown[at].entry != NULL)
+            at = (at + 1) & mask;
+        generation->grown[at] = *old;
     }
-    generation->grown = slots;
-    generation->grown_capacity = capacity;
+}
+
+/* Readers walk the old table meanwhile, so the new one is filled beside it; generation_publish()
+ * is called under the gate, and only there the pointer is turned.  Rehashing begins when the table
+ * is half full, and each mutation pays for enough slots to finish it by SLOT_LIMIT. */
+static int table_reserve(struct generation *generation, size_t more)
+{
+    size_t capacity = generation->capacity != 0 ? generation->capacity : SLOTS_FIRST;
+    size_t used = generation->used + more;
+
+    while (used > capacity / 2)
+        capacity *= 2;
+    if (capacity >
+        (generation->grown != NULL ? generation->grown_capacity : generation->capacity)) {
+        free(generation->grown);
+        generation->grown = calloc(capacity, sizeof(struct slot));
+        if (generation->grown == NULL)
+            return DKV_ENOMEM;
+        generation->grown_capacity = capacity;
+        generation->migrated = 0;
+    }
+    if (generation->grown != NULL)
+        table_migrate(generation, used > SLOT_LIMIT(generation->capacity) ? SIZE_MAX : 8 * more);
     return DKV_OK;
 }
 
@@ -163,11 +174,14 @@ static void slot_turn(struct generation *generation, const struct entry *entry)
     generation->live_bytes += entry_cost(entry);
     slot->hash = entry->hash;
     slot->entry = entry;
+    if (generation->grown != NULL && (size_t)(slot - generation->slots) < generation->migrated)
+        *slot_find(generation->grown, generation->grown_capacity, entry->hash, entry_key(entry)) =
+            *slot;
 }
 
 void generation_publish(struct generation *generation, uint64_t index)
 {
-    if (generation->grown != NULL) {
+    if (generation->grown != NULL && generation->migrated == generation->capacity) {
         free(generation->slots);
         generation->slots = generation->grown;
         generation->capacity = generation->grown_capacity;

@@ -52,6 +52,7 @@ struct generation {
     size_t staged_bytes;
     struct slot *grown; /* the table to be turned to then, if the old one is too small */
     size_t grown_capacity;
+    size_t migrated; /* The slots below this one are in `grown` too. */
     struct chunk *chunks;
 };
 

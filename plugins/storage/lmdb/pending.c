@@ -107,6 +107,7 @@ void pending_close(struct lmdb_store *store)
 {
     cancel(&store->applies);
     cancel(&store->syncs);
+    chunks_free(store->spare_chunk);
     if (store->settled_event == NULL)
         return;
     event_free(store->settled_event);
@@ -117,7 +118,6 @@ void pending_close(struct lmdb_store *store)
  * ended before the flag was up has written nothing: look once more by writing ourselves. */
 void pending_add(struct lmdb_store *store, struct op_queue *queue, struct dkv_op *op)
 {
-    uint64_t one = 1;
     bool was_idle = store->applies.head == NULL && store->syncs.head == NULL;
 
     queue_push(queue, op);
@@ -125,6 +125,13 @@ void pending_add(struct lmdb_store *store, struct op_queue *queue, struct dkv_op
         return;
     (void)event_add(store->settled_event, NULL);
     home_waits_set(store, true);
+    pending_wake(store);
+}
+
+void pending_wake(struct lmdb_store *store)
+{
+    uint64_t one = 1;
+
     if (write(store->settled_fd, &one, sizeof(one)) < 0)
         host_log(store->host, LOG_LEVEL_ERROR, "lmdb: eventfd: %s", strerror(errno));
 }

@@ -103,6 +103,7 @@ struct lmdb_store {
 
     /* Home thread. */
     struct event *settled_event; /* NULL: no home loop, calls wait */
+    struct chunk *spare_chunk;   /* for the large batch that waits; home thread */
     int settled_fd;              /* eventfd; the committer writes */
     struct op_queue applies;     /* struct dkv_apply in order of arrival */
     struct op_queue syncs;       /* struct dkv_index, index = what it waits for */
@@ -138,6 +139,8 @@ void committer_poison(struct lmdb_store *store, int code);
 int pending_open(struct lmdb_store *store, struct event_base *home, struct dkv_error *err);
 void pending_close(struct lmdb_store *store); /* answers DKV_ECANCELED */
 void pending_add(struct lmdb_store *store, struct op_queue *queue, struct dkv_op *op);
+/* Tries the waiting operations again in the next iteration of the home loop. */
+void pending_wake(struct lmdb_store *store);
 
 /* apply.c */
 int lmdb_apply(struct dkv_store *base, struct dkv_apply *apply);
