@@ -55,6 +55,15 @@ def scenario_transactions(bench):
     call(bench, "Txn: 128 counts", "Txn", success=[count] * 128)
 
 
+def scenario_large_requests(bench):
+    call(bench, "Txn of 8 MB", "Txn",
+         success=nested([{"request_put": {"key": key, "value": bytes(1950)}} for key in numbered(b"t/", 4096)]))
+    ask(bench, "REST /txn of 2.4 MB", "POST", "/txn", {"then": [{"put": {"key": "t", "value": "v" * 19_000}}] * 128})
+    with bench.measure("Txn of 2.4 MB as JSON"), Gateway(bench.address) as gateway:
+        gateway.call("Txn", success=nested([{"request_put": {"key": key, "value": bytes(400)}}
+                                            for key in numbered(b"t/", 4096)]))
+
+
 def scenario_deletes(bench):
     bench.put_all(numbered(b"d/", ENTRY_KEYS), ENTRY_VALUE)
     revision = bench.grpc.revision()
