@@ -50,7 +50,7 @@ struct generation {
     const struct entry *staged; /* what generation_publish() will make visible */
     size_t staged_count;
     size_t staged_bytes;
-    struct slot *grown; /* the table to be turned to then, if the old one is too small */
+    struct slot *grown; /* the table that replaces `slots` once all are migrated */
     size_t grown_capacity;
     size_t migrated; /* The slots below this one are in `grown` too. */
     struct chunk *chunks;
