@@ -76,6 +76,8 @@ def run(options, storage, library):
         random.Random(1).shuffle(keys)
         with bench.measure(f"write {options.keys:,} keys"):
             bench.put_all(keys)
+            # The first list makes `memory` build its index, which can outlast the request's time-out.
+            bench.node.ask_settled("GET", "/kv/?limit=1")
         for scenario in scenarios(options.words):
             scenario(bench)
         return bench.longest_ms
