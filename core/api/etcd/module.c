@@ -17,6 +17,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     server->now_us = server->clock_us();
+    grpc_continue_parsing(server);
     rpc_run_due(server);
     rpc_run_queued(server);
     rpc_continue_sweep(server);

@@ -55,6 +55,7 @@ struct etcd_server {
 
     /* grpc.c */
     struct list connections, dirty;
+    struct list unparsed; /* connections whose input waits for a turn */
     struct nghttp2_session_callbacks *callbacks;
     struct nghttp2_option *options;
 

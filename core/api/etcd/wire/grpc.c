@@ -14,7 +14,10 @@ enum {
     WRITES_PER_FLUSH = 4,
     FLUSH_US = 5 * 1000,
     CLOSES_PER_SWEEP = 256,
-    READ_BYTES_MAX = 64 << 10,
+    READ_BYTES_MAX = 256 << 10,
+    /* A few bytes open a call, so one read can bring more of them than fit into a turn. */
+    PARSE_BYTES = 16 << 10,
+    PARSE_US = 2 * 1000,
     /* Each frame of a client can ask for one of ours, which waits in nghttp2 until it reads. */
     QUEUED_FRAMES_MAX = 1024
 };
@@ -29,6 +32,7 @@ static void free_connection(struct grpc_connection *c)
     nghttp2_session_del(c->session);
     list_remove(&c->link);
     list_remove(&c->in_dirty);
+    list_remove(&c->in_unparsed);
     free(c);
 }
 
@@ -77,10 +81,11 @@ static void pace_reading(struct grpc_connection *c)
 {
     bool is_clogged = unsent_bytes(c) >= GRPC_OUTPUT_HIGH &&
                       nghttp2_session_get_outbound_queue_size(c->session) > QUEUED_FRAMES_MAX;
+    bool must_pause = is_clogged || !list_is_empty(&c->in_unparsed);
 
-    if (is_clogged != c->is_paused)
-        (void)(is_clogged ? bufferevent_disable : bufferevent_enable)(c->bev, EV_READ);
-    c->is_paused = is_clogged;
+    if (must_pause != c->is_paused)
+        (void)(must_pause ? bufferevent_disable : bufferevent_enable)(c->bev, EV_READ);
+    c->is_paused = must_pause;
 }
 
 /* It stays marked if the socket would take more, because others have their turn first. */
@@ -131,22 +136,47 @@ void grpc_flush(struct etcd_server *server)
 
 /* --- callbacks of the bufferevent --- */
 
-static void on_read(struct bufferevent *bev, void *arg)
+static void parse_input(struct grpc_connection *c)
 {
-    struct grpc_connection *c = arg;
-    struct evbuffer *input = bufferevent_get_input(bev);
+    struct evbuffer *input = bufferevent_get_input(c->bev);
+    struct etcd_server *server = c->server;
     struct evbuffer_iovec piece;
 
-    c->server->now_us = c->server->clock_us();
-    http_tunnel_pace(c->tunnel);
+    list_remove(&c->in_unparsed);
     while (evbuffer_peek(input, -1, NULL, &piece, 1) > 0 && piece.iov_len > 0) {
-        if (nghttp2_session_mem_recv(c->session, piece.iov_base, piece.iov_len) < 0) {
+        size_t len = piece.iov_len < PARSE_BYTES ? piece.iov_len : PARSE_BYTES;
+
+        if (nghttp2_session_mem_recv(c->session, piece.iov_base, len) < 0) {
             close_connection(c);
             return;
         }
-        (void)evbuffer_drain(input, piece.iov_len);
+        (void)evbuffer_drain(input, len);
+        if (evbuffer_get_length(input) > 0 && server->clock_us() >= server->now_us + PARSE_US) {
+            list_push(&server->unparsed, &c->in_unparsed);
+            etcd_server_want_turn(server);
+            pace_reading(c);
+            break;
+        }
     }
     grpc__mark(c);
+}
+
+void grpc_continue_parsing(struct etcd_server *server)
+{
+    if (!list_is_empty(&server->unparsed))
+        parse_input(container_of(server->unparsed.next, struct grpc_connection, in_unparsed));
+    if (!list_is_empty(&server->unparsed))
+        etcd_server_want_turn(server);
+}
+
+static void on_read(struct bufferevent *bev, void *arg)
+{
+    struct grpc_connection *c = arg;
+
+    (void)bev;
+    c->server->now_us = c->server->clock_us();
+    http_tunnel_pace(c->tunnel);
+    parse_input(c);
 }
 
 static void on_write(struct bufferevent *bev, void *arg)
@@ -187,6 +217,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     c->tunnel = tunnel;
     c->bev = bev;
     list_init(&c->in_dirty);
+    list_init(&c->in_unparsed);
     list_init(&c->rpcs);
     rpc_share_init(&c->share);
     list_push(&c->server->connections, &c->link);
@@ -202,7 +233,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     if (c->server->draining_us != 0)
         say_goaway(c);
     http_tunnel_bind(tunnel, &ops, c);
-    /* Nothing stays in the input, so it may be read in larger pieces than that of HTTP/1.1. */
+    /* The input waits for no answer, so it may be read in larger pieces than that of HTTP/1.1. */
     (void)bufferevent_set_max_single_read(bev, READ_BYTES_MAX);
     bufferevent_setcb(bev, on_read, on_write, on_event, c);
     on_read(bev, c);
@@ -275,6 +306,7 @@ void grpc_open(struct etcd_server *server)
     dkv_assert(!failed);
     list_init(&server->connections);
     list_init(&server->dirty);
+    list_init(&server->unparsed);
     grpc__set_callbacks(server->callbacks);
     /* etcdctl 3.4 and 3.5 send an :authority that nghttp2 would refuse. */
     nghttp2_option_set_no_http_messaging(server->options, 1);

@@ -11,6 +11,8 @@
 void grpc_open(struct etcd_server *server);
 /* For struct http_handler. */
 void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent *bev);
+/* In each turn: parses input that did not fit into the last. */
+void grpc_continue_parsing(struct etcd_server *server);
 void grpc_flush(struct etcd_server *server);
 /* Closes connections that are idle or do not read. */
 void grpc_sweep(struct etcd_server *server);
@@ -40,12 +42,12 @@ struct grpc_connection {
     struct http_tunnel *tunnel;
     struct bufferevent *bev;
     nghttp2_session *session;
-    struct list link, in_dirty;
+    struct list link, in_dirty, in_unparsed;
     struct list rpcs;
     struct rpc_share share;
     struct grpc_headers headers;
     bool has_settings;        /* The client has sent its preface. */
-    bool is_paused;           /* Nothing is read until the client reads. */
+    bool is_paused;           /* Input waits, or the client does not read. */
     uint64_t active_us;       /* when it last had a call */
     uint64_t queued, written; /* bytes: given to the socket's buffer, and gone from it at a sweep */
     uint64_t written_us;

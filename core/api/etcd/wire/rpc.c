@@ -432,7 +432,7 @@ static void run(struct rpc *rpc)
 /* Calls that schedule themselves again wait for the next turn. */
 void rpc_run_due(struct etcd_server *server)
 {
-    uint64_t until_us = server->now_us + TURN_US;
+    uint64_t until_us = server->clock_us() + TURN_US;
     struct list due, *node;
 
     list_init(&due);
