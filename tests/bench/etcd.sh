@@ -1,5 +1,5 @@
 #!/bin/bash
-# Idle watches and large lists through etcd's API, on dkv and on etcd, alternately. See --help.
+# Idle watches, leases and large lists through etcd's API, on dkv and on etcd, alternately. See --help.
 # shellcheck disable=SC2317
 set -u -o pipefail
 # shellcheck source=tests/bench/lib.sh
@@ -21,6 +21,7 @@ commits.sh compares a node without etcd.listen with an earlier commit.
   --seconds S    of each measurement of writes (2)
   --warmup S     before it (0.5)
   --watches N    100000, on one stream to the leader; half of keys and half of prefixes
+  --leases N     50000, of 10 s
   --objects N    100000, of 5 kB
   --strict       a missed target is a failure; otherwise only what could not be measured is
   --json FILE    gets the value of each round
@@ -28,6 +29,7 @@ commits.sh compares a node without etcd.listen with an earlier commit.
 Three nodes:
   watch-writes   writes of 64 bytes beside idle watches, against the same cluster without them
   watch-bytes    by how much the leader's anonymous memory grows for each watch
+  leases         one client keeps leases alive on a follower for 30 s; after 10 s the leader is killed
 One node, which is restarted before each list, so that its peak memory is that of the list:
   stream         RangeStream
   pages500, pages10000
@@ -38,10 +40,10 @@ It needs a build (make check TESTS=), and the Go of tests/bench/etcd/go.mod. ETC
 TEXT
 }
 
-only=watch-writes,watch-bytes,stream,pages500,pages10000,range
-rounds=3 seconds=2 warmup=0.5 watches=100000 objects=100000 strict='' json=''
-take_options 'only= rounds= seconds= warmup= watches= objects= strict json=' "$@"
-check_options count watches objects
+only=watch-writes,watch-bytes,leases,stream,pages500,pages10000,range
+rounds=3 seconds=2 warmup=0.5 watches=100000 leases=50000 objects=100000 strict='' json=''
+take_options 'only= rounds= seconds= warmup= watches= leases= objects= strict json=' "$@"
+check_options count watches leases objects
 check_options seconds warmup
 
 holder_has_settled() {
@@ -90,6 +92,18 @@ watch_bytes() {
 
 figure_watch_bytes() {
     on_both 3 watch_bytes
+}
+
+keep_leases() {
+    local follower=${endpoints[1]} row="$leases leases through a failover"
+    [ "$follower" != "$endpoint" ] || follower=${endpoints[2]}
+    measured=$(endpoint=$follower clientv3 leases 30 -leases "$leases" -in-flight 512 -pid "$leader_pid") || return 1
+    record_measured "$row: alive" "$store" .alive "dkv >= $leases"
+    record_measured "$row: longest time between two renewals, s" "$store" .longest_gap_s
+}
+
+figure_leases() {
+    on_both 3 keep_leases
 }
 
 # start_filled dkv|etcd: one node with the objects. They are written once, and kept in $work/filled.WHO.

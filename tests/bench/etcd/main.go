@@ -25,6 +25,7 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   mix      works as kube-apiservers do, after fill
   list     reads all keys after fill, while a watch runs on the same connection
   watches  opens idle watches, prints "ready", and holds them until SIGTERM
+  leases   keeps leases of 10 s alive, and kills the process -pid meanwhile
 
 The exit code is 1 after an error or a wrong answer, and 3 if a list is too large for the server.
 `
@@ -40,6 +41,7 @@ type options struct {
 	stream   bool
 	pid      int
 	watches  int
+	leases   int
 }
 
 // A result maps the names of figures to their values.
@@ -49,6 +51,7 @@ type command func(context.Context, *clientv3.Client, options) (result, error)
 
 var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "list": list, "watches": idleWatches,
+	"leases": keepLeases,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -59,19 +62,20 @@ func parseOptions() (command, options) {
 	flag.IntVar(&o.keys, "keys", 10000, "number of keys")
 	flag.IntVar(&o.size, "size", 64, "bytes of a value")
 	flag.IntVar(&o.inFlight, "in-flight", 64, "concurrent calls, all on one connection")
-	flag.DurationVar(&o.duration, "duration", 2*time.Second, "of put, get and mix")
+	flag.DurationVar(&o.duration, "duration", 2*time.Second, "of put, get, mix and leases")
 	flag.Float64Var(&o.rate, "rate", 0, "calls a second in an open loop; 0 is a closed loop")
 	flag.Int64Var(&o.page, "page", 0, "list: keys in a page; 0 is one Range")
 	flag.BoolVar(&o.stream, "stream", false, "list: use RangeStream")
-	flag.IntVar(&o.pid, "pid", 0, "list: the server process, whose memory is sampled")
+	flag.IntVar(&o.pid, "pid", 0, "list: the server process, whose memory is sampled; leases: the leader")
 	flag.IntVar(&o.watches, "watches", 100000, "watches: how many")
+	flag.IntVar(&o.leases, "leases", 50000, "leases: how many")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage, "\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	run := commands[flag.Arg(0)]
-	if run == nil || flag.NArg() != 2 || min(o.keys, o.size, o.inFlight, o.watches) < 1 ||
+	if run == nil || flag.NArg() != 2 || min(o.keys, o.size, o.inFlight, o.watches, o.leases) < 1 ||
 		o.duration <= 0 || o.rate < 0 || o.page < 0 {
 		flag.Usage()
 		os.Exit(64)
