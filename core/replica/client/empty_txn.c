@@ -53,7 +53,7 @@ static bool may_propose(const struct replica *r)
 static bool has_caught_up(const struct replica *r)
 {
     return r->state.term == r->term && r->state.index >= r->commit_index &&
-           kv_state_revision(&r->state) >= r->client->empty_txn.revision;
+           r->state.base + r->state.index >= r->client->empty_txn.revision;
 }
 
 static void propose(struct replica *r)
