@@ -91,6 +91,15 @@ static void pass_barriers(void)
     }
 }
 
+static void publish(void *history, uint64_t visible)
+{
+    struct kv_history_hooks hooks;
+
+    history_hooks(history, &hooks);
+    if (!world.holds_publish)
+        hooks.publish(history, visible);
+}
+
 int setup(void **state)
 {
     static const struct service_backend_ops ops = {.ask = on_ask, .node_view = on_view};
@@ -109,6 +118,7 @@ int setup(void **state)
     list_init(&world.barriers);
     rng_init(&world.rng, 1);
     history_hooks(world.backend.history, &config.history);
+    config.history.publish = publish;
     assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
                      DKV_OK);
     assert_int_equal(

@@ -35,6 +35,7 @@ struct world {
     size_t entry_count; /* not applied yet */
     uint64_t revision;  /* of the last entry */
     struct rng rng;
+    bool holds_publish; /* Batches reach the storage, and do not become visible. */
 };
 extern struct world world;
 

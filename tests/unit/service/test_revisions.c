@@ -227,6 +227,21 @@ static int get_stale_at(uint64_t revision)
     return status;
 }
 
+/* An apply thread stores a batch before it moves the window. */
+static void test_a_get_shows_only_what_is_visible(void **state)
+{
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 1, 10);
+    world.holds_publish = true;
+    write_numbered(KV_OP_PUT, 0, 1, 20);
+    begin();
+    service_get(&client.op, (struct dkv_slice){"k00000", 6}, SERVICE_STALE, done);
+    assert_int_equal(finish(NULL), DKV_OK);
+    assert_int_equal(client.op.stale_index, 1);
+    assert_int_equal(client.op.record->value.len, 10);
+    service_op_close(&client.op);
+}
+
 static void test_future_and_compacted_revisions(void **state)
 {
     uint64_t oldest;
@@ -407,6 +422,7 @@ int main(void)
         WITH(test_reads_show_the_model_whatever_the_storage_shows),
         WITH(test_leases_have_a_past),
         WITH(test_many_keys_that_came_and_went),
+        WITH(test_a_get_shows_only_what_is_visible),
         WITH(test_future_and_compacted_revisions),
         WITH(test_a_list_of_the_present_outlives_its_revision),
         WITH(test_a_count_does_not_span_a_restore),

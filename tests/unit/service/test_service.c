@@ -41,7 +41,6 @@ static struct world {
     struct list asked;
     struct node_view view;
     uint64_t tokens_revision;
-    bool holds_publish;
 } world;
 
 static void on_ask(struct service_backend *backend, struct request *request)
@@ -60,15 +59,6 @@ static void on_view(struct service_backend *backend, struct node_view *view_out)
 static void ignore(struct service_backend *backend)
 {
     (void)backend;
-}
-
-static void publish(void *history, uint64_t visible)
-{
-    struct kv_history_hooks hooks;
-
-    history_hooks(history, &hooks);
-    if (!world.holds_publish)
-        hooks.publish(history, visible);
 }
 
 static void apply(struct request_write *write)
@@ -148,7 +138,6 @@ static int setup(void **state)
     list_init(&world.asked);
     world.backend.history = history_new(&(struct history_config){.max_bytes = 1 << 20});
     history_hooks(world.backend.history, &config.history);
-    config.history.publish = publish;
     assert_int_equal(kv_machine_open(&world.store->base, NULL, &config, &world.machine, &err),
                      DKV_OK);
     assert_int_equal(
@@ -369,22 +358,6 @@ static void test_a_stale_get_needs_no_barrier_but_data(void **state)
     world.view.conflict.is_fenced = true;
     begin_get("app/a", SERVICE_STALE);
     assert_ended(REQUEST_EFENCED, "");
-}
-
-/* An apply thread stores a batch before it moves the window. */
-static void test_a_get_shows_no_revision_that_is_not_visible(void **state)
-{
-    (void)state;
-    put("app/a", "one");
-    world.holds_publish = true;
-    put("app/a", "two");
-    begin_get("app/a", SERVICE_STALE);
-    assert_ended(DKV_OK, "one");
-    assert_int_equal(client.op.stale_index, 1);
-    world.holds_publish = false;
-    publish(world.backend.history, 2);
-    begin_get("app/a", SERVICE_STALE);
-    assert_ended(DKV_OK, "two");
 }
 
 static void test_list_and_count(void **state)
@@ -611,7 +584,6 @@ int main(void)
         WITH(test_a_refusal_names_the_missing_right),
         WITH(test_write_and_get),
         WITH(test_a_stale_get_needs_no_barrier_but_data),
-        WITH(test_a_get_shows_no_revision_that_is_not_visible),
         WITH(test_list_and_count),
         WITH(test_rights_are_checked_again_after_a_barrier),
         WITH(test_each_operation_of_a_request_meets_the_new_rules),
