@@ -236,7 +236,8 @@ static void ask_to_join(struct node *n, struct node *other)
     hello = make_hello(n, other, 0);
     deliver_hello(other, n, &hello, &answer);
     node_touched(other);
-    if (admission_judge_refusal(admission_of(n), link, &answer) == ADMISSION_RESTART_AS_MEMBER)
+    if (admission_judge_refusal(n->endpoint->admission, link, &answer) ==
+        ADMISSION_RESTART_AS_MEMBER)
         restart_as_member(n, &answer);
 }
 
