@@ -94,7 +94,6 @@ static void set_common(struct plan_settings *s, uint64_t seed, uint64_t seconds)
                                 .deletes_percent = 8,
                                 .conditions_percent = 15,
                                 .txn_percent = seed % 8 == 1 ? 0 : 30,
-                                .tls = seed % 3 == 1,
                                 .delay_us = 200,
                                 .jitter_us = 200,
                                 .disk_us = 300,
@@ -304,6 +303,15 @@ static void add_restores(struct rng *rng, struct plan *plan, const bool *is_on)
     }
 }
 
+static bool removes_members(const struct plan *plan)
+{
+    for (uint32_t i = 0; i < plan->count; i++) {
+        if (plan->items[i].verb == PLAN_REMOVE || plan->items[i].verb == PLAN_REPLACE)
+            return true;
+    }
+    return false;
+}
+
 static void draw_faults(struct rng *rng, bool *is_on)
 {
     uint32_t on = 0;
@@ -447,5 +455,7 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
     add_bad_hellos(&rng, plan_out);
     if (p->is_drawn && rng_below(&rng, 2) == 0)
         add_restores(&rng, plan_out, is_on);
+    /* With TLS, a node needs an operator if no member that it knows is left to vouch for new ones. */
+    plan_out->settings.tls = seed % 3 == 1 && !removes_members(plan_out);
     return true;
 }
