@@ -10,7 +10,7 @@ enum { TURN_AGE_MAX_US = 5 * 1000 * 1000 };
 static void add_check(struct service_health *h, const char *name, bool is_ok, const char *why)
 {
     dkv_assert(h->count < SERVICE_CHECKS_MAX);
-    h->checks[h->count++] = (struct service_check){name, is_ok, why};
+    h->checks[h->count++] = (struct service_check){.name = name, .is_ok = is_ok, .why = why};
 }
 
 static void check_digest(struct service_health *h, enum view_digest digest)
@@ -56,6 +56,8 @@ static void check_readiness(struct service_health *h, const struct node_view *vi
                   ? "the disk is full: free space in node.data_dir; writes are refused until then"
                   : "the disk has no room for a snapshot that another node needs: free space in "
                     "node.data_dir");
+    /* A full node still reads, deletes and renews. One that cannot apply its log fails the probe. */
+    h->checks[h->count - 1].is_advisory = true;
 }
 
 void service_health_live(const struct service *service, struct service_health *health_out)
@@ -119,7 +121,7 @@ void service_check_ready(struct service_op *op, service_done_fn *done)
 
     service_health_ready(op->service, &health);
     for (size_t i = 0; i < health.count; i++) {
-        if (!health.checks[i].is_ok) {
+        if (!health.checks[i].is_ok && !health.checks[i].is_advisory) {
             service__begin(op, done);
             service__finish(op, DKV_EUNAVAIL);
             return;

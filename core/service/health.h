@@ -13,6 +13,8 @@ struct service_check {
     const char *name;
     bool is_ok;
     const char *why; /* if not */
+    /* The node serves although this check fails, so it counts only when asked for by name. */
+    bool is_advisory;
 };
 
 /* Caller-owned, and not to be copied: `why` may point into it. */
@@ -32,7 +34,7 @@ void service_health_ready(const struct service *service, struct service_health *
 void service_health_add_probe(const struct service *service, struct service_health *health,
                               int status);
 
-/* An operation (op.h) that ends with DKV_OK if all checks of readiness pass.  Otherwise it ends with
+/* An operation (op.h) that ends with DKV_OK if the node is ready.  Otherwise it ends with
  * DKV_EUNAVAIL, or as service_probe does.  It needs no right. */
 void service_check_ready(struct service_op *op, service_done_fn *done);
 

@@ -98,7 +98,7 @@ all_written "its connections closed, its scripts forgotten"
 
 begin_writing
 tell CONFIG SET maxmemory 1000000
-is_full() { look 1 /readyz && [[ $look_body == *maxmemory* ]]; }
+is_full() { look 1 /readyz/disk_writable && [[ $look_body == *maxmemory* ]]; }
 check "no memory: a node says so" wait_for 30 is_full
 tell CONFIG SET maxmemory 0
 all_written "no memory for a while"

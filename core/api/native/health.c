@@ -45,7 +45,7 @@ static void answer(struct call *call)
         if (!counts(h, check))
             continue;
         is_known = true;
-        is_ok = is_ok && check->is_ok;
+        is_ok = is_ok && (check->is_ok || (check->is_advisory && h->only.len == 0));
         if (check->is_ok)
             buf_addf(&text, "[+]%s ok\n", check->name);
         else
