@@ -82,6 +82,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A dkv node has repaired corrupted data.
+      - alert: DkvBackupDirMissing
+        expr: dkv_backup_dir_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup directory of a dkv node is missing or read-only.
       - alert: DkvBackupFailing
         expr: dkv_backup_failing == 1
         for: 15m

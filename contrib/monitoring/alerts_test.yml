@@ -221,3 +221,15 @@ tests:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
               summary: A dkv node uses over 80 % of its file descriptors.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_backup_dir_missing{job="dkv",instance="n1"}'
+        values: 0 1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvBackupDirMissing}
+      - eval_time: 40m
+        alertname: DkvBackupDirMissing
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The backup directory of a dkv node is missing or read-only.

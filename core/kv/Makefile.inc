@@ -17,6 +17,7 @@ libdkvcore_a_SOURCES += \
     core/kv/files/backup_io.h core/kv/files/backup_io.c \
     core/kv/files/backup_read.c \
     core/kv/files/backup_write.c \
+    core/kv/files/footprint.h \
     core/kv/files/restore.h core/kv/files/restore.c \
     core/kv/files/snapshot.h \
     core/kv/files/snapshot_format.h \

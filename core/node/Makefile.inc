@@ -1,5 +1,6 @@
 libdkvcore_a_SOURCES += \
-    core/node/backup_dir.h core/node/backup_dir.c \
+    core/node/backup_dir.h core/node/backup_dir.c core/node/node_backup.c \
+    core/node/free_memory.h core/node/free_memory.c core/node/restore_room.h core/node/restore_room.c \
     core/node/storage/absent_store.h core/node/storage/absent_store.c \
     core/node/addresses.h core/node/addresses.c \
     core/node/storage/applier.h core/node/storage/applier.c \

@@ -1,6 +1,9 @@
 #include "node/backup_dir.h"
 
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,35 +14,61 @@
 #include "base/mem.h"
 #include "replica/backup/folder.h"
 
-int backup_dir_open(const struct settings *settings, struct backup_dir *dir_out,
-                    struct dkv_error *err)
+void backup_dir_init(struct backup_dir *dir, const struct settings *settings)
 {
-    const char *path = settings->backup.dir;
     struct buf text = {0};
 
-    if (path[0] == '\0') {
+    if (settings->backup.dir[0] == '\0')
         buf_addf(&text, "%s/" BACKUP_DEFAULT_DIR, settings->node.data_dir);
-        dir_out->path = xstrndup((const char *)text.data, text.len);
-        buf_fini(&text);
-        return DKV_OK;
-    }
-    /* A wrong directory should show at the start, and not when a restore needs it. */
-    if ((mkdir(path, 0700) != 0 && errno != EEXIST) || access(path, W_OK | X_OK) != 0)
-        return dkv_error_set(err, DKV_EINVAL,
-                             "backup.dir %s: %s; create it, and let this user write to it", path,
-                             strerror(errno));
-    if (fs_posix_open(path, &dir_out->fs, err) != DKV_OK) {
-        (void)dkv_error_wrap(err, "backup.dir");
-        return DKV_EINVAL;
-    }
-    dir_out->path = xstrdup(path);
-    return DKV_OK;
+    else
+        buf_addf(&text, "%s", settings->backup.dir);
+    *dir = (struct backup_dir){.path = xstrndup((const char *)text.data, text.len)};
+    buf_fini(&text);
 }
 
-void backup_dir_close(struct backup_dir *dir)
+void backup_dir_fini(struct backup_dir *dir)
 {
-    if (dir->fs != NULL)
-        dir->fs->ops->free(dir->fs);
     free(dir->path);
     *dir = (struct backup_dir){0};
+}
+
+static const char *parent_of(const char *path, char scratch[PATH_MAX])
+{
+    (void)snprintf(scratch, PATH_MAX, "%s", path);
+    return dirname(scratch);
+}
+
+static bool is_mount_point(const char *path)
+{
+    char scratch[PATH_MAX];
+    struct stat own, parent;
+
+    return stat(path, &own) == 0 && stat(parent_of(path, scratch), &parent) == 0 &&
+           own.st_dev != parent.st_dev;
+}
+
+int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out,
+                    struct dkv_error *err)
+{
+    char scratch[PATH_MAX];
+    /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
+    bool may_create = !dir->has_existed || is_mount_point(parent_of(dir->path, scratch));
+    struct stat facts;
+
+    if ((may_create && mkdir(dir->path, 0700) != 0 && errno != EEXIST) ||
+        access(dir->path, W_OK | X_OK) != 0 || stat(dir->path, &facts) != 0)
+        return dkv_error_set(err, DKV_EIO,
+                             "backup.dir %s: %s; mount or create it, and let dkvd write to it",
+                             dir->path, strerror(errno));
+    dir->has_existed = true;
+    *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
+    return fs_posix_open(dir->path, fs_out, err);
+}
+
+bool backup_dir_is_usable(const char *path)
+{
+    char scratch[PATH_MAX];
+
+    return access(path, W_OK | X_OK) == 0 ||
+           (errno == ENOENT && access(parent_of(path, scratch), W_OK | X_OK) == 0);
 }

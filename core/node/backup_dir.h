@@ -1,4 +1,5 @@
-/* The directory for this node's backups, as the replica gets it. */
+/* The directory for this node's backups. It is opened by its path for each use, because a volume may
+ * be mounted there, or unmounted, at any time. */
 #ifndef NODE_BACKUP_DIR_H
 #define NODE_BACKUP_DIR_H
 
@@ -6,13 +7,16 @@
 #include "conf/settings.h"
 
 struct backup_dir {
-    struct fs *fs; /* NULL for the default, which the replica creates when it needs it */
     char *path;
+    bool has_existed;
 };
 
-/* Creates backup.dir if its parent exists. DKV_EINVAL: the setting cannot be used. */
-int backup_dir_open(const struct settings *settings, struct backup_dir *dir_out,
+void backup_dir_init(struct backup_dir *dir, const struct settings *settings);
+void backup_dir_fini(struct backup_dir *dir);
+/* As open_dir of replica/backup/host.h, on one thread at a time. It never creates a parent. */
+int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out,
                     struct dkv_error *err);
-void backup_dir_close(struct backup_dir *dir);
+/* Whether the directory could be written or created now. It changes nothing; errno has the cause. */
+bool backup_dir_is_usable(const char *path);
 
 #endif

@@ -189,8 +189,7 @@ static int open_data(struct node *n)
         if (status != DKV_OK)
             (void)dkv_error_set(&err, status, "create the folder store: %s", status_text(status));
     }
-    if (status == DKV_OK)
-        status = backup_dir_open(n->settings, &n->backup_dir, &err);
+    backup_dir_init(&n->backup_dir, n->settings);
     return status == DKV_OK ? DKV_OK : fail(n, status, &err);
 }
 
@@ -259,7 +258,7 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .log_catch_up_bytes = s->snapshot.catch_up_size,
                                  .snapshot_interval_us = s->snapshot.schedule_us,
                                  .cluster_name = s->cluster.name,
-                                 .backup_fs = n->backup_dir.fs,
+                                 .backup_host = node__backup_host(n),
                                  .backup_dir = n->backup_dir.path,
                                  .backup_interval_us = s->backup.interval_us,
                                  .backup_keep = (uint32_t)s->backup.keep,
@@ -397,7 +396,7 @@ static void close_all(struct node *n)
     }
     node__close_access(n);
     node__close_reload(n);
-    backup_dir_close(&n->backup_dir);
+    backup_dir_fini(&n->backup_dir);
     datadir_close(&n->datadir);
     status_board_fini(&n->board);
     if (n->stop == NODE_STOPPED && n->exit_code == EXIT_CODE_OK && !n->life->begins_again)

@@ -76,7 +76,6 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
                                               .slow_write = slowlog_add,
-                                              .storage_limit = node__storage_limit,
                                               .check_tokens = node__check_tokens,
                                               .begin_anew = begin_anew};
 

@@ -180,7 +180,9 @@ int node__open_storage(struct node *n, struct dkv_error *err); /* after */
 bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *err);
 void node__watch_storage(struct node *n); /* each turn of the loop */
 raft_index node__sync_storage(void *ctx);
-uint64_t node__storage_limit(void *ctx); /* in bytes; 0 if the storage names none */
+
+/* node_backup.c */
+struct backup_host node__backup_host(struct node *n);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 

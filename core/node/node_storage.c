@@ -217,21 +217,3 @@ void node__close_storage(struct node *n)
     }
     applier_close(&n->applier);
 }
-
-static void note_limit(void *ctx, const char *name, uint64_t value)
-{
-    uint64_t *limit = ctx;
-
-    if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
-        *limit = value;
-}
-
-uint64_t node__storage_limit(void *ctx)
-{
-    const struct node *n = ctx;
-    uint64_t limit = 0;
-
-    if (n->store->ops->stats != NULL)
-        n->store->ops->stats(n->store, note_limit, &limit);
-    return limit;
-}

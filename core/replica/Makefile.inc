@@ -20,6 +20,7 @@ libdkvcore_a_SOURCES += \
     core/replica/backup/folder.c \
     core/replica/backup/folder.h \
     core/replica/backup/frames.c \
+    core/replica/backup/host.h \
     core/replica/backup/install.c \
     core/replica/backup/propose.c \
     core/replica/backup/save.c \

@@ -16,6 +16,7 @@
 #include "base/env.h"
 #include "net/frame.h"
 #include "replica/apply_job.h"
+#include "replica/backup/host.h"
 #include "raft/types.h"
 
 struct replica;
@@ -54,8 +55,6 @@ struct replica_ops {
      * known.  False: no node is known to have met the member.  Optional. */
     bool (*recall_version)(void *ctx, raft_id member, unsigned *version_out);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
-    /* The bytes that the storage may use, or 0 if it does not say; optional. */
-    uint64_t (*storage_limit)(void *ctx);
     /* DKV_OK if a table of tokens can be read; on any thread; optional. */
     int (*check_tokens)(struct dkv_slice text, struct dkv_error *err);
 };
@@ -125,10 +124,10 @@ struct replica_config {
     uint32_t
         file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
     uint32_t key_max, value_max;
-    uint64_t deadlines_max;      /* of leases and receipts together */
-    const char *cluster_name;    /* for backups; may be NULL */
-    struct fs *backup_fs;        /* of backup.dir; NULL: the folder "backup" of env->fs */
-    const char *backup_dir;      /* the path of either, for people */
+    uint64_t deadlines_max;   /* of leases and receipts together */
+    const char *cluster_name; /* for backups; may be NULL */
+    struct backup_host backup_host;
+    const char *backup_dir;      /* its path, for people */
     uint64_t backup_interval_us; /* 0: no schedule */
     uint32_t backup_keep;
     uint64_t check_interval_us; /* how often the storage is looked through for damage; 0: never */

@@ -147,6 +147,7 @@ struct backup_view {
     uint64_t success_s, age_s; /* of the newest good one; success_s is since 1970, and 0 if none */
     char file[BACKUP_PATH_MAX];
     char error[300];
+    bool is_dir_missing; /* backup.dir cannot be written, and `error` says why */
 };
 
 /* Why a node that runs cannot serve.  Append-only: on the wire. */

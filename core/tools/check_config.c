@@ -16,6 +16,7 @@
 #include "node/addresses.h"
 #include "node/descriptors.h"
 #include "admission/identity.h"
+#include "node/backup_dir.h"
 
 static bool has_been_used(const struct settings *s)
 {
@@ -166,6 +167,16 @@ static void warn(void *ctx, int status, const char *text)
     conf_warning(ctx, conf_origin(ctx, key), "%s", text);
 }
 
+static void check_backups(struct conf *conf)
+{
+    const struct settings_backup *backup = &conf_settings(conf)->backup;
+
+    if (backup->dir[0] != '\0' && !backup_dir_is_usable(backup->dir))
+        conf_warning(conf, conf_origin(conf, "backup.dir"),
+                     "backup.dir %s: %s; the node starts, but cannot save backups", backup->dir,
+                     strerror(errno));
+}
+
 void check_config_places(struct conf *conf)
 {
     struct identity *identity = xcalloc(1, sizeof(*identity));
@@ -178,6 +189,7 @@ void check_config_places(struct conf *conf)
     check_bootstrap(conf);
     check_log_file(conf);
     check_folders(conf);
+    check_backups(conf);
     check_resources(conf);
     addresses_check(conf_settings(conf), warn, conf, NULL);
 }

@@ -228,6 +228,8 @@ static void add_backup(struct exposition *to, const struct backup_view *backup)
 {
     add_if_known(to, "dkv_backup_last_success_timestamp_seconds",
                  "When the newest scheduled backup was made.", backup->success_s);
+    exposition_gauge(to, "dkv_backup_dir_missing", "Whether backup.dir is missing or read-only.",
+                     backup->is_dir_missing);
     if (backup->interval_s == 0)
         return;
     exposition_gauge(to, "dkv_backup_interval_seconds", "Time between scheduled backups.",

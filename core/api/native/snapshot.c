@@ -74,11 +74,12 @@ json_t *snapshot_describe_schedule(const struct backup_view *view)
         [VIEW_BACKUP_NONE] = "none", [VIEW_BACKUP_OK] = "ok", [VIEW_BACKUP_FAILED] = "failed"};
     bool has_one = view->success_s != 0;
 
-    return json_pack("{sI ss so so so so}", "interval_s", (json_int_t)view->interval_s, "result",
+    return json_pack("{sI ss so so so so sb}", "interval_s", (json_int_t)view->interval_s, "result",
                      results[view->result], "last_success",
                      has_one ? snapshot_time(view->success_s) : json_null(), "age_s",
                      has_one ? json_integer((json_int_t)view->age_s) : json_null(), "file",
-                     snapshot_text(view->file), "error", snapshot_text(view->error));
+                     snapshot_text(view->file), "error", snapshot_text(view->error), "dir_missing",
+                     view->is_dir_missing);
 }
 
 /* --- GET: the next piece is read while the client takes the one before --- */

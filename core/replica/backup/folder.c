@@ -74,8 +74,9 @@ void folder__name(const struct backup_folder *folder, const struct kv_backup_inf
     char time[64];
 
     format_time(info->time_s, time, sizeof(time));
-    (void)snprintf(name_out, BACKUP_NAME_MAX, "%s%.16s-r%llu%s.backup", folder->prefix, time,
-                   (unsigned long long)info->revision, is_replaced_content ? ".replaced" : "");
+    (void)snprintf(name_out, BACKUP_NAME_MAX, "%s%.16s-%s-r%llu%s.backup", folder->prefix, time,
+                   folder->owner, (unsigned long long)info->revision,
+                   is_replaced_content ? ".replaced" : "");
 }
 
 static bool is_scheduled(const struct backup_folder *folder, const char *name)
@@ -87,9 +88,13 @@ static bool is_scheduled(const struct backup_folder *folder, const char *name)
         return false;
     at = name + prefix_len;
     if (strspn(at, DIGITS) != 8 || at[8] != 'T' || strspn(at + 9, DIGITS) != 6 ||
-        strncmp(at + 15, "Z-r", 3) != 0)
+        strncmp(at + 15, "Z-", 2) != 0)
         return false;
-    at += TIME_TEXT + 1;
+    at += TIME_TEXT;
+    if (strncmp(at, folder->owner, BACKUP_OWNER_LEN) != 0 ||
+        strncmp(at + BACKUP_OWNER_LEN, "-r", 2) != 0)
+        return false;
+    at += BACKUP_OWNER_LEN + 2;
     return strcmp(at + strspn(at, DIGITS), ".backup") == 0;
 }
 

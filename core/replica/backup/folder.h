@@ -1,9 +1,9 @@
 /* The names of the files of this room.
  *
- *   backup.dir/CLUSTER-NODE-TIME-rREVISION.backup           from the schedule
- *   backup.dir/CLUSTER-NODE-TIME-rREVISION.replaced.backup  from before a restore; never removed
- *   restore/ID.staged                                       waits for its RESTORE entry
- *   restore/INDEX.applied                                   is needed while the log has that entry
+ *   backup.dir/CLUSTER-NODE-TIME-OWNER-rREVISION.backup           from the schedule
+ *   backup.dir/CLUSTER-NODE-TIME-OWNER-rREVISION.replaced.backup  from before a restore; kept
+ *   restore/ID.staged      waits for its RESTORE entry
+ *   restore/INDEX.applied  is needed while the log has that entry
  *
  * Calls that take a file system may block. */
 #ifndef REPLICA_BACKUP_FOLDER_H
@@ -16,13 +16,16 @@
 #define STAGE_DIR          "restore"
 #define STAGE_TMP          "restore/incoming.tmp"
 
-enum { BACKUP_PREFIX_MAX = 160, BACKUP_NAME_MAX = 240, STAGE_PATH_MAX = 48 };
+enum { BACKUP_PREFIX_MAX = 160, BACKUP_OWNER_LEN = 12, BACKUP_NAME_MAX = 240, STAGE_PATH_MAX = 48 };
 
 /* This node's part of a backup directory, which other nodes and clusters may share. */
 struct backup_folder {
     struct fs *fs;
     const char *dir;
+    uint64_t dir_id; /* as in host.h */
     char prefix[BACKUP_PREFIX_MAX];
+    /* A rebuilt cluster has the names of the lost one, and differs only in its identity. */
+    char owner[BACKUP_OWNER_LEN + 1];
 };
 
 void folder__set_prefix(struct backup_folder *folder, const char *cluster, const char *node);

@@ -55,6 +55,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
 {
     struct backup_proposal *p = &r->backup->proposal;
     const struct backup_outcome *ended = staged__outcome(r, order->id);
+    const struct backup_staged *staged = staged__find(r, order->id);
 
     if (ended != NULL) {
         frames__send_outcome(r, from, ended);
@@ -65,7 +66,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
         return;
     if (p->phase == PROPOSAL_NONE || p->order.id != order->id) {
         /* A leader that cannot apply its own entry must neither refuse nor repeat it. */
-        if (staged__find(r, order->id) == NULL || order->id == p->made_id)
+        if (staged == NULL || order->id == p->made_id)
             return;
         if (backup__blocks_writes(r) || p->saver.is_active) {
             refuse(r, from, order->id, BACKUP_EREFUSED, "another restore is under way");
@@ -73,6 +74,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
         }
         p->phase = PROPOSAL_DRAINING;
         p->from = from;
+        p->saver.incoming = staged->footprint;
         p->deadline_us = r->now_us + r->config.request_timeout_us;
     }
     p->order = *order;
@@ -178,8 +180,9 @@ static void await_saver(struct replica *r)
         p->deadline_us = r->now_us + r->config.request_timeout_us;
         return;
     }
-    (void)snprintf(why, sizeof(why), "the leader cannot save the present content: %.240s",
-                   p->saver.err.text);
+    (void)snprintf(why, sizeof(why),
+                   "the leader %.40s cannot save the present content in its backup.dir: %.190s",
+                   backup__name_of(r, r->config.self), p->saver.err.text);
     give_up(r, backup__client_status(status), why);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "replica/identity/identity.h"
 
 /* One sync of a large file would hold up those of the log, so each piece is synced. */
 enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
@@ -13,10 +14,15 @@ enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
 struct backup_folder saver__folder(struct replica *r)
 {
     const struct replica_config *c = &r->config;
-    struct backup_folder folder = {.fs = r->env->fs, .dir = BACKUP_DEFAULT_DIR};
+    struct backup_folder folder = {0};
+    char identity[CLUSTER_IDENTITY_TEXT_SIZE];
 
-    if (c->backup_fs != NULL)
-        folder = (struct backup_folder){.fs = c->backup_fs, .dir = "."};
+    /* A cluster has no identity while one of its members runs 0.2. */
+    if (cluster_identity_is_set(replica_identity(r)))
+        cluster_identity_format(replica_identity(r), identity);
+    else
+        (void)snprintf(identity, sizeof(identity), "%012llx", (unsigned long long)c->incarnation);
+    (void)snprintf(folder.owner, sizeof(folder.owner), "%.*s", BACKUP_OWNER_LEN, identity);
     folder__set_prefix(&folder, c->cluster_name == NULL ? "dkv" : c->cluster_name,
                        backup__name_of(r, c->self));
     return folder;
@@ -29,6 +35,26 @@ void saver__path(const struct replica *r, const char *name, char path_out[BACKUP
 }
 
 /* --- the job --- */
+
+int saver__open_folder(const struct replica *r, struct backup_folder *folder, struct dkv_error *err)
+{
+    const struct backup_host *host = &r->config.backup_host;
+
+    if (host->open_dir != NULL) {
+        folder->dir = ".";
+        return host->open_dir(host->ctx, &folder->fs, &folder->dir_id, err);
+    }
+    folder->dir = BACKUP_DEFAULT_DIR;
+    folder->fs = r->env->fs;
+    return DKV_OK;
+}
+
+void saver__close_folder(const struct replica *r, struct backup_folder *folder)
+{
+    if (folder->fs != r->env->fs)
+        folder->fs->ops->free(folder->fs);
+    folder->fs = NULL;
+}
 
 static int failed(struct backup_saver *s, const char *what, int status)
 {
@@ -99,14 +125,23 @@ static void work(struct env_job *job)
     struct backup_saver *s = container_of(job, struct backup_saver, job);
     char temporary[FOLDER_PATH_MAX];
 
-    (void)snprintf(temporary, sizeof(temporary), "%s/%s%s.tmp", s->folder.dir, s->folder.prefix,
-                   s->is_replaced_content ? "replaced" : "scheduled");
+    s->status = saver__open_folder(s->replica, &s->folder, &s->err);
+    if (s->status != DKV_OK) {
+        source__close_view(&s->source);
+        return;
+    }
+    (void)snprintf(temporary, sizeof(temporary), "%s/%s%s-%s.tmp", s->folder.dir, s->folder.prefix,
+                   s->folder.owner, s->is_replaced_content ? "replaced" : "scheduled");
     s->status = write_file(s, temporary);
     source__close_view(&s->source);
+    /* This file may have taken the room that the restore has counted on. */
+    if (s->status == DKV_OK && s->is_replaced_content)
+        s->status = backup__check_room(s->replica, &s->incoming, 0, &s->err);
     if (s->status == DKV_OK)
         s->status = publish(s, temporary);
     if (s->status != DKV_OK)
         (void)s->folder.fs->ops->remove(s->folder.fs, temporary);
+    saver__close_folder(s->replica, &s->folder);
 }
 
 /* --- the raft thread --- */
@@ -122,7 +157,7 @@ static void on_worked(struct env_job *job)
     if (s->status == DKV_ECORRUPT)
         replica_storage_damaged(s->replica, s->err.text);
     saver__path(s->replica, s->name, path);
-    if (s->status != DKV_OK)
+    if (s->status != DKV_OK && !s->is_replaced_content)
         (void)dkv_error_wrap(&s->err, "save %s", path);
 }
 

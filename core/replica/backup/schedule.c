@@ -3,28 +3,87 @@
 #include "replica/backup/state.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "replica/client/api.h"
+#include "replica/identity/api.h"
 
 #define RETRY_US SECONDS(60)
+#define LIST_US  SECONDS(2)
 
-/* The schedule goes on from the newest file, so that restarts neither skip nor repeat backups. */
-void schedule__recover(struct replica *r)
+/* --- what the directory holds --- */
+
+static void list_folder(struct env_job *job)
 {
-    struct backup_view *view = &r->backup->schedule.view;
-    struct backup_folder folder = saver__folder(r);
-    char name[BACKUP_NAME_MAX];
+    struct backup_schedule *s = container_of(job, struct backup_schedule, listing.job);
+    struct backup_listing *l = &s->listing;
 
-    if (!folder__find_newest(&folder, name, &view->success_s))
+    if (saver__open_folder(s->replica, &l->folder, &l->err) != DKV_OK)
         return;
-    view->result = VIEW_BACKUP_OK;
-    saver__path(r, name, view->file);
+    (void)folder__find_newest(&l->folder, l->newest, &l->newest_s);
+    saver__close_folder(s->replica, &l->folder);
 }
+
+static void note_missing_dir(struct backup_schedule *s, const char *why)
+{
+    if (!s->view.is_dir_missing)
+        log_error("snapshot", "backup.dir_missing",
+                  "the backup directory cannot be written, so this node saves no backups",
+                  LOG_STR("err", why), LOG_END);
+    s->listed = (struct backup_folder){0};
+    s->view.is_dir_missing = true;
+    s->view.result =
+        s->replica->config.backup_interval_us != 0 ? VIEW_BACKUP_FAILED : VIEW_BACKUP_NONE;
+    s->view.file[0] = '\0';
+    (void)snprintf(s->view.error, sizeof(s->view.error), "%.299s", why);
+}
+
+static void on_listed(struct env_job *job)
+{
+    struct backup_schedule *s = container_of(job, struct backup_schedule, listing.job);
+    const struct backup_listing *l = &s->listing;
+    struct replica *r = s->replica;
+
+    s->phase = SCHEDULE_IDLE;
+    s->list_us = replica__now(r) + LIST_US;
+    r->needs_turn = true;
+    if (l->err.status != DKV_OK) {
+        note_missing_dir(s, l->err.text);
+    } else if (l->folder.dir_id != s->listed.dir_id ||
+               strcmp(l->folder.owner, s->listed.owner) != 0) {
+        /* After a start or a mount, the schedule goes on from the newest file that is there. */
+        s->listed = l->folder;
+        s->retry_us = 0;
+        s->view = (struct backup_view){.success_s = l->newest_s};
+        if (l->newest_s != 0) {
+            s->view.result = VIEW_BACKUP_OK;
+            saver__path(r, l->newest, s->view.file);
+        }
+    } else if (l->newest_s < s->view.success_s) {
+        /* No new one is due, or a job that moves each backup elsewhere would never end. */
+        s->view.file[0] = '\0';
+    }
+}
+
+static void list_if_due(struct replica *r)
+{
+    struct backup_schedule *s = &r->backup->schedule;
+
+    if (r->now_us < s->list_us || r->config.is_volatile ||
+        (r->config.backup_interval_us == 0 && r->config.backup_host.open_dir == NULL))
+        return;
+    s->phase = SCHEDULE_LISTING;
+    s->listing = (struct backup_listing){.folder = saver__folder(r),
+                                         .job = {.work = list_folder, .done = on_listed}};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->listing.job);
+}
+
+/* --- the schedule --- */
 
 void backup__view(const struct replica *r, struct backup_view *view_out)
 {
-    uint64_t now_s = backup__time_s(r);
+    uint64_t now_s = r->backup->schedule.view.success_s == 0 ? 0 : backup__time_s(r);
 
     *view_out = r->backup->schedule.view;
     view_out->interval_s = r->config.backup_interval_us / SECONDS(1);
@@ -50,6 +109,7 @@ static void succeed(struct replica *r)
     const struct kv_backup_info *info = &s->saver.source.export.info;
 
     s->phase = SCHEDULE_IDLE;
+    s->listed = s->saver.folder;
     s->view = (struct backup_view){.result = VIEW_BACKUP_OK, .success_s = info->time_s};
     saver__path(r, s->saver.name, s->view.file);
     log_info("snapshot", "backup.saved", "a scheduled backup is complete",
@@ -79,10 +139,13 @@ static bool is_due(const struct replica *r)
     uint64_t now_s;
 
     if (r->config.backup_interval_us == 0 || r->config.is_volatile || r->is_stopping ||
-        r->now_us < s->retry_us)
+        r->now_us < s->retry_us || s->view.is_dir_missing)
         return false;
     /* The election after a start is no failure. */
     if (r->leader_since_us == 0 && r->now_us < r->backup->opened_us + RETRY_US)
+        return false;
+    /* The name of a backup has the identity, which a new cluster is about to get. */
+    if (r->leader != 0 && identity__is_founding(r))
         return false;
     now_s = backup__time_s(r);
     return s->view.result != VIEW_BACKUP_OK || now_s < s->view.success_s ||
@@ -94,6 +157,8 @@ void schedule__turn(struct replica *r)
     struct backup_schedule *s = &r->backup->schedule;
     int status;
 
+    if (s->phase == SCHEDULE_IDLE)
+        list_if_due(r);
     if (s->phase == SCHEDULE_IDLE && is_due(r)) {
         s->phase = SCHEDULE_BARRIER;
         s->barrier =

@@ -46,18 +46,6 @@ static int check_limits(const struct backup_stage *s, struct dkv_slice stored_ke
     return DKV_OK;
 }
 
-/* No storage needs less than the keys and records themselves. */
-static int count_content(struct backup_stage *s, size_t bytes, struct dkv_error *err)
-{
-    s->content_bytes += bytes;
-    if (s->storage_limit == 0 || s->content_bytes <= s->storage_limit)
-        return DKV_OK;
-    return dkv_error_set(err, BACKUP_ELIMITS,
-                         "its storage is limited to %llu bytes, and the backup holds more; raise "
-                         "that limit (lmdb: map_size, redis: maxmemory)",
-                         (unsigned long long)s->storage_limit);
-}
-
 static int check_tokens(const struct backup_stage *s, struct dkv_slice text, struct dkv_error *err)
 {
     const struct replica_ops *ops = s->replica->config.ops;
@@ -86,8 +74,7 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
 
     dkv_assert(status == DKV_OK);
     status = check_limits(s, key, record.value, err);
-    if (status == DKV_OK)
-        status = count_content(s, key.len + stored.len, err);
+    kv_footprint_add(&s->footprint, key.len, stored.len);
     if (status == DKV_OK && s->from == 0 && kv_backup_is_tokens_key(key))
         status = check_tokens(s, record.value, err);
     if (status == DKV_OK && s->from == 0)
@@ -128,6 +115,26 @@ static int write_piece(struct backup_stage *s, struct fs *fs)
     return status == DKV_OK ? fs->ops->sync_dir(fs, STAGE_DIR) : status;
 }
 
+static int write_if_it_fits(struct backup_stage *s, struct fs *fs)
+{
+    struct dkv_error shortage = {0};
+    int status;
+
+    if (backup__check_room(s->replica, &s->footprint, s->unwritten + s->piece.len, &shortage) !=
+        DKV_OK)
+        s->shortage = shortage;
+    if (s->shortage.status != DKV_OK) {
+        s->unwritten += s->piece.len;
+        return s->is_last ? dkv_error_set(&s->err, s->shortage.status, "%s", s->shortage.text)
+                          : DKV_OK;
+    }
+    status = write_piece(s, fs);
+    if (status != DKV_OK)
+        return dkv_error_set(&s->err, status, "store the backup in node.data_dir: %s",
+                             status_text(status));
+    return DKV_OK;
+}
+
 static int store(struct backup_stage *s, struct fs *fs)
 {
     int status = kv_backup_read(s->reader, s->piece.data, s->piece.len, &s->err);
@@ -138,14 +145,11 @@ static int store(struct backup_stage *s, struct fs *fs)
         status = check_numbers(&s->info, &s->err);
     if (status == DKV_OK && s->is_last)
         status = kv_restore_check_finish(&s->check, &s->err);
-    if (status != DKV_OK)
-        return status;
-    status = write_piece(s, fs);
-    if (status != DKV_OK)
-        return dkv_error_set(&s->err, status, "store the backup in node.data_dir: %s",
-                             status_text(status));
-    s->written += s->piece.len;
-    return DKV_OK;
+    if (status == DKV_OK)
+        status = write_if_it_fits(s, fs);
+    if (status == DKV_OK)
+        s->written += s->piece.len;
+    return status;
 }
 
 static void discard(struct env_job *job)
@@ -199,8 +203,10 @@ static void on_worked(struct env_job *job)
         struct backup_staged *slot = staged__find(r, 0);
 
         dkv_assert(slot != NULL);
-        *slot =
-            (struct backup_staged){.id = s->id, .used_us = r->now_us, .is_dropped = s->is_unwanted};
+        *slot = (struct backup_staged){.id = s->id,
+                                       .used_us = r->now_us,
+                                       .is_dropped = s->is_unwanted,
+                                       .footprint = s->footprint};
     }
     if (!s->is_unwanted && s->from == 0)
         upload__on_stored(r);
@@ -230,8 +236,6 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->active_us = r->now_us;
     s->key_max = r->config.key_max;
     s->value_max = r->config.value_max;
-    if (r->config.ops->storage_limit != NULL)
-        s->storage_limit = r->config.ops->storage_limit(r->config.ctx);
     s->reader = kv_backup_reader_new(check_record, s);
     return DKV_OK;
 }

@@ -24,7 +24,6 @@ void backup__recover(struct replica *r)
         return;
     (void)replica__now(r);
     staged__recover(r);
-    schedule__recover(r);
 }
 
 void backup__cancel(struct replica *r)
@@ -162,9 +161,27 @@ void backup__answer(struct request_backup *request, int status, const char *why)
     request_answer(&request->head, status);
 }
 
+int backup__check_room(const struct replica *r, const struct kv_footprint *content,
+                       uint64_t unwritten_bytes, struct dkv_error *err)
+{
+    const struct backup_host *host = &r->config.backup_host;
+
+    return host->check_room == NULL ? DKV_OK
+                                    : host->check_room(host->ctx, content, unwritten_bytes, err);
+}
+
+uint64_t backup__time_us(const struct replica *r)
+{
+    const struct backup_host *host = &r->config.backup_host;
+
+    if (host->wall_clock_us != NULL)
+        return host->wall_clock_us(host->ctx);
+    return r->config.wall_clock_us + r->now_us - r->backup->opened_us;
+}
+
 uint64_t backup__time_s(const struct replica *r)
 {
-    return (r->config.wall_clock_us + r->now_us - r->backup->opened_us) / SECONDS(1);
+    return backup__time_us(r) / SECONDS(1);
 }
 
 const char *backup__name_of(struct replica *r, raft_id id)

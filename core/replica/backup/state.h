@@ -54,6 +54,7 @@ struct backup_saver {
     struct backup_source source;
     struct backup_folder folder;
     bool is_replaced_content;
+    struct kv_footprint incoming; /* of the content that replaces it */
     uint32_t keep;
     struct env_job job;
     char name[BACKUP_NAME_MAX];
@@ -61,12 +62,23 @@ struct backup_saver {
     struct dkv_error err;
 };
 
+/* A job that finds the newest scheduled backup in the backup directory. */
+struct backup_listing {
+    struct backup_folder folder;
+    struct env_job job;
+    char newest[BACKUP_NAME_MAX];
+    uint64_t newest_s; /* 0: there is none */
+    struct dkv_error err;
+};
+
 struct backup_schedule {
-    enum { SCHEDULE_IDLE, SCHEDULE_BARRIER, SCHEDULE_SAVING } phase;
+    enum { SCHEDULE_IDLE, SCHEDULE_LISTING, SCHEDULE_BARRIER, SCHEDULE_SAVING } phase;
     struct replica *replica;
     struct request_barrier barrier;
     struct backup_saver saver;
-    uint64_t retry_us;
+    struct backup_listing listing;
+    struct backup_folder listed; /* that the view describes; zero if there is none */
+    uint64_t retry_us, list_us;
     struct backup_view view;
 };
 
@@ -80,8 +92,10 @@ struct backup_stage {
     bool is_busy, is_last;
     uint64_t written;
     uint32_t key_max, value_max;
-    uint64_t storage_limit; /* 0: none is known */
-    uint64_t content_bytes; /* of the keys and records so far */
+    struct kv_footprint footprint; /* of the records so far */
+    /* Once room is lacking, the rest is only measured, so that the refusal can say how much. */
+    struct dkv_error shortage;
+    uint64_t unwritten;
     struct buf piece;
     struct fs_file *file;
     struct kv_backup_reader *reader;
@@ -98,6 +112,7 @@ struct backup_staged {
     uint64_t used_us;
     raft_index expires_at; /* when this is applied; 0: not decided */
     bool is_dropped;
+    struct kv_footprint footprint; /* zero after a restart */
 };
 
 struct backup_sweeper {
@@ -201,6 +216,10 @@ struct backup_state {
 
 /* state.c */
 void backup__answer(struct request_backup *request, int status, const char *why);
+/* For jobs; as check_room of host.h. */
+int backup__check_room(const struct replica *r, const struct kv_footprint *content,
+                       uint64_t unwritten_bytes, struct dkv_error *err);
+uint64_t backup__time_us(const struct replica *r); /* since 1970 */
 uint64_t backup__time_s(const struct replica *r);
 const char *backup__name_of(struct replica *r, raft_id id);
 uint64_t backup__new_id(struct replica *r);
@@ -221,13 +240,16 @@ void download__cancel(struct replica *r);
 
 /* save.c */
 struct backup_folder saver__folder(struct replica *r);
+/* For jobs. A folder has its file system only between these two calls. */
+int saver__open_folder(const struct replica *r, struct backup_folder *folder,
+                       struct dkv_error *err);
+void saver__close_folder(const struct replica *r, struct backup_folder *folder);
 void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replaced_content);
 /* Call it in each turn until it no longer says DKV_PENDING; saver->err explains an error. */
 int saver__poll(struct replica *r, struct backup_saver *saver);
 void saver__path(const struct replica *r, const char *name, char path_out[BACKUP_PATH_MAX]);
 
 /* schedule.c */
-void schedule__recover(struct replica *r);
 void schedule__turn(struct replica *r);
 
 /* stage.c */

@@ -109,7 +109,7 @@ void upload__on_stored(struct replica *r)
     struct request_backup *request = c->request;
 
     dkv_assert(c->phase == RESTORE_UPLOAD && request != NULL);
-    if (stage->status == BACKUP_ELIMITS) {
+    if (stage->status == BACKUP_ELIMITS || stage->status == DKV_ENOSPC) {
         end_at_member(r, r->config.self, stage->status, stage->err.text);
     } else if (stage->status != DKV_OK) {
         upload__end(r, stage->status, stage->err.text);
@@ -152,14 +152,14 @@ static bool is_holder(const struct backup_order *order, raft_id id)
     return false;
 }
 
-/* A member whose limits are too small could not load a snapshot of the new content either. */
+/* A member whose limits or disk are too small could not load a snapshot of the new content either. */
 static const struct backup_target *find_objection(const struct backup_coordinator *c,
                                                   bool is_any_enough)
 {
     for (size_t i = 0; i < c->targets_count; i++) {
         int status = c->targets[i].refusal.status;
 
-        if (status == BACKUP_ELIMITS || (status != DKV_OK && is_any_enough))
+        if (status == BACKUP_ELIMITS || status == DKV_ENOSPC || (status != DKV_OK && is_any_enough))
             return &c->targets[i];
     }
     return NULL;
@@ -181,7 +181,7 @@ static void order_when_spread(struct replica *r)
     struct backup_order order;
     bool is_enough;
 
-    if (!spread__is_over(r)) {
+    if (!spread__is_over(r) && find_objection(c, false) == NULL) {
         c->heard_us = r->now_us;
         return;
     }

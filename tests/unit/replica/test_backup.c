@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -108,17 +109,22 @@ static void test_the_schedule_keeps_the_newest_and_touches_no_other_file(void **
     struct replicas *all = *state;
     struct kv_backup_info info;
     struct dkv_error err = {0};
+    char replaced[2 * BACKUP_PATH_MAX];
     struct backup_view view;
 
     restart_with_schedule(all);
     view = replicas_view(all, 0).backup;
     assert_int_equal(view.result, VIEW_BACKUP_OK);
     assert_non_null(strstr(view.file, "backup/demo-n1-20280229T2359"));
-    create(all->nodes[0].fs, "backup/demo-n1-20200101T000000Z-r1.replaced.backup");
+    (void)snprintf(replaced, sizeof(replaced), "%.*s.replaced.backup", (int)strcspn(view.file, "."),
+                   view.file);
+    create(all->nodes[0].fs, replaced);
+    create(all->nodes[0].fs, "backup/demo-n1-20200101T000000Z-r1.backup");
+    create(all->nodes[0].fs, "backup/demo-n1-20200101T000000Z-0123456789ab-r1.backup");
     create(all->nodes[0].fs, "backup/demo-n1-2-20200101T000000Z-r1.backup");
     replicas_run(all, (4 * INTERVAL_S + 1) * SECOND_US);
     assert_int_equal(restores_count_files(all, 0, "backup", "demo-n1-20280301T"), KEEP);
-    assert_int_equal(restores_count_files(all, 0, "backup", ""), KEEP + 2);
+    assert_int_equal(restores_count_files(all, 0, "backup", ""), KEEP + 4);
 
     /* A restart goes on from the newest file. */
     view = replicas_view(all, 0).backup;

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "access/table.h"
+#include "base/error.h"
 #include "kv/lease.h"
 #include "kv/files/restore.h"
 #include "replica/backup/state.h"
@@ -361,12 +362,11 @@ static void test_the_limits_of_every_member_count(void **state)
     assert_nothing_changed(all);
 }
 
-static const void *small_host;
-static uint64_t small_limit;
-
-static uint64_t storage_limit(void *ctx)
+static int refuse_room(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
+                       struct dkv_error *err)
 {
-    return ctx == small_host ? small_limit : 0;
+    return dkv_error_set(err, *(const int *)ctx, "%u records, %u bytes", (unsigned)content->records,
+                         (unsigned)unwritten_bytes);
 }
 
 static void test_the_storage_of_every_member_must_hold_the_backup(void **state)
@@ -375,21 +375,19 @@ static void test_the_storage_of_every_member_must_hold_the_backup(void **state)
     uint32_t leader = prepare(all, NULL);
     struct client_backup c;
 
-    all->ops.storage_limit = storage_limit;
-    small_limit = UINT64_C(400) * NEW_KEYS;
-    for (uint32_t n = 0; n < all->count; n++) {
-        struct replica *r = all->nodes[n].replica;
-        char expected[MEMBER_NAME_MAX + 32];
+    for (uint32_t i = 0; i < 2 * all->count; i++) {
+        struct replica *r = all->nodes[i / 2].replica;
+        int status = i % 2 == 0 ? BACKUP_ELIMITS : DKV_ENOSPC;
+        char expected[MEMBER_NAME_MAX + 64];
 
-        small_host = r->config.ctx;
-        (void)snprintf(expected, sizeof(expected), "node %s: its storage",
-                       backup__name_of(r, r->config.self));
-        assert_int_equal(restores_run(all, leader, &c, &file), BACKUP_ELIMITS);
-        assert_ptr_equal(strstr(c.request.why, expected), c.request.why);
-        assert_non_null(strstr(c.request.why, "12000 bytes"));
+        r->config.backup_host = (struct backup_host){.ctx = &status, .check_room = refuse_room};
+        (void)snprintf(expected, sizeof(expected), "node %s: %d records, %zu bytes",
+                       backup__name_of(r, r->config.self), NEW_KEYS, file.len);
+        assert_int_equal(restores_run(all, leader, &c, &file), status);
+        assert_string_equal(c.request.why, expected);
         assert_nothing_changed(all);
+        r->config.backup_host = (struct backup_host){0};
     }
-    small_limit = file.len;
     assert_int_equal(restores_run(all, leader, &c, &file), DKV_OK);
 }
 

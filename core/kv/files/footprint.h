@@ -1,0 +1,28 @@
+/* The sums over a content from which its size in a storage is estimated. A plain value. */
+#ifndef KV_FILES_FOOTPRINT_H
+#define KV_FILES_FOOTPRINT_H
+
+#include <stdint.h>
+
+struct kv_footprint {
+    uint64_t records, key_bytes, value_bytes;
+    /* In a B-tree whose leaves are full, and which keeps each large value in pages of its own. */
+    uint64_t leaf_bytes, overflow_bytes;
+};
+
+static inline void kv_footprint_add(struct kv_footprint *sum, uint64_t key_len, uint64_t value_len)
+{
+    enum { PAGE = 4096, PAGE_HEADER = 16, NODE_HEADER = 10, PAGE_NUMBER = 8 };
+    uint64_t node = NODE_HEADER + key_len + value_len;
+
+    sum->records++;
+    sum->key_bytes += key_len;
+    sum->value_bytes += value_len;
+    if (2 * node > PAGE - PAGE_HEADER) {
+        sum->overflow_bytes += (PAGE_HEADER + value_len + PAGE - 1) / PAGE * PAGE;
+        node = NODE_HEADER + key_len + PAGE_NUMBER;
+    }
+    sum->leaf_bytes += node;
+}
+
+#endif

@@ -1,0 +1,11 @@
+/* How much more memory this process can use. It reads /proc and /sys, on any thread. */
+#ifndef NODE_FREE_MEMORY_H
+#define NODE_FREE_MEMORY_H
+
+#include <stdint.h>
+
+/* The least that the machine, the cgroups and the resource limits leave. What cannot be read sets no
+ * limit. `root` is put before each path, and is "" outside of tests. */
+uint64_t free_memory_bytes(const char *root);
+
+#endif

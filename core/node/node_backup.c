@@ -1,0 +1,52 @@
+/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
+#include "base/clock.h"
+#include "node/node_private.h"
+#include "node/restore_room.h"
+
+static uint64_t wall_clock_us(void *ctx)
+{
+    (void)ctx;
+    return (uint64_t)clock_wall_us();
+}
+
+static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err)
+{
+    struct node *n = ctx;
+
+    return backup_dir_open(&n->backup_dir, fs_out, id_out, err);
+}
+
+/* The option `path` of the storage below all decorators. They form no cycle, since it is open. */
+static const char *storage_dir(const struct node *n)
+{
+    const struct conf_section *section =
+        conf_section(n->conf, "storage", n->settings->storage.plugin);
+    const struct conf_item *item;
+
+    while ((item = conf_section_get(section, "inner")) != NULL)
+        section = conf_section(n->conf, "storage", item->text);
+    item = conf_section_get(section, "path");
+    return item != NULL ? item->text : n->settings->node.data_dir;
+}
+
+static int check_room(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
+                      struct dkv_error *err)
+{
+    const struct node *n = ctx;
+    struct restore_room room = {.store = n->store, .data_dir = n->settings->node.data_dir};
+
+    if (n->is_storage_away)
+        return DKV_OK;
+    room.storage_dir = storage_dir(n);
+    return restore_room_check(&room, content, unwritten_bytes, err);
+}
+
+struct backup_host node__backup_host(struct node *n)
+{
+    const struct settings_backup *backup = &n->settings->backup;
+
+    return (struct backup_host){.ctx = n,
+                                .wall_clock_us = wall_clock_us,
+                                .open_dir = backup->dir[0] != '\0' ? open_dir : NULL,
+                                .check_room = check_room};
+}

@@ -1,0 +1,146 @@
+#include "node/restore_room.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "base/error.h"
+#include "node/free_memory.h"
+#include "replica/request_backup.h"
+
+enum {
+    MIB = 1 << 20,
+    /* What each record takes besides its key and value. */
+    SNAPSHOT_OVERHEAD = 8,
+    MEMORY_OVERHEAD = 64,
+    SERVER_OVERHEAD = 160
+};
+
+struct storage_sizes {
+    uint64_t used, limit, file;
+    bool is_server;
+};
+
+static void note_size(void *ctx, const char *name, uint64_t value)
+{
+    struct storage_sizes *sizes = ctx;
+
+    if (strcmp(name, "size_bytes") == 0 || strcmp(name, "server_used_bytes") == 0)
+        sizes->used = value;
+    else if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
+        sizes->limit = value;
+    else if (strcmp(name, "file_bytes") == 0)
+        sizes->file = value;
+    sizes->is_server = sizes->is_server || strcmp(name, "server_used_bytes") == 0;
+}
+
+static uint64_t excess(uint64_t bytes, uint64_t over)
+{
+    return bytes > over ? bytes - over : 0;
+}
+
+static unsigned long long mib(uint64_t bytes)
+{
+    return (bytes + MIB - 1) / MIB;
+}
+
+static uint64_t size_with(const struct kv_footprint *content, uint64_t overhead)
+{
+    return content->key_bytes + content->value_bytes + content->records * overhead;
+}
+
+static int check_disk(const char *path, uint64_t bytes, struct dkv_error *err)
+{
+    uint64_t needed = bytes + bytes / 16 + MIB, available;
+    struct statvfs disk;
+
+    /* Some file systems report no size at all. */
+    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+        return DKV_OK;
+    available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (needed <= available)
+        return DKV_OK;
+    return dkv_error_set(err, DKV_ENOSPC,
+                         "no space for the restore: free %llu MiB on the disk of %s",
+                         mib(needed - available), path);
+}
+
+static bool share_a_disk(const char *path, const char *other_path)
+{
+    struct stat one, other;
+
+    return stat(path, &one) != 0 || stat(other_path, &other) != 0 || one.st_dev == other.st_dev;
+}
+
+/* The limit is for one content, so the old one does not count. */
+static int check_limit(uint64_t limit, uint64_t needed, struct dkv_error *err)
+{
+    if (limit == 0 || needed <= limit)
+        return DKV_OK;
+    return dkv_error_set(err, BACKUP_ELIMITS,
+                         "its storage is limited to %llu bytes, and the backup needs at least %llu "
+                         "MiB; raise that limit (lmdb: map_size)",
+                         (unsigned long long)limit, mib(needed));
+}
+
+static int check_durable(const struct restore_room *room, const struct storage_sizes *sizes,
+                         const struct kv_footprint *content, uint64_t file_bytes,
+                         struct dkv_error *err)
+{
+    uint64_t packed = content->leaf_bytes + content->overflow_bytes;
+    /* Leaves that split are half full. Free pages of the file are used first. */
+    uint64_t growth = excess(packed + content->leaf_bytes, excess(sizes->file, sizes->used));
+    int status = check_limit(sizes->limit, packed, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (share_a_disk(room->data_dir, room->storage_dir))
+        return check_disk(room->data_dir, file_bytes + growth, err);
+    status = check_disk(room->storage_dir, growth, err);
+    return status == DKV_OK ? check_disk(room->data_dir, file_bytes, err) : status;
+}
+
+/* Redis has each key twice, and its allocator rounds sizes up by as much as a quarter. */
+static int check_server(const struct storage_sizes *sizes, const struct kv_footprint *content,
+                        struct dkv_error *err)
+{
+    uint64_t needed = (size_with(content, SERVER_OVERHEAD) + content->key_bytes) / 4 * 5;
+
+    if (sizes->limit == 0 || sizes->used + needed <= sizes->limit)
+        return DKV_OK;
+    return dkv_error_set(
+        err, BACKUP_ELIMITS,
+        "its storage is limited to %llu bytes, and needs about %llu MiB for the old "
+        "and the new content; raise that limit (redis: maxmemory), or delete keys",
+        (unsigned long long)sizes->limit, mib(sizes->used + needed));
+}
+
+static int check_memory(const struct storage_sizes *sizes, const struct kv_footprint *content,
+                        struct dkv_error *err)
+{
+    uint64_t needed = size_with(content, MEMORY_OVERHEAD) / 8 * 9,
+             available = free_memory_bytes("");
+
+    if (needed <= available)
+        return check_limit(sizes->limit, size_with(content, 0), err);
+    return dkv_error_set(err, BACKUP_ELIMITS,
+                         "its storage needs about %llu MiB of memory beside the old content, and "
+                         "%llu MiB are free; give dkvd more memory",
+                         mib(needed), (unsigned long long)(available / MIB));
+}
+
+int restore_room_check(const struct restore_room *room, const struct kv_footprint *content,
+                       uint64_t unwritten_bytes, struct dkv_error *err)
+{
+    uint64_t file_bytes = unwritten_bytes + size_with(content, SNAPSHOT_OVERHEAD);
+    struct storage_sizes sizes = {0};
+    int status;
+
+    if (room->store->ops->stats != NULL)
+        room->store->ops->stats(room->store, note_size, &sizes);
+    if (!sizes.is_server && (room->store->caps & DKV_CAP_DURABLE) != 0)
+        return check_durable(room, &sizes, content, file_bytes, err);
+    status =
+        sizes.is_server ? check_server(&sizes, content, err) : check_memory(&sizes, content, err);
+    return status == DKV_OK ? check_disk(room->data_dir, file_bytes, err) : status;
+}

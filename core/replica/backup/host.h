@@ -1,0 +1,24 @@
+/* What backups and restores need of the machine besides the data directory.
+ *
+ * The owner of the replica provides it, and it outlives the replica's jobs. Each function may be NULL.
+ * All but wall_clock_us may block, and are called from env jobs, on several threads. */
+#ifndef REPLICA_BACKUP_HOST_H
+#define REPLICA_BACKUP_HOST_H
+
+#include "base/fs.h"
+#include "kv/files/footprint.h"
+
+struct backup_host {
+    void *ctx;
+    /* Since 1970. It follows corrections of the clock after the start. */
+    uint64_t (*wall_clock_us)(void *ctx);
+    /* Gives what backup.dir names now, and a number that changes when that is another directory.
+     * Without it, backups go into the data directory. */
+    int (*open_dir)(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err);
+    /* Checks that `unwritten_bytes` more of the file, a snapshot of the content, and the content in
+     * the storage all fit. DKV_ENOSPC: a disk is too full. BACKUP_ELIMITS: the storage is too small. */
+    int (*check_room)(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
+                      struct dkv_error *err);
+};
+
+#endif
