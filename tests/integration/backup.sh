@@ -97,8 +97,8 @@ is_restored() {
     [ "$code" != 409 ]
 }
 wait_for 60 is_restored 2 "$file"
-is "the backup is restored" "200 4 $revision 1 kept" \
-    "$code $(body '"\(.keys) \(.backup.revision) \(.revision / 1e9 | floor) \(.tokens)"')"
+is "the backup is restored" "200 4 $revision true kept" \
+    "$code $(body '"\(.keys) \(.backup.revision) \(.revision > 1e15) \(.tokens)"')"
 restored=$(body .revision)
 replaced=$(body .replaced.file)
 wait "$watcher"

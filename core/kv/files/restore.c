@@ -12,6 +12,32 @@
 #include "kv/lease.h"
 #include "kv/files/snapshot_format.h"
 
+/* --- the revision --- */
+
+#define SECOND_US    UINT64_C(1000000)
+#define YEAR_2020_US (UINT64_C(1577836800) * SECOND_US)
+
+bool kv_restore_trusts_clock(const struct kv_restore_basis *basis)
+{
+    return basis->now_us >= YEAR_2020_US && basis->now_us <= KV_RESTORE_REVISION_MAX &&
+           basis->now_us / SECOND_US >= basis->backup_time_s;
+}
+
+uint64_t kv_restore_revision(const struct kv_restore_basis *basis)
+{
+    bool is_trusted = kv_restore_trusts_clock(basis);
+    uint64_t by_clock = basis->now_us;
+    /* A gap would put the revision ahead of the clock, and a rebuild soon after would fall below it. */
+    uint64_t least = basis->highest + (is_trusted ? 1 : KV_RESTORE_REVISION_GAP);
+
+    /* A cluster that was ahead of the clock has gone on from there. */
+    if (is_trusted && basis->backup_revision / SECOND_US > basis->backup_time_s)
+        by_clock += basis->backup_revision - basis->backup_time_s * SECOND_US;
+    if (by_clock > KV_RESTORE_REVISION_MAX)
+        return basis->highest + KV_RESTORE_REVISION_GAP;
+    return by_clock > least ? by_clock : least;
+}
+
 /* --- the command --- */
 
 struct blob *kv_restore_encode(const struct kv_restore *restore)

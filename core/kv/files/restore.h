@@ -15,8 +15,23 @@ struct blob;
 
 enum { KV_RESTORE_PATH_MAX = 512 };
 
-/* Clients may have seen revisions that neither the cluster nor the backup knows any more. */
+/* The step of the revision where the clock is of no use. */
 #define KV_RESTORE_REVISION_GAP UINT64_C(1000000000)
+/* Readers of JSON count exactly up to 2^53. This leaves room for 2^46 writes after a restore. */
+#define KV_RESTORE_REVISION_MAX ((UINT64_C(1) << 53) - (UINT64_C(1) << 46))
+
+/* What the revision of a restore follows from. Times count from 1970. */
+struct kv_restore_basis {
+    uint64_t highest; /* of the revisions of the cluster and the backup */
+    uint64_t backup_revision, backup_time_s;
+    uint64_t now_us;
+};
+
+bool kv_restore_trusts_clock(const struct kv_restore_basis *basis);
+/* Clients may have seen revisions that neither the cluster nor the backup knows any more. Only the
+ * time outlasts a lost cluster, so the result is the time in microseconds, which no cluster's writes
+ * overtake. It is above basis->highest whatever the clock says. */
+uint64_t kv_restore_revision(const struct kv_restore_basis *basis);
 
 struct kv_restore {
     uint64_t id;       /* under which the nodes have stored the file */

@@ -2,12 +2,11 @@
  *
  *   FRAME_RESTORE_ORDER    u64 id | u64 checksum | u64 revision | u64 term | u64 tokens_revision
  *                          | u8 tokens | u8 has_tokens | u8 count | u64 holder*
+ *                          | since 0.4: u64 time
  *   FRAME_RESTORE_OUTCOME  u64 id | i32 status | u16 len | why
  *
  * The status is DKV_PENDING while the leader works on the order. */
 #include "replica/backup/state.h"
-
-#define REVISION_MAX (UINT64_C(1) << 62)
 
 void frames__add_outcome(struct buf *to, const struct backup_outcome *outcome)
 {
@@ -64,6 +63,7 @@ void frames__send_order(struct replica *r, raft_id to, const struct backup_order
     buf_add_u8(&r->frame, (uint8_t)order->holders_count);
     for (uint32_t i = 0; i < order->holders_count; i++)
         buf_add_u64(&r->frame, order->holders[i]);
+    buf_add_u64(&r->frame, order->time_s);
     (void)replica__send(r, to, FRAME_RESTORE_ORDER, &r->frame);
 }
 
@@ -84,8 +84,9 @@ void frames__on_order(struct replica *r, raft_id from, const struct blob *payloa
     order.holders_count = decoder_u8(&d);
     for (uint32_t i = 0; i < order.holders_count && i < MEMBERS_MAX; i++)
         order.holders[i] = decoder_u64(&d);
-    if (d.failed || order.id == 0 || order.revision > REVISION_MAX || tokens > BACKUP_TOKENS_TAKE ||
-        order.holders_count > MEMBERS_MAX) {
+    order.time_s = decoder_left(&d) > 0 ? decoder_u64(&d) : UINT64_MAX;
+    if (d.failed || order.id == 0 || order.revision > KV_RESTORE_REVISION_MAX ||
+        tokens > BACKUP_TOKENS_TAKE || order.holders_count > MEMBERS_MAX) {
         r->frames_refused++;
         return;
     }

@@ -114,15 +114,31 @@ static bool is_drained(const struct replica *r)
            !identity__is_founding(r) && !identity__must_wait(r);
 }
 
+static uint64_t choose_revision(const struct replica *r)
+{
+    const struct backup_proposal *p = &r->backup->proposal;
+    uint64_t own = r->state.base + r->state.index + 1;
+    uint64_t highest = own > p->order.revision ? own : p->order.revision;
+    struct kv_restore_basis basis = {.highest = highest,
+                                     .backup_revision = p->order.revision,
+                                     .backup_time_s = p->order.time_s,
+                                     .now_us = backup__time_us(r)};
+
+    if (!kv_restore_trusts_clock(&basis) && p->order.time_s != UINT64_MAX)
+        log_warn("snapshot", "restore.wrong_clock",
+                 "this node's clock is wrong, or behind the backup's; revisions may be below those "
+                 "of a cluster that was restored earlier",
+                 LOG_U64("now_s", basis.now_us / SECONDS(1)), LOG_U64("backup_s", p->order.time_s),
+                 LOG_END);
+    return kv_restore_revision(&basis);
+}
+
 static struct blob *encode(struct replica *r)
 {
     const struct backup_proposal *p = &r->backup->proposal;
     const struct buf *tokens = &p->saver.source.export.tokens;
-    uint64_t own = r->state.base + r->state.index + 1;
-    uint64_t highest = own > p->order.revision ? own : p->order.revision;
-    struct kv_restore restore = {.id = p->order.id,
-                                 .checksum = p->order.checksum,
-                                 .revision = highest + KV_RESTORE_REVISION_GAP};
+    struct kv_restore restore = {
+        .id = p->order.id, .checksum = p->order.checksum, .revision = choose_revision(r)};
 
     restore.takes_tokens =
         p->order.has_tokens && (p->order.tokens == BACKUP_TOKENS_TAKE ||

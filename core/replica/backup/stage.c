@@ -10,8 +10,8 @@
 
 enum { KEY_SHOWN = 40 };
 
-/* The revision and the clock go on from the backup's, and the reader takes them only up to 2^62. */
-#define RESTORED_NUMBER_MAX (UINT64_C(1) << 61)
+/* The clock goes on from the backup's, and the reader takes it only up to 2^62. */
+#define RESTORED_CLOCK_MAX (UINT64_C(1) << 61)
 
 /* --- the job --- */
 
@@ -59,10 +59,13 @@ static int check_tokens(const struct backup_stage *s, struct dkv_slice text, str
 
 static int check_numbers(const struct kv_backup_info *info, struct dkv_error *err)
 {
-    if (info->revision <= RESTORED_NUMBER_MAX && info->clock_ms <= RESTORED_NUMBER_MAX)
-        return DKV_OK;
-    return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is damaged: its %s is above 2^61",
-                         info->revision > RESTORED_NUMBER_MAX ? "revision" : "clock");
+    if (info->revision > KV_RESTORE_REVISION_MAX)
+        return dkv_error_set(err, KV_BACKUP_EDAMAGED,
+                             "the backup is damaged: its revision is above 2^53 - 2^46");
+    if (info->clock_ms > RESTORED_CLOCK_MAX)
+        return dkv_error_set(err, KV_BACKUP_EDAMAGED,
+                             "the backup is damaged: its clock is above 2^61");
+    return DKV_OK;
 }
 
 static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,

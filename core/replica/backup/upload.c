@@ -134,6 +134,7 @@ static struct backup_order make_order(struct replica *r)
     struct backup_order order = {.id = c->id,
                                  .checksum = c->info.checksum,
                                  .revision = c->info.revision,
+                                 .time_s = c->info.time_s,
                                  .term = c->term,
                                  .tokens_revision = c->request->head.tokens_revision,
                                  .tokens = c->request->tokens,

@@ -38,3 +38,7 @@ check_PROGRAMS += tests/unit/kv/test_txn
 tests_unit_kv_test_txn_SOURCES = tests/unit/kv/test_txn.c $(kv_rig)
 tests_unit_kv_test_txn_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_txn_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/kv/test_restore_revision
+tests_unit_kv_test_restore_revision_SOURCES = tests/unit/kv/test_restore_revision.c
+tests_unit_kv_test_restore_revision_LDADD = $(CORE_LIBS) $(CMOCKA_LIBS)
