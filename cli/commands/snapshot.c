@@ -240,13 +240,35 @@ static int confirm_restore(struct ctl *ctl, const struct backup *backup)
     if (exit == CTL_OK && !ctl->args.has[FLAG_YES])
         exit = confirm(false,
                        "This replaces the %" PRIu64 " keys%s of the cluster %s at %s\n"
-                       "with the %" PRIu64 " keys that the cluster %s had at %s.",
+                       "with the %" PRIu64 " keys that the cluster %s had at %s.\n"
+                       "Leases and locks are replaced too, and their holders are not told.",
                        field_u64(call.json, "keys"),
                        ctl->args.has[FLAG_WITH_TOKENS] ? " and the tokens" : "",
                        field_text(call.json, "cluster_name"), call.endpoint->url, backup->info.keys,
                        backup->info.cluster, time_of(backup).text);
     call_fini(&call);
     return exit;
+}
+
+static void show_leases(const char *verb, const json_t *counts, const char *consequence)
+{
+    uint64_t leases = field_u64(counts, "leases"), keys = field_u64(counts, "leased_keys");
+
+    if (leases > 0)
+        say("%s %" PRIu64 " lease%s with %" PRIu64 " key%s or lock%s; %s.", verb, leases,
+            human_plural(leases), keys, human_plural(keys), human_plural(keys), consequence);
+}
+
+static void show_changes(const json_t *answer)
+{
+    show_leases("Dropped the cluster's", json_object_get(answer, "replaced"),
+                "their holders are not told");
+    show_leases("Restored the backup's", answer, "each has the time that it had left");
+    if (field_is(answer, "tokens", "restored"))
+        say("Tokens that were created after the backup are gone, and those revoked since are "
+            "valid.");
+    else if (field_is_true(json_object_get(answer, "backup"), "has_tokens"))
+        say("The backup's tokens were left out; --with-tokens restores them.");
 }
 
 static void show_restored(const struct ctl *ctl, const json_t *answer)
@@ -262,6 +284,7 @@ static void show_restored(const struct ctl *ctl, const json_t *answer)
         printf("%" PRIu64 "\n", field_u64(answer, "revision"));
     say("Restored %" PRIu64 " key%s at revision %" PRIu64 "; the tokens were %s.", keys,
         human_plural(keys), field_u64(answer, "revision"), field_text(answer, "tokens"));
+    show_changes(answer);
     if (field_exists(replaced, "file"))
         say("The replaced content is saved on %s: %s", field_text(replaced, "node"),
             field_text(replaced, "file"));

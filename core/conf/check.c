@@ -319,6 +319,8 @@ static void check_backup(struct conf *conf)
 
     if (is_good(conf, "backup", "dir") && backup->dir[0] != '\0')
         check_path(conf, "backup.dir", item_of(conf, "backup", "dir"));
+    if (is_good(conf, "backup", "restore_from") && backup->restore_from[0] != '\0')
+        check_path(conf, "backup.restore_from", item_of(conf, "backup", "restore_from"));
     if (is_good(conf, "backup", "interval") && backup->interval_us % 1000000 != 0)
         conf_error(conf, &item_of(conf, "backup", "interval")->origin,
                    "backup.interval must be a whole number of seconds, such as 6h");

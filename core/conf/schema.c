@@ -221,6 +221,8 @@ const struct conf_key conf_schema[] = {
      .help = "This node saves a backup so often, such as 6h; 0 = never."},
     {KEY("backup", "keep", INT), .fallback = "7", .min = 1, .max = 10000, .flags = RELOADABLE,
      FIELD(backup.keep), .help = "Scheduled backups of this node that are kept."},
+    {KEY("backup", "restore_from", TEXT), .fallback = "\"\"", FIELD(backup.restore_from),
+     .help = "A new cluster is founded from this backup file. Ignored once the cluster exists."},
 
     {KEY("wal", "segment_size", SIZE), .fallback = "16MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),

@@ -136,6 +136,7 @@ struct settings_backup {
     const char *dir;      /* "": the folder "backup" of node.data_dir */
     uint64_t interval_us; /* 0: no schedule */
     uint64_t keep;
+    const char *restore_from; /* "": a new cluster is empty */
 };
 
 struct settings_wal {

@@ -11,9 +11,12 @@ enum claim_state {
     CLAIM_FENCED = 2   /* it has met an older cluster, and refuses clients */
 };
 
+enum { CLAIM_HAS_BACKUP = 0x80 }; /* shares a byte with the state */
+
 struct cluster_claim {
     bool is_present; /* false: the node runs 0.2 or older, which makes no claim */
     bool has_data;   /* its log has more than the first entries of a new cluster */
+    bool has_backup; /* from which its cluster is still to be founded */
     uint8_t state;   /* enum claim_state */
     struct cluster_identity identity;
 };
@@ -22,7 +25,7 @@ static inline void claim_encode(struct buf *to, const struct cluster_claim *clai
 {
     cluster_identity_encode(to, &claim->identity);
     buf_add_u8(to, claim->has_data);
-    buf_add_u8(to, claim->state);
+    buf_add_u8(to, (uint8_t)(claim->state | (claim->has_backup ? CLAIM_HAS_BACKUP : 0)));
 }
 
 static inline void claim_decode(struct decoder *d, struct cluster_claim *claim_out)
@@ -31,6 +34,8 @@ static inline void claim_decode(struct decoder *d, struct cluster_claim *claim_o
     cluster_identity_decode(d, &claim_out->identity);
     claim_out->has_data = decoder_u8(d) != 0;
     claim_out->state = decoder_u8(d);
+    claim_out->has_backup = (claim_out->state & CLAIM_HAS_BACKUP) != 0;
+    claim_out->state &= (uint8_t)~CLAIM_HAS_BACKUP;
 }
 
 #endif

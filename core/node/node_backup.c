@@ -1,5 +1,11 @@
 /* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
 #include "base/clock.h"
+#include "base/error.h"
 #include "node/node_private.h"
 #include "node/restore_room.h"
 
@@ -41,6 +47,33 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
     return restore_room_check(&room, content, unwritten_bytes, err);
 }
 
+/* The file may be replaced between two pieces, which its checksums then show. */
+static int read_founding(void *ctx, uint64_t offset, size_t len, struct buf *to,
+                         struct dkv_error *err)
+{
+    const struct node *n = ctx;
+    int fd = open(n->settings->backup.restore_from, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int error = fd < 0 ? errno : 0;
+
+    for (size_t done = 0; error == 0 && done < len;) {
+        ssize_t got = pread(fd, buf_reserve(to, len - done), len - done, (off_t)(offset + done));
+
+        if (got == 0)
+            break;
+        if (got > 0) {
+            to->len += (size_t)got;
+            done += (size_t)got;
+        } else if (errno != EINTR) {
+            error = errno;
+        }
+    }
+    if (fd >= 0)
+        (void)close(fd);
+    return error == 0 ? DKV_OK
+                      : dkv_error_set(err, DKV_EIO, "backup.restore_from cannot be read: %s",
+                                      strerror(error));
+}
+
 struct backup_host node__backup_host(struct node *n)
 {
     const struct settings_backup *backup = &n->settings->backup;
@@ -48,5 +81,8 @@ struct backup_host node__backup_host(struct node *n)
     return (struct backup_host){.ctx = n,
                                 .wall_clock_us = wall_clock_us,
                                 .open_dir = backup->dir[0] != '\0' ? open_dir : NULL,
-                                .check_room = check_room};
+                                .check_room = check_room,
+                                .read_founding =
+                                    backup->restore_from[0] != '\0' ? read_founding : NULL,
+                                .founding_name = backup->restore_from};
 }

@@ -150,6 +150,12 @@ struct backup_view {
     bool is_dir_missing; /* backup.dir cannot be written, and `error` says why */
 };
 
+/* A restore that this node waits for. */
+struct restore_view {
+    bool is_founding; /* The cluster is founded from a backup, and does not have its content yet. */
+    char error[400];  /* why it does not advance, and the remedy; "" if it does */
+};
+
 /* Why a node that runs cannot serve.  Append-only: on the wire. */
 enum view_health {
     VIEW_HEALTH_OK = 0,
@@ -231,6 +237,7 @@ struct node_view {
     enum view_health health;
     struct storage_check_view check;
     struct backup_view backup;
+    struct restore_view restore;
     bool is_stopping, is_restoring, is_disk_full;
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */

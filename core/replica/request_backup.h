@@ -30,6 +30,11 @@ enum backup_tokens {                            /* append-only: on the wire */
                      BACKUP_TOKENS_TAKE = 2
 };
 
+struct backup_counts {
+    uint64_t keys, leases;
+    uint64_t leased_keys; /* Locks are among them. */
+};
+
 struct request_backup {
     struct request head;
     enum backup_step step;
@@ -43,6 +48,7 @@ struct request_backup {
     bool is_last;               /* BACKUP_READ: the session is over */
     struct kv_backup_info info; /* BACKUP_READ: all but size and checksum; BACKUP_RESTORE: all */
     uint64_t revision;          /* BACKUP_RESTORE: that of the restore */
+    struct backup_counts restored, replaced;
     bool took_tokens;
     char replaced_node[KV_BACKUP_NAME_MAX], replaced_path[BACKUP_PATH_MAX];
     char why[400]; /* with an error: a sentence for people, or "" */

@@ -51,6 +51,8 @@ static int begin_stale_read(struct service_op *op)
     service_node_view(op->service, &view);
     if (view.conflict.is_fenced)
         return REQUEST_EFENCED;
+    if (view.restore.is_founding)
+        return REQUEST_ERESTORING;
     if (view.content != VIEW_CONTENT_THERE)
         return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : SERVICE_ESTARTING;
     /* With threads the view lags behind the window, from which other answers have their revision. */

@@ -22,6 +22,22 @@ static void check_digest(struct service_health *h, enum view_digest digest)
             : "the content differs from that of another node, and no majority says which is right");
 }
 
+static void check_restore(struct service_health *h, const struct node_view *view)
+{
+    const char *why = NULL;
+
+    /* Probes need no token, so the error itself, which has paths and keys, is not shown. */
+    if (view->restore.error[0] != '\0')
+        why = "the restore of a backup is stalled; dkvctl status says why";
+    else if (view->restore.is_founding)
+        why = "the cluster is founded from a backup, and does not have its content yet";
+    else if (view->is_restoring)
+        why = "a snapshot is being restored";
+    else if (view->content == VIEW_CONTENT_LOST && view->storage_trouble[0] == '\0')
+        why = "the storage was damaged or lost, and its content is fetched from another node";
+    add_check(h, "not_restoring", why == NULL, why);
+}
+
 static void check_liveness(struct service_health *h, const struct node_view *view)
 {
     h->count = 0;
@@ -32,13 +48,7 @@ static void check_liveness(struct service_health *h, const struct node_view *vie
 static void check_readiness(struct service_health *h, const struct node_view *view)
 {
     add_check(h, "not_stopping", !view->is_stopping, "the node is stopping");
-    add_check(
-        h, "not_restoring",
-        !view->is_restoring &&
-            (view->content != VIEW_CONTENT_LOST || view->storage_trouble[0] != '\0'),
-        view->is_restoring
-            ? "a snapshot is being restored"
-            : "the storage was damaged or lost, and its content is fetched from another node");
+    check_restore(h, view);
     add_check(
         h, "not_recovering", !view->is_recovering,
         view->damaged_entries > 0
@@ -85,7 +95,8 @@ static const char *why_no_read(const struct service *service, int status)
     if (status == REQUEST_EFENCED)
         return "the cluster is fenced, because an older one has its name: see GET /cluster";
     /* Without content nobody was asked; with DKV_EUNCERTAIN a leader has answered. */
-    return view.content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN
+    return view.content == VIEW_CONTENT_LOST || status == DKV_EUNCERTAIN ||
+                   status == REQUEST_ERESTORING
                ? "waits for the storage of this node"
                : "no leader with a majority answered in time";
 }

@@ -175,6 +175,10 @@ static void check_backups(struct conf *conf)
         conf_warning(conf, conf_origin(conf, "backup.dir"),
                      "backup.dir %s: %s; the node starts, but cannot save backups", backup->dir,
                      strerror(errno));
+    if (backup->restore_from[0] != '\0' && access(backup->restore_from, R_OK) != 0)
+        conf_warning(conf, conf_origin(conf, "backup.restore_from"),
+                     "backup.restore_from %s: %s; a new cluster serves nothing without it",
+                     backup->restore_from, strerror(errno));
 }
 
 void check_config_places(struct conf *conf)

@@ -80,11 +80,18 @@ function downloadCard() {
     h('div', { class: 'actions' }, start), status);
 }
 
+/** @param {{leases: number, leased_keys: number}} counts */
+const leasesOf = ({ leases, leased_keys: keys }) =>
+  `${plural(leases, 'lease')} with ${plural(keys, 'key')} or ${keys === 1 ? 'lock' : 'locks'}`;
+
 /** @param {any} answer of PUT /snapshot */
-const restored = ({ keys, revision, tokens, backup, replaced }) => notice('good',
+const restored = ({ keys, revision, tokens, backup, replaced, ...counts }) => notice('good',
   `Restored ${plural(keys, 'key')} from the backup of ${backup.cluster} at ${date(backup.time)}. `,
   `The revision is now ${exact(revision)}, and the tokens were ${tokens}.`,
-  replaced && [' To undo this, restore ', h('code', {}, replaced.file), ` from ${replaced.node}.`]);
+  replaced.leases > 0 &&
+    ` Dropped the cluster's ${leasesOf(replaced)}; their holders are not told.`,
+  counts.leases > 0 && ` Restored the backup's ${leasesOf(counts)}.`,
+  ' To undo this, restore ', h('code', {}, replaced.file), ` from ${replaced.node}.`);
 
 function restoreCard() {
   const status = h('div', { id: 'restore-status' });
@@ -103,7 +110,7 @@ function restoreCard() {
     if (await ask({
       title: 'Replace all content of the cluster?', confirm: 'Restore', isDangerous: true,
       body: [
-        h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'} and all leases are `,
+        h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'} and all leases and locks are `,
           'replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
           'Writes are refused for a moment, and watches end.'),
         h('p', {}, 'The leader first saves the present content, so that you can undo this.'),
@@ -135,7 +142,7 @@ const schedule = ({ name, backup }) => [
       ['Newest', backup.age_s === null ? 'none yet' : `${duration(backup.age_s)} ago`],
       ['File', backup.file && h('code', {}, backup.file)],
     ]),
-  backup.result === 'failed' && notice('bad', backup.error),
+  backup.error && notice('bad', backup.error),
 ];
 
 /** @type {HTMLElement[]} */

@@ -191,6 +191,10 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "backup", snapshot_describe_schedule(&view.backup));
+    json_object_set_new(body, "restore",
+                        json_pack("{sb so}", "founding", view.restore.is_founding, "error",
+                                  snapshot_text(view.restore.error)));
+    json_object_set_new(body, "storage_full", snapshot_text(view.full));
     json_object_set_new(body, "storage_stats", storage_stats(call->op.service));
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));

@@ -54,18 +54,27 @@ static void give_up(struct call *call, const struct http_error *error)
     abort_session(call);
 }
 
+static json_t *with_counts(json_t *object, const struct backup_counts *counts)
+{
+    json_object_set_new(object, "keys", json_integer((json_int_t)counts->keys));
+    json_object_set_new(object, "leases", json_integer((json_int_t)counts->leases));
+    json_object_set_new(object, "leased_keys", json_integer((json_int_t)counts->leased_keys));
+    return object;
+}
+
 static void reply_restored(struct call *call, const struct request_backup *result)
 {
     const struct kv_backup_info *info = &result->info;
-    json_t *backup =
-        json_pack("{sI so so}", "revision", (json_int_t)info->revision, "time",
-                  snapshot_time(info->time_s), "cluster", snapshot_text(info->cluster));
+    json_t *backup = json_pack("{sI so so sb}", "revision", (json_int_t)info->revision, "time",
+                               snapshot_time(info->time_s), "cluster", snapshot_text(info->cluster),
+                               "has_tokens", info->has_tokens);
     json_t *replaced = json_pack("{so so}", "node", snapshot_text(result->replaced_node), "file",
                                  snapshot_text(result->replaced_path));
+    json_t *body = json_pack("{sI so ss so}", "revision", (json_int_t)result->revision, "backup",
+                             backup, "tokens", result->took_tokens ? "restored" : "kept",
+                             "replaced", with_counts(replaced, &result->replaced));
 
-    reply_json(call, json_pack("{sI sI so ss so}", "revision", (json_int_t)result->revision, "keys",
-                               (json_int_t)info->keys, "backup", backup, "tokens",
-                               result->took_tokens ? "restored" : "kept", "replaced", replaced));
+    reply_json(call, with_counts(body, &result->restored));
 }
 
 static void read_body(struct http_request *request);

@@ -22,6 +22,12 @@ void backup__turn(struct replica *r);
 bool backup__blocks_writes(const struct replica *r);
 /* A storage that has only one view at a time has just refused one. */
 bool backup__waits_for_view(const struct replica *r);
+/* `view_out` starts zeroed. */
+void backup__view_restore(const struct replica *r, struct restore_view *view_out);
+
+/* founding.c */
+/* The cluster is founded from a backup, and this node has not applied that. It serves nothing. */
+bool backup__awaits_content(const struct replica *r);
 
 /* schedule.c */
 void backup__view(const struct replica *r, struct backup_view *view_out);

@@ -5,6 +5,7 @@
 #ifndef REPLICA_BACKUP_HOST_H
 #define REPLICA_BACKUP_HOST_H
 
+#include "base/buf.h"
 #include "base/fs.h"
 #include "kv/files/footprint.h"
 
@@ -19,6 +20,11 @@ struct backup_host {
      * the storage all fit. DKV_ENOSPC: a disk is too full. BACKUP_ELIMITS: the storage is too small. */
     int (*check_room)(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
                       struct dkv_error *err);
+    /* Appends up to `len` bytes of the backup that a new cluster is founded from; fewer only at its
+     * end. Without it, this node asks for an empty cluster. */
+    int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,
+                         struct dkv_error *err);
+    const char *founding_name; /* of that backup, for people */
 };
 
 #endif

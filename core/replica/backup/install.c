@@ -66,23 +66,44 @@ static void report_applied(struct replica *r, raft_index index)
     (void)replica__step(r, &(struct raft_event){.type = RAFT_APPLIED_PART, .index = index});
 }
 
+static void explain_stall(struct backup_install *in, int status, const char *why)
+{
+    unsigned long long mib = (in->file_bytes >> 20) + 1;
+
+    if (status == DKV_ENOMEM)
+        (void)snprintf(in->stall, sizeof(in->stall), "free at least %llu MiB of memory", mib);
+    else if (status != DKV_ENOSPC)
+        (void)snprintf(in->stall, sizeof(in->stall), "%.299s", why);
+    else if (!in->has_snapshot)
+        (void)snprintf(in->stall, sizeof(in->stall),
+                       "free space on the disk of node.data_dir, for a snapshot of %llu MiB", mib);
+    else
+        (void)snprintf(in->stall, sizeof(in->stall),
+                       "the storage needs room for at least %llu MiB beside the old content: %s",
+                       mib,
+                       in->replica->config.storage_is_durable
+                           ? "free space on its disk, or raise its limit (lmdb: map_size)"
+                           : "free memory, or raise its limit (redis: maxmemory)");
+}
+
 /* The entry is committed, so all that this node can do is to try again. */
 static void retry(struct replica *r, int status, const char *why)
 {
     struct backup_install *in = &r->backup->install;
     const struct backup_coordinator *c = &r->backup->coordinator;
+    bool has_complained = in->stall[0] != '\0';
     char text[BACKUP_WHY_MAX];
 
     in->retry_us = r->now_us + SECONDS(1);
     r->storage_is_full = status == DKV_ENOSPC;
-    if (in->has_complained)
+    explain_stall(in, status, why);
+    if (has_complained)
         return;
-    in->has_complained = true;
     log_error("snapshot", "restore.stalled",
               "a restore is committed, and this node cannot apply it yet; it keeps trying",
               LOG_STR("err", why), LOG_END);
     (void)snprintf(text, sizeof(text), "it is committed, but this node cannot apply it yet: %.240s",
-                   why);
+                   in->stall);
     if (c->phase == RESTORE_ORDERED && c->id == in->restore.id)
         upload__end(r, DKV_EUNCERTAIN, text);
 }
@@ -127,6 +148,18 @@ static void keep_as_applied(struct backup_install *in, struct fs *fs, const char
     (void)fs->ops->sync_dir(fs, STAGE_DIR);
 }
 
+static uint64_t size_of(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+    uint64_t size = 0;
+
+    if (fs->ops->open(fs, path, FS_READ, &file) == DKV_OK) {
+        (void)fs->ops->size(file, &size);
+        (void)fs->ops->close(file);
+    }
+    return size;
+}
+
 static void convert(struct env_job *job)
 {
     struct backup_install *in = container_of(job, struct backup_install, job);
@@ -138,6 +171,7 @@ static void convert(struct env_job *job)
     folder__staged_path(in->restore.id, staged);
     folder__applied_path(in->entry.index, applied);
     keep_as_applied(in, fs, staged, applied);
+    in->file_bytes = size_of(fs, staged) + size_of(fs, applied);
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     in->status = kv_restore_make_snapshot(fs, applied, SNAPSHOT_SAVE_TMP, &in->restore, in->info,
                                           is_cancelled, &in->err);
@@ -203,16 +237,19 @@ static void start_conversion(struct replica *r)
 static void finish(struct replica *r, const struct kv_state *state)
 {
     struct backup_install *in = &r->backup->install;
+    const struct kv_state replaced = r->state;
 
     dkv_assert(state->index == in->entry.index);
     apply__content_replaced(r, state);
     log_info("snapshot", "restore.done", "the content is now that of a backup",
              LOG_U64("revision", in->restore.revision), LOG_U64("keys", state->keys),
+             LOG_U64("leases", state->leases), LOG_U64("replaced_leases", replaced.leases),
+             LOG_STR("tokens", in->restore.takes_tokens ? "restored" : "kept"),
              LOG_STR("replaced_on", in->restore.node), LOG_STR("replaced", in->restore.path),
              LOG_END);
     report_applied(r, state->index);
     staged__end(r, in->restore.id, DKV_OK, "");
-    upload__on_restored(r, &in->restore);
+    upload__on_restored(r, &in->restore, &replaced);
     release(&in->entry);
     replica__answer_overtaken(r);
     replica__release_barriers(r);
@@ -234,7 +271,8 @@ static void on_loaded(struct apply_job *job)
         return;
     } else if (job->status == KV_EDAMAGED) {
         replica_storage_damaged(r, "the restore of a backup found a damaged page");
-    } else if (replica__may_pass(job->status) || job->status == DKV_ECORRUPT) {
+    } else if (replica__may_pass(job->status) || job->status == DKV_ENOMEM ||
+               job->status == DKV_ECORRUPT) {
         in->has_snapshot = job->status != DKV_ECORRUPT;
         retry(r, job->status, job->err.text);
     } else {
@@ -264,7 +302,8 @@ static bool take_next(struct replica *r)
     release(&in->entry);
     in->entry = in->next;
     in->next = (struct raft_entry){0};
-    in->has_snapshot = in->has_complained = false;
+    in->has_snapshot = false;
+    in->stall[0] = '\0';
     in->retry_us = 0;
     if (kv_restore_decode(in->entry.data, in->entry.len, &in->restore) == DKV_OK &&
         in->restore.id != 0 && in->restore.revision >= in->entry.index && !r->config.is_volatile)

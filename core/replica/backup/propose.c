@@ -93,6 +93,8 @@ static bool objects(struct replica *r)
         give_up(r, status, "");
     else if (r->is_stopping || replica__cannot_judge(r))
         give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
+    else if (p->order.is_founding && !backup__awaits_content(r))
+        give_up(r, BACKUP_EREFUSED, "the cluster has its content already");
     else if (replica__is_outdated(r, &tokens))
         give_up(r, REQUEST_EOUTDATED, "");
     else if (replica__lacks_space(r))
@@ -145,8 +147,11 @@ static struct blob *encode(struct replica *r)
                                 (p->order.tokens == BACKUP_TOKENS_DEFAULT && tokens->len == 0));
     if (!restore.takes_tokens)
         restore.tokens = (struct dkv_slice){tokens->data, tokens->len};
-    (void)snprintf(restore.node, sizeof(restore.node), "%s", backup__name_of(r, r->config.self));
-    saver__path(r, p->saver.name, restore.path);
+    if (!p->order.is_founding) {
+        (void)snprintf(restore.node, sizeof(restore.node), "%s",
+                       backup__name_of(r, r->config.self));
+        saver__path(r, p->saver.name, restore.path);
+    }
     return kv_restore_encode(&restore);
 }
 
@@ -158,7 +163,8 @@ static void propose(struct replica *r)
     struct blob *command;
     raft_term term = 0;
 
-    if (kv_state_mark(&r->state) != kv_state_mark(&p->saver.source.export.state)) {
+    if (!p->order.is_founding &&
+        kv_state_mark(&r->state) != kv_state_mark(&p->saver.source.export.state)) {
         give_up(r, BACKUP_EREFUSED, "the content has changed since it was saved; try again");
         return;
     }
@@ -219,7 +225,8 @@ void propose__turn(struct replica *r)
     }
     if (objects(r) || p->phase == PROPOSAL_SAVING || !is_drained(r))
         return;
-    if (p->phase == PROPOSAL_SAVED) {
+    /* A cluster that is being founded has nothing to save. */
+    if (p->phase == PROPOSAL_SAVED || p->order.is_founding) {
         propose(r);
         return;
     }

@@ -139,7 +139,7 @@ static bool is_due(const struct replica *r)
     uint64_t now_s;
 
     if (r->config.backup_interval_us == 0 || r->config.is_volatile || r->is_stopping ||
-        r->now_us < s->retry_us || s->view.is_dir_missing)
+        r->now_us < s->retry_us || s->view.is_dir_missing || backup__awaits_content(r))
         return false;
     /* The election after a start is no failure. */
     if (r->leader_since_us == 0 && r->now_us < r->backup->opened_us + RETRY_US)

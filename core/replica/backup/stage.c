@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "kv/lease.h"
+#include "replica/identity/api.h"
 
 enum { KEY_SHOWN = 40 };
 
@@ -142,6 +143,8 @@ static int store(struct backup_stage *s, struct fs *fs)
 {
     int status = kv_backup_read(s->reader, s->piece.data, s->piece.len, &s->err);
 
+    if (status == DKV_OK && s->must_match)
+        status = founding__compare(s->replica, s->written, &s->piece, &s->err);
     if (status == DKV_OK && s->is_last)
         status = kv_backup_finish(s->reader, &s->info, &s->err);
     if (status == DKV_OK && s->is_last)
@@ -239,6 +242,8 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->active_us = r->now_us;
     s->key_max = r->config.key_max;
     s->value_max = r->config.value_max;
+    s->must_match =
+        from != 0 && backup__awaits_content(r) && identity__has_backup(r, r->config.self);
     s->reader = kv_backup_reader_new(check_record, s);
     return DKV_OK;
 }

@@ -15,7 +15,7 @@ void backup__open(struct replica *r)
     list_init(&b->requests);
     b->opened_us = r->env->ops->now_us(r->env);
     b->stage.replica = b->sweeper.replica = b->chunks.replica = r;
-    b->schedule.replica = b->install.replica = r;
+    b->schedule.replica = b->install.replica = b->founding.replica = r;
 }
 
 void backup__recover(struct replica *r)
@@ -64,6 +64,7 @@ void backup__close(struct replica *r)
     kv_export_fini(&b->schedule.saver.source.export);
     kv_export_fini(&b->proposal.saver.source.export);
     buf_fini(&b->chunks.chunk);
+    buf_fini(&b->founding.request.data);
     stage__close(r);
     install__close(r);
     free(b);
@@ -136,6 +137,7 @@ void backup__turn(struct replica *r)
         return;
     download__turn(r);
     schedule__turn(r);
+    founding__turn(r);
     stage__turn(r);
     upload__turn(r);
     propose__turn(r);
@@ -151,6 +153,17 @@ bool backup__blocks_writes(const struct replica *r)
 bool backup__waits_for_view(const struct replica *r)
 {
     return r->now_us < r->backup->view_wanted_until_us;
+}
+
+void backup__view_restore(const struct replica *r, struct restore_view *view_out)
+{
+    const struct backup_state *b = r->backup;
+
+    view_out->is_founding = backup__awaits_content(r);
+    if (b->install.entry.index != 0)
+        (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->install.stall);
+    else if (view_out->is_founding)
+        (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->founding.error);
 }
 
 /* --- for the other files of this room --- */

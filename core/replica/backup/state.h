@@ -90,6 +90,7 @@ struct backup_stage {
     uint64_t active_us; /* not the job's */
     bool is_unwanted;   /* not the job's */
     bool is_busy, is_last;
+    bool must_match; /* this node's own backup.restore_from */
     uint64_t written;
     uint32_t key_max, value_max;
     struct kv_footprint footprint; /* of the records so far */
@@ -137,6 +138,7 @@ struct backup_order {
     uint64_t tokens_revision; /* as in struct request */
     enum backup_tokens tokens;
     bool has_tokens;
+    bool is_founding; /* It must not replace any content. */
     uint32_t holders_count;
     raft_id holders[MEMBERS_MAX]; /* They have said just now that they have the file. */
 };
@@ -186,7 +188,9 @@ struct backup_install {
     struct raft_entry next;  /* with a reference; index 0: none; not the job's */
     struct raft_entry entry; /* likewise, but the job's */
     struct kv_restore restore;
-    bool is_busy, has_snapshot, has_complained;
+    bool is_busy, has_snapshot;
+    char stall[BACKUP_WHY_MAX]; /* why the last attempt has failed, or ""; not the job's */
+    uint64_t file_bytes;
     uint64_t retry_us;
     raft_index keep_from, earlier;
     struct kv_snapshot_info *info;
@@ -194,6 +198,18 @@ struct backup_install {
     struct apply_job load;
     int status;
     struct dkv_error err;
+};
+
+/* The restore that founds the cluster, of which this node is the client. */
+struct backup_founding {
+    struct replica *replica;
+    bool is_active; /* The job or the coordinator has the request. */
+    struct request_backup request;
+    uint64_t offset, began_us, retry_us;
+    struct env_job job;
+    int status;
+    struct dkv_error err;
+    char error[400]; /* of the last attempt */
 };
 
 struct backup_state {
@@ -213,6 +229,7 @@ struct backup_state {
     struct backup_chunk_reader chunks;
     struct backup_proposal proposal;
     struct backup_install install;
+    struct backup_founding founding;
 };
 
 /* state.c */
@@ -274,7 +291,8 @@ void upload__ask(struct replica *r, struct request_backup *request);
 void upload__abort(struct replica *r, uint64_t session);
 void upload__on_stored(struct replica *r);
 void upload__on_outcome(struct replica *r, raft_id from, const struct backup_outcome *outcome);
-void upload__on_restored(struct replica *r, const struct kv_restore *restore);
+void upload__on_restored(struct replica *r, const struct kv_restore *restore,
+                         const struct kv_state *replaced);
 /* Answers the client. Unless the restore may have happened, all members drop the file. */
 void upload__end(struct replica *r, int status, const char *why);
 void upload__turn(struct replica *r);
@@ -306,6 +324,12 @@ void frames__send_order(struct replica *r, raft_id to, const struct backup_order
 void frames__send_outcome(struct replica *r, raft_id to, const struct backup_outcome *outcome);
 void frames__on_order(struct replica *r, raft_id from, const struct blob *payload);
 void frames__on_outcome(struct replica *r, raft_id from, const struct blob *payload);
+
+/* founding.c */
+void founding__turn(struct replica *r);
+/* For jobs. DKV_OK if this node's backup.restore_from has the same bytes at that offset. */
+int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
+                      struct dkv_error *err);
 
 /* install.c */
 bool install__is_active(const struct replica *r);

@@ -14,13 +14,18 @@
 
 _Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the path");
 
+static bool is_founding(const struct replica *r)
+{
+    return r->backup->coordinator.request == &r->backup->founding.request;
+}
+
 void upload__end(struct replica *r, int status, const char *why)
 {
     struct backup_coordinator *c = &r->backup->coordinator;
     struct request_backup *request = c->request;
 
     dkv_assert(c->phase != RESTORE_NONE);
-    if (status != DKV_OK)
+    if (status != DKV_OK && !is_founding(r))
         log_warn("snapshot", "restore.failed",
                  status == DKV_EUNCERTAIN ? "the outcome of a restore is not known on this node"
                                           : "a restore was not done",
@@ -136,6 +141,7 @@ static struct backup_order make_order(struct replica *r)
                                  .revision = c->info.revision,
                                  .time_s = c->info.time_s,
                                  .term = c->term,
+                                 .is_founding = is_founding(r),
                                  .tokens_revision = c->request->head.tokens_revision,
                                  .tokens = c->request->tokens,
                                  .has_tokens = c->info.has_tokens};
@@ -182,13 +188,13 @@ static void order_when_spread(struct replica *r)
     struct backup_order order;
     bool is_enough;
 
-    if (!spread__is_over(r) && find_objection(c, false) == NULL) {
+    if (!spread__is_over(r) && find_objection(c, is_founding(r)) == NULL) {
         c->heard_us = r->now_us;
         return;
     }
     order = make_order(r);
     is_enough = propose__has_majority(r, &order) && is_holder(&order, r->leader);
-    objection = find_objection(c, !is_enough && r->leader != 0);
+    objection = find_objection(c, is_founding(r) || (!is_enough && r->leader != 0));
     if (objection != NULL) {
         refuse_for(r, objection);
     } else if (is_enough && !replica__cannot_judge(r) && !r->is_restoring) {
@@ -241,7 +247,14 @@ void upload__on_outcome(struct replica *r, raft_id from, const struct backup_out
         upload__end(r, outcome->status, outcome->why);
 }
 
-void upload__on_restored(struct replica *r, const struct kv_restore *restore)
+static struct backup_counts counts_of(const struct kv_state *state)
+{
+    return (struct backup_counts){
+        .keys = state->keys, .leases = state->leases, .leased_keys = state->attachments};
+}
+
+void upload__on_restored(struct replica *r, const struct kv_restore *restore,
+                         const struct kv_state *replaced)
 {
     struct backup_coordinator *c = &r->backup->coordinator;
     struct request_backup *request = c->request;
@@ -249,6 +262,8 @@ void upload__on_restored(struct replica *r, const struct kv_restore *restore)
     if (c->phase != RESTORE_ORDERED || c->id != restore->id)
         return;
     request->revision = restore->revision;
+    request->restored = counts_of(&r->state);
+    request->replaced = counts_of(replaced);
     request->took_tokens = restore->takes_tokens;
     memcpy(request->replaced_node, restore->node, sizeof(request->replaced_node));
     memcpy(request->replaced_path, restore->path, sizeof(request->replaced_path));

@@ -91,7 +91,8 @@ static bool waits_for_state(const struct replica *r)
 
 static bool must_wait(const struct replica *r)
 {
-    return client__holds_all_writes(r) || replica__writes_wait_for_tokens(r) || waits_for_state(r);
+    return client__holds_all_writes(r) || backup__awaits_content(r) ||
+           replica__writes_wait_for_tokens(r) || waits_for_state(r);
 }
 
 int client__hold_status(const struct replica *r)
@@ -154,11 +155,17 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
     }
 }
 
+/* Until a new leader has applied its log, the founding restore may be in there. */
+static bool is_restoring(const struct replica *r)
+{
+    return backup__blocks_writes(r) || (backup__awaits_content(r) && r->state.term == r->term);
+}
+
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
 {
     dkv_assert(r->role == RAFT_LEADER);
     *sets_deadlines_out = false;
-    while (backup__blocks_writes(r) && !list_is_empty(&r->client->writes_new))
+    while (is_restoring(r) && !list_is_empty(&r->client->writes_new))
         replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
     replica__refuse_outdated(r);
     if (replica__lacks_space(r))

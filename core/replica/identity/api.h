@@ -25,6 +25,10 @@ bool identity__is_foreign(const struct replica *r, raft_id peer);
 
 /* A new cluster takes no write before it has its identity. */
 bool identity__is_founding(const struct replica *r);
+/* Whether a member, which may be this node, is configured to found the cluster from a backup. */
+bool identity__has_backup(const struct replica *r, raft_id member);
+/* The cluster is founded from a backup, or is about to be, and r->state is from before any restore. */
+bool identity__awaits_restore(const struct replica *r);
 /* Another cluster may still serve, and the next contact will tell.  Requests wait until then. */
 bool identity__must_wait(const struct replica *r);
 /* One step of MEMBER_LIFT_FENCE, as replica__change. */

@@ -9,10 +9,13 @@
 
 void replica_claim(const struct replica *replica, struct cluster_claim *claim_out)
 {
-    *claim_out = (struct cluster_claim){.is_present = true,
-                                        .has_data = identity__has_data(replica),
-                                        .state = identity__claim_state(replica),
-                                        .identity = replica->identity->own};
+    *claim_out =
+        (struct cluster_claim){.is_present = true,
+                               .has_data = identity__has_data(replica),
+                               .has_backup = identity__has_backup(replica, replica->config.self) &&
+                                             identity__awaits_restore(replica),
+                               .state = identity__claim_state(replica),
+                               .identity = replica->identity->own};
 }
 
 /* --- hellos and their answers --- */
@@ -176,7 +179,8 @@ void replica_peer_claims(struct replica *replica, raft_id peer, const struct clu
     if (!claim->is_present)
         return;
     make_room(replica);
-    s->claimants[s->claimants_count++] = (struct claimant){peer, claim->identity};
+    s->claimants[s->claimants_count++] =
+        (struct claimant){peer, claim->identity, claim->has_backup};
     if (!cluster_identity_is_set(&s->expected))
         s->expected = claim->identity;
     count_foreign(s);
@@ -191,7 +195,7 @@ void identity__announce(struct replica *r)
 
 void identity__on_announcement(struct replica *r, raft_id from, const struct blob *payload)
 {
-    struct cluster_claim claim = {.is_present = true};
+    struct cluster_claim claim = {.is_present = true, .has_backup = identity__has_backup(r, from)};
     struct decoder d;
 
     decoder_init(&d, payload->bytes, payload->len);

@@ -113,6 +113,29 @@ bool identity__has_data(const struct replica *r)
                                               : !has_only_empty_entries(r);
 }
 
+bool identity__has_backup(const struct replica *r, raft_id member)
+{
+    const struct claimant *claimant = identity__claimant(r, member);
+
+    if (member == r->config.self)
+        return r->config.backup_host.read_founding != NULL && !r->config.is_joining;
+    return claimant != NULL && claimant->has_backup;
+}
+
+/* Once the log has the decision, neither a new leader nor a new configuration takes it again. */
+bool identity__awaits_restore(const struct replica *r)
+{
+    const struct cluster_record *record = &r->identity->record;
+
+    if (cluster_identity_is_set(&record->identity))
+        return record->is_from_backup && r->state.base == 0;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (identity__has_backup(r, r->peers[i].member.id))
+            return !identity__has_data(r);
+    }
+    return false;
+}
+
 /* --- the leader --- */
 
 static void draw_id(struct replica *r, struct cluster_identity *identity)
@@ -193,6 +216,7 @@ static void establish(struct replica *r)
     if (!is_proposed) {
         draw_id(r, &record->identity);
         record->identity.founded_us = is_founding ? wall_clock_after(r, 0) : 0;
+        record->is_from_backup = identity__awaits_restore(r);
     }
     (void)identity__propose(r, record); /* the next turn tries again */
     free(record);

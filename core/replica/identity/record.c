@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-enum { FLAG_CONFIRMED = 1, FLAG_FENCED = 2, LENGTH_BYTES = 2 };
+enum { FLAG_CONFIRMED = 1, FLAG_FENCED = 2, FLAG_FROM_BACKUP = 8, LENGTH_BYTES = 2 };
 
 static size_t former_bytes(const struct former_member *former)
 {
@@ -32,6 +32,7 @@ void cluster_record_encode(struct buf *to, const struct cluster_record *record)
     buf_reset(to);
     cluster_identity_encode(to, &record->identity);
     buf_add_u8(to, (uint8_t)((record->is_confirmed ? FLAG_CONFIRMED : 0) |
+                             (record->is_from_backup ? FLAG_FROM_BACKUP : 0) |
                              (record->fence.is_set ? FLAG_FENCED : 0)));
     buf_add_u32(to, record->fences_lifted);
     if (record->fence.is_set) {
@@ -55,6 +56,7 @@ bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_recor
     cluster_identity_decode(&d, &record->identity);
     flags = decoder_u8(&d);
     record->is_confirmed = (flags & FLAG_CONFIRMED) != 0;
+    record->is_from_backup = (flags & FLAG_FROM_BACKUP) != 0;
     record->fence.is_set = (flags & FLAG_FENCED) != 0;
     record->fences_lifted = decoder_u32(&d);
     if (record->fence.is_set) {

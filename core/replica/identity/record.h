@@ -19,6 +19,7 @@ struct cluster_record {
     struct cluster_identity identity;
     /* An earlier entry with this identity is committed.  Until then a new leader may replace it. */
     bool is_confirmed;
+    bool is_from_backup; /* Nothing is served before the first restore. */
     uint32_t fences_lifted;
     struct fence fence;
     uint32_t former_count;

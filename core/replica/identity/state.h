@@ -19,6 +19,7 @@ struct rival {
 struct claimant {
     raft_id id;
     struct cluster_identity identity;
+    bool has_backup;
 };
 
 /* A caller of release 0.2 that belongs to another cluster. */

@@ -102,6 +102,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
     backup__view(r, &view_out->backup);
+    backup__view_restore(r, &view_out->restore);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
     view_out->content = replica__content(r);
     view_out->health = replica__health(r);

@@ -1,0 +1,141 @@
+/* Founds a cluster from a backup. One of the members that have it acts as the client of an ordinary
+ * restore, and tries until that is applied. So a crash at any point needs no recovery of its own. */
+#include "replica/backup/state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/status/api.h"
+
+enum { PIECE_BYTES = 1 << 20 };
+#define RETRY_US SECONDS(2)
+
+bool backup__awaits_content(const struct replica *r)
+{
+    return identity__awaits_restore(r) && !replica__cannot_judge(r);
+}
+
+int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
+                      struct dkv_error *err)
+{
+    const struct backup_host *host = &r->config.backup_host;
+    struct buf own = {0};
+    int status;
+
+    dkv_assert(piece->len > 0);
+    status = host->read_founding(host->ctx, offset, piece->len, &own, err);
+    if (status == DKV_OK && (own.len != piece->len || memcmp(own.data, piece->data, own.len) != 0))
+        status = dkv_error_set(err, BACKUP_EREFUSED,
+                               "its backup.restore_from differs; give all nodes the same file");
+    buf_fini(&own);
+    return status;
+}
+
+static void fail(struct backup_founding *f, const char *why)
+{
+    struct replica *r = f->replica;
+    char error[sizeof(f->error)];
+
+    f->is_active = false;
+    /* A large file that keeps failing occupies the disks for half of the time at most. */
+    f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
+    (void)snprintf(error, sizeof(error), "%.150s: %.240s", r->config.backup_host.founding_name,
+                   why);
+    if (strcmp(error, f->error) != 0 && !r->backup->is_cancelled)
+        log_error(
+            "snapshot", "restore.founding_failed",
+            "the cluster cannot be founded from its backup; it serves nothing, and keeps trying",
+            LOG_STR("err", error), LOG_END);
+    memcpy(f->error, error, sizeof(error));
+}
+
+static void read_piece(struct env_job *job)
+{
+    struct backup_founding *f = container_of(job, struct backup_founding, job);
+    const struct backup_host *host = &f->replica->config.backup_host;
+
+    buf_reset(&f->request.data);
+    f->status = host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
+}
+
+static void on_read(struct env_job *job)
+{
+    struct backup_founding *f = container_of(job, struct backup_founding, job);
+
+    f->offset += f->request.data.len;
+    if (f->status != DKV_OK)
+        f->request.step = BACKUP_ABORT;
+    else
+        f->request.step = f->request.data.len < PIECE_BYTES ? BACKUP_RESTORE : BACKUP_WRITE;
+    backup__ask(f->replica, &f->request);
+}
+
+static void read_next(struct backup_founding *f)
+{
+    struct env *env = f->replica->env;
+
+    f->job = (struct env_job){.work = read_piece, .done = on_read};
+    env->ops->submit(env, ENV_QUEUE_SNAPSHOTS, &f->job);
+}
+
+static void on_answer(struct request *request)
+{
+    struct backup_founding *f = container_of(request, struct backup_founding, request.head);
+
+    dkv_assert(f->is_active);
+    if (f->request.step == BACKUP_ABORT) {
+        fail(f, f->err.text);
+    } else if (request->status == DKV_ENOTSUP) {
+        fail(f, "the version or the storage of a member does not support restores");
+    } else if (request->status != DKV_OK) {
+        fail(f, f->request.why[0] != '\0' ? f->request.why : status_text(request->status));
+    } else if (f->request.step == BACKUP_WRITE) {
+        read_next(f);
+    } else {
+        f->is_active = false;
+        buf_fini(&f->request.data);
+    }
+}
+
+/* Two at once would only delay each other, because the leader takes one such restore at most. */
+static bool is_coordinator(const struct replica *r)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        raft_id id = r->peers[i].member.id;
+
+        if (id < r->config.self && identity__has_backup(r, id) &&
+            r->config.ops->is_reachable(r->config.ctx, id))
+            return false;
+    }
+    return identity__has_backup(r, r->config.self);
+}
+
+/* A node that is behind may only have yet to apply the restore. */
+static bool is_up_to_date(const struct replica *r)
+{
+    return r->leader != 0 && r->state.term == r->term && r->state.index == r->commit_index &&
+           cluster_identity_is_set(replica_identity(r)) && !backup__blocks_writes(r);
+}
+
+void founding__turn(struct replica *r)
+{
+    struct backup_founding *f = &r->backup->founding;
+
+    if (!backup__awaits_content(r) || f->is_active || r->now_us < f->retry_us || !is_up_to_date(r))
+        return;
+    if (!is_coordinator(r)) {
+        f->error[0] = '\0';
+        return;
+    }
+    f->is_active = true;
+    f->began_us = r->now_us;
+    f->offset = 0;
+    buf_fini(&f->request.data);
+    f->request = (struct request_backup){.head = {.kind = REQUEST_BACKUP, .done = on_answer}};
+    read_next(f);
+}
