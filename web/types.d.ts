@@ -102,9 +102,11 @@ interface NodeStatus {
   conflict: { fenced: boolean, detail: string } | null;
   disk: { size_bytes: number, available_bytes: number } | null;
   rates: { reads: number, writes: number };
+  storage_full: string | null;
+  restore: { founding: boolean, error: string | null };
   backup: {
     interval_s: number, result: string, error: string | null, age_s: number | null,
-    file: string | null,
+    file: string | null, dir_missing: boolean,
   };
 }
 

@@ -55,7 +55,8 @@ static void advise_without_leader(struct advice *advice)
     } else if (missing.len > 0) {
         add(advice->steps,
             "Start dkvd on %s, or repair the network. Nothing is lost meanwhile, "
-            "and --stale still reads.",
+            "and stale reads still work. If only the nodes that answer are cut off, the others may "
+            "still serve.",
             text_of_buf(&missing));
         add(advice->steps, "Only if no majority can ever start again, see \"A majority is lost\" "
                            "in recovery.md.");
@@ -64,6 +65,25 @@ static void advise_without_leader(struct advice *advice)
                            "recovery.md.");
     }
     buf_fini(&missing);
+}
+
+/* Only the node itself knows why its restore does not advance. */
+static void advise_on_restores(struct advice *advice)
+{
+    bool is_founding = false, is_stalled = false;
+
+    for (size_t i = 0; i < json_array_size(advice->nodes); i++) {
+        const json_t *node = json_array_get(advice->nodes, i);
+        const json_t *restore = json_object_get(node, "restore");
+
+        is_founding |= field_is_true(restore, "founding");
+        is_stalled |= field_exists(restore, "error");
+        if (field_exists(restore, "error"))
+            add(advice->steps, "The restore is stalled on %s: %s. It then goes on by itself.",
+                field_text(node, "name"), field_text(restore, "error"));
+    }
+    if (is_founding && !is_stalled)
+        add(advice->steps, "Wait until a node with backup.restore_from has restored that file.");
 }
 
 static void advise_by_state(struct advice *advice)
@@ -171,7 +191,11 @@ static void warn_of_node(struct advice *advice, const json_t *node, size_t index
     if (field_is_true(node, "certificate_expires_soon"))
         add(advice->warnings, "The certificate of %s, or its CA, expires at %s; renew it.", name,
             field_text(node, "certificate_expires"));
-    if (field_is(backup, "result", "failed"))
+    if (field_exists(node, "storage_full"))
+        add(advice->warnings, "%s refuses new values: %s", name, field_text(node, "storage_full"));
+    if (field_is_true(backup, "dir_missing"))
+        add(advice->warnings, "%s cannot save backups: %s", name, field_text(backup, "error"));
+    else if (field_is(backup, "result", "failed"))
         add(advice->warnings, "The last backup on %s has failed: %s", name,
             field_text(backup, "error"));
     if (field_is(node, "digest_check", "differs") || field_is(node, "digest_check", "undecided")) {
@@ -229,6 +253,7 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
 
     if (!field_exists(report, "leader"))
         advise_without_leader(&advice);
+    advise_on_restores(&advice);
     advise_by_state(&advice);
     advise_on_strangers(&advice);
     warn_if_mixed(&advice, "version", "The versions differ", "Finish the rolling upgrade.");

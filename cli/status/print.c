@@ -17,31 +17,6 @@ static void print_escaped(enum color color, const char *text)
     buf_fini(&escaped);
 }
 
-static void print_quorum(const json_t *report)
-{
-    uint64_t voters = field_u64(report, "voters"), voting = field_u64(report, "voting");
-    uint64_t learners = field_u64(report, "learners"),
-             spare = field_u64(report, "failures_tolerated");
-
-    if (!field_exists(report, "leader")) {
-        fputs(" No leader", stdout);
-        if (voters > 0)
-            printf(": %" PRIu64 " of %" PRIu64 " voters can vote, and it takes %" PRIu64, voting,
-                   voters, voters / 2 + 1);
-        puts(".");
-        return;
-    }
-    if (voting < voters)
-        printf(" %" PRIu64 " of", voting);
-    printf(" %" PRIu64 " voter%s", voters, human_plural(voters));
-    if (learners > 0)
-        printf(", %" PRIu64 " learner%s", learners, human_plural(learners));
-    if (spare == 0)
-        printf("; it stops if %s voter fails.\n", voting < voters ? "another" : "a");
-    else
-        printf("; it can lose %" PRIu64 " more voter%s.\n", spare, human_plural(spare));
-}
-
 static void print_verdict(const json_t *report)
 {
     bool is_healthy = field_is(report, "health", "healthy");
@@ -56,8 +31,7 @@ static void print_verdict(const json_t *report)
                   is_healthy    ? "HEALTHY"
                   : is_degraded ? "DEGRADED"
                                 : "UNAVAILABLE");
-    putchar('.');
-    print_quorum(report);
+    printf(". %s\n", field_text(report, "summary"));
 }
 
 static void print_figures(const json_t *report)

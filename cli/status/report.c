@@ -63,6 +63,9 @@ static const char *state_of(const struct facts *facts, const json_t *member, con
 
     if (facts->cluster == NULL && node == NULL)
         return "unreachable";
+    /* The advice for a full node would be wrong, because this one cannot delete keys. */
+    if (field_exists(json_object_get(node, "restore"), "error"))
+        return "stalled";
     if (state[0] != '\0' && strcmp(state, "ok") != 0)
         return strcmp(state, "snapshot") == 0 ? "syncing" : state;
     /* The leader may not have noticed yet. */
@@ -197,11 +200,50 @@ static bool is_fine(const json_t *row)
             (field_is(row, "state", "syncing") || field_is(row, "state", "restoring")));
 }
 
+/* Why a cluster refuses clients whatever its quorum is, or NULL. */
+static const char *find_outage(const struct facts *facts)
+{
+    const json_t *restore =
+        json_object_get(field_find_named(facts->nodes, facts->leader), "restore");
+
+    if (field_is_true(json_object_get(facts->newest, "conflict"), "fenced"))
+        return "It is fenced, and refuses all reads and writes.";
+    if (field_is_true(restore, "founding") || field_exists(restore, "error"))
+        return "It waits for a restore, and refuses reads and writes.";
+    return NULL;
+}
+
+static json_t *describe_quorum(bool has_leader, unsigned voters, unsigned voting, unsigned learners)
+{
+    unsigned quorum = voters / 2 + 1;
+    struct buf text = {0};
+    json_t *summary;
+
+    if (voters == 0)
+        return json_string("No leader.");
+    if (!has_leader || voting < quorum)
+        return json_sprintf("No %s: %u of %u voters can vote, and it takes %u.",
+                            has_leader ? "quorum" : "leader", voting, voters, quorum);
+    if (voting < voters)
+        buf_addf(&text, "%u of ", voting);
+    buf_addf(&text, "%u voter%s", voters, human_plural(voters));
+    if (learners > 0)
+        buf_addf(&text, ", %u learner%s", learners, human_plural(learners));
+    if (voting == quorum)
+        buf_addf(&text, "; it stops if %s voter fails.", voting < voters ? "another" : "a");
+    else
+        buf_addf(&text, "; it can lose %u more voter%s.", voting - quorum,
+                 human_plural(voting - quorum));
+    summary = json_string(text_of_buf(&text));
+    buf_fini(&text);
+    return summary;
+}
+
 static void add_health(json_t *report, const struct facts *facts, const json_t *rows)
 {
     json_int_t voters = 0, learners = 0, voting = 0;
     bool is_degraded = false;
-    bool is_fenced = field_is_true(json_object_get(facts->newest, "conflict"), "fenced");
+    const char *outage = find_outage(facts);
 
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
@@ -212,9 +254,14 @@ static void add_health(json_t *report, const struct facts *facts, const json_t *
         is_degraded |= !is_fine(row);
     }
     json_object_set_new(report, "health",
-                        json_string(facts->cluster == NULL || is_fenced ? "unavailable"
-                                    : is_degraded || voting < voters    ? "degraded"
-                                                                        : "healthy"));
+                        json_string(facts->cluster == NULL || outage != NULL || voting <= voters / 2
+                                        ? "unavailable"
+                                    : is_degraded || voting < voters ? "degraded"
+                                                                     : "healthy"));
+    json_object_set_new(report, "summary",
+                        outage != NULL ? json_string(outage)
+                                       : describe_quorum(facts->cluster != NULL, (unsigned)voters,
+                                                         (unsigned)voting, (unsigned)learners));
     json_object_set_new(report, "voters", json_integer(voters));
     json_object_set_new(report, "learners", json_integer(learners));
     json_object_set_new(report, "voting", json_integer(voting));

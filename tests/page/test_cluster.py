@@ -84,7 +84,7 @@ def test_a_killed_leader_and_then_no_leader(browser, cluster):
     browser.expect("#advice", leader.name)
     wait_for(lambda: browser.texts("#leader") == [cluster.leader().name], "the new leader's name")
     third.kill()
-    browser.expect("#verdict", f"is unavailable.No leader: {node.name} reaches 1 of 3")
+    browser.expect("#verdict", "is unavailable.No leader: 1 of 3 voters can vote")
     browser.expect("#leader", "none")
     browser.open_key(node, "kept")
     browser.expect("#banner", "No leader")

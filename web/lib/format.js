@@ -22,6 +22,19 @@ export const count = n => scale(n < 10 ? Math.round(n * 10) / 10 : Math.round(n)
 /** @param {number} bytes */
 export const size = bytes => scale(bytes, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
 
+/** Rounds as dkvctl does. @param {number} n @param {number} base @param {string[]} units */
+function rough(n, base, units) {
+  let unit = 0;
+  for (; n >= 999.5 && unit < units.length - 1; unit++) n /= base;
+  return n.toFixed(unit > 0 && n < 9.95 ? 1 : 0) + units[unit];
+}
+
+/** @param {number} n */
+export const roughCount = n => rough(n, 1000, ['', 'k', 'M', 'G', 'T']);
+
+/** @param {number} bytes */
+export const roughSize = bytes => rough(bytes, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
+
 /** @param {number} seconds */
 export const latency = seconds => scale(seconds * 1e6, 1000, [' µs', ' ms', ' s']);
 

@@ -1,5 +1,6 @@
-// Judges the cluster by the rules of `dkvctl status`, from what one node knows.
-import { count, date, duration, plural, size } from './format.js';
+// Judges the cluster by the rules of `dkvctl status`, from what one node knows. Both must pass
+// the examples of tests/page/verdicts.json.
+import { duration, plural, roughCount, roughSize } from './format.js';
 import { hasLeader } from './monitor.js';
 
 const FULL = 0.8;
@@ -8,18 +9,18 @@ const FAR_BEHIND = 10000;
 /** @type {Record<string, (names: string) => string>} */
 const STEPS = {
   unreachable: n => `Check that dkvd runs on ${n}, and can be reached. ` +
-    'Replace a member that is lost permanently.',
-  full: n => `Free disk space on ${n}, or delete keys; see “A disk is full” in recovery.md.`,
+    'If a node is lost permanently, use "dkvctl members replace".',
+  full: n => `Free disk space on ${n}, or delete keys; see "A disk is full" in recovery.md.`,
   storage_away: n => `Bring back the storage of ${n}; the node's log names the cause.`,
   damaged: n => `Test the disk of ${n}. The storage is rebuilt by itself if the other nodes run.`,
   no_content: n => `Start the nodes that are down, so that one can send its data to ${n}.`,
-  diverged: n => `The digests differ on ${n}; see “Nodes differ” in recovery.md.`,
+  diverged: n => `The digests differ on ${n}; see "Nodes differ" in recovery.md.`,
   recovering: n => `Stop no other node until the recovery of ${n} is complete.`,
   syncing: n => `Wait for the snapshot to reach ${n}.`,
   restoring: n => `Wait for the snapshot to be restored on ${n}.`,
   starting: n => `Wait for the start of ${n}.`,
   stopping: n => `Wait for the stop of ${n}, and start dkvd again.`,
-  not_ready: n => `Run “dkvctl health” against ${n} for the reason.`,
+  not_ready: n => `Run "dkvctl health" against ${n} for the reason.`,
 };
 
 /** @param {Member} member */
@@ -52,6 +53,7 @@ function describe(node, listed) {
   const isUnheard = member.match_index === 0;
   if (isUnheard && state === 'ok') state = isConnected ? 'connected' : 'unreachable';
   if (isSelf && node.state !== 'ok') state = node.state;
+  if (isSelf && node.restore.error) state = 'stalled';
   const isUp = state !== 'unreachable';
   return {
     ...member,
@@ -73,17 +75,28 @@ function quorumText(voters, voting, learners) {
 }
 
 /** @param {MemberRow[]} rows @param {boolean} hasQuorum */
-function stepWithoutLeader(rows, hasQuorum) {
+function stepsWithoutLeader(rows, hasQuorum) {
   const missing = rows.filter(row => row.state === 'unreachable');
-  if (rows.length === 0) return 'This node is not a member yet. Add it on the page of a member.';
+  if (rows.length === 0) return ['This node is not a member yet. Add it on the page of a member.'];
   if (hasQuorum) {
-    return 'A quorum is connected, so an election should end within seconds. If none does, ' +
-      "check that the nodes reach each other's peer ports.";
+    return ['A quorum answers, so an election should end within seconds. If none does, check ' +
+      'that the nodes reach each other\'s peer ports; "dkvctl health" says what each waits for.'];
   }
-  return missing.length === 0 ?
-    'Too many voters are recovering; see “The log is damaged” in recovery.md.' :
-    `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile. ` +
-    'If only this node is cut off, the others may still serve.';
+  if (missing.length === 0) {
+    return ['Too many voters are recovering; see "The log is damaged" in recovery.md.'];
+  }
+  return [
+    `Start dkvd on ${names(missing)}, or repair the network. Nothing is lost meanwhile, and ` +
+      'stale reads still work. If only the nodes that answer are cut off, the others may still ' +
+      'serve.',
+    'Only if no majority can ever start again, see "A majority is lost" in recovery.md.',
+  ];
+}
+
+/** @param {NodeStatus} node */
+function stepsOfRestore({ name, restore: { founding, error } }) {
+  if (error) return [`The restore is stalled on ${name}: ${error}. It then goes on by itself.`];
+  return founding ? ['Wait until a node with backup.restore_from has restored that file.'] : [];
 }
 
 /** @param {MemberRow[]} rows @param {'version' | 'access'} field */
@@ -95,7 +108,7 @@ function mixed(rows, field) {
 
 /** @param {NodeStatus} node @param {MemberRow[]} rows */
 function warningsOf(node, rows) {
-  const { name, disk, conflict, storage_bytes: used, storage_limit_bytes: limit } = node;
+  const { name, backup, disk, conflict, storage_bytes: used, storage_limit_bytes: limit } = node;
   const diskUsed = disk ? 1 - disk.available_bytes / disk.size_bytes : 0;
   const versions = mixed(rows, 'version');
   const modes = mixed(rows, 'access');
@@ -104,16 +117,19 @@ function warningsOf(node, rows) {
     versions && `The versions differ: ${versions}. Finish the rolling upgrade.`,
     modes && `access.mode differs: ${modes}. A node with off gives everybody access to all keys.`,
     disk && diskUsed > FULL && `The disk of ${name} is ${Math.round(diskUsed * 100)}% full; ` +
-      `${size(disk.available_bytes)} are left.`,
+      `${roughSize(disk.available_bytes)} are left.`,
     used && limit && used > limit * FULL &&
-      `The storage of ${name} has ${size(used)} of at most ${size(limit)}.`,
+      `The storage of ${name} has ${roughSize(used)} of at most ${roughSize(limit)}.`,
+    ...rows.map(row => row.state === 'ok' && Number(row.lag) > FAR_BEHIND &&
+      `${row.name} is ${roughCount(Number(row.lag))} entries behind; ` +
+      'check its disk and its network.'),
     node.certificate_expires_soon && `The certificate of ${name}, or its CA, expires at ` +
-      `${date(String(node.certificate_expires))}; renew it.`,
-    node.backup.result === 'failed' && `The last backup on ${name} failed: ${node.backup.error}`,
+      `${node.certificate_expires}; renew it.`,
+    node.storage_full && `${name} refuses new values: ${node.storage_full}`,
+    backup.dir_missing ? `${name} cannot save backups: ${backup.error}` :
+      backup.result === 'failed' && `The last backup on ${name} has failed: ${backup.error}`,
     ['differs', 'undecided'].includes(node.digest_check) &&
       `The digest of ${name} differs from that of another node.`,
-    ...rows.map(row => row.state === 'ok' && Number(row.lag) > FAR_BEHIND &&
-      `${row.name} is ${count(Number(row.lag))} entries behind; check its disk and its network.`),
   ].flatMap(text => text ? [text] : []);
 }
 
@@ -138,10 +154,13 @@ export function judge(node, members) {
   if (node.conflict && node.conflict.fenced) {
     health = 'unavailable';
     text = 'It is fenced, and refuses all reads and writes.';
+  } else if (isLed && (node.restore.founding || (node.restore.error && node.role === 'leader'))) {
+    health = 'unavailable';
+    text = 'It waits for a restore, and refuses reads and writes.';
   } else if (!isLed || voting < quorum) {
     health = 'unavailable';
     text = `No ${isLed ? 'quorum' : 'leader'}` + (voters === 0 ? '.' :
-      `: ${node.name} reaches ${voting} of ${plural(voters, 'voter')}, and it takes ${quorum}.`);
+      `: ${voting} of ${voters} voters can vote, and it takes ${quorum}.`);
   } else if (voting === voters && rows.some(row => row.state === 'connected')) {
     health = 'unknown';
     text = `Waiting for the leader, ${node.leader}, to report on the members.`;
@@ -150,6 +169,8 @@ export function judge(node, members) {
     const those = rows.filter(row => row.state === state);
     return those.length > 0 && (isLed || state !== 'unreachable') ? [step(names(those))] : [];
   });
-  if (!isLed) steps.unshift(stepWithoutLeader(rows, voting >= quorum));
+  steps.unshift(...stepsOfRestore(node));
+  if (!isLed) steps.unshift(...stepsWithoutLeader(rows, voting >= quorum));
+  if (node.conflict) steps.push('See "Two clusters" in recovery.md.');
   return { health, text, rows, joining, voters, voting, steps, warnings: warningsOf(node, rows) };
 }
