@@ -64,11 +64,3 @@ int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(dir->path, fs_out, err);
 }
-
-bool backup_dir_is_usable(const char *path)
-{
-    char scratch[PATH_MAX];
-
-    return access(path, W_OK | X_OK) == 0 ||
-           (errno == ENOENT && access(parent_of(path, scratch), W_OK | X_OK) == 0);
-}

@@ -16,7 +16,5 @@ void backup_dir_fini(struct backup_dir *dir);
 /* As open_dir of replica/backup/host.h, on one thread at a time. It never creates a parent. */
 int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out,
                     struct dkv_error *err);
-/* Whether the directory could be written or created now. It changes nothing; errno has the cause. */
-bool backup_dir_is_usable(const char *path);
 
 #endif

@@ -22,17 +22,16 @@ static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_
     return backup_dir_open(&n->backup_dir, fs_out, id_out, err);
 }
 
-/* The option `path` of the storage below all decorators. They form no cycle, since it is open. */
+/* The folder that the storage's options name, behind any decorator. */
 static const char *storage_dir(const struct node *n)
 {
-    const struct conf_section *section =
-        conf_section(n->conf, "storage", n->settings->storage.plugin);
-    const struct conf_item *item;
+    const struct conf_folder *folder;
 
-    while ((item = conf_section_get(section, "inner")) != NULL)
-        section = conf_section(n->conf, "storage", item->text);
-    item = conf_section_get(section, "path");
-    return item != NULL ? item->text : n->settings->node.data_dir;
+    for (size_t i = 0; (folder = conf_folder_at(n->conf, i)) != NULL; i++) {
+        if (strcmp(folder->section->kind, "storage") == 0)
+            return folder->entry->items[0].text;
+    }
+    return n->settings->node.data_dir;
 }
 
 static int check_room(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,

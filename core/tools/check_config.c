@@ -16,7 +16,6 @@
 #include "node/addresses.h"
 #include "node/descriptors.h"
 #include "admission/identity.h"
-#include "node/backup_dir.h"
 
 static bool has_been_used(const struct settings *s)
 {
@@ -170,11 +169,12 @@ static void warn(void *ctx, int status, const char *text)
 static void check_backups(struct conf *conf)
 {
     const struct settings_backup *backup = &conf_settings(conf)->backup;
+    int error = backup->dir[0] == '\0' ? 0 : check_writable(backup->dir, true);
 
-    if (backup->dir[0] != '\0' && !backup_dir_is_usable(backup->dir))
+    if (error != 0 && !(error == ENOENT && has_parent_at_start(conf_settings(conf), backup->dir)))
         conf_warning(conf, conf_origin(conf, "backup.dir"),
                      "backup.dir %s: %s; the node starts, but cannot save backups", backup->dir,
-                     strerror(errno));
+                     strerror(error));
     if (backup->restore_from[0] != '\0' && access(backup->restore_from, R_OK) != 0)
         conf_warning(conf, conf_origin(conf, "backup.restore_from"),
                      "backup.restore_from %s: %s; a new cluster serves nothing without it",

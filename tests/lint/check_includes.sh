@@ -43,7 +43,7 @@ core/api/native base/ service/revisions.h service/lock.h service/watch.h service
 core/node    base/ admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/tools   base/ node/backup_dir.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/main.c  tools/ base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE
