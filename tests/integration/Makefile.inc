@@ -78,3 +78,6 @@ dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_list
 endif
 EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
     tests/integration/etcd_members.py
+
+dist_check_SCRIPTS += tests/integration/worst_day.sh
+EXTRA_DIST += tests/integration/worst_day.py

@@ -11,3 +11,7 @@ tests_unit_node_test_peers_SOURCES = tests/unit/node/test_peers.c $(node_fixture
 tests_unit_node_test_peers_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_node_test_peers_LDFLAGS = $(node_fixture_ldflags)
 tests_unit_node_test_peers_LDADD = libdkvtest.a $(DAEMON_LIBS) $(CMOCKA_LIBS)
+
+check_PROGRAMS += tests/unit/node/test_restore_room
+tests_unit_node_test_restore_room_SOURCES = tests/unit/node/test_restore_room.c
+tests_unit_node_test_restore_room_LDADD = $(DAEMON_LIBS) $(CMOCKA_LIBS)

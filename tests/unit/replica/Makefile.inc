@@ -190,6 +190,11 @@ tests_unit_replica_test_identity_formats_SOURCES = tests/unit/replica/test_ident
 tests_unit_replica_test_identity_formats_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_replica_test_identity_formats_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_founding
+tests_unit_replica_test_founding_SOURCES = tests/unit/replica/test_founding.c $(replica_restores)
+tests_unit_replica_test_founding_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_founding_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_etcd
 tests_unit_replica_test_etcd_SOURCES = tests/unit/replica/test_etcd.c $(replica_restores)
 tests_unit_replica_test_etcd_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

@@ -1,0 +1,246 @@
+"""Rebuilt clusters, restores without room, and backup volumes that come and go."""
+import contextlib
+import functools
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
+
+MIB = 1 << 20
+VALUE = b"v" * (MIB // 2)
+KEYS = 24
+
+
+@functools.cache
+def backup():
+    """12 MiB of keys, and one lock."""
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        for i in range(KEYS):
+            node.put(f"k{i}", VALUE)
+        lock(node, "old")
+        return node.ask_settled("GET", "/snapshot").body
+
+
+def lock(node, name):
+    return node.ask_settled("POST", f"/lock/{name}?ttl=1h", "").json()["fence"]
+
+
+def dkvctl(node, *arguments):
+    return subprocess.run([BUILDDIR + "/dkvctl", "--endpoints", node.url, *arguments], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True).stdout
+
+
+def wait_for_status(node, text):
+    wait_for(lambda: text in dkvctl(node, "status", "-o", "json"), text)
+
+
+def ask_etcd(port, path, body=None):
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)) as connection:
+        connection.request("POST" if body else "GET", path, body and json.dumps(body))
+        return connection.getresponse().status
+
+
+def restore(node):
+    def attempt():
+        answer = node.ask("PUT", "/snapshot", backup()).json()
+        return answer.get("code") not in ("restore_refused", "no_leader") and answer
+    return wait_for(attempt)
+
+
+def expect_refusal(node, code, text):
+    answer = restore(node)
+    equal(answer.get("code"), code)
+    assert re.search(text, answer["detail"]), answer
+    node.put("still", "serving")
+    equal(node.get("k0"), None)
+    return answer["detail"]
+
+
+def wipe(cluster):
+    for node in cluster.nodes:
+        node.kill()
+        shutil.rmtree(node.path)
+
+
+@contextlib.contextmanager
+def small_disk(path):
+    os.makedirs(path, exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128m,mode=700", "none", path], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "-l", path], check=True)
+
+
+def leave_free(path, size):
+    with open(path + "/filler", "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(path).free - size)
+
+
+@contextlib.contextmanager
+def redis():
+    """Gives the configuration for it, and a function that sets its maxmemory."""
+    port = str(free_port())
+
+    def limit(size):
+        command = ["redis-cli", "-h", "127.0.0.1", "-p", port, "config", "set", "maxmemory", str(size)]
+        wait_for(lambda: subprocess.run(command, capture_output=True).stdout.startswith(b"OK"))
+
+    with subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", WORK],
+                          stdout=subprocess.DEVNULL) as server:
+        try:
+            yield f'[storage "redis"]\nserver = 127.0.0.1:{port}\n', limit
+        finally:
+            server.kill()
+
+
+def test_a_member_without_disk_space_refuses_and_says_how_much_to_free():
+    cluster = Cluster(3, "lmdb")
+    first, _, small = cluster.nodes
+    with small_disk(small.path), cluster:
+        leave_free(small.path, 30 * MIB)
+        detail = expect_refusal(first, "disk_full", r"node n3: .*free \d+ MiB on the disk of " + re.escape(small.path))
+        wait_for(lambda: not os.listdir(small.path + "/restore"))
+        leave_free(small.path, (33 + int(re.search(r"(\d+) MiB", detail)[1])) * MIB)
+        equal(restore(small).get("keys"), KEYS + 1)
+
+
+def test_the_disk_and_the_limit_of_lmdb_count_behind_a_cache():
+    path = WORK + "/lmdb"
+    conf = f'[storage "cache"]\nwraps = lmdb\n[storage "lmdb"]\npath = {path}/db\n'
+    with small_disk(path), Cluster(1, "cache", conf) as cluster:
+        node = cluster.nodes[0]
+        leave_free(path, 8 * MIB)
+        expect_refusal(node, "disk_full", re.escape(path))
+        node.kill()
+        cluster.conf += "map_size = 8MiB"
+        cluster.start()
+        expect_refusal(node, "backup_exceeds_limits", "map_size")
+
+
+def test_a_restore_that_runs_out_of_room_goes_on_when_there_is_some():
+    with redis() as (conf, limit), Cluster(3, "redis", conf) as cluster:
+        def set_limit(size):
+            limit(size)
+            wait_for(lambda: all(n.ask("GET", "/node").json()["storage_limit_bytes"] == size for n in cluster.nodes))
+
+        node = cluster.nodes[0]
+        set_limit(14 * MIB)
+        expect_refusal(node, "backup_exceeds_limits", "maxmemory")
+        # Each node alone would fit.
+        set_limit(26 * MIB)
+        restore(node)
+        wait_for_status(node, "at least 13 MiB beside the old content: free memory, or raise its limit")
+        limit(0)
+        for node in cluster.nodes:
+            equal(node.get("k0"), VALUE)
+        wait_for_status(node, '"healthy"')
+
+
+def test_a_cluster_serves_nothing_before_it_has_its_backup():
+    file, port = Path(WORK, "late.backup"), free_port()
+    cluster = Cluster(1, conf=f"[backup]\nrestore_from = {file}\n[etcd]\nlisten = 127.0.0.1:{port}\n"
+                      "[threads]\nworkers = 1\napply = on")
+    node = cluster.nodes[0]
+    with contextlib.ExitStack() as stack:
+        stack.push(cluster)
+        node.start()
+        wait_for_status(node, "No such file")
+        for path in "/kv/k0", "/kv/k0?consistency=stale", "/snapshot?consistency=stale", "/watch?prefix=", "/readyz":
+            equal((path, node.ask("GET", path, lines=1).status), (path, 503))
+        equal(node.ask("PUT", "/kv/k0", "x").status, 503)
+        equal(ask_etcd(port, "/health"), 503)
+        equal(ask_etcd(port, "/v3/kv/range", {"key": "azA=", "serializable": True}), 503)
+        equal(ask_etcd(port, "/v3/kv/put", {"key": "azA="}), 503)
+        node.kill()
+        file.write_bytes(backup()[:-1])
+        node.start()
+        wait_for_status(node, "truncated")
+        file.write_bytes(backup())
+        equal(node.get("k0"), VALUE)
+        node.put("k0", "newer")
+        node.kill()
+        cluster.start()
+        equal(node.get("k0"), b"newer")
+
+
+def test_founders_must_have_the_same_file_and_one_is_enough():
+    cluster = Cluster(3, "lmdb")
+    plain = cluster.configuration
+    files = {node: Path(node.path + ".backup") for node in cluster.nodes[:2]}
+    cluster.configuration = lambda n: plain(n) + (f"[backup]\nrestore_from = {files[n]}\n" if n in files else "")
+    first, second, _ = cluster.nodes
+    with Cluster(1) as other:
+        files[first].write_bytes(other.nodes[0].ask_settled("GET", "/snapshot").body)
+    files[second].write_bytes(backup())
+    with contextlib.ExitStack() as stack:
+        stack.push(cluster)
+        first.start()
+        second.start()
+        wait_for_status(first, "backup.restore_from differs")
+        first.kill()
+        del files[first]
+        cluster.start()
+        for node in cluster.nodes:
+            equal(node.get("k0"), VALUE)
+
+
+def test_fencing_tokens_rise_through_rebuilds_and_a_restore_says_what_it_drops():
+    file, fences = Path(WORK, "one.backup"), []
+    file.write_bytes(backup())
+    with Cluster(1, conf=f"[backup]\nrestore_from = {file}") as cluster:
+        node = cluster.nodes[0]
+        fences.append(lock(node, "job"))
+        said = dkvctl(node, "snapshot", "restore", "--yes", file)
+        assert "cluster's 2 leases with 2 keys or locks" in said and "backup's 1 lease with 1 key or" in said, said
+        fences.append(lock(node, "job"))
+        wipe(cluster)
+        cluster.start()
+        assert fences[0] < fences[1] < lock(node, "job") < 2 ** 53, fences
+
+
+def test_a_rebuilt_cluster_keeps_the_backups_of_the_lost_one():
+    folder = Path(WORK, "shared")
+    with Cluster(1, conf=f"[backup]\ndir = {folder}\ninterval = 1h\nkeep = 1") as cluster:
+        def newest():
+            return wait_for(lambda: cluster.nodes[0].ask("GET", "/node").json()["backup"]["file"])
+
+        lost = newest()
+        wipe(cluster)
+        cluster.start()
+        assert newest() != lost and os.path.exists(lost)
+
+
+def test_backups_follow_a_volume_that_comes_and_goes():
+    volume = WORK + "/volume"
+    with Cluster(1, conf=f"[backup]\ndir = {volume}/dkv\ninterval = 1h") as cluster:
+        node = cluster.nodes[0]
+        for _ in range(2):
+            wait_for_status(node, "n1 cannot save backups")
+            assert b"\ndkv_backup_dir_missing 1" in node.ask("GET", "/metrics").body
+            equal(node.ask("GET", "/node").json()["backup"]["file"], None)
+            with small_disk(volume):
+                assert os.path.exists(wait_for(lambda: node.ask("GET", "/node").json()["backup"]["file"]))
+        equal(os.listdir(volume), [])
+
+
+def test_a_full_node_stays_ready():
+    port = free_port()
+    with Cluster(1, "lmdb", f'[storage "lmdb"]\nmap_size = 8MiB\n[etcd]\nlisten = 127.0.0.1:{port}') as cluster:
+        node, keys = cluster.nodes[0], iter(range(1000))
+        wait_for(lambda: node.ask("PUT", f"/kv/{next(keys)}", VALUE).status == 507)
+        wait_for(lambda: node.is_ready() and ask_etcd(port, "/health") == 200)
+        equal(node.ask("GET", "/readyz/disk_writable").status, 503)
+        wait_for_status(node, "n1 refuses new values")
+
+
+tap = Tap()
+for test in tests_of(globals()):
+    tap.run(test)
+tap.finish()
