@@ -88,8 +88,10 @@ static int check_durable(const struct restore_room *room, const struct storage_s
                          struct dkv_error *err)
 {
     uint64_t packed = content->leaf_bytes + content->overflow_bytes;
-    /* Leaves that split are half full. Free pages of the file are used first. */
-    uint64_t growth = excess(packed + content->leaf_bytes, excess(sizes->file, sizes->used));
+    /* Leaves may be half empty. With keys in no order, each commit also copies most of them, and the
+     * old pages are free only two commits later. */
+    uint64_t leaves = content->leaf_bytes * (content->is_unordered ? 5 : 2);
+    uint64_t growth = excess(leaves + content->overflow_bytes, excess(sizes->file, sizes->used));
     int status = check_limit(sizes->limit, packed, err);
 
     if (status != DKV_OK)

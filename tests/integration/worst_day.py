@@ -46,9 +46,9 @@ def ask_etcd(port, path, body=None):
         return connection.getresponse().status
 
 
-def restore(node):
+def restore(node, file=None):
     def attempt():
-        answer = node.ask("PUT", "/snapshot", backup()).json()
+        answer = node.ask("PUT", "/snapshot", file or backup()).json()
         return answer.get("code") not in ("restore_refused", "no_leader") and answer
     return wait_for(attempt)
 
@@ -69,9 +69,9 @@ def wipe(cluster):
 
 
 @contextlib.contextmanager
-def small_disk(path):
+def small_disk(path, mib=128):
     os.makedirs(path, exist_ok=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128m,mode=700", "none", path], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m,mode=700", "none", path], check=True)
     try:
         yield
     finally:
@@ -109,6 +109,21 @@ def test_a_member_without_disk_space_refuses_and_says_how_much_to_free():
         wait_for(lambda: not os.listdir(small.path + "/restore"))
         leave_free(small.path, (33 + int(re.search(r"(\d+) MiB", detail)[1])) * MIB)
         equal(restore(small).get("keys"), KEYS + 1)
+
+
+def test_the_space_that_is_asked_for_holds_small_keys_in_no_order():
+    keys = Path(WORK, "keys.csv")
+    keys.write_text("key,value\n" + "".join(f"{i * 7919 % 40000},{'v' * 250}\n" for i in range(40000)))
+    with Cluster(1, "memory") as source:
+        dkvctl(source.nodes[0], "import", keys)
+        file = source.nodes[0].ask_settled("GET", "/snapshot").body
+    cluster = Cluster(1, "lmdb")
+    node = cluster.nodes[0]
+    with small_disk(node.path, 256), cluster:
+        leave_free(node.path, 20 * MIB)
+        lacking = int(re.search(r"free (\d+) MiB", restore(node, file)["detail"])[1])
+        leave_free(node.path, (21 + lacking) * MIB)
+        equal(restore(node, file).get("keys"), 40000)
 
 
 def test_the_disk_and_the_limit_of_lmdb_count_behind_a_cache():

@@ -3,6 +3,7 @@
 #include "replica/backup/state.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -69,6 +70,17 @@ static int check_numbers(const struct kv_backup_info *info, struct dkv_error *er
     return DKV_OK;
 }
 
+static void measure(struct backup_stage *s, struct dkv_slice key, struct dkv_slice stored)
+{
+    size_t common = key.len < s->last_key.len ? key.len : s->last_key.len;
+
+    if (common > 0 && memcmp(key.data, s->last_key.data, common) < 0)
+        s->footprint.is_unordered = true;
+    buf_reset(&s->last_key);
+    buf_add(&s->last_key, key.data, key.len);
+    kv_footprint_add(&s->footprint, key.len, stored.len);
+}
+
 static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                         struct dkv_error *err)
 {
@@ -78,7 +90,7 @@ static int check_record(void *ctx, struct dkv_slice key, struct dkv_slice stored
 
     dkv_assert(status == DKV_OK);
     status = check_limits(s, key, record.value, err);
-    kv_footprint_add(&s->footprint, key.len, stored.len);
+    measure(s, key, stored);
     if (status == DKV_OK && s->from == 0 && kv_backup_is_tokens_key(key))
         status = check_tokens(s, record.value, err);
     if (status == DKV_OK && s->from == 0)
@@ -188,6 +200,7 @@ void stage__close(struct replica *r)
         (void)s->file->fs->ops->close(s->file);
     kv_backup_reader_free(&s->reader);
     kv_restore_check_fini(&s->check);
+    buf_fini(&s->last_key);
     buf_fini(&s->piece);
     *s = (struct backup_stage){.replica = r};
 }

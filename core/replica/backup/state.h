@@ -94,6 +94,7 @@ struct backup_stage {
     uint64_t written;
     uint32_t key_max, value_max;
     struct kv_footprint footprint; /* of the records so far */
+    struct buf last_key;
     /* Once room is lacking, the rest is only measured, so that the refusal can say how much. */
     struct dkv_error shortage;
     uint64_t unwritten;
