@@ -110,8 +110,8 @@ function restoreCard() {
     if (await ask({
       title: 'Replace all content of the cluster?', confirm: 'Restore', isDangerous: true,
       body: [
-        h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'} and all leases and locks are `,
-          'replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
+        h('p', {}, `${keys ? `The ${plural(keys, 'key')}` : 'All keys'}, all leases and all locks `,
+          'are replaced by those of ', h('code', {}, file.name), ` (${size(file.size)}). `,
           'Writes are refused for a moment, and watches end.'),
         h('p', {}, 'The leader first saves the present content, so that you can undo this.'),
         tokens.value === 'backup' &&
