@@ -1,5 +1,9 @@
 /* Limits that change while the node runs: with the configuration that is read again, and with what
  * the other members hold. */
+#include <limits.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+
 #include "base/log.h"
 #include "node/descriptors.h"
 #include "node/node_private.h"
@@ -76,6 +80,18 @@ void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max)
                  "not every member holds what cluster.key_max and cluster.value_max of this node "
                  "allow; until they do, this is accepted",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
+}
+
+uint64_t node__free_disk_bytes(void *ctx)
+{
+    const struct node *n = ctx;
+    char path[PATH_MAX];
+    struct statvfs disk;
+
+    (void)snprintf(path, sizeof(path), "%s/wal", n->settings->node.data_dir);
+    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+        return UINT64_MAX;
+    return (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
 /* Each worker has a server for each kind of client, and its part of what there is room for. */

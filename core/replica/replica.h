@@ -54,6 +54,8 @@ struct replica_ops {
     /* The entry version in a member's last hello, also from before this start, or 0 if that is not
      * known.  False: no node is known to have met the member.  Optional. */
     bool (*recall_version)(void *ctx, raft_id member, unsigned *version_out);
+    /* The free bytes on the log's disk, or UINT64_MAX if they are not known; optional. */
+    uint64_t (*free_disk_bytes)(void *ctx);
     void (*slow_write)(const struct slow_entry *entry); /* for the slow log; optional */
     /* DKV_OK if a table of tokens can be read; on any thread; optional. */
     int (*check_tokens)(struct dkv_slice text, struct dkv_error *err);

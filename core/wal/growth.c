@@ -74,21 +74,43 @@ static uint32_t list_unclaimed(const struct wal *w, uint64_t sizes_out[WAL__SPAR
     return count;
 }
 
-uint64_t wal__next_segment_bytes(struct wal *w, uint32_t len)
+/* The size of an unclaimed spare that holds the entry; 0: there is none. */
+static uint64_t spare_bytes_for(const struct wal *w, uint32_t len)
 {
-    uint64_t sizes[WAL__SPARES_MAX + 1], bytes;
+    uint64_t sizes[WAL__SPARES_MAX + 1];
     uint32_t count = list_unclaimed(w, sizes);
 
-    if (w->segments_count > 0)
-        grow(w, used_bytes(wal__last_segment(w)));
     for (uint32_t i = 0; i < count; i++) {
         if (sizes[i] != 0 && fits(sizes[i], len))
             return sizes[i];
     }
-    bytes = w->is_full ? w->config.first_segment_bytes : w->spare_bytes;
+    return 0;
+}
+
+static uint64_t new_bytes_for(const struct wal *w, uint32_t len)
+{
+    uint64_t bytes = w->is_full ? w->config.first_segment_bytes : w->spare_bytes;
+
     while (bytes < w->config.segment_bytes && !fits(bytes, len))
         bytes = doubled(w, bytes);
     return fits(bytes, len) ? bytes : oversized_bytes(len);
+}
+
+uint64_t wal__next_segment_bytes(struct wal *w, uint32_t len)
+{
+    uint64_t bytes = spare_bytes_for(w, len);
+
+    if (w->segments_count > 0)
+        grow(w, used_bytes(wal__last_segment(w)));
+    return bytes != 0 ? bytes : new_bytes_for(w, len);
+}
+
+uint64_t wal_space_needed(const struct wal *wal, uint32_t len)
+{
+    if (fits(wal->config.first_segment_bytes, len) || wal->config.is_volatile ||
+        spare_bytes_for(wal, len) != 0)
+        return 0;
+    return new_bytes_for(wal, len) + wal__awaited_bytes(wal);
 }
 
 uint64_t wal__awaited_bytes(const struct wal *w)

@@ -1,4 +1,7 @@
 """The scenarios of mixed_members.sh."""
+import contextlib
+import os
+import subprocess
 import tarfile
 
 from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
@@ -26,7 +29,7 @@ def test_a_log_that_release_0_3_could_not_apply_opens():
 
 
 def test_the_longest_keys_have_a_lease_on_each_storage():
-    """They are more than one scan reads, and reach the third node in a snapshot."""
+    """Listing them takes several scans, and the third node comes late."""
     keys = sorted(str(i).rjust(499 + i % 12, "k") for i in range(1500))
     settings = {**SMALL, "cluster.key_max": "510B", "snapshot.log_size": "64KiB", "snapshot.keep_size": 0}
     with MixedCluster(3, settings, {"n2": {"storage.plugin": "memory"}}, absent=["n3"]) as cluster:
@@ -105,7 +108,34 @@ def test_a_token_is_revoked_after_value_max_was_lowered():
         equal(node.ask_settled("GET", "/access/tokens/a").status, 404)
 
 
+@contextlib.contextmanager
+def small_disk(path):
+    """Yields whether this user can mount one."""
+    os.mkdir(path)
+    mount = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1M,mode=700", "dkv", path], capture_output=True)
+    try:
+        yield mount.returncode == 0
+    finally:
+        if mount.returncode == 0:
+            subprocess.run(["umount", "-l", path], check=True)
+
+
+def an_entry_without_room_for_its_segment_is_refused(cluster):
+    def status(size):
+        body = {"if": [{"key": "a", "value": "x" * size}], "else": [{"put": {"key": "a", "value": "b"}}]}
+        return cluster.nodes[0].ask_settled("POST", "/txn", body).status
+    with cluster:
+        equal([status(size) for size in (1, 520000, 1, 150000)], [200, 507, 200, 200])
+
+
 tap = Tap()
 for test in tests_of(globals()):
     tap.run(test)
+single = MixedCluster(1, {**SMALL, "storage.plugin": "memory", "node.allow_any_filesystem": "yes"})
+with small_disk(single.nodes[0].path) as is_mounted:
+    if is_mounted:
+        tap.run(an_entry_without_room_for_its_segment_is_refused, single)
+    else:
+        tap.count += 1
+        print(f"ok {tap.count} - a full disk # SKIP missing: this user cannot mount a small disk")
 tap.finish()

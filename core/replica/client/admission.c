@@ -50,6 +50,21 @@ static bool has_reserve(const struct replica *r)
     return !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_heir(r));
 }
 
+/* An entry that waits for a larger segment would hold up the deletes that make room for it.
+ * `claimed` sums what the earlier writes of this turn need. */
+static bool claim_log_space(const struct replica *r, const struct request_write *write,
+                            uint64_t *claimed)
+{
+    const struct replica_ops *ops = r->config.ops;
+    uint64_t bytes = wal_space_needed(r->wal, write->command->len);
+
+    if (bytes > 0 && ops->free_disk_bytes != NULL &&
+        ops->free_disk_bytes(r->config.ctx) < *claimed + bytes)
+        return false;
+    *claimed += bytes;
+    return true;
+}
+
 /* --- holds --- */
 
 static bool waits_for_identity(const struct replica *r)
@@ -139,6 +154,7 @@ static int admit_version_3(struct replica *r, struct request_write *write, bool 
 static void admit_each(struct replica *r, bool *sets_deadlines)
 {
     unsigned readable = members__read_by_all(r);
+    uint64_t claimed_bytes = 0;
 
     for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;) {
         struct request_write *write = write_at(at);
@@ -148,6 +164,8 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
         /* A lease that exists must not end because one member has lowered its version. */
         if (version_of(write) > readable && !(write->head.kind == REQUEST_RENEW && r->state.is_v2))
             status = DKV_ENOTSUP;
+        else if (!claim_log_space(r, write, &claimed_bytes))
+            status = DKV_ENOSPC;
         else if (version_of(write) == KV_COMMAND_VERSION_TXN)
             status = admit_version_3(r, write, sets_deadlines);
         if (status != DKV_OK)
