@@ -20,6 +20,17 @@ UNAVAILABLE = 14
 SEEDS = os.environ.get("TEST_SEEDS", "2 10").split()
 
 
+@contextlib.contextmanager
+def redis(socket, *options):
+    with subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--save", "",
+                           "--dir", os.path.dirname(socket), *options], stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_for(lambda: os.path.exists(socket), "Redis")
+            yield
+        finally:
+            server.kill()
+
+
 class Trial:
     """One cluster, and a model of its keys."""
 
@@ -57,16 +68,6 @@ class Trial:
                         "snapshot.chunk_size": self.rng.choice(["4KiB", "512KiB"]),
                         "snapshot.log_size": self.rng.choice(["4MiB", None]),
                         "threads.workers": self.rng.choice([0, 2]), "threads.apply": self.rng.choice(["on", "off"])})
-
-    @contextlib.contextmanager
-    def redis(self):
-        with subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", self.redis_socket, "--save", "",
-                               "--dir", self.cluster.directory], stdout=subprocess.DEVNULL) as server:
-            try:
-                wait_for(lambda: os.path.exists(self.redis_socket), "Redis")
-                yield
-            finally:
-                server.kill()
 
     def node(self):
         return self.rng.choice(self.cluster.running())
@@ -205,7 +206,7 @@ class Trial:
                  self.fill_a_lease, self.fill_the_tokens, self.let_a_key_expire,
                  lambda: back_up_and_restore(self.node())]
         self.rng.shuffle(steps)
-        with self.redis(), self.cluster:
+        with redis(self.redis_socket), self.cluster:
             for step in steps:
                 step()
                 self.check_all_nodes()
@@ -222,7 +223,20 @@ def pair(key, value):
     return {"key": key.encode(), "value": value.encode()}
 
 
+def test_a_transaction_beyond_the_memory_of_redis_can_be_deleted():
+    address = f"127.0.0.1:{free_port()}"
+    cluster = MixedCluster(1, {"storage.plugin": "redis", "etcd.listen": address})
+    socket = cluster.common['storage "redis".server'] = cluster.directory + "/redis"
+    node = cluster.nodes[0]
+    with redis(socket, "--maxmemory", "6mb"), cluster, Grpc(address) as client:
+        client.call("Txn", success=[{"request_put": pair(f"k{i}", "v" * MIB)} for i in range(7)])
+        equal(node.get("k6"), b"v" * MIB)
+        equal(must(node, "DELETE", "/kv/?prefix=k").json()["deleted"], 7)
+        wait_for(lambda: node.ask("PUT", "/kv/k", "v").status == 201, "room")
+
+
 tap = Tap()
+tap.run(test_a_transaction_beyond_the_memory_of_redis_can_be_deleted)
 for seed in SEEDS:
     tap.run(Trial(int(seed)).run, name="seed " + seed)
 tap.finish()

@@ -73,6 +73,17 @@ static size_t count_arguments(const struct dkv_apply *apply)
 }
 
 /* DKV_PENDING, or why it was not sent. */
+/* The daemon commits writes until the store says that it is full, and a large transaction can exceed
+ * the reserve in one step.  Refusing it would also block the deletes behind it, for good. */
+static const char *memory_mode(const struct apply_call *call)
+{
+    uint64_t reserve = call->store->stats.limit_bytes / RESERVE;
+
+    if (!call->is_short)
+        return "0";
+    return !call->was_full && reserve > 0 && call->bytes > reserve / VALUE_COPIES ? "2" : "1";
+}
+
 static int send_batch(struct apply_call *call)
 {
     struct redis_store *store = call->store;
@@ -93,7 +104,7 @@ static int send_batch(struct apply_call *call)
     wire_add(wire, after.text, after.len);
     wire_add_text(wire, call->runs);
     wire_add(wire, snapshot.text, snapshot.len);
-    wire_add_text(wire, call->is_short ? "1" : "0");
+    wire_add_text(wire, memory_mode(call));
     call->bytes = write_mutations(wire, call->apply);
     return link_end(store->home, &call->request, 1) ? DKV_PENDING : DKV_EUNAVAIL;
 }
@@ -195,6 +206,7 @@ int redis_apply(struct dkv_store *base, struct dkv_apply *apply)
     call->apply = apply;
     call->before = store->now;
     call->is_unknown = call->is_short = false;
+    call->was_full = store->is_full;
     call->tries = 0;
     call->request.answer = on_answer;
     status = describe_runs(call) ? send_batch(call) : DKV_EUNAVAIL;

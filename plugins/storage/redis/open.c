@@ -14,9 +14,6 @@
 /* Between two processes; a process counts its restores in between. */
 enum { EPOCH_STEP = 1 << 16, TAKE_TRIES = 5 };
 
-/* While a value is written Redis has it in the request, in the script and in its place, and the old one. */
-enum { VALUE_COPIES = 4 };
-
 /* --- the store itself --- */
 
 static void store_free(struct redis_store *store)

@@ -5,8 +5,8 @@
 #include "fault.h"
 
 /* KEYS: data, order, and while there is a snapshot old, old_order.
- * ARGV: meta before, meta after, runs, meta of the snapshot or "", whether memory is short, then the
- * runs: "P" has pairs of key and value, "D" has keys.
+ * ARGV: meta before, meta after, runs, meta of the snapshot or "", memory (0: enough, 1: short, 2: the
+ * batch may exceed it), then the runs: "P" has pairs of key and value, "D" has keys.
  *
  * Whatever can fail fails before the first write, because Redis does not take back what a script has
  * written.  It looks at maxmemory before the first write only, and only for commands that can take
@@ -45,8 +45,8 @@
     "    end\n"                                                                                    \
     "  end)\n"                                                                                     \
     "  if more > 0 then return redis.error_reply('OOM the batch needs memory') end\n"              \
-    "  call('HDEL', data, '')\n"                                                                   \
     "end\n"                                                                                        \
+    "if ARGV[5] ~= '0' then call('HDEL', data, '') end\n"                                          \
     "if old then\n"                                                                                \
     "  local is_kept = call('HGET', old, '') == ARGV[4]\n"                                         \
     "  if not is_kept and ARGV[4] == ARGV[1] then\n"                                               \

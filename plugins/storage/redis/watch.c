@@ -8,10 +8,6 @@
 #include "lookup.h"
 #include "server.h"
 
-/* With less than a 10th of its memory free Redis is called full.  The rest is for what the log has
- * already, and for deletions. */
-enum { RESERVE = 10 };
-
 struct watch {
     struct request request; /* first */
     struct redis_store *store;
