@@ -274,7 +274,7 @@ static void little_memory_holds_no_large_values(void **state)
 
     server_say(f, "CONFIG SET maxmemory %d", 4 << 20);
     store_open(f);
-    assert_int_equal(f->store->value_max, 1 << 20);
+    assert_int_equal(f->store->value_max, (1 << 20) + DKV_LEASE_VALUE_BYTES);
 }
 
 static void keys_of_somebody_else(void **state)
