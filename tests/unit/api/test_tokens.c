@@ -155,7 +155,7 @@ static void test_what_makes_no_sense_is_refused_with_the_reason(void **state)
     assert_says(w, "tokens have no ETag");
     w->ask.backend.value_max = 100;
     assert_int_equal(ask(w, "PUT /access/tokens/a", FIRST, "{\"rules\":[\"allow read a\"]}"), 413);
-    assert_says(w, "take back some that nobody uses");
+    assert_says(w, "revoke some that nobody uses");
 }
 
 int main(void)
