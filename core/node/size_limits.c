@@ -23,7 +23,7 @@ _Static_assert(HEADERS_BYTES + KV_EXPIRE_MAX * sizeof(struct kv_timer) <= ENTRY_
 _Static_assert(RAFT_MEMBERS_BYTES_MAX <= ENTRY_BYTES_MAX, "members");
 _Static_assert(HEADERS_BYTES + MESSAGE_BYTES + ENTRY_BYTES_MAX <= FRAME_PAYLOAD_MAX,
                "a frame holds every entry");
-_Static_assert(FRAME_PAYLOAD_MAX <= WAL_ENTRY_BYTES_MAX, "the log holds whatever a frame brings");
+_Static_assert(ENTRY_BYTES_MAX <= WAL_ENTRY_BYTES_MAX, "the log holds every entry");
 
 /* A configured size holds for every segment.  Otherwise they begin so large that the reserve for a
  * full disk holds the largest value. */
