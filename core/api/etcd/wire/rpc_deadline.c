@@ -17,7 +17,7 @@ bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_
             return false;
         count = count * 10 + (uint64_t)(text[i] - '0');
     }
-    unit = memchr(units, text[timeout.len - 1], strlen(units));
+    unit = memchr(units, text[timeout.len - 1], sizeof(units) - 1);
     if (unit == NULL)
         return false;
     timeout_us = *unit == 'n' ? count / NS_PER_US : count * unit_us[unit - units];
