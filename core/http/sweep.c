@@ -8,6 +8,8 @@
 
 /* A certificate that ends, or that is revoked, ends its connection within a minute. */
 #define IDENTIFY_AGAIN_MS 20000u
+/* A queued request then learns that it was not carried out, which a closed socket would not say. */
+#define DRAIN_QUEUE_MS 2000u
 
 static bool is_over(uint64_t since_us, uint32_t timeout_ms, uint64_t now_us)
 {
@@ -87,6 +89,11 @@ static void check_time_outs(struct http_conn *conn, uint64_t now_us)
     } else if (conn->is_lingering) {
         if (is_over(conn->linger_since_us, HTTP_LINGER_MS, now_us))
             http__conn_kill(conn);
+    } else if (!list_is_empty(&conn->in_queue)) {
+        if (conn->server->is_draining &&
+            is_over(conn->server->draining_since_us, DRAIN_QUEUE_MS, now_us))
+            http__conn_refuse(conn, 503, "stopping",
+                              "the node stops, and has not begun this request");
     } else if (conn->head_since_us != 0) {
         if (is_over(conn->head_since_us, config->header_timeout_ms, now_us))
             http__conn_refuse(conn, 408, "request_timeout", "the head took too long to arrive");
