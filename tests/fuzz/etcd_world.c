@@ -298,10 +298,11 @@ void etcd_world_check_idle(struct etcd_world *w)
     dkv_assert(w->has_drained == w->is_draining);
 }
 
-/* Status 1 is for a client that has gone, and 2 stands for a status that has no translation. */
+/* Status 1 is for a client that has gone. */
 bool etcd_world_knows_code(long long code)
 {
     static const enum grpc_code known[] = {GRPC_OK,
+                                           GRPC_UNKNOWN,
                                            GRPC_INVALID_ARGUMENT,
                                            GRPC_DEADLINE_EXCEEDED,
                                            GRPC_NOT_FOUND,

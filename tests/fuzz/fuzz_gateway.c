@@ -91,7 +91,8 @@ static void check_chunks(char *at, const char *end, long status)
     buf_fini(&object);
 }
 
-static void check_answer(struct buf *answer)
+/* A watch ends without a message if its requests have created none. */
+static void check_answer(struct buf *answer, bool is_watch)
 {
     char *head, *body, *end;
     long status;
@@ -107,8 +108,13 @@ static void check_answer(struct buf *answer)
     dkv_assert(strstr(head, "Content-Type: application/json") != NULL);
     if (strstr(head, "Transfer-Encoding: chunked") != NULL)
         check_chunks(body, end, status);
-    else
+    else if (!is_watch || status != 200 || body != end)
         check_object(body, (size_t)(end - body), status);
+}
+
+static bool asks_for_watch(const struct buf *request)
+{
+    return memmem(request->data, request->len, "/watch", strlen("/watch")) != NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -127,7 +133,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         etcd_world_drain(w);
         etcd_world_settle(w);
         for (size_t i = 0; i < w->socket_count; i++)
-            check_answer(&w->sockets[i].input);
+            check_answer(&w->sockets[i].input, asks_for_watch(&w->sockets[i].output));
     }
     etcd_world_check_idle(w);
     etcd_world_free(&w);
