@@ -1,4 +1,5 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-make-certs.1 docs/dkv-plugin-check.1
+nobase_dist_doc_DATA += docs/admin-api.md
 nobase_dist_doc_DATA += docs/architecture.md
 nobase_dist_doc_DATA += docs/backup.md
 nobase_dist_doc_DATA += docs/benchmarks.md
