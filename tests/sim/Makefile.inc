@@ -7,4 +7,4 @@ tests_sim_dkv_sim_SOURCES = tests/sim/main.c tests/sim/run.c tests/sim/run.h tes
 tests_sim_dkv_sim_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_sim_dkv_sim_LDADD = libdkvtest.a $(CORE_LIBS)
 dist_check_SCRIPTS += tests/sim/simulate.sh
-EXTRA_DIST += tests/sim/regress tests/sim/full.sh
+EXTRA_DIST += tests/sim/README.md tests/sim/regress tests/sim/full.sh

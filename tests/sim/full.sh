@@ -1,6 +1,6 @@
 #!/bin/sh
 # The full run of the simulator: 2,000 hours with at least 10,000 changes of the voters, and no violation.
-# Run it in a build directory, after `make tests/sim/dkv-sim`.  docs/testing.md says what the profiles are.
+# Run it in a build directory, after `make tests/sim/dkv-sim`.  tests/sim/README.md says what the profiles are.
 #
 # usage: full.sh [FIRST_SEED [PERCENT]]    PERCENT of the hours and of the changes; JOBS=N runs at a time
 set -eu

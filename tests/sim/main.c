@@ -1,4 +1,4 @@
-/* dkv-sim: whole clusters in one process, from a seed or a plan.  See docs/testing.md. */
+/* dkv-sim: whole clusters in one process, from a seed or a plan.  See tests/sim/README.md. */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdlib.h>

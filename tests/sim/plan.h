@@ -1,5 +1,5 @@
 /* A plan: what cluster it is, and what happens to it when.  Text, so that it outlives the code that made it
- * and people can change it (docs/testing.md has the format).  The same plan gives the same run. */
+ * and people can change it (README.md has the format).  The same plan gives the same run. */
 #ifndef SIM_PLAN_H
 #define SIM_PLAN_H
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Whole clusters in virtual time: the plans of errors that were found, then plans out of seeds.  See
-# docs/testing.md.  DKV_SIM_RUNS=N: so many seeds.
+# tests/sim/README.md.  DKV_SIM_RUNS=N: so many seeds.
 set -u
 srcdir=${DKV_SRCDIR:-.}
 sim=${DKV_BUILDDIR:-.}/tests/sim/dkv-sim
