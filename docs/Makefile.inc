@@ -23,6 +23,7 @@ nobase_dist_doc_DATA += docs/security.md
 nobase_dist_doc_DATA += docs/storage.md
 nobase_dist_doc_DATA += docs/testing.md
 nobase_dist_doc_DATA += docs/upgrade.md
+nobase_dist_doc_DATA += docs/decisions/README.md
 nobase_dist_doc_DATA += docs/decisions/0001-one-connection-each-way.md
 nobase_dist_doc_DATA += docs/decisions/0002-node-ids-from-names.md
 nobase_dist_doc_DATA += docs/decisions/0003-truncated-entries-are-unknown.md
