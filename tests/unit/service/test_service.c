@@ -559,6 +559,8 @@ static void test_readiness_needs_a_leader_and_all_local_checks(void **state)
     strcpy(world.view.leader, "n1");
     assert_int_equal(check_ready(), DKV_OK);
     world.view.is_disk_full = true;
+    assert_int_equal(check_ready(), DKV_OK);
+    world.view.restore.is_founding = true;
     assert_int_equal(check_ready(), DKV_EUNAVAIL);
 }
 
