@@ -247,10 +247,10 @@ void upload__on_outcome(struct replica *r, raft_id from, const struct backup_out
         upload__end(r, outcome->status, outcome->why);
 }
 
-static struct backup_counts counts_of(const struct kv_state *state)
+static struct backup_counts counts_of(struct kv_state state)
 {
     return (struct backup_counts){
-        .keys = state->keys, .leases = state->leases, .leased_keys = state->attachments};
+        .keys = state.keys, .leases = state.leases, .leased_keys = state.attachments};
 }
 
 void upload__on_restored(struct replica *r, const struct kv_restore *restore,
@@ -262,8 +262,8 @@ void upload__on_restored(struct replica *r, const struct kv_restore *restore,
     if (c->phase != RESTORE_ORDERED || c->id != restore->id)
         return;
     request->revision = restore->revision;
-    request->restored = counts_of(&r->state);
-    request->replaced = counts_of(replaced);
+    request->restored = counts_of(r->state);
+    request->replaced = counts_of(*replaced);
     request->took_tokens = restore->takes_tokens;
     memcpy(request->replaced_node, restore->node, sizeof(request->replaced_node));
     memcpy(request->replaced_path, restore->path, sizeof(request->replaced_path));
