@@ -102,6 +102,7 @@ interface NodeStatus {
   conflict: { fenced: boolean, detail: string } | null;
   disk: { size_bytes: number, available_bytes: number } | null;
   rates: { reads: number, writes: number };
+  role: string;
   storage_full: string | null;
   restore: { founding: boolean, error: string | null };
   backup: {

@@ -22,7 +22,10 @@ export const count = n => scale(n < 10 ? Math.round(n * 10) / 10 : Math.round(n)
 /** @param {number} bytes */
 export const size = bytes => scale(bytes, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
 
-/** Rounds as dkvctl does. @param {number} n @param {number} base @param {string[]} units */
+/**
+ * Rounds as dkvctl does.
+ * @param {number} n @param {number} base @param {string[]} units
+ */
 function rough(n, base, units) {
   let unit = 0;
   for (; n >= 999.5 && unit < units.length - 1; unit++) n /= base;
