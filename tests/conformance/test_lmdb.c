@@ -287,26 +287,6 @@ static void test_a_large_batch_takes_several_iterations(void **state)
     assert_memory_equal(found, value, sizeof(value));
 }
 
-static void test_writes_during_a_rehash_are_kept(void **state)
-{
-    enum { KEYS = 3000 };
-    struct fixture *f = *state;
-    char key[16];
-
-    f->options.commit_interval_ms = 60000;
-    store_reopen(f);
-    for (unsigned i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof(key), "%u", i);
-        assert_int_equal(put(f, 2 * i + 1, key, "old", 3), DKV_OK);
-        (void)snprintf(key, sizeof(key), "%u", i / 2);
-        assert_int_equal(put(f, 2 * i + 2, key, "new", 3), DKV_OK);
-    }
-    for (unsigned i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof(key), "%u", i);
-        assert_value(f, key, i < KEYS / 2 ? "new" : "old");
-    }
-}
-
 static void test_close_cancels_what_waits_in_order(void **state)
 {
     struct fixture *f = *state;
@@ -590,7 +570,6 @@ int main(void)
         T(test_a_root_that_never_reached_the_disk_is_not_believed),
         T(test_sync_and_full_overlay_answer_on_the_home_loop),
         T(test_a_large_batch_takes_several_iterations),
-        T(test_writes_during_a_rehash_are_kept),
         T(test_close_cancels_what_waits_in_order),
         T(test_a_second_opener_is_refused_with_a_reason),
         T(test_files_are_private),

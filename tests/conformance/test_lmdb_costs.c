@@ -196,6 +196,65 @@ static void test_a_file_that_is_extended_beyond_its_last_page_opens(void **state
     assert_int_equal(applied_now(f), 2);
 }
 
+static void test_writes_during_a_rehash_are_kept(void **state)
+{
+    enum { KEYS = 3000 };
+    struct fixture *f = *state;
+    char key[16];
+
+    f->options.commit_interval_ms = 60000;
+    store_reopen(f);
+    for (unsigned i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        assert_int_equal(put(f, 2 * i + 1, key, "old", 3), DKV_OK);
+        (void)snprintf(key, sizeof(key), "%u", i / 2);
+        assert_int_equal(put(f, 2 * i + 2, key, "new", 3), DKV_OK);
+    }
+    for (unsigned i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        assert_value(f, key, i < KEYS / 2 ? "new" : "old");
+    }
+}
+
+struct even_scan {
+    struct dkv_scan scan;
+    unsigned next;
+};
+
+static int expect_even(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct even_scan *even = (struct even_scan *)read;
+    char wanted[16];
+
+    (void)value;
+    (void)snprintf(wanted, sizeof(wanted), "%05u", even->next);
+    assert_memory_equal(key.data, wanted, key.len);
+    even->next += 2;
+    return 0;
+}
+
+static void test_a_scan_of_a_large_overlay_refills_its_heap(void **state)
+{
+    enum { KEYS = 40000, STRIDE = 7919 };
+    struct even_scan even = {.scan.read.emit = expect_even};
+    struct fixture *f = *state;
+    char key[16];
+
+    f->options.commit_interval_ms = 60000;
+    f->options.commit_bytes = f->options.overlay_max = 64 << 20;
+    store_reopen(f);
+    for (unsigned i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "%05u", i * STRIDE % KEYS);
+        assert_int_equal(put(f, i + 1, key, "v", 1), DKV_OK);
+    }
+    for (unsigned i = 1; i < KEYS; i += 2) {
+        (void)snprintf(key, sizeof(key), "%05u", i);
+        assert_int_equal(del(f, KEYS + i, key), DKV_OK);
+    }
+    assert_int_equal(f->store->ops->scan(f->reader, &even.scan), DKV_OK);
+    assert_int_equal(even.next, KEYS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +265,10 @@ int main(void)
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,
             fixture_teardown),
         cmocka_unit_test(test_only_the_newest_entry_of_a_key_is_live),
+        cmocka_unit_test_setup_teardown(test_writes_during_a_rehash_are_kept, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_scan_of_a_large_overlay_refills_its_heap,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_overwritten_values_do_not_extend_the_file,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_file_that_is_extended_beyond_its_last_page_opens,

@@ -6,6 +6,8 @@
 #include "guard.h"
 #include "value.h"
 
+#define HEAP_LIMIT_FIRST ((size_t)16384)
+
 void merge_note(struct merge *merge, const struct lmdb_store *store)
 {
     *merge = (struct merge){0};
@@ -78,16 +80,42 @@ static int heap_add(struct merge *merge, const struct entry *entry)
     return DKV_OK;
 }
 
+static bool is_cut_off(const struct merge *merge, const struct entry *entry)
+{
+    return merge->cut != NULL && key_compare(entry_key(entry), entry_key(merge->cut)) > 0;
+}
+
+/* Drops the keys above a pivot.  The limit rises if they are few, so that filling stays linear. */
+static void heap_cut(struct merge *merge)
+{
+    size_t kept = 0;
+
+    merge->cut = merge->heap[merge->count / 2].entry;
+    for (size_t i = 0; i < merge->count; i++) {
+        if (!is_cut_off(merge, merge->heap[i].entry))
+            merge->heap[kept++] = merge->heap[i];
+    }
+    merge->count = kept;
+    if (kept > merge->limit - merge->limit / 8)
+        merge->limit *= 2;
+}
+
+/* Takes only the least keys, because most walks end early, and more of them each time. */
 static int heap_fill(struct merge *merge, struct dkv_slice after)
 {
+    merge->cut = NULL;
+    merge->limit = merge->limit == 0 ? HEAP_LIMIT_FIRST : 8 * merge->limit;
     for (int i = 0; i < 2; i++) {
         for (const struct entry *entry = merge->newest[i]; entry != NULL; entry = entry->previous) {
             struct dkv_slice key = entry_key(entry);
 
-            if (!has_prefix(key, merge->prefix) || (after.len != 0 && key_compare(key, after) <= 0))
+            if (is_cut_off(merge, entry) || !has_prefix(key, merge->prefix) ||
+                (after.len != 0 && key_compare(key, after) <= 0))
                 continue;
             if (heap_add(merge, entry) != DKV_OK)
                 return DKV_ENOMEM;
+            if (merge->count == merge->limit)
+                heap_cut(merge);
         }
     }
     for (size_t at = merge->count / 2; at-- > 0;)
@@ -179,6 +207,8 @@ static int key_take(struct merge *merge, const struct entry **entry_out)
     while (merge->count != 0 && same_key(merge->heap[0].entry, entry_key(entry)))
         (void)heap_pop(merge);
     *entry_out = entry;
+    if (merge->count == 0 && merge->cut != NULL && heap_fill(merge, entry_key(entry)) != DKV_OK)
+        return DKV_ENOMEM;
     return merge->has_row && same_key(entry, merge->row.key) ? row_next(merge) : DKV_OK;
 }
 

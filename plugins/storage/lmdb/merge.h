@@ -18,7 +18,8 @@ struct merge {
     struct generation *generations[2]; /* references */
     const struct entry *newest[2];
     struct merge_item *heap;
-    size_t count, capacity;
+    size_t count, capacity, limit;
+    const struct entry *cut; /* Greater keys are not in the heap yet; NULL if all are. */
     struct cursor cursor;
     bool has_row;
     struct row row;    /* the file's next one, if has_row; its key is verified */
