@@ -116,3 +116,41 @@ void kv_txn_from_command(const struct kv_command *command, uint64_t lease, uint6
         .lease = lease,
     };
 }
+
+static uint64_t number_of(enum kv_target target, const struct kv_record *record)
+{
+    if (record == NULL)
+        return 0;
+    switch (target) {
+    case KV_TARGET_VERSION:
+        return record->changes;
+    case KV_TARGET_CREATED:
+        return record->create_revision;
+    case KV_TARGET_REVISION:
+        return record->revision;
+    case KV_TARGET_LEASE:
+        return record->lease;
+    case KV_TARGET_EXISTS:
+    case KV_TARGET_VALUE:
+        break;
+    }
+    return 1;
+}
+
+bool kv_condition_holds(const struct kv_condition *condition, const struct kv_record *record)
+{
+    uint64_t number = number_of(condition->target, record);
+    int order = (number > condition->number) - (number < condition->number);
+
+    /* Clients of etcd's API may choose negative ids. */
+    if (condition->target == KV_TARGET_LEASE && (number ^ condition->number) >> 63 != 0)
+        order = -order;
+    if (condition->target == KV_TARGET_VALUE) {
+        if (record == NULL)
+            return false;
+        order = kv_key_compare(record->value, condition->value);
+    }
+    if (condition->relation == KV_LESS || condition->relation == KV_GREATER)
+        return condition->relation == KV_LESS ? order < 0 : order > 0;
+    return (order == 0) == (condition->relation == KV_EQUAL);
+}

@@ -70,6 +70,9 @@ struct kv_condition {
     struct dkv_slice value; /* the operand of KV_TARGET_VALUE */
 };
 
+/* For one key, whose record is NULL if it is absent. */
+bool kv_condition_holds(const struct kv_condition *condition, const struct kv_record *record);
+
 enum kv_txn_op_kind {
     KV_TXN_GET = 1,    /* range, limit */
     KV_TXN_PUT = 2,    /* range (one key), value, lease (0: none) */

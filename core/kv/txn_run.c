@@ -179,44 +179,6 @@ static int next_record(struct kv_txn_run *run, struct dkv_slice *key_out,
 
 /* --- conditions --- */
 
-static uint64_t number_of(enum kv_target target, const struct kv_record *record)
-{
-    if (record == NULL)
-        return 0;
-    switch (target) {
-    case KV_TARGET_VERSION:
-        return record->changes;
-    case KV_TARGET_CREATED:
-        return record->create_revision;
-    case KV_TARGET_REVISION:
-        return record->revision;
-    case KV_TARGET_LEASE:
-        return record->lease;
-    case KV_TARGET_EXISTS:
-    case KV_TARGET_VALUE:
-        break;
-    }
-    return 1;
-}
-
-static bool holds_for(const struct kv_condition *condition, const struct kv_record *record)
-{
-    uint64_t number = number_of(condition->target, record);
-    int order = (number > condition->number) - (number < condition->number);
-
-    /* Clients of etcd's API may choose negative ids. */
-    if (condition->target == KV_TARGET_LEASE && (number ^ condition->number) >> 63 != 0)
-        order = -order;
-    if (condition->target == KV_TARGET_VALUE) {
-        if (record == NULL)
-            return false;
-        order = kv_key_compare(record->value, condition->value);
-    }
-    if (condition->relation == KV_LESS || condition->relation == KV_GREATER)
-        return condition->relation == KV_LESS ? order < 0 : order > 0;
-    return (order == 0) == (condition->relation == KV_EQUAL);
-}
-
 static int judge(struct kv_txn_run *run, const struct kv_condition *condition, bool sees_writes,
                  bool *holds_out)
 {
@@ -229,10 +191,10 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
     *holds_out = true;
     while (status == DKV_OK && *holds_out && (status = next_record(run, &key, &record)) == DKV_OK) {
         budget_spend(run->budget, read.needs_values ? record.value.len : 0);
-        *holds_out = holds_for(condition, &record);
+        *holds_out = kv_condition_holds(condition, &record);
     }
     if (!run->pass.has_given)
-        *holds_out = holds_for(condition, NULL);
+        *holds_out = kv_condition_holds(condition, NULL);
     return end_pass(run, status);
 }
 

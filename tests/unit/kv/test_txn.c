@@ -3,87 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "rig.h"
-
-#define TXN(...)                                                                                   \
-    (&(struct kv_txn){                                                                             \
-        .block = {.then_ops = (const struct kv_txn_op[]){__VA_ARGS__},                             \
-                  .then_count = COUNT_OF(((const struct kv_txn_op[]){__VA_ARGS__}))}})
-
-enum { MIB = 1 << 20 };
-
-static const uint8_t zeros[MIB];
-
-static int setup(void **state)
-{
-    *state = rig_new();
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    rig_free(*state);
-    return 0;
-}
-
-static struct kv_txn_op put(const char *key, const char *value, uint64_t lease)
-{
-    return (struct kv_txn_op){
-        .kind = KV_TXN_PUT, .range = {.key = text(key)}, .value = text(value), .lease = lease};
-}
-
-static struct kv_txn_op delete_prefix(const char *prefix, uint32_t flags)
-{
-    return (struct kv_txn_op){.kind = KV_TXN_DELETE,
-                              .flags = flags,
-                              .range = {.kind = KV_RANGE_PREFIX, .key = text(prefix)}};
-}
-
-static struct kv_txn_op grant(uint64_t lease)
-{
-    return (struct kv_txn_op){.kind = KV_TXN_GRANT, .lease = lease, .ttl_ms = 10};
-}
-
-static struct kv_txn_op revoke_op(uint64_t lease)
-{
-    return (struct kv_txn_op){.kind = KV_TXN_REVOKE, .lease = lease};
-}
-
-static struct blob *plain_put(struct dkv_slice key, struct dkv_slice value)
-{
-    return kv_command_encode(&(struct kv_command){.op = KV_OP_PUT, .key = key, .value = value});
-}
-
-static void assert_outcome(struct rig *rig, struct blob *command, unsigned outcome,
-                           uint32_t deleted)
-{
-    struct kv_result result = rig_run(rig, command);
-
-    assert_int_equal(kv_result_outcome(&result), outcome);
-    assert_int_equal(kv_result_deleted(&result), deleted);
-}
-
-static const struct kv_state *state_of(const struct rig *rig)
-{
-    return kv_machine_state(rig->machine);
-}
-
-/* Adds entries that put the keys "kFIRST" and up, with five digits. */
-static void add_keys(struct rig *rig, unsigned first, unsigned count, size_t size, uint64_t lease)
-{
-    for (unsigned done = 0; done < count;) {
-        struct kv_txn_op ops[KV_TXN_LIST_MAX];
-        char keys[KV_TXN_LIST_MAX][16];
-        size_t n = 0;
-
-        for (; done < count && n < KV_TXN_LIST_MAX && n * size < MIB; n++, done++) {
-            (void)snprintf(keys[n], sizeof(keys[n]), "k%05u", first + done);
-            ops[n] = put(keys[n], "", lease);
-            ops[n].value = (struct dkv_slice){zeros, size};
-        }
-        rig_add(rig, encode_txn(&(struct kv_txn){.block = {.then_ops = ops, .then_count = n}}));
-    }
-}
+#include "txn_rig.h"
 
 /* --- the format --- */
 
@@ -518,85 +438,6 @@ static void test_lease_ids_are_ordered_with_their_sign(void **state)
     assert_outcome(*state, encode_txn(&txn), KV_OUTCOME_ELSE, 0);
 }
 
-/* --- budgets --- */
-
-/* Each byte of an old record is copied twice: from the storage, and into the history window. */
-static void test_large_deletes_yield(void **state)
-{
-    enum { KEYS = 64, SIZE = MIB / 4 };
-    const struct kv_txn_op ops[] = {delete_prefix("k", 0), revoke_op(1)};
-    struct rig *rig = *state;
-
-    assert_outcome(rig, encode_txn(TXN(grant(1))), KV_OUTCOME_SUCCEEDED, 0);
-    for (size_t i = 0; i < COUNT_OF(ops); i++) {
-        add_keys(rig, 0, KEYS, SIZE, 1);
-        assert_int_equal(rig_apply(rig), DKV_OK);
-        assert_outcome(rig, encode_txn(TXN(ops[i])), KV_OUTCOME_SUCCEEDED, KEYS);
-        assert_true(rig->steps >= 2 * KEYS * SIZE / BUDGET_STEP);
-        rig_check(rig);
-    }
-}
-
-static void test_empty_ranges_yield(void **state)
-{
-    struct kv_txn_op ops[KV_TXN_LIST_MAX];
-    const struct kv_txn txn = {.block = {.then_ops = ops, .then_count = COUNT_OF(ops)}};
-    struct rig *rig = *state;
-
-    for (size_t i = 0; i < COUNT_OF(ops); i++)
-        ops[i] = delete_prefix("k", 0);
-    assert_outcome(rig, encode_txn(&txn), KV_OUTCOME_SUCCEEDED, 0);
-    assert_true(rig->steps >= COUNT_OF(ops) / 16);
-}
-
-static void test_a_stop_at_any_yield_leaves_no_part_of_an_entry(void **state)
-{
-    enum { KEYS = 8 };
-    struct rig *rig = *state;
-    size_t blobs, stops = 0;
-
-    add_keys(rig, 0, KEYS, MIB, 0);
-    assert_int_equal(rig_apply(rig), DKV_OK);
-    rig_add(rig, encode_txn(TXN(delete_prefix("k", 0))));
-    for (blobs = rig->blob_count; rig->blob_count == blobs; stops++) {
-        assert_int_equal(kv_machine_apply(rig->machine, &rig->batch), DKV_PENDING);
-        for (size_t i = 0; i < stops && rig->blob_count == blobs; i++)
-            kv_machine_resume(rig->machine);
-        assert_int_equal(rig_reopen(rig), DKV_OK);
-        assert_int_equal(state_of(rig)->keys, state_of(rig)->index == rig->last_index ? 0 : KEYS);
-        rig_check(rig);
-    }
-    assert_true(stops >= KEYS);
-}
-
-static void on_loaded(struct kv_load *load, int status)
-{
-    (void)load;
-    assert_int_equal(status, DKV_OK);
-}
-
-static void test_a_load_yields(void **state)
-{
-    enum { KEYS = 8192 };
-    struct kv_load load = {.done = on_loaded};
-    struct rig *rig = *state;
-    size_t yields = 0;
-
-    rig_add(rig, encode_txn(TXN(grant(1))));
-    add_keys(rig, 0, KEYS, 0, 1);
-    assert_int_equal(rig_apply(rig), DKV_OK);
-    assert_int_equal(kv_machine_load(rig->machine, &load), DKV_PENDING);
-    for (; rig->has_yielded; yields++) {
-        rig->has_yielded = false;
-        kv_machine_resume(rig->machine);
-    }
-    assert_true(yields >= 3);
-    assert_outcome(rig, encode_txn(TXN(revoke_op(1))), KV_OUTCOME_SUCCEEDED, KEYS);
-    rig_check(rig);
-}
-
-#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -619,10 +460,6 @@ int main(void)
         WITH(test_a_load_notices_a_missing_attachment),
         WITH(test_a_storage_that_cannot_scan_stops_at_version_3),
         WITH(test_a_late_storage_gets_the_reads_of_a_batch_together),
-        WITH(test_large_deletes_yield),
-        WITH(test_empty_ranges_yield),
-        WITH(test_a_load_yields),
-        WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
     };
 
     return cmocka_run_group_tests_name("kv/txn", tests, NULL, NULL);

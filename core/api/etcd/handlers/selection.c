@@ -125,11 +125,10 @@ static size_t size_of(const struct candidate *candidate)
 static struct candidate *allocate(struct selection *s, const struct candidate *given)
 {
     size_t len = (size_of(given) + 7) & ~(size_t)7;
-    struct chunk *chunk =
-        list_is_empty(&s->chunks) ? NULL : container_of(s->chunks.prev, struct chunk, link);
+    struct chunk *chunk = container_of(s->chunks.prev, struct chunk, link);
     struct candidate *copy;
 
-    if (chunk == NULL || chunk->used + len > chunk->size) {
+    if (list_is_empty(&s->chunks) || chunk->used + len > chunk->size) {
         size_t size = len > CHUNK_BYTES / 4 ? len : CHUNK_BYTES;
 
         chunk = xmalloc(sizeof(*chunk) + size);
