@@ -3,7 +3,7 @@
  *     cache_policies [KEYS]
  *
  * All keys cost the same, and there is room for 5 % of them.  Each trace has 4 reads for each key (1000000),
- * of which the first quarter only fills the cache.  The table is in docs/benchmarks.md. */
+ * of which the first quarter only fills the cache. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
