@@ -20,6 +20,7 @@ nobase_dist_doc_DATA += docs/recipes.md
 nobase_dist_doc_DATA += docs/recovery.md
 nobase_dist_doc_DATA += docs/rest.md
 nobase_dist_doc_DATA += docs/security.md
+nobase_dist_doc_DATA += docs/sizing.md
 nobase_dist_doc_DATA += docs/storage.md
 nobase_dist_doc_DATA += docs/testing.md
 nobase_dist_doc_DATA += docs/upgrade.md
