@@ -3,6 +3,7 @@ nobase_dist_doc_DATA += docs/admin-api.md
 nobase_dist_doc_DATA += docs/architecture.md
 nobase_dist_doc_DATA += docs/backup.md
 nobase_dist_doc_DATA += docs/benchmarks.md
+nobase_dist_doc_DATA += docs/comparison.md
 nobase_dist_doc_DATA += docs/containers.md
 nobase_dist_doc_DATA += docs/dkvctl.md
 nobase_dist_doc_DATA += docs/etcd.md
