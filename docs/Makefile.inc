@@ -24,6 +24,7 @@ nobase_dist_doc_DATA += docs/security.md
 nobase_dist_doc_DATA += docs/sizing.md
 nobase_dist_doc_DATA += docs/storage.md
 nobase_dist_doc_DATA += docs/testing.md
+nobase_dist_doc_DATA += docs/tutorial.md
 nobase_dist_doc_DATA += docs/upgrade.md
 nobase_dist_doc_DATA += docs/decisions/README.md
 nobase_dist_doc_DATA += docs/decisions/0001-one-connection-each-way.md

@@ -81,3 +81,6 @@ EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
 
 dist_check_SCRIPTS += tests/integration/worst_day.sh
 EXTRA_DIST += tests/integration/worst_day.py
+
+dist_check_SCRIPTS += tests/integration/tutorial.sh
+EXTRA_DIST += tests/integration/tutorial.py
