@@ -1,6 +1,7 @@
 nodist_libdkvcore_a_SOURCES =
 libdkvcore_a_SOURCES += \
     core/api/exposition.h core/api/exposition.c \
+    core/api/hraftd/errors.h core/api/hraftd/errors.c \
     core/api/hraftd/hraftd.c \
     core/api/json_large.h core/api/json_large.c \
     core/api/meter.h core/api/meter.c \

@@ -27,6 +27,7 @@ libdkvcore_a_SOURCES += \
     core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \
     core/base/slowlog.h core/base/slowlog.c \
+    core/base/status.h \
     core/base/table.h core/base/table.c \
     core/base/text.h core/base/text.c \
     core/base/thread.h core/base/thread.c \

@@ -5,10 +5,8 @@
 #ifndef BASE_ERROR_H
 #define BASE_ERROR_H
 
+#include "base/status.h"
 #include "dkv/types.h"
-
-/* Data of another cluster or node, or of a newer version.  No plugin returns it. */
-enum { STATUS_EFOREIGN = -1001 };
 
 /* "not found" for DKV_ENOENT and so on; never NULL. */
 const char *status_text(int status);

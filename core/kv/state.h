@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/status.h"
 #include "dkv/types.h"
 #include "kv/record.h"
 
@@ -87,7 +88,5 @@ void kv_state_move(uint8_t *bytes, uint64_t directory);
  * is without its name-space byte.  DKV_ECORRUPT: it is one, and is malformed. */
 int kv_state_count(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored);
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts);
-
-enum { KV_EELSEWHERE = -2203 };
 
 #endif

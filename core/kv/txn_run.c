@@ -6,12 +6,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { EREFUSED = -2210 }; /* ends a run with its refusal, and never leaves this file */
-
 static int refuse(struct kv_txn_run *run, enum kv_txn_outcome refusal)
 {
     run->refusal = refusal;
-    return EREFUSED;
+    return KV_EREFUSED;
 }
 
 /* --- the effects --- */
@@ -557,7 +555,7 @@ int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
         enter_block(run, &run->txn->block);
     }
     status = evaluate(run, result_out);
-    if (status == EREFUSED) {
+    if (status == KV_EREFUSED) {
         dkv_assert(run->refusal >= KV_OUTCOME_REQUIRE);
         *result_out = (struct kv_result){run->refusal, run->revision};
         status = DKV_OK;

@@ -9,9 +9,8 @@
 #define KV_TXN_RUN_H
 
 #include "base/budget.h"
+#include "base/status.h"
 #include "kv/txn.h"
-
-enum { KV_EYIELD = -2212 }; /* The budget is spent. */
 
 /* A key or range that a run reads.  The last two fields change as the run moves through it. */
 struct kv_source_read {

@@ -17,22 +17,15 @@
  * - Pre-vote and check-quorum cannot be switched off.
  *
  * Errors of raft_step(): DKV_OK, DKV_EINVAL (bad event or malformed message; nothing happened) or
- * one of enum raft_error.  After output.fatal, every event is refused with RAFT_EFATAL. */
+ * a RAFT_E* status.  After output.fatal, every event is refused with RAFT_EFATAL. */
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
 
+#include "base/status.h"
 #include "raft/message.h"
 #include "raft/types.h"
 
 struct raft;
-
-enum raft_error {
-    RAFT_ENOTLEADER = -2001, /* only the leader can; see raft_status().leader */
-    RAFT_ELIMIT = -2002,     /* uncommitted_bytes_max reached: later */
-    RAFT_EBUSY = -2003,      /* handing leadership over, changing members, or too new as a leader */
-    RAFT_ESTALE = -2004,     /* of an older term, or of something that is over */
-    RAFT_EFATAL = -2005,     /* the store failed */
-};
 
 /* Every limit is explicit; 0 takes the default in brackets. */
 struct raft_config {

@@ -11,6 +11,7 @@
 #include "base/cluster_identity.h"
 #include "base/limits.h"
 #include "base/list.h"
+#include "base/status.h"
 #include "kv/reader.h"
 
 struct blob;
@@ -30,12 +31,6 @@ enum request_kind {
     REQUEST_RENEW,
     REQUEST_BACKUP
 };
-
-/* A status beside those of the ABI. */
-enum { REQUEST_EOUTDATED = -2302, REQUEST_EFENCED = -2310, REQUEST_EDEADLINES = -2340 };
-
-/* The leader takes no write during a restore; certainly not done. */
-enum { REQUEST_ERESTORING = -2394 };
 
 /* The head of every request: what the threads on its way need of it.
  *

@@ -5,18 +5,12 @@
 #ifndef REPLICA_REQUEST_BACKUP_H
 #define REPLICA_REQUEST_BACKUP_H
 
+#include "base/status.h"
 #include "kv/files/backup.h"
 #include "replica/request.h"
 
-/* Besides these, a request may end with a status of request.h or of kv/files/backup.h. After all but
+/* A request ends with a status of request.h, or with BACKUP_E* or KV_BACKUP_E*. After all but
  * DKV_EUNCERTAIN the content is as it was. */
-enum {
-    BACKUP_ELIMITS = -2395,    /* A key or value exceeds the limits of the cluster. */
-    BACKUP_EREFUSED = -2396,   /* The restore is not possible as things are. */
-    BACKUP_EFAILED = -2397,    /* A disk or the storage has failed, or the session has expired. */
-    BACKUP_EIMPOSSIBLE = -2398 /* This node's storage plugin or its mode does not allow it. */
-};
-
 enum backup_step {
     BACKUP_READ,    /* gives the next piece of a backup of what this node has applied */
     BACKUP_WRITE,   /* takes the next piece of a file to restore */

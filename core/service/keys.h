@@ -7,6 +7,7 @@
 #define SERVICE_KEYS_H
 
 #include "base/buf.h"
+#include "base/status.h"
 #include "service/revisions.h"
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
@@ -35,8 +36,6 @@ void service_write(struct service_op *op, const struct kv_command *command, serv
 void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
                           service_done_fn *done);
 size_t service_tokens_max(const struct service *service);
-
-enum { SERVICE_ETOKENS_TOO_LARGE = -2369 };
 
 static inline const struct kv_result *service_write_result(const struct service_op *op)
 {

@@ -6,14 +6,10 @@
 #ifndef SERVICE_LOCK_H
 #define SERVICE_LOCK_H
 
+#include "base/status.h"
 #include "service/lock_queue.h"
 #include "service/txn.h"
 #include "service/watch.h"
-
-enum {
-    SERVICE_ELOCKED = -2362,   /* The key is not on this lease, or others wait for it. */
-    SERVICE_ELOCK_GONE = -2363 /* No lock has this fencing token. */
-};
 
 struct service_lock {
     struct dkv_slice key, value;

@@ -14,23 +14,9 @@
 
 #include "access/rule.h"
 #include "base/buf.h"
+#include "base/status.h"
 #include "replica/history/history.h"
 #include "service/service.h"
-
-/* An operation ends with one of these, with a status of struct request, or with an error of the
- * storage.  Nothing was changed after any of these. */
-enum {
-    SERVICE_EAWAY = -2301,            /* This node's storage does not answer. */
-    SERVICE_EGONE = -2320,            /* The client has left, so nothing was read. */
-    SERVICE_EUNAUTHENTICATED = -2321, /* The credentials belong to no valid token. */
-    SERVICE_ETOKENS_BEHIND = -2322,   /* The same, but this node may not know all tokens yet. */
-    SERVICE_EFORBIDDEN = -2323,       /* The token lacks a right: see op->denial. */
-    SERVICE_ESTARTING = -2324,        /* A stale read would show less than before the restart. */
-    SERVICE_EREBUILDING = -2325,      /* A stale read found the storage being rebuilt. */
-    SERVICE_EUNORDERED = -2326,       /* The storage cannot list keys in order. */
-    SERVICE_ELEADERLESS = -2327,      /* A probe found that no leader is known. */
-    SERVICE_EPROBES = -2328           /* Too many probes are waiting. */
-};
 
 struct access_token;
 struct service_op;

@@ -12,8 +12,7 @@
 
 enum {
     SERVICE_ECOMPACTED = HISTORY_ECOMPACTED, /* service_oldest_revision says what is left. */
-    SERVICE_EREPLACED = HISTORY_EREPLACED, /* A snapshot replaces the content; ask another node. */
-    SERVICE_EFUTURE = -2352                /* No node has given this revision. */
+    SERVICE_EREPLACED = HISTORY_EREPLACED /* A snapshot replaces the content; ask another node. */
 };
 
 /* --- the window; none of these waits --- */

@@ -7,34 +7,9 @@
 #ifndef SERVICE_TXN_H
 #define SERVICE_TXN_H
 
+#include "base/status.h"
 #include "kv/txn_run.h"
 #include "service/barrier.h"
-
-/* Nothing was changed after any of these. */
-enum {
-    /* The request is not valid. */
-    SERVICE_EKEY_EMPTY = -2370,
-    SERVICE_EKEY_RESERVED = -2371,   /* The key begins with a zero byte. */
-    SERVICE_EKEY_TOO_LONG = -2372,   /* beyond service_key_max */
-    SERVICE_EVALUE_TOO_LONG = -2373, /* beyond service_value_max */
-    SERVICE_ETTL = -2374,            /* 0, or beyond KV_TTL_MS_MAX */
-    SERVICE_ETOO_MANY_OPS = -2375,   /* beyond KV_TXN_LIST_MAX or KV_TXN_MEMBERS_MAX */
-    SERVICE_ETOO_DEEP = -2376,       /* beyond KV_TXN_DEPTH_MAX */
-    SERVICE_ETXN_TOO_LARGE = -2377,  /* beyond KV_TXN_BYTES_MAX */
-    SERVICE_EVALUE_GIVEN = -2378,    /* with KV_PUT_IGNORE_VALUE */
-    SERVICE_ELEASE_GIVEN = -2379,    /* with KV_PUT_IGNORE_LEASE */
-
-    /* The state does not allow it: the refusals of enum kv_txn_outcome. */
-    SERVICE_ENO_LEASE = -2380,
-    SERVICE_ELEASE_EXISTS = -2381,
-    SERVICE_ENOT_OWNER = -2382,
-    SERVICE_ENO_KEY = -2383,
-    SERVICE_ETOO_MANY_CHANGES = -2384,
-    SERVICE_ELEASE_FULL = -2385,
-    SERVICE_EKEY_REUSED = -2386,
-
-    SERVICE_EANSWER_TOO_LARGE = -2387 /* see service_txn.on_progress */
-};
 
 struct txn_reader;
 

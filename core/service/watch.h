@@ -9,14 +9,10 @@
 #define SERVICE_WATCH_H
 
 #include "base/buf.h"
+#include "base/status.h"
 #include "kv/changes.h"
 #include "kv/txn.h"
 #include "service/op.h"
-
-enum {
-    SERVICE_EWAIT_OVER = -2360,       /* The deadline has passed. */
-    SERVICE_ETOO_MANY_WAITING = -2361 /* The front end has no room for another waiting request. */
-};
 
 enum { SERVICE_ENCODINGS_MAX = 16 };
 

@@ -1,9 +1,7 @@
 #include "api/etcd/errors.h"
 
 #include "base/assert.h"
-#include "service/backup.h"
 #include "service/revisions.h"
-#include "service/txn.h"
 
 /* Clients compare status and text byte for byte.  Texts without this prefix are dkv's own. */
 #define ETCD "etcdserver: "
@@ -12,6 +10,8 @@ static const char too_large[] = ETCD "request is too large";
 static const char too_many[] = ETCD "too many requests";
 static const char too_many_ops[] = ETCD "too many operations in txn request";
 static const char denied[] = ETCD "permission denied";
+static const char timed_out[] = ETCD "request timed out";
+static const char stopped[] = ETCD "server stopped";
 
 static const struct {
     int status;
@@ -72,20 +72,52 @@ static const struct {
     {DKV_EIO, {GRPC_INTERNAL, "dkv: the storage has failed; see the log of the node"}},
     {BACKUP_EFAILED, {GRPC_INTERNAL, "dkv: the backup has failed; see the log of the node"}},
     {DKV_EUNAVAIL, {GRPC_UNAVAILABLE, ETCD "no leader"}},
-    {ETCD_ETIMED_OUT, {GRPC_UNAVAILABLE, ETCD "request timed out"}},
+    {ETCD_ETIMED_OUT, {GRPC_UNAVAILABLE, timed_out}},
+    {DKV_EUNCERTAIN, {GRPC_UNAVAILABLE, timed_out}},
     {SERVICE_EUNAUTHENTICATED, {GRPC_UNAUTHENTICATED, ETCD "invalid auth token"}},
     {SERVICE_EGONE, {GRPC_CANCELED, "context canceled"}},
+
+    /* Clients try another node after these, so the request must have had no effect. */
+    {DKV_ECANCELED, {GRPC_UNAVAILABLE, stopped}},
+    {DKV_ECORRUPT, {GRPC_UNAVAILABLE, stopped}},
+    {DKV_ELOST, {GRPC_UNAVAILABLE, stopped}},
+    {DKV_ENOENT, {GRPC_UNAVAILABLE, stopped}},
+    {DKV_EINVAL, {GRPC_UNAVAILABLE, stopped}},
+    {DKV_EPERM, {GRPC_UNAVAILABLE, stopped}},
+    {REQUEST_EOUTDATED, {GRPC_UNAVAILABLE, stopped}},
+    {REQUEST_EFENCED, {GRPC_UNAVAILABLE, stopped}},
+    {REQUEST_ERESTORING, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_EAWAY, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_ESTARTING, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_EREBUILDING, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_EREPLACED, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_EPROBES, {GRPC_UNAVAILABLE, stopped}},
+    {SERVICE_ETOKENS_BEHIND, {GRPC_UNAVAILABLE, stopped}},
 };
+
+static const struct etcd_error *find_error(int status)
+{
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        if (errors[i].status == status)
+            return &errors[i].error;
+    }
+    return NULL;
+}
+
+bool etcd_knows_status(int status)
+{
+    return find_error(status) != NULL;
+}
 
 struct etcd_error etcd_error_of(int status)
 {
+    /* A plugin or a newer leader may give any number. */
+    static const struct etcd_error unexpected = {
+        GRPC_UNAVAILABLE, "dkv: unexpected failure; a write may or may not take effect"};
+    const struct etcd_error *error = find_error(status);
+
     dkv_assert(status != DKV_OK);
-    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
-        if (errors[i].status == status)
-            return errors[i].error;
-    }
-    /* The rest says that this node cannot serve now, and clients then try another. */
-    return (struct etcd_error){GRPC_UNAVAILABLE, ETCD "server stopped"};
+    return error != NULL ? *error : unexpected;
 }
 
 static const struct {

@@ -2,6 +2,7 @@
  * 500, that reads are linearizable (?consistency=stale is hraftd's read), and that a key no other API
  * could read is refused.  Its oddities are kept: a missing key reads as "", a bad GET path answers
  * 400 with a body, and whatever follows "/key" up to the next slash does not matter. */
+#include "api/hraftd/errors.h"
 #include "api/rest/routes.h"
 
 #include <stdlib.h>
@@ -20,29 +21,12 @@
 /* Go's net/http finds this type by looking at the body. */
 static const char sniffed[] = "text/plain; charset=utf-8";
 
-/* hraftd answers every failure with an empty 500.  These have no counterpart there, and are
- * answered as in the native API. */
-static const int native_statuses[] = {
-    SERVICE_EUNAUTHENTICATED, SERVICE_ETOKENS_BEHIND, SERVICE_EFORBIDDEN, SERVICE_ESTARTING,
-    SERVICE_EREBUILDING,      SERVICE_EGONE,          SERVICE_EKEY_REUSED};
-
-static void fail(struct call *call, int status)
-{
-    for (size_t i = 0; i < sizeof(native_statuses) / sizeof(native_statuses[0]); i++) {
-        if (native_statuses[i] == status) {
-            reply_status(call, status);
-            return;
-        }
-    }
-    reply_empty(call, 500, 0);
-}
-
 static void answer_change(struct service_op *op, int status)
 {
     if (status == DKV_OK)
         reply_text(call_of(op), 200, NULL, "", 0);
     else
-        fail(call_of(op), status);
+        hraftd_reply_status(call_of(op), status);
 }
 
 static bool may(struct call *call, enum access_right right, struct dkv_slice key)
@@ -50,7 +34,7 @@ static bool may(struct call *call, enum access_right right, struct dkv_slice key
     int status = service_authorize(&call->op, right, key);
 
     if (status != DKV_OK)
-        fail(call, status);
+        hraftd_reply_status(call, status);
     return status == DKV_OK;
 }
 
@@ -76,7 +60,7 @@ static void get_done(struct service_op *op, int status)
     else if (status == DKV_ENOENT)
         answer_get(call_of(op), 200, (struct dkv_slice){"", 0});
     else
-        fail(call_of(op), status);
+        hraftd_reply_status(call_of(op), status);
 }
 
 /* A stale read that this node refuses says why, also if the cluster is fenced. */
@@ -141,7 +125,7 @@ static void post_aborted(struct http_request *request, enum http_abort why)
 static void post_done(struct service_op *op, int status)
 {
     if (status != DKV_OK)
-        fail(call_of(op), status);
+        hraftd_reply_status(call_of(op), status);
     else
         post_next(call_of(op));
 }
@@ -210,7 +194,7 @@ static void post_now(struct service_op *op, int status)
     struct post *p;
 
     if (status != DKV_OK) {
-        fail(call, status);
+        hraftd_reply_status(call, status);
         return;
     }
     pairs = body_read_strings(call->request->body, PAIRS_MAX);

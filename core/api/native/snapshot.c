@@ -36,6 +36,11 @@ static const struct problem *find_problem(int status)
     return status == DKV_ENOSPC ? &problem_disk_full : NULL;
 }
 
+bool snapshot_knows_status(int status)
+{
+    return find_problem(status) != NULL;
+}
+
 void snapshot_reply_status(struct call *call, int status, const char *why)
 {
     const struct problem *problem = find_problem(status);

@@ -7,6 +7,8 @@
 
 /* Answers with the problem for a failed operation of service/backup.h, and frees the call. */
 void snapshot_reply_status(struct call *call, int status, const char *why);
+/* Whether these routes have a problem of their own for it. */
+bool snapshot_knows_status(int status);
 json_t *snapshot_time(uint64_t time_s);  /* RFC 3339 */
 json_t *snapshot_text(const char *text); /* null if it is empty; any bytes become valid UTF-8 */
 json_t *snapshot_describe_schedule(const struct backup_view *view);

@@ -400,13 +400,15 @@ static void reply_tokens_too_large(struct call *call)
                   service_tokens_max(call->op.service));
 }
 
-/* The first row that fits counts.  It has either a problem with a fixed text, or a function. */
+/* The first row that fits counts.  It has a problem with a fixed text, has a function, or blames
+ * the storage. */
 static const struct answer {
     int status;
     const struct problem *problem;
     const char *detail;
     void (*reply)(struct call *call);
     bool is_for_writes;
+    bool is_storage_failure;
 } answers[] = {
     {SERVICE_EUNAUTHENTICATED, .reply = auth_reply_unauthenticated},
     {SERVICE_EFORBIDDEN, .reply = auth_reply_forbidden},
@@ -457,6 +459,9 @@ static const struct answer {
      .detail = "the leader has a lower cluster.key_max or cluster.value_max than this node"},
     {SERVICE_ETXN_TOO_LARGE, &problem_too_large,
      .detail = "keys and values of one transaction may have 8 MiB together; split it"},
+    {SERVICE_ETTL, &problem_bad_ttl, .detail = "the TTL is 0, or too long"},
+    {SERVICE_ETOO_MANY_OPS, &problem_too_many_ops, .detail = "split the transaction"},
+    {SERVICE_ETOO_DEEP, &problem_too_deep, .detail = "nest fewer transactions"},
     {SERVICE_ENO_LEASE, &problem_no_lease,
      .detail =
          "the lease has ended or never existed; its keys and locks are gone, so take a new one"},
@@ -484,25 +489,40 @@ static const struct answer {
     {REQUEST_EDEADLINES, &problem_deadlines,
      .detail =
          "the cluster has cluster.max_deadlines leases and receipts; wait until some have ended"},
+    {DKV_EIO, .is_storage_failure = true},
+    {RAFT_EFATAL, .is_storage_failure = true},
+    {DKV_ENOENT, .is_storage_failure = true},
+    {DKV_EINVAL, .is_storage_failure = true},
+    {DKV_EPERM, .is_storage_failure = true},
+    {DKV_ETOOBIG, .is_storage_failure = true},
 };
+
+static const struct answer *find_answer(int status, bool is_write)
+{
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
+        if (answers[i].status == status && (is_write || !answers[i].is_for_writes))
+            return &answers[i];
+    }
+    return NULL;
+}
+
+bool reply_knows_status(int status)
+{
+    return find_answer(status, false) != NULL;
+}
 
 void reply_status(struct call *call, int status)
 {
     bool is_write = call->op.is_write;
+    const struct answer *answer = find_answer(status, is_write);
 
-    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
-        const struct answer *answer = &answers[i];
-
-        if (answer->status != status || (answer->is_for_writes && !is_write))
-            continue;
-        if (answer->reply != NULL)
-            answer->reply(call);
-        else
-            reply_problem(call, answer->problem, "%s", answer->detail);
-        return;
-    }
-    reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
-                  "status %d; see the node's log", status);
+    if (answer == NULL || answer->is_storage_failure)
+        reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
+                      "status %d; see the node's log", status);
+    else if (answer->reply != NULL)
+        answer->reply(call);
+    else
+        reply_problem(call, answer->problem, "%s", answer->detail);
 }
 
 void reply_empty(struct call *call, unsigned status, uint64_t revision)

@@ -37,6 +37,8 @@ void reply_unauthorized(struct call *call, const char *detail);
 void reply_method_not_allowed(struct call *call, const char *allow);
 /* The problem that stands for a failed check or operation of the service. */
 void reply_status(struct call *call, int status);
+/* Whether the table has a row for it that fits both reads and writes. */
+bool reply_knows_status(int status);
 
 /* True for DKV_OK, and the call goes on.  Any other status is answered. */
 static inline bool call_succeeded(struct call *call, int status)

@@ -17,17 +17,10 @@
 #define KV_FILES_BACKUP_H
 
 #include "base/buf.h"
+#include "base/status.h"
 #include "kv/record.h"
 
 enum { KV_BACKUP_VERSION = 1, KV_BACKUP_NAME_MAX = 128 };
-
-/* Why a file is refused. */
-enum {
-    KV_BACKUP_EFOREIGN = -2390, /* It is no backup of dkv. */
-    KV_BACKUP_ETRUNCATED = -2391,
-    KV_BACKUP_EDAMAGED = -2392,
-    KV_BACKUP_ENEWER = -2393 /* A later version has written it. */
-};
 
 struct kv_backup_info {
     uint8_t cluster_id[16];

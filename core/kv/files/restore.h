@@ -8,6 +8,7 @@
 #ifndef KV_FILES_RESTORE_H
 #define KV_FILES_RESTORE_H
 
+#include "base/status.h"
 #include "kv/files/backup.h"
 #include "kv/files/snapshot.h"
 
@@ -62,9 +63,6 @@ int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored
                          struct dkv_slice value, struct dkv_error *err);
 int kv_restore_check_finish(const struct kv_restore_check *check, struct dkv_error *err);
 void kv_restore_check_fini(struct kv_restore_check *check);
-
-/* The backup is missing or unreadable, or not the one that the entry names. */
-enum { KV_RESTORE_ESOURCE = -2399 };
 
 /* Writes and syncs the snapshot `to`. `info` has the entry's index, term and members, and the id of
  * the cluster; the rest is filled in. It blocks, and fails as kv_snapshot_save does or with

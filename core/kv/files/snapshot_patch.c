@@ -14,7 +14,6 @@
 #include "kv/state.h"
 
 enum {
-    EFOUND = -2212, /* ends a pass early, and never leaves this file */
     INDEX_BYTES = 8,
     SUM_BYTES = 4,
     BUCKETS_MIN = 8,
@@ -123,7 +122,7 @@ static int take_base(struct patching *p, const struct item *item)
     memcpy(home.cluster_id, p->info.cluster_id, sizeof(home.cluster_id));
     if (kv_state_decode(item->value, &home, &state) == DKV_OK)
         p->base = state.base;
-    return EFOUND;
+    return KV_EFOUND;
 }
 
 /* The state may be anywhere in the file, so this takes a pass of its own.  If a restore lies between
@@ -132,7 +131,7 @@ static int read_base(struct patching *p)
 {
     int status = read_file(p, take_base);
 
-    return status == EFOUND ? DKV_OK : status;
+    return status == KV_EFOUND ? DKV_OK : status;
 }
 
 /* --- buckets --- */

@@ -8,6 +8,7 @@
 #ifndef KV_MACHINE_MACHINE_H
 #define KV_MACHINE_MACHINE_H
 
+#include "base/status.h"
 #include "dkv/storage.h"
 #include "kv/changes.h"
 #include "kv/command.h"
@@ -28,8 +29,6 @@ struct kv_batch {
 };
 
 struct kv_machine;
-
-enum { KV_EDAMAGED = -2202 }; /* a stored record is damaged */
 
 /* How the machine feeds the history window.  Home thread; all four are set, or none. */
 struct kv_history_hooks {

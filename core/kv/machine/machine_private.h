@@ -21,7 +21,6 @@
 #include "kv/txn_run.h"
 
 enum {
-    MACHINE__EFULL = -2211, /* the overlay has no room for this entry, which begins the next part */
     /* The storage takes a part in one call, which cannot yield. */
     MACHINE__PART_BYTES = 4 << 20,
     MACHINE__PART_WRITES = 8192,

@@ -7,15 +7,11 @@
 #define REPLICA_HISTORY_HISTORY_H
 
 #include "base/list.h"
+#include "base/status.h"
 #include "kv/changes.h"
 
 struct history;
 struct kv_history_hooks;
-
-enum {
-    HISTORY_ECOMPACTED = -2350, /* The revision is below the floor. */
-    HISTORY_EREPLACED = -2351   /* The storage's content is being replaced, or was meanwhile. */
-};
 
 /* --- for the owner --- */
 

@@ -51,3 +51,7 @@ check_PROGRAMS += tests/unit/api/test_json_large
 tests_unit_api_test_json_large_SOURCES = tests/unit/api/test_json_large.c
 tests_unit_api_test_json_large_CFLAGS = $(AM_CFLAGS) $(JANSSON_CFLAGS)
 tests_unit_api_test_json_large_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/api/test_statuses
+tests_unit_api_test_statuses_SOURCES = tests/unit/api/test_statuses.c core/api/etcd/errors.c
+tests_unit_api_test_statuses_CFLAGS = $(AM_CFLAGS) $(JANSSON_CFLAGS)
+tests_unit_api_test_statuses_LDADD = $(UNIT_LIBS)

@@ -240,8 +240,9 @@ struct etcd_error rpc_error_of(const struct rpc *rpc, int status)
 {
     enum service_credentials_kind shown;
 
-    if (status == DKV_EUNCERTAIN && rpc->op.is_write)
-        return etcd_error_of(ETCD_ETIMED_OUT);
+    /* For a read it means that this node is behind, so the client should try another. */
+    if (status == DKV_EUNCERTAIN && !rpc->op.is_write)
+        return etcd_error_of(DKV_ECANCELED);
     if (status != SERVICE_EUNAUTHENTICATED)
         return etcd_error_of(status);
     /* To etcd the name in a certificate is a user, who may lack all rights. */
