@@ -362,7 +362,6 @@ static bool protects_leader(const struct raft *r, const struct raft_message *m)
  * know a newer configuration. */
 void raft__on_vote(struct raft *r, const struct raft_message *m)
 {
-    bool may_vote;
     uint32_t flags;
 
     if (m->term < r->hard.term || protects_leader(r, m)) {
@@ -371,8 +370,7 @@ void raft__on_vote(struct raft *r, const struct raft_message *m)
     }
     if (m->term > r->hard.term)
         raft__become_follower(r, m->term, 0, RAFT_WHY_HIGHER_TERM);
-    may_vote = is_free_for(r, m);
-    if (!may_vote || !may_grant(r, m, &flags)) {
+    if (!is_free_for(r, m) || !may_grant(r, m, &flags)) {
         refuse_vote(r, m, RAFT_MSG_VOTE_REPLY);
         return;
     }

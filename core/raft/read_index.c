@@ -105,9 +105,7 @@ static void serve_first(struct raft *r, raft_index index)
 
 void raft__reads_start(struct raft *r)
 {
-    bool is_ready = raft__commit_is_current(r);
-
-    if (!is_ready || r->reads_assigned == r->reads_count)
+    if (!raft__commit_is_current(r) || r->reads_assigned == r->reads_count)
         return;
     if (raft__has_lease(r)) {
         while (r->reads_count > 0)

@@ -311,6 +311,7 @@ static bool is_unused(struct wal *w, const char *path, uint64_t size)
     uint64_t reach = reach_of_spare(w, size), at = 0;
     size_t got = 0, want;
     bool is_blank = true;
+
     /* Past the page cache, as it was written. */
     if (fs->ops->open(fs, path, FS_READ | FS_DIRECT, &file) != DKV_OK)
         return false;
