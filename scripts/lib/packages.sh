@@ -145,6 +145,7 @@ packages_for() {
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
     distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
+    noetcd) echo python3 ;;
     upgrade) echo git python3 ;;
     etcd37) echo ca-certificates && packages_of go=golang-go ;;
     nemeses) echo iproute2 e2fsprogs ;;

@@ -106,6 +106,12 @@ build_etcd37() (
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )
 
+build_noetcd() (
+    rm -rf "$work/noetcd" && mkdir "$work/noetcd" && cd "$work/noetcd" &&
+        "$srcdir/configure" -q --enable-werror --disable-dependency-tracking --without-etcd CFLAGS=-O0 &&
+        make -j"$jobs" dkvd tests/plugindir/.stamp
+)
+
 built_other() {
     once "build-$1" logged_step build "$1" "build_$1"
 }
@@ -117,6 +123,7 @@ build_for() {
     containers | distros) built_other debs ;;
     upgrade) built_other releases && built gcc ;;
     etcd37) built_other etcd37 && built gcc ;;
+    noetcd) built_other noetcd ;;
     trixie) ;;
     *) built gcc ;;
     esac

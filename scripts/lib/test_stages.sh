@@ -76,6 +76,10 @@ stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
 }
 
+stage_noetcd() {
+    run_script noetcd tests/integration/without_etcd.sh "$work/noetcd"
+}
+
 stage_nemeses() {
     run_script nemeses tests/blackbox/all.sh
 }

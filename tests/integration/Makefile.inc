@@ -70,6 +70,7 @@ EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/p
     tests/plugins/outside/Makefile
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
+EXTRA_DIST += tests/integration/without_etcd.sh tests/integration/without_etcd.py
 EXTRA_DIST += tests/integration/etcd_restarts.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/etcd_restarts.sh
