@@ -265,7 +265,9 @@ static void no_memory(void **state)
 
     fill(f);
     assert_null(f->store->ops->full(f->store));
+    server_say(f, "SETRANGE ballast %d x", OVERSHOOT_BYTES + 1000000);
     server_say(f, "CONFIG SET maxmemory 1000000");
+    WAIT_FOR(f, store_of(f->store)->stats.limit_bytes != 0);
     assert_int_equal(apply_many(f, 4, both, 2), DKV_ENOSPC);
     assert_non_null(strstr(f->store->ops->full(f->store), "maxmemory"));
     assert_int_equal(apply_many(f, 4, both, 2), DKV_ENOSPC);

@@ -267,16 +267,6 @@ static void settings_that_lose_content(void **state)
     assert_int_equal(f->store->value_max, VALUE_MAX);
 }
 
-/* The daemon compares it with what the cluster allows. */
-static void little_memory_holds_no_large_values(void **state)
-{
-    struct fixture *f = *state;
-
-    server_say(f, "CONFIG SET maxmemory %d", 4 << 20);
-    store_open(f);
-    assert_int_equal(f->store->value_max, (1 << 20) + DKV_LEASE_VALUE_BYTES);
-}
-
 static void keys_of_somebody_else(void **state)
 {
     struct fixture *f = *state;
@@ -361,7 +351,6 @@ static int run(void)
         TEST(protected_mode),
         TEST(servers_of_the_wrong_kind),
         TEST(settings_that_lose_content),
-        TEST(little_memory_holds_no_large_values),
         TEST(keys_of_somebody_else),
         TEST(servers_that_are_not_redis),
         TEST(a_server_that_is_away_or_hangs),

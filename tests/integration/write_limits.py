@@ -1,5 +1,6 @@
 """A property test: with random configurations, a write within the limits is applied by every node, and one beyond
 them is refused with the limit's name.  No node exits, also after a restart with other settings."""
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -223,20 +224,28 @@ def pair(key, value):
     return {"key": key.encode(), "value": value.encode()}
 
 
-def test_a_transaction_beyond_the_memory_of_redis_can_be_deleted():
+def test_writes_that_are_committed_when_redis_fills_can_be_deleted():
+    """The delay lets all of them commit before the first is applied."""
+    def write(name):
+        with Grpc(address) as client:
+            puts = [{"request_put": pair(f"k{name}{i}", "v" * MIB)} for i in range(5)]
+            return 0 if isinstance(client.outcome("Txn", success=puts), Status) else len(puts)
     address = f"127.0.0.1:{free_port()}"
-    cluster = MixedCluster(1, {"storage.plugin": "redis", "etcd.listen": address})
+    cluster = MixedCluster(1, {"storage.plugin": "delay", 'storage "delay".wraps': "redis",
+                               'storage "delay".delay': "200ms", "etcd.listen": address})
     socket = cluster.common['storage "redis".server'] = cluster.directory + "/redis"
     node = cluster.nodes[0]
-    with redis(socket, "--maxmemory", "6mb"), cluster, Grpc(address) as client:
-        client.call("Txn", success=[{"request_put": pair(f"k{i}", "v" * MIB)} for i in range(7)])
-        equal(node.get("k6"), b"v" * MIB)
-        equal(must(node, "DELETE", "/kv/?prefix=k").json()["deleted"], 7)
+    with redis(socket, "--maxmemory", "6mb"), cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        node.put("small", "v")
+        written = sum(pool.map(write, "abcd"))
+        equal(node.ask_settled("PUT", "/kv/k", "v").status, 507)
+        must(node, "DELETE", "/kv/small", headers=once())  # Its receipt is larger than the key.
+        equal(must(node, "DELETE", "/kv/?prefix=k").json()["deleted"], written)
         wait_for(lambda: node.ask("PUT", "/kv/k", "v").status == 201, "room")
 
 
 tap = Tap()
-tap.run(test_a_transaction_beyond_the_memory_of_redis_can_be_deleted)
+tap.run(test_writes_that_are_committed_when_redis_fills_can_be_deleted)
 for seed in SEEDS:
     tap.run(Trial(int(seed)).run, name="seed " + seed)
 tap.finish()

@@ -72,18 +72,19 @@ static size_t count_arguments(const struct dkv_apply *apply)
     return count;
 }
 
-/* DKV_PENDING, or why it was not sent. */
-/* The daemon commits writes until the store says that it is full, and a large transaction can exceed
- * the reserve in one step.  Refusing it would also block the deletes behind it, for good. */
+/* The daemon commits writes until the store says that it is full, and they can exceed the reserve.
+ * Refusing them would also block the deletes behind them, for good. */
 static const char *memory_mode(const struct apply_call *call)
 {
-    uint64_t reserve = call->store->stats.limit_bytes / RESERVE;
+    const struct redis_stats *stats = &call->store->stats;
+    uint64_t limit = stats->limit_bytes;
 
     if (!call->is_short)
         return "0";
-    return !call->was_full && reserve > 0 && call->bytes > reserve / VALUE_COPIES ? "2" : "1";
+    return limit != 0 && stats->used_bytes < limit + OVERSHOOT_BYTES ? "2" : "1";
 }
 
+/* DKV_PENDING, or why it was not sent. */
 static int send_batch(struct apply_call *call)
 {
     struct redis_store *store = call->store;
@@ -206,7 +207,6 @@ int redis_apply(struct dkv_store *base, struct dkv_apply *apply)
     call->apply = apply;
     call->before = store->now;
     call->is_unknown = call->is_short = false;
-    call->was_full = store->is_full;
     call->tries = 0;
     call->request.answer = on_answer;
     status = describe_runs(call) ? send_batch(call) : DKV_EUNAVAIL;

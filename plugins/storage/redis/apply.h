@@ -12,7 +12,6 @@ struct apply_call {
     unsigned tries;
     bool is_unknown; /* the server has forgotten the script */
     bool is_short;   /* the server has no memory left */
-    bool was_full;   /* the store said so before this batch */
     size_t bytes;
     char *runs;
     size_t runs_cap;

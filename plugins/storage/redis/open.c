@@ -269,12 +269,9 @@ static int open_store(struct redis_store *store, const struct dkv_store_args *ar
 {
     struct dkv_error why = {0};
     int status = open_any(store, (args->flags & DKV_OPEN_ANEW) != 0, &why);
-    uint64_t memory = store->stats.limit_bytes;
 
     if (status != DKV_OK)
         return redis_error(err, status, "%.80s: %s", store->endpoint.label, why.text);
-    if (memory != 0 && memory / VALUE_COPIES < VALUE_MAX - DKV_LEASE_VALUE_BYTES)
-        store->base.value_max = memory / VALUE_COPIES + DKV_LEASE_VALUE_BYTES;
     warn_about_settings(store);
     return watch_start(store, args->home) == DKV_OK
                ? DKV_OK

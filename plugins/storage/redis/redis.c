@@ -17,7 +17,6 @@ static void redis_stats(struct dkv_store *base,
     each(ctx, "server_limit_bytes", s->limit_bytes);
 }
 
-/* The limit for values is lower on a server with a small maxmemory, which only open() finds out. */
 static void redis_limits(const void *options, uint32_t *key_max_out, uint64_t *value_max_out)
 {
     (void)options;

@@ -118,6 +118,7 @@ int server_check(struct redis_store *store, struct session *session, struct dkv_
 
         status = check_info(info, err);
         store->stats.limit_bytes = strtoull(info_get(info, "maxmemory").text, NULL, 10);
+        store->stats.used_bytes = strtoull(info_get(info, "used_memory").text, NULL, 10);
     } else if (session->fault.kind != FAULT_COMMAND_DENIED) {
         status = session_report(session, err);
     }

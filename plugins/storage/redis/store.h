@@ -37,12 +37,8 @@ enum { MISCONFIGURED_MS = 15000 };
 
 enum { VALUE_MAX = 16 << 20, KEY_BYTES_MAX = UINT16_MAX };
 
-/* With less than a 10th of its memory free Redis is called full.  The rest is for what the log has
- * already, and for deletions. */
-enum { RESERVE = 10 };
-
-/* While a value is written Redis has it in the request, in the script and in its place, and the old one. */
-enum { VALUE_COPIES = 4 };
+/* Committed batches may exceed maxmemory by this much: twice what the daemon proposes at a time. */
+enum { OVERSHOOT_BYTES = 128 << 20 };
 
 struct redis_stats {
     atomic_ullong batches, batches_repeated, reads, reads_repeated, requests, connections, refusals,

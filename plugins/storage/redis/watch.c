@@ -8,6 +8,10 @@
 #include "lookup.h"
 #include "server.h"
 
+/* With less than a 10th of its memory free Redis is called full.  The rest is for what the log has
+ * already, and for deletions. */
+enum { RESERVE = 10 };
+
 struct watch {
     struct request request; /* first */
     struct redis_store *store;
@@ -157,7 +161,7 @@ void watch_written(struct redis_store *store, size_t bytes)
     uint64_t limit = store->stats.limit_bytes;
 
     store->watch->written += bytes;
-    if (limit != 0 && store->watch->written > limit / (4 * RESERVE))
+    if (limit != 0 && (store->is_full || store->watch->written > limit / (4 * RESERVE)))
         ask(store->watch);
 }
 
