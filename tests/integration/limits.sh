@@ -68,11 +68,12 @@ check "and accepts them at once" accepts 1 "$key600"
 
 node_stop 2
 set_key_max 2 500B
+: >"$work/n2.log" # The first cluster has logged the same refusal.
 node_start 2
 is_refused() { grep -q "node n2 has cluster.key_max = 500 and .* node n[13] has 1024 and" "$work/n2.log"; }
 check "a node that comes back with a lower limit is not let in" wait_for 20 is_refused
 check "the others go on" accepts 1 "$key600"
-node_stop 2
+check "and the refused node runs until it is stopped" node_stop 2
 set_key_max 2 1KiB
 node_start 2
 check "corrected, it is" wait_for 20 all_ready
