@@ -173,6 +173,8 @@ uint64_t wal_bytes_after(const struct wal *wal, raft_index index);
  * this; 0: they do not.  A start may begin a file, so it is not only the entries that fill the disk of
  * a node that is started often. */
 raft_index wal_cut_for(const struct wal *wal, uint64_t file_bytes);
+/* Whether an entry of this length needs a segment above the configured size. */
+bool wal_exceeds_segment(const struct wal *wal, uint32_t len);
 /* The free disk space without which an entry of this length would block the log; 0: a spare holds it. */
 uint64_t wal_space_needed(const struct wal *wal, uint32_t len);
 /* No spare segment can be made, and only the reserve is left: refuse what is not needed to make room. */

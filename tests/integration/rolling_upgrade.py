@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+from mixed_cluster import MixedCluster
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
 
 RELEASE = os.environ["TEST_RELEASE"]
@@ -104,9 +105,13 @@ def upgrade(cluster, node):
     wait_for(lambda: node.get("brief") is None, "the expiry of a key")
 
 
-def serve_under(leader, cluster, load, sessions):
+def make_leader(leader, cluster):
     wait_for(lambda: leader.ask("POST", "/cluster/leader", {"name": leader.name}) and cluster.leader() is leader,
              f"{leader.name} to lead")
+
+
+def serve_under(leader, cluster, load, sessions):
+    make_leader(leader, cluster)
     load.await_progress()
     sessions.extend(Session(node) for node in cluster.nodes)
     for session, node in itertools.product(sessions, cluster.nodes):
@@ -129,8 +134,22 @@ def all_nodes_have_the_same_content(cluster):
         equal(re.findall(r"event=(?:digest\.|storage\.damaged|storage\.lost).*", log), [])
 
 
+def an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade():
+    body = {"if": [{"key": "a", "value": "x" * 200000}], "else": [{"put": {"key": "a", "value": "b"}}]}
+    cluster = MixedCluster(2, {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"})
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        make_leader(new, cluster)
+        for node in cluster.nodes:
+            equal(expect(501, node, "POST", "/txn", body).json()["code"], "upgrade_first")
+        upgrade(cluster, old)
+        expect(200, old, "POST", "/txn", body)
+
+
 def main():
     tap, sessions = Tap(), []
+    tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
     with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h") as cluster, Load(cluster) as load:
         last = cluster.nodes[-1]
         for node in cluster.nodes:

@@ -78,12 +78,12 @@ bool client__holds_all_writes(const struct replica *r)
            backup__blocks_writes(r);
 }
 
+enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
+
 /* Members that run send their hellos within a few attempts to connect.  etcd's clients do not repeat
  * a write that is refused before. */
 static bool waits_for_hellos(const struct replica *r)
 {
-    enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
-
     return r->config.etcd_url[0] != '\0' && r->now_us < r->leader_since_us + HELLOS_WAIT_US &&
            !members__has_met_all(r);
 }
@@ -104,10 +104,23 @@ static bool waits_for_state(const struct replica *r)
     return false;
 }
 
+/* Followers report their release only once they know the leader. */
+static bool waits_for_releases(const struct replica *r)
+{
+    if (r->now_us >= r->leader_since_us + HELLOS_WAIT_US || members__knows_releases(r))
+        return false;
+    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
+         at = at->next) {
+        if (wal_exceeds_segment(r->wal, write_at(at)->command->len))
+            return true;
+    }
+    return false;
+}
+
 static bool must_wait(const struct replica *r)
 {
     return client__holds_all_writes(r) || backup__awaits_content(r) ||
-           replica__writes_wait_for_tokens(r) || waits_for_state(r);
+           replica__writes_wait_for_tokens(r) || waits_for_state(r) || waits_for_releases(r);
 }
 
 int client__hold_status(const struct replica *r)
@@ -151,6 +164,15 @@ static int admit_version_3(struct replica *r, struct request_write *write, bool 
     return reserve_deadlines(r, write, traits.new_deadlines);
 }
 
+static bool needs_upgrade(const struct replica *r, const struct request_write *write,
+                          unsigned readable)
+{
+    /* A lease that exists must not end because one member has lowered its version. */
+    if (write->head.kind == REQUEST_RENEW && r->state.is_v2)
+        return false;
+    return version_of(write) > readable || !members__can_all_log(r, write->command->len);
+}
+
 static void admit_each(struct replica *r, bool *sets_deadlines)
 {
     unsigned readable = members__read_by_all(r);
@@ -161,8 +183,7 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
         int status = DKV_OK;
 
         at = at->next;
-        /* A lease that exists must not end because one member has lowered its version. */
-        if (version_of(write) > readable && !(write->head.kind == REQUEST_RENEW && r->state.is_v2))
+        if (needs_upgrade(r, write, readable))
             status = DKV_ENOTSUP;
         else if (!claim_log_space(r, write, &claimed_bytes))
             status = DKV_ENOSPC;

@@ -32,6 +32,8 @@ bool replica__can_read(struct replica *r, const struct raft_message *m);
 /* The newest version of entries that every member reads. */
 bool members__has_met_all(const struct replica *r); /* each has sent a hello since the start */
 unsigned members__read_by_all(const struct replica *r);
+bool members__knows_releases(const struct replica *r); /* of all members that run */
+bool members__can_all_log(const struct replica *r, uint32_t entry_len);
 
 /* acknowledged.c */
 void replica__remember_lost_peer(struct replica *r, raft_id peer);

@@ -7,6 +7,7 @@
 #include "replica/members/state.h"
 
 #include <limits.h>
+#include <string.h>
 
 #include "base/exit_codes.h"
 #include "kv/command.h"
@@ -71,6 +72,31 @@ bool members__has_met_all(const struct replica *r)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id != r->config.self && r->peers[i].entry_version == 0)
+            return false;
+    }
+    return true;
+}
+
+bool members__knows_releases(const struct replica *r)
+{
+    for (const struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
+        if (peer->member.id != r->config.self && peer->report.version[0] == '\0' &&
+            replica__runs(r, peer))
+            return false;
+    }
+    return true;
+}
+
+/* Release 0.3 exits at an entry that exceeds its segments, and does not announce their size.  It
+ * required the same size on all nodes for such entries, so this node's stands in. */
+bool members__can_all_log(const struct replica *r, uint32_t entry_len)
+{
+    static const char old[] = "0.3.";
+
+    if (!wal_exceeds_segment(r->wal, entry_len))
+        return true;
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (strncmp(r->peers[i].report.version, old, sizeof(old) - 1) == 0)
             return false;
     }
     return true;
