@@ -112,10 +112,6 @@ struct dkv_restore_write {
     size_t count;
 };
 
-/* Leases need a value_max that is so much larger than the daemon needs to start.  A store whose limit is
- * only an estimate, such as a share of its memory, adds it. */
-#define DKV_LEASE_VALUE_BYTES 24u
-
 /* Base of every instance: the first member of the plugin's own struct.  The plugin allocates it
  * zeroed and sets caps and limits in open(); the daemon sets ops and host when open() has returned.
  * The daemon starts only if the limits hold what the cluster allows (cluster.key_max and value_max,
@@ -292,8 +288,9 @@ struct dkv_storage_ops {
      * without side effects or network access.  An error names the option, never a secret value.  An
      * older daemon does not call it, so open() must still refuse what it cannot use. */
     int (*check)(const void *options, struct dkv_error *err);
-    /* Optional; since 1.1; any thread.  For --check-config: the key_max and value_max that open() would
-     * declare with options that check() has accepted.  Both are 0 (no limit) on entry. */
+    /* Optional; since 1.1; any thread.  For --check-config and the start: the key_max and value_max
+     * that a cluster may be configured for, with options that check() has accepted.  open() may declare
+     * more, for data from before the limits were lowered.  Both are 0 (no limit) on entry. */
     void (*limits)(const void *options, uint32_t *key_max_out, uint64_t *value_max_out);
 };
 

@@ -54,7 +54,7 @@ if [ -e "$DKV_PLUGIN_PATH/lmdb.so" ]; then
     check "an option out of range" start_fails 78 'map_size: "100K" must be at least 1MiB' \
         "${on_lmdb[@]}" storage.lmdb.map_size=100K
     check "a map that cannot hold a value which the cluster allows: both sizes" start_fails 78 \
-        'holds values of up to 524312 bytes, but the cluster allows 1048' \
+        'holds values of up to 524288 bytes, but the cluster allows 1048' \
         "${on_lmdb[@]}" storage.lmdb.map_size=1M --set node.data_dir="$work/small"
 fi
 

@@ -78,8 +78,31 @@ def test_the_first_lease_needs_no_member_that_is_down():
         grant(cluster.nodes[0])
 
 
+def test_a_late_member_with_the_smallest_map_holds_leases():
+    own = {"n3": {'storage "lmdb".map_size': f"{2 * (MIB + 24)}B"}}
+    with MixedCluster(3, own=own, absent=["n3"]) as cluster:
+        cluster.nodes[0].put("k", b"v" * MIB, "?ttl=1h")
+        cluster.absent.clear()
+        cluster.start()
+        equal(cluster.nodes[2].get("k"), b"v" * MIB)
+
+
+def test_a_small_map_holds_a_value_from_before_value_max_was_lowered():
+    with MixedCluster(3, own={"n3": {'storage "lmdb".map_size': "1MiB"}}, absent=["n3"]) as cluster:
+        cluster.nodes[0].put("k", b"v" * MIB)
+        cluster.common["cluster.value_max"] = "1KiB"
+        cluster.absent.clear()
+        cluster.restart()
+        equal(cluster.nodes[2].get("k"), b"v" * MIB)
+
+
+def without_room_for_a_lease(value_max):
+    return {"storage.plugin": "limited", 'storage "limited".wraps': "lmdb",
+            'storage "limited".value_max': f"{value_max + 24}B"}
+
+
 def test_no_lease_is_granted_that_a_member_cannot_hold():
-    with MixedCluster(3, own={"n3": {'storage "lmdb".map_size': "2MiB"}}) as cluster:
+    with MixedCluster(3, own={"n3": without_room_for_a_lease(MIB)}) as cluster:
         wait_for(lambda: "48 bytes more than cluster.value_max" in log_of(cluster.nodes[2]), "the warning")
         restart_without_third(cluster)
         answer = cluster.nodes[0].ask_settled("POST", "/leases", {"ttl": "1h"})
@@ -87,7 +110,7 @@ def test_no_lease_is_granted_that_a_member_cannot_hold():
 
 
 def test_a_storage_with_leases_lowers_a_value_max_that_it_cannot_hold():
-    with MixedCluster(1, {'storage "lmdb".map_size': "8MiB"}) as cluster:
+    with MixedCluster(1, without_room_for_a_lease(4 * MIB)) as cluster:
         node = cluster.nodes[0]
         lease = grant(node)
         cluster.common["cluster.value_max"] = "4MiB"

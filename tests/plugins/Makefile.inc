@@ -52,6 +52,11 @@ tests_plugins_moody_so_SOURCES = tests/plugins/moody.c
 tests_plugins_moody_so_CFLAGS = $(PLUGIN_CFLAGS)
 tests_plugins_moody_so_LDFLAGS = $(PLUGIN_LINK)
 tests_plugins_moody_so_LDADD = $(LIBEVENT_LIBS)
+
+EXTRA_PROGRAMS += tests/plugins/limited.so
+tests_plugins_limited_so_SOURCES = tests/plugins/limited.c
+tests_plugins_limited_so_CFLAGS = $(PLUGIN_CFLAGS)
+tests_plugins_limited_so_LDFLAGS = $(PLUGIN_LINK)
 EXTRA_PROGRAMS += tests/plugins/buggy.so
 tests_plugins_buggy_so_SOURCES = tests/plugins/buggy.c
 tests_plugins_buggy_so_CFLAGS = $(PLUGIN_CFLAGS)

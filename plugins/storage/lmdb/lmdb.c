@@ -39,9 +39,7 @@ static void lmdb_limits(const void *values, uint32_t *key_max_out, uint64_t *val
 
     *key_max_out = ENV_KEY_MAX;
     /* A value that takes more than half of the map could never be replaced by another. */
-    *value_max_out = options->map_size / 2 < ENV_VALUE_MAX - DKV_LEASE_VALUE_BYTES
-                         ? options->map_size / 2 + DKV_LEASE_VALUE_BYTES
-                         : ENV_VALUE_MAX;
+    *value_max_out = options->map_size / 2 < ENV_VALUE_MAX ? options->map_size / 2 : ENV_VALUE_MAX;
 }
 
 static int locks_init(struct lmdb_store *store, struct dkv_error *err)
@@ -150,7 +148,9 @@ static int lmdb_open(const struct dkv_store_args *args, struct dkv_store **store
     store->host = args->host;
     store->base.caps = DKV_CAP_DURABLE | DKV_CAP_SCAN | DKV_CAP_ORDERED | DKV_CAP_SNAPSHOT |
                        (args->home != NULL ? DKV_CAP_ASYNC : 0);
-    lmdb_limits(options, &store->base.key_max, &store->base.value_max);
+    store->base.key_max = ENV_KEY_MAX;
+    /* The reserve holds a committed value that is too large for map_size. */
+    store->base.value_max = ENV_VALUE_MAX;
     if (getrandom(store->hash_key, sizeof(store->hash_key), 0) !=
         (ssize_t)sizeof(store->hash_key)) {
         free(store);
