@@ -96,6 +96,26 @@ def test_a_small_map_holds_a_value_from_before_value_max_was_lowered():
         equal(cluster.nodes[2].get("k"), b"v" * MIB)
 
 
+def test_a_joiner_whose_storage_cannot_hold_an_old_key_says_so():
+    settings = {**SMALL, "cluster.key_max": "1KiB", "cluster.auto_join": "yes",
+                "snapshot.log_size": "64KiB", "snapshot.keep_size": 0}
+    with MixedCluster(1, settings, {"n1": {"storage.plugin": "memory"}}) as cluster:
+        first = cluster.nodes[0]
+        puts = [{"put": {"key": f"{i:0900}", "value": "v"}} for i in range(50)]
+        for _ in range(30):
+            must(first, "POST", "/txn", {"then": puts})
+        cluster.common["cluster.key_max"] = "500B"
+        cluster.restart()
+        joiner = cluster.start_joining()
+        wait_for(joiner.process.poll, "the joiner's exit")
+        assert "give this node a storage that holds it" in log_of(joiner)
+        first.put("k", "v")
+        joiner.kill()
+        cluster.own["n2"] = cluster.own["n1"]
+        cluster.start()
+        cluster.await_agreement()
+
+
 def without_room_for_a_lease(value_max):
     return {"storage.plugin": "limited", 'storage "limited".wraps': "lmdb",
             'storage "limited".value_max': f"{value_max + 24}B"}

@@ -126,6 +126,11 @@ static int walk_chunk(struct walk *w, const uint8_t *header, snapshot__chunk_fn 
     w->chunks++;
     w->offset += SNAPSHOT__CHUNK_HEADER + len;
     status = each(ctx, w->payload, len);
+    if (status == DKV_ETOOBIG)
+        return dkv_error_set(
+            err, status,
+            "it has a key or value from before cluster.key_max or "
+            "cluster.value_max was lowered; give this node a storage that holds it");
     if (status != DKV_OK)
         return dkv_error_set(err, status, "chunk %llu: %s", (unsigned long long)(w->chunks - 1),
                              status_text(status));
