@@ -22,7 +22,7 @@ static const int passed_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, 
 static volatile sig_atomic_t guard_pid;
 
 struct watchdog {
-    int socket, signals, terminal;
+    int socket, signals, terminal, pipe_fds[2];
     pid_t command, caller_group;
     uint64_t deadline_us, grace_us;
     int exit;
@@ -42,15 +42,29 @@ static bool group_exists(pid_t group)
 
 /* --- the guard's process --- */
 
-static _Noreturn void execute(const char *const *argv, const sigset_t *mask, pid_t parent,
-                              int socket)
+/* Only the guard keeps this pipe open.  When it dies, one end closes first, and the kernel signals the
+ * owner of the other.  Unlike PR_SET_PDEATHSIG, that reaches a whole group, and needs no survivor. */
+static bool kill_group_on_close(const int pipe_fds[2], pid_t group)
+{
+    for (size_t i = 0; i < 2; i++) {
+        if (fcntl(pipe_fds[i], F_SETOWN, -group) != 0 ||
+            fcntl(pipe_fds[i], F_SETSIG, SIGKILL) != 0 || fcntl(pipe_fds[i], F_SETFL, O_ASYNC) != 0)
+            return false;
+    }
+    return true;
+}
+
+static _Noreturn void execute(const struct watchdog *dog, const char *const *argv,
+                              const sigset_t *mask, pid_t parent)
 {
     pid_t self = getpid();
     int error;
 
     setpgid(0, 0);
+    if (!kill_group_on_close(dog->pipe_fds, self))
+        say_warning("the children of %s can outlive a killed dkvctl: %s", argv[0], strerror(errno));
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
-        send(socket, &self, sizeof(self), MSG_NOSIGNAL) != sizeof(self))
+        send(dog->socket, &self, sizeof(self), MSG_NOSIGNAL) != sizeof(self))
         _exit(CANNOT_EXECUTE);
     sigprocmask(SIG_SETMASK, mask, NULL);
     execvp(argv[0], (char *const *)argv);
@@ -146,11 +160,11 @@ static _Noreturn void watch(struct watchdog *dog, const char *const *argv, const
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     dog->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
     dog->signals = signalfd(-1, handled, SFD_CLOEXEC);
-    dog->command = dog->signals < 0 ? -1 : fork();
+    dog->command = dog->signals < 0 || pipe2(dog->pipe_fds, O_CLOEXEC) != 0 ? -1 : fork();
     if (dog->command < 0)
         _exit(say_error(CANNOT_EXECUTE, "cannot start %s: %s", argv[0], strerror(errno)));
     if (dog->command == 0)
-        execute(argv, mask, self, dog->socket);
+        execute(dog, argv, mask, self);
     setpgid(dog->command, dog->command);
     while (is_running(dog) && clock_now_us() < dog->deadline_us)
         wait_for_news(dog, dog->deadline_us);

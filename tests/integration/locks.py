@@ -153,6 +153,17 @@ def test_the_lock_outlasts_the_process_group():
                 assert is_gone(child), end
 
 
+def test_the_group_ends_if_dkvctl_and_its_guard_are_both_killed():
+    job = "exec 3<&0; cat <&3 & echo $PPID; wait"
+    with Cluster(1) as cluster, dkvctl.started(cluster.nodes, "lock", "job", "--", "sh", "-c", job) as holder:
+        pids = int(holder.stdout.readline()), holder.pid
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            for pid in pids:
+                os.kill(pid, number)
+        wait_for(lambda: select.select([holder.stdout], [], [], 0)[0], "the end of the job's output")
+        equal(holder.stdout.read(), "")
+
+
 def test_a_background_job_gets_the_terminal():
     job = "(while kill -0 $$; do sleep 0.1; done; head -n 1 </dev/tty) &"
     keyboard, terminal = os.openpty()
