@@ -7,14 +7,11 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/client/private.h"
-#include "cli/term/term.h"
 
 enum { FIRST_PAUSE_US = 50000, LONGEST_PAUSE_US = 800000, LONGEST_POLL_MS = 1000 };
 
 /* How long a write is repeated at most.  By default the cluster remembers it for five minutes. */
 enum { RECEIPT_US = 120000000 };
-
-enum { RECEIPT_RETRIES = 3 };
 
 void client_random_id(char id_out[33])
 {
@@ -171,26 +168,13 @@ static bool schedule_retry(struct client *client, struct call *call, uint64_t no
     return attempts->due_us + needed_us + call->wait_us < attempts->deadline_us;
 }
 
-/* A cluster before 0.3 takes no key.  Nor does one that stays at its limit of leases and receipts,
- * where even the revocation that makes room would be refused with it. */
+/* A cluster with a member before 0.3 takes no key. */
 static bool must_omit_key(const struct call *call)
 {
     if (!attempts_send_key(call->attempts) || call->attempts->is_uncertain)
         return false;
-    if (call_failed_with(call, "too_many_deadlines"))
-        return call->attempts->receipt_refusals > RECEIPT_RETRIES;
     return call_failed_with(call, "idempotency_not_supported") ||
            call_failed_with(call, "upgrade_first");
-}
-
-static void omit_key(struct client *client, struct attempts *attempts)
-{
-    if (attempts->receipt_refusals > 0 && !client->has_omitted_key) {
-        say_warning("the cluster is at cluster.max_deadlines; trying without an Idempotency-Key");
-        client->has_omitted_key = true;
-    }
-    attempts->omits_key = true;
-    attempts->due_us = 0;
 }
 
 /* Returns true if the call has ended. */
@@ -207,9 +191,9 @@ static bool end_attempt(struct client *client, struct call *call, CURLcode resul
     is_result =
         verdict->exit == CTL_OK || verdict->exit == CTL_NOT_FOUND || verdict->exit == CTL_CONDITION;
     attempts->is_uncertain |= verdict->is_uncertain && call->repeat != REPEAT_ALWAYS;
-    attempts->receipt_refusals += call_failed_with(call, "too_many_deadlines");
     if (must_omit_key(call)) {
-        omit_key(client, attempts);
+        attempts->omits_key = true;
+        attempts->due_us = 0;
         return false;
     }
     attempts->failures[attempts->index] = *verdict;

@@ -73,9 +73,8 @@ struct client {
     struct endpoint endpoints[ENDPOINTS_MAX];
     size_t count, current;
     const struct args *args;
-    char *authorization;  /* the header line, or NULL */
-    bool is_etcd;         /* the only endpoint is etcd's gateway */
-    bool has_omitted_key; /* for lack of room, and has said so */
+    char *authorization; /* the header line, or NULL */
+    bool is_etcd;        /* the only endpoint is etcd's gateway */
     CURLM *multi;
     struct call *calls; /* in flight */
 };

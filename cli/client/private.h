@@ -8,8 +8,7 @@
 /* The state of a call in flight. */
 struct attempts {
     struct call *next;
-    char key[33]; /* the Idempotency-Key, or empty */
-    unsigned receipt_refusals;
+    char key[33];   /* the Idempotency-Key, or empty */
     bool omits_key; /* in one attempt, because the cluster cannot take it */
     size_t index;   /* of the endpoint */
     size_t count, unanswered;

@@ -35,6 +35,7 @@ struct upload {
     uint64_t first_failed; /* all records before this one are written, once nothing flies */
     bool has_transactions, needs_fallback;
     bool is_old_cluster;
+    bool lacks_receipts, omits_keys; /* because of cluster.max_deadlines */
     size_t batch_max;
     struct upload_match *match; /* NULL unless this is a search */
     enum upload_search search;
@@ -96,6 +97,9 @@ static void land(struct upload *upload)
             *upload->match = (struct upload_match){true, flight->line, call->verdict};
     } else if (flight->is_transaction && (lacks_transactions(call) || is_too_large(call))) {
         upload->needs_fallback = true;
+    } else if (call->repeat == REPEAT_WITH_KEY && call->verdict.exit != CTL_UNKNOWN &&
+               call_failed_with(call, "too_many_deadlines")) {
+        upload->lacks_receipts = true;
     } else if (upload->exit == CTL_OK) {
         upload->exit = call_report(call);
     }
@@ -113,7 +117,7 @@ static void launch(struct upload *upload)
     call->method = flight->is_transaction ? "POST" : "PUT";
     call->is_text = !flight->is_transaction;
     call->body = slice_of_buf(&flight->batch.body);
-    call->repeat = upload->is_old_cluster ? REPEAT_NEVER : REPEAT_WITH_KEY;
+    call->repeat = upload->is_old_cluster || upload->omits_keys ? REPEAT_NEVER : REPEAT_WITH_KEY;
     if (upload->match != NULL) {
         call->repeat = REPEAT_ALWAYS;
         (void)snprintf(call->header, sizeof(call->header), "%s",
@@ -251,12 +255,18 @@ static struct upload *upload_new(struct client *client, FILE *spool, uint64_t co
     return upload;
 }
 
-static void fall_back_to_puts(struct upload *upload)
+/* Goes on from the first refused record, without what the cluster cannot take. */
+static void fall_back(struct upload *upload)
 {
-    if (upload->exit != CTL_OK || !upload->needs_fallback)
-        return;
-    upload->has_transactions = upload->needs_fallback = false;
-    upload_from(upload, upload->first_failed);
+    while (upload->exit == CTL_OK && (upload->needs_fallback || upload->lacks_receipts)) {
+        if (upload->lacks_receipts)
+            say_warning("the cluster is at cluster.max_deadlines, so the rest of the import has no "
+                        "idempotency keys, and stops if an answer is lost");
+        upload->omits_keys |= upload->lacks_receipts;
+        upload->has_transactions &= !upload->needs_fallback;
+        upload->needs_fallback = upload->lacks_receipts = false;
+        upload_from(upload, upload->first_failed);
+    }
 }
 
 /* Frees it, and returns the exit code. */
@@ -279,7 +289,7 @@ int upload_records(struct client *client, FILE *spool, uint64_t count)
     struct upload *upload = upload_new(client, spool, count, "Importing");
 
     upload_from(upload, 0);
-    fall_back_to_puts(upload);
+    fall_back(upload);
     dkv_assert(upload->exit != CTL_OK || upload->written == count);
     if (upload->exit != CTL_OK)
         say("The import has stopped after %" PRIu64 " of %" PRIu64 " keys. It can be run again.",
@@ -303,7 +313,7 @@ int upload_find(struct client *client, FILE *spool, uint64_t count, enum upload_
         upload_from(upload, upload->first_failed);
     }
     if (search == UPLOAD_FIND_REFUSED)
-        fall_back_to_puts(upload);
+        fall_back(upload);
     else if (search == UPLOAD_FIND_EXISTING && upload->is_old_cluster)
         match_out->is_found = true;
     return upload_finish(upload);

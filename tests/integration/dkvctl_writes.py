@@ -48,10 +48,13 @@ def test_every_retry_has_the_same_key():
         proxy.shutdown()
 
 
-def test_a_lease_can_be_revoked_without_room_for_a_receipt():
+def test_at_max_deadlines_a_put_keeps_its_key_and_revocations_and_imports_pass():
     with Cluster(1, conf="[cluster]\nmax_deadlines = 1\n") as cluster:
         lease = cluster.leader().ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
-        assert "without an Idempotency-Key" in dkvctl.run(cluster.nodes, "lease", "revoke", lease).stderr
+        assert "max_deadlines" in dkvctl.run(cluster.nodes, "--timeout", "5s", "put", "a", "1", code=9).stderr
+        assert "warning" not in dkvctl.run(cluster.nodes, "lease", "revoke", lease).stderr
+        errors = dkvctl.run(cluster.nodes, "--timeout", "5s", "import", "-", stdin=table(range(300))).stderr
+        assert "no idempotency keys" in errors and "Imported 300 keys" in errors, errors
 
 
 def test_a_full_storage_takes_a_delete_with_a_key():

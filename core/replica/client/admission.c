@@ -135,14 +135,19 @@ int client__hold_status(const struct replica *r)
 
 /* --- commands of version 3 --- */
 
-/* The deadlines of writes that are not applied yet count too. */
-static int reserve_deadlines(struct replica *r, struct request_write *write, uint32_t count)
+/* The deadlines of writes that are not applied yet count too.  Deletes and revocations make room, so
+ * their receipts have a reserve. */
+static int reserve_deadlines(struct replica *r, struct request_write *write,
+                             const struct kv_command_traits *traits)
 {
+    enum { RESERVED_RECEIPTS = 10000 };
     uint64_t used = r->state.leases + r->state.receipts;
+    uint64_t limit = r->config.deadlines_max + (traits->adds_data ? 0 : RESERVED_RECEIPTS);
+    uint32_t count = traits->new_deadlines;
 
     if (count == 0 || write->new_deadlines != 0)
         return DKV_OK;
-    if (used + r->client->new_deadlines + count > r->config.deadlines_max)
+    if (used + r->client->new_deadlines + count > limit)
         return REQUEST_EDEADLINES;
     write->new_deadlines = count;
     r->client->new_deadlines += count;
@@ -161,7 +166,7 @@ static int admit_version_3(struct replica *r, struct request_write *write, bool 
         traits.is_leader_only)
         return DKV_EINVAL;
     *sets_deadlines = *sets_deadlines || traits.sets_deadlines;
-    return reserve_deadlines(r, write, traits.new_deadlines);
+    return reserve_deadlines(r, write, &traits);
 }
 
 static bool needs_upgrade(const struct replica *r, const struct request_write *write,
