@@ -83,5 +83,6 @@ struct backup_host node__backup_host(struct node *n)
                                 .check_room = check_room,
                                 .read_founding =
                                     backup->restore_from[0] != '\0' ? read_founding : NULL,
-                                .founding_name = backup->restore_from};
+                                .founding_name = backup->restore_from,
+                                .restores_survivor = true};
 }

@@ -220,6 +220,58 @@ def test_fencing_tokens_rise_through_rebuilds_and_a_restore_says_what_it_drops()
         assert fences[0] < fences[1] < lock(node, "job") < 2 ** 53, fences
 
 
+def recover_alone(node):
+    subprocess.run([os.environ["TEST_DKVD"], "--recover-alone", node.path], input=b"yes\n", check=True,
+                   capture_output=True)
+
+
+def first_fence(node):
+    def attempt():
+        with contextlib.suppress(OSError):
+            return lock(node, "job")
+    node.start()
+    return wait_for(attempt)
+
+
+def test_fencing_tokens_rise_past_those_that_a_survivor_has_missed():
+    with Cluster(3, "lmdb", "[threads]\nworkers = 1\napply = on", tokens=True) as cluster:
+        leader, survivor = cluster.leader(), cluster.follower()
+        token = leader.ask_settled("PUT", "/access/tokens/app", {"rules": ["allow read *"]}).json()["token"]
+        for i in range(8):
+            leader.put(f"k{i}", VALUE, "?ttl=1h")
+        before = survivor.ask_settled("GET", "/kv/k7").headers["ETag"]
+        survivor.stop()
+        missed = max(lock(leader, f"job{i}") for i in range(20))
+        for node in cluster.nodes:
+            node.kill()
+        recover_alone(survivor)
+        assert missed < first_fence(survivor) < 2 ** 53
+        equal(survivor.ask_settled("GET", "/kv/k7", token=token).headers["ETag"], before)
+        survivor.kill()
+        survivor.start()
+        wait_for(survivor.is_ready)
+        equal(len(survivor.ask_settled("GET", "/leases").json()["leases"]), 9)
+
+
+def test_a_survivor_without_room_for_a_restore_serves_and_tries_at_its_next_start():
+    cluster = Cluster(2, "lmdb")
+    survivor, other = cluster.nodes
+    with small_disk(survivor.path), cluster:
+        for i in range(KEYS):
+            survivor.put(f"k{i}", VALUE)
+        survivor.stop()
+        other.kill()
+        recover_alone(survivor)
+        leave_free(survivor.path, 16 * MIB)
+        survivor.start()
+        wait_for(survivor.is_ready)
+        equal(survivor.get("k0"), VALUE)
+        survivor.stop()
+        assert "restore.survivor_failed" in Path(survivor.path + ".log").read_text()
+        os.remove(survivor.path + "/filler")
+        assert first_fence(survivor) > 10 ** 15
+
+
 def test_a_rebuilt_cluster_keeps_the_backups_of_the_lost_one():
     folder = Path(WORK, "shared")
     with Cluster(1, conf=f"[backup]\ndir = {folder}\ninterval = 1h\nkeep = 1") as cluster:

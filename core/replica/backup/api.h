@@ -26,7 +26,7 @@ bool backup__waits_for_view(const struct replica *r);
 void backup__view_restore(const struct replica *r, struct restore_view *view_out);
 
 /* founding.c */
-/* The cluster is founded from a backup, and this node has not applied that. It serves nothing. */
+/* The cluster begins with a restore, of a backup or by a survivor, which this node has not applied. */
 bool backup__awaits_content(const struct replica *r);
 
 /* schedule.c */

@@ -17,7 +17,8 @@ enum { PIECE_BYTES = 1 << 20 };
 
 bool backup__awaits_content(const struct replica *r)
 {
-    return identity__awaits_restore(r) && !replica__cannot_judge(r);
+    return (identity__awaits_restore(r) || survivor__awaits_restore(r)) &&
+           !replica__cannot_judge(r);
 }
 
 int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
@@ -126,7 +127,8 @@ void founding__turn(struct replica *r)
 {
     struct backup_founding *f = &r->backup->founding;
 
-    if (!backup__awaits_content(r) || f->is_active || r->now_us < f->retry_us || !is_up_to_date(r))
+    if (!identity__awaits_restore(r) || replica__cannot_judge(r) || f->is_active ||
+        r->now_us < f->retry_us || !is_up_to_date(r))
         return;
     if (!is_coordinator(r)) {
         f->error[0] = '\0';

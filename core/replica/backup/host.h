@@ -25,6 +25,7 @@ struct backup_host {
     int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,
                          struct dkv_error *err);
     const char *founding_name; /* of that backup, for people */
+    bool restores_survivor;    /* After --recover-alone, revisions continue at wall_clock_us. */
 };
 
 #endif

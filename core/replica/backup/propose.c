@@ -107,7 +107,7 @@ static bool objects(struct replica *r)
     return p->phase == PROPOSAL_NONE;
 }
 
-static bool is_drained(const struct replica *r)
+bool propose__is_drained(const struct replica *r)
 {
     SCRATCH struct raft_status status;
 
@@ -223,7 +223,7 @@ void propose__turn(struct replica *r)
         give_up(r, BACKUP_EREFUSED, "the leader has changed; try again");
         return;
     }
-    if (objects(r) || p->phase == PROPOSAL_SAVING || !is_drained(r))
+    if (objects(r) || p->phase == PROPOSAL_SAVING || !propose__is_drained(r))
         return;
     /* A cluster that is being founded has nothing to save. */
     if (p->phase == PROPOSAL_SAVED || p->order.is_founding) {

@@ -138,6 +138,7 @@ void backup__turn(struct replica *r)
     download__turn(r);
     schedule__turn(r);
     founding__turn(r);
+    survivor__turn(r);
     stage__turn(r);
     upload__turn(r);
     propose__turn(r);
@@ -159,7 +160,7 @@ void backup__view_restore(const struct replica *r, struct restore_view *view_out
 {
     const struct backup_state *b = r->backup;
 
-    view_out->is_founding = backup__awaits_content(r);
+    view_out->is_founding = backup__awaits_content(r) && !survivor__awaits_restore(r);
     if (b->install.entry.index != 0)
         (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->install.stall);
     else if (view_out->is_founding)

@@ -139,7 +139,7 @@ struct backup_order {
     uint64_t tokens_revision; /* as in struct request */
     enum backup_tokens tokens;
     bool has_tokens;
-    bool is_founding; /* It must not replace any content. */
+    bool is_founding; /* The cluster awaits it, so there is nothing to save. */
     uint32_t holders_count;
     raft_id holders[MEMBERS_MAX]; /* They have said just now that they have the file. */
 };
@@ -213,6 +213,13 @@ struct backup_founding {
     char error[400]; /* of the last attempt */
 };
 
+/* The restore of its own content, by the survivor of --recover-alone. */
+struct backup_survivor {
+    struct replica *replica;
+    enum { SURVIVOR_UNDECIDED, SURVIVOR_RESTORING, SURVIVOR_OVER } phase;
+    struct request_backup download, upload; /* One at a time is asked. */
+};
+
 struct backup_state {
     struct list requests; /* that the next turn takes */
     uint64_t opened_us, view_wanted_until_us;
@@ -231,6 +238,7 @@ struct backup_state {
     struct backup_proposal proposal;
     struct backup_install install;
     struct backup_founding founding;
+    struct backup_survivor survivor;
 };
 
 /* state.c */
@@ -314,6 +322,8 @@ void spread__on_drop(struct replica *r, const struct blob *payload);
 bool propose__has_majority(struct replica *r, const struct backup_order *order);
 /* DKV_OK if all members can read a RESTORE, and this cluster takes writes. */
 int propose__check_cluster(const struct replica *r);
+/* The whole log is applied, and nothing else holds back a RESTORE. */
+bool propose__is_drained(const struct replica *r);
 void propose__on_order(struct replica *r, raft_id from, const struct backup_order *order);
 void propose__turn(struct replica *r);
 
@@ -331,6 +341,10 @@ void founding__turn(struct replica *r);
 /* For jobs. DKV_OK if this node's backup.restore_from has the same bytes at that offset. */
 int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
                       struct dkv_error *err);
+
+/* survivor.c */
+bool survivor__awaits_restore(const struct replica *r);
+void survivor__turn(struct replica *r);
 
 /* install.c */
 bool install__is_active(const struct replica *r);

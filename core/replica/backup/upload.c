@@ -16,7 +16,9 @@ _Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the pa
 
 static bool is_founding(const struct replica *r)
 {
-    return r->backup->coordinator.request == &r->backup->founding.request;
+    const struct request_backup *request = r->backup->coordinator.request;
+
+    return request == &r->backup->founding.request || request == &r->backup->survivor.upload;
 }
 
 void upload__end(struct replica *r, int status, const char *why)
