@@ -77,6 +77,8 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_PEER] = {"peer", TYPE_TEXT, "HOST:PORT",
         .help = "The address at which the other nodes reach it."},
     [FLAG_LEARNER] = {"learner", TYPE_SWITCH, .help = "Keep it a learner, which does not vote."},
+    [FLAG_IGNORE_ROOM] = {"ignore-room", TYPE_SWITCH,
+        .help = "Import keys that are not expected to fit. The import may stop midway."},
     [FLAG_FORCE] = {"force", TYPE_SWITCH,
         .help = "Skip the check that a quorum remains reachable. This can stop the cluster."},
     [FLAG_WITH_TOKENS] = {"with-tokens", TYPE_SWITCH,
@@ -172,7 +174,7 @@ const struct command commands[] = {
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
-     .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN),
+     .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN) | FLAG(IGNORE_ROOM),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
                 "key and value, or the JSON of consul kv export or etcdctl get -w json. The whole "

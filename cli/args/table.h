@@ -42,6 +42,7 @@ enum flag_id {
     FLAG_WATCH,
     FLAG_PEER,
     FLAG_LEARNER,
+    FLAG_IGNORE_ROOM,
     FLAG_FORCE,
     FLAG_WITH_TOKENS,
     FLAG_USER,

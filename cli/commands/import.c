@@ -30,7 +30,7 @@ struct import {
     FILE *spool; /* NULL with --dry-run */
     int spool_error;
     struct extreme longest_key, longest_value;
-    uint64_t bytes;
+    struct kv_footprint footprint;
     bool has_control_keys;
     struct progress progress;
 };
@@ -66,7 +66,7 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
         set_extreme(&import->longest_key, key, 0, line);
     if (value.len > import->longest_value.value_len)
         set_extreme(&import->longest_value, key, value.len, line);
-    import->bytes += room_record_bytes(key, value);
+    room_add_record(&import->footprint, key.len, value.len);
     import->has_control_keys |= slice_find_control(key) != NULL;
     progress_update(&import->progress, reader->source.bytes_read);
     return import->spool == NULL || spool_write(import->spool, key, value, line) ||
@@ -176,8 +176,9 @@ static bool is_known_empty(const json_t *survey)
 static int check_content(struct import *import)
 {
     struct client *client = &import->ctl->client;
-    json_t *survey = import->bytes > SURVEY_ABOVE_BYTES ? survey_take(client) : NULL;
-    int exit = room_check(client, survey, import->spool, import->reader.count, import->bytes);
+    uint64_t bytes = import->footprint.key_bytes + import->footprint.value_bytes;
+    json_t *survey = bytes > SURVEY_ABOVE_BYTES ? survey_take(client) : NULL;
+    int exit = room_check(client, survey, import->spool, &import->footprint);
 
     if (exit == CTL_OK && !is_known_empty(survey))
         exit = warn_of_leased_keys(import);

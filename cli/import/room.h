@@ -3,13 +3,14 @@
 #define CLI_IMPORT_ROOM_H
 
 #include "cli/client/client.h"
+#include "kv/files/footprint.h"
 
-/* The least that a storage needs for a record. */
-uint64_t room_record_bytes(struct dkv_slice key, struct dkv_slice value);
+void room_add_record(struct kv_footprint *sum, size_t key_len, size_t value_len);
 
-/* Borrows the result of survey_take, or NULL; `bytes` is the sum of room_record_bytes.  It refuses only what cannot fit,
- * and warns of what may not.  Returns the exit code, and has said why. */
-int room_check(struct client *client, const json_t *survey, FILE *spool, uint64_t count,
-               uint64_t bytes);
+/* Borrows the result of survey_take, or NULL; `all` sums the records of the spool.  It refuses what is
+ * not expected to fit, unless --ignore-room is given, and warns of what may not.  Returns the exit
+ * code, and has said why. */
+int room_check(struct client *client, const json_t *survey, FILE *spool,
+               const struct kv_footprint *all);
 
 #endif

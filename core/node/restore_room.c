@@ -12,8 +12,7 @@ enum {
     MIB = 1 << 20,
     /* What each record takes besides its key and value. */
     SNAPSHOT_OVERHEAD = 8,
-    MEMORY_OVERHEAD = 64,
-    SERVER_OVERHEAD = 160
+    MEMORY_OVERHEAD = 64
 };
 
 struct storage_sizes {
@@ -102,11 +101,10 @@ static int check_durable(const struct restore_room *room, const struct storage_s
     return status == DKV_OK ? check_disk(room->data_dir, file_bytes, err) : status;
 }
 
-/* Redis has each key twice, and its allocator rounds sizes up by as much as a quarter. */
 static int check_server(const struct storage_sizes *sizes, const struct kv_footprint *content,
                         struct dkv_error *err)
 {
-    uint64_t needed = (size_with(content, SERVER_OVERHEAD) + content->key_bytes) / 4 * 5;
+    uint64_t needed = kv_footprint_in_server(content);
 
     if (sizes->limit == 0 || sizes->used + needed <= sizes->limit)
         return DKV_OK;

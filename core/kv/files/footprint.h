@@ -27,4 +27,12 @@ static inline void kv_footprint_add(struct kv_footprint *sum, uint64_t key_len, 
     sum->leaf_bytes += node;
 }
 
+/* Redis has each key twice, and its allocator rounds sizes up by as much as a quarter. */
+static inline uint64_t kv_footprint_in_server(const struct kv_footprint *sum)
+{
+    enum { RECORD_OVERHEAD = 160 };
+
+    return (2 * sum->key_bytes + sum->value_bytes + sum->records * RECORD_OVERHEAD) / 4 * 5;
+}
+
 #endif
