@@ -42,10 +42,15 @@ static void on_done(struct request *request)
     e->was_refused = request->status == DKV_ENOSPC || request->status == DKV_ENOTSUP;
 }
 
-/* The reserve of a full log is kept for the entries that are needed. */
+/* Like a delete, the entry may use the reserve of a full log. */
+static bool has_room(const struct replica *r)
+{
+    return !replica__lacks_reserve(r) && !r->storage_is_full;
+}
+
 static bool may_propose(const struct replica *r)
 {
-    return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && !replica__lacks_space(r) &&
+    return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && has_room(r) &&
            !replica_is_fenced(r) && !r->is_stopping && !replica__cannot_judge(r);
 }
 
@@ -114,7 +119,7 @@ static void ask_first_barrier(struct replica *r)
 /* A cluster that cannot take the entry must still answer reads. */
 static bool will_leave_floor(const struct replica *r)
 {
-    return !r->client->empty_txn.was_refused && !replica__lacks_space(r) && !replica_is_fenced(r) &&
+    return !r->client->empty_txn.was_refused && has_room(r) && !replica_is_fenced(r) &&
            (r->leader == 0 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
 }
 

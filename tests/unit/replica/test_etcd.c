@@ -134,6 +134,29 @@ static void test_a_read_after_a_restart_is_above_the_floor(void **state)
     assert_int_equal(replicas_view(all, leader).revision, revision + 1);
 }
 
+static void test_the_revision_moves_although_the_logs_are_full(void **state)
+{
+    static char value[20000];
+    struct replicas *all = *state;
+    uint32_t leader = start_with_etcd(all), n = (leader + 1) % 3;
+    struct client_write w = {0};
+
+    memset(value, 'x', sizeof(value) - 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        fs_mem_set_capacity(all->nodes[i].fs, 1);
+        all->nodes[i].is_sync_failing = true;
+    }
+    for (int i = 0; i < 400 && w.write.head.status == DKV_OK; i++) {
+        replicas_write(all, leader, &w, "k", value);
+        replicas_run(all, T_US / 4);
+    }
+    assert_answer(&w, DKV_ENOSPC);
+    restart(all, n);
+    replicas_run(all, 5 * T_US);
+    assert_true(replicas_view(all, n).is_disk_full);
+    assert_int_equal(replicas_view(all, n).revision, floor_of(all, n) + 1);
+}
+
 static void test_the_revision_moves_after_a_snapshot(void **state)
 {
     struct replicas *all = *state;
@@ -262,6 +285,7 @@ int main(void)
         DURABLE(test_the_header_follows_the_leader),
         DURABLE(test_each_node_knows_the_urls),
         DURABLE(test_a_read_after_a_restart_is_above_the_floor),
+        DURABLE(test_the_revision_moves_although_the_logs_are_full),
         BOTH(test_the_revision_moves_after_a_snapshot),
         BOTH(test_a_restore_raises_the_term_and_moves_the_revision),
         DURABLE(test_a_read_does_not_depend_on_the_entry),
