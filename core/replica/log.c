@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/client/api.h"
 #include "replica/internal.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -195,7 +196,7 @@ void replica__reset_log(struct replica *r, raft_index index, raft_term term, con
 void replica_seal(struct replica *replica)
 {
     /* The seal also tells the next start that a durable storage has all that the node has shown. */
-    if (!replica->is_failed &&
+    if (!replica->is_failed && !client__may_lack_entries(replica) &&
         !(replica->config.storage_is_durable && replica__is_behind_itself(replica)))
         wal_seal(replica->wal);
 }

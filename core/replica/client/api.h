@@ -29,6 +29,9 @@ void replica__cancel_writes(struct replica *r);
 bool client__holds_all_writes(const struct replica *r); /* if it leads */
 
 /* empty_txn.c */
+void client__note_start(struct replica *r, bool was_sealed);
+/* After a crash, until a barrier has passed: etcd's clients may have seen more than the log has. */
+bool client__may_lack_entries(const struct replica *r);
 void client__propose_empty_txn(struct replica *r); /* in each turn; only if one is needed */
 /* Sets the flags of the node header, at the start and after each turn. */
 void client__publish_readiness(const struct replica *r);

@@ -97,18 +97,37 @@ static void leave_floor(struct replica *r)
     }
 }
 
+void client__note_start(struct replica *r, bool was_sealed)
+{
+    /* A node that is alone commits only what its own log has. */
+    r->client->empty_txn.may_lack_entries =
+        serves_etcd(r) && !was_sealed && !replica__is_alone(&r->config);
+}
+
+bool client__may_lack_entries(const struct replica *r)
+{
+    return r->client->empty_txn.may_lack_entries;
+}
+
 static void on_first_barrier(struct request *request)
 {
-    container_of(request, struct empty_txn, first_barrier.head)->first_barrier_state =
-        FIRST_BARRIER_OVER;
+    struct empty_txn *e = container_of(request, struct empty_txn, first_barrier.head);
+
+    if (request->status == DKV_OK)
+        e->may_lack_entries = false;
+    e->first_barrier_state = e->may_lack_entries ? FIRST_BARRIER_DUE : FIRST_BARRIER_OVER;
 }
 
 /* An entry can be applied before the local log has it, so after a crash the log may end below what
- * was shown.  A node that finds no leader has to go by its log. */
+ * was shown.  Then only a leader can tell, and the barrier is repeated until one does. */
 static void ask_first_barrier(struct replica *r)
 {
     struct empty_txn *e = &r->client->empty_txn;
 
+    if (e->first_barrier_state != FIRST_BARRIER_DUE || r->is_stopping ||
+        r->now_us < e->barrier_retry_us)
+        return;
+    e->barrier_retry_us = r->now_us + r->config.heartbeat_us;
     e->first_barrier_state = FIRST_BARRIER_ASKED;
     e->first_barrier =
         (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_first_barrier},
@@ -145,8 +164,7 @@ void client__propose_empty_txn(struct replica *r)
 {
     if (!serves_etcd(r))
         return;
-    if (r->client->empty_txn.first_barrier_state == FIRST_BARRIER_DUE && !r->is_stopping)
-        ask_first_barrier(r);
+    ask_first_barrier(r);
     if (r->leader != 0)
         leave_floor(r);
 }

@@ -20,6 +20,8 @@ struct tokens_news {
 struct empty_txn {
     struct request_barrier first_barrier;
     enum { FIRST_BARRIER_DUE, FIRST_BARRIER_ASKED, FIRST_BARRIER_OVER } first_barrier_state;
+    uint64_t barrier_retry_us;
+    bool may_lack_entries;
     uint64_t revision; /* of the last one that was committed */
     bool was_refused;  /* for a reason that may last */
     struct request_write write;

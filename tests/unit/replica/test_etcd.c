@@ -134,6 +134,21 @@ static void test_a_read_after_a_restart_is_above_the_floor(void **state)
     assert_int_equal(replicas_view(all, leader).revision, revision + 1);
 }
 
+/* The storage has all of the log, but an entry beyond its end may have been applied. */
+static void test_only_a_leader_confirms_the_log_after_a_crash(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n = (start_with_etcd(all) + 1) % 3;
+
+    replicas_cut(all, n, true);
+    restart(all, n);
+    replicas_run(all, 20 * T_US);
+    assert_true(headers[n].is_behind);
+    replicas_cut(all, n, false);
+    replicas_run(all, 5 * T_US);
+    assert_false(headers[n].is_behind);
+}
+
 static void test_the_revision_moves_although_the_logs_are_full(void **state)
 {
     static char value[20000];
@@ -285,6 +300,7 @@ int main(void)
         DURABLE(test_the_header_follows_the_leader),
         DURABLE(test_each_node_knows_the_urls),
         DURABLE(test_a_read_after_a_restart_is_above_the_floor),
+        DURABLE(test_only_a_leader_confirms_the_log_after_a_crash),
         DURABLE(test_the_revision_moves_although_the_logs_are_full),
         BOTH(test_the_revision_moves_after_a_snapshot),
         BOTH(test_a_restore_raises_the_term_and_moves_the_revision),
