@@ -160,6 +160,7 @@ void service_header(const struct service *service, struct service_header *header
     header_out->cluster_id = header->cluster_id;
     header_out->member_id = header->member_id;
     header_out->leader_id = header->leader_id;
+    header_out->leader_lost_us = header->leader_lost_us;
     header_out->term = header->term;
 }
 

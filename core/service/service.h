@@ -45,7 +45,8 @@ uint32_t service_value_max(const struct service *service);
 struct service_header {
     uint64_t cluster_id; /* the low half of the cluster's id */
     uint64_t member_id;
-    uint64_t leader_id; /* 0 if none is known */
+    uint64_t leader_id;      /* 0 if none is known */
+    uint64_t leader_lost_us; /* 0 if there has been none */
     uint64_t term; /* Raft's, plus what restores have added to the revision, so it never falls */
 };
 void service_header(const struct service *service, struct service_header *header_out);

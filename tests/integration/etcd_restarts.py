@@ -3,6 +3,7 @@ import concurrent.futures
 import importlib
 import subprocess
 import sys
+import time
 
 import nodes
 from nodes import equal, wait_for
@@ -15,6 +16,9 @@ GET = {"key": b"k", "serializable": True}
 LOCAL_CALLS = [("Range", GET), ("Range", {**GET, "range_end": b"l"}), ("Txn", {"success": [{"request_range": GET}]}),
                ("Status", {}), ("Alarm", {}), ("AuthStatus", {}), ("MemberList", {})]
 END = client.Status(0, "")
+NO_LEADER = client.etcd_error(14, "no leader")
+HASLEADER = {"Grpc-Metadata-Hasleader": "true"}
+IMPATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 2s\n"
 
 
 class Cluster(nodes.Cluster):
@@ -84,6 +88,20 @@ def test_revisions_after_a_stop_and_a_crash_on_lmdb():
 
 def test_revisions_after_a_stop_and_a_crash_in_memory_with_threads():
     restart_all("trie", THREADS)
+
+
+def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
+    def is_refused():
+        # Longer than the interval of the sweeps, which end when there is no call.
+        time.sleep(1)
+        with client.Gateway(node.etcd, HASLEADER) as gateway:
+            return gateway.outcome("Range", **GET) == NO_LEADER
+
+    with Cluster(2, "lmdb", IMPATIENT) as cluster:
+        node, other = cluster.nodes
+        revision_of(node, "Range", **GET)
+        other.kill()
+        wait_for(is_refused)
 
 
 def test_a_restore_ends_the_response_of_a_watch():

@@ -26,14 +26,10 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
 {
     struct etcd_server *server = arg;
-    struct service_header header;
 
     (void)fd;
     (void)what;
     server->now_us = server->clock_us();
-    service_header(server->service, &header);
-    if (header.leader_id != 0)
-        server->leader_us = server->now_us;
     /* The time for reading the last progress notices begins when all are written. */
     if (server->draining_us != 0 && service_watch_count(server->service) > 0)
         server->draining_us = server->now_us;
@@ -53,6 +49,7 @@ static struct etcd_server *open_server(const struct etcd_config *config,
     server->api = config->api;
     server->routes = &etcd_routes;
     server->clock_us = config->clock_us;
+    server->opened_us = config->clock_us();
     server->limits = config->limits;
     server->turn = evtimer_new(config->base, on_turn, server);
     server->sweep = evtimer_new(config->base, on_sweep, server);

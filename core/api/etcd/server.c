@@ -26,20 +26,18 @@ void etcd_server_arm_sweep(struct etcd_server *server)
 void etcd_server_want_sweep(struct etcd_server *server)
 {
     server->now_us = server->clock_us();
-    if (evtimer_pending(server->sweep, NULL))
-        return;
-    server->leader_us = server->now_us;
-    etcd_server_arm_sweep(server);
+    if (!evtimer_pending(server->sweep, NULL))
+        etcd_server_arm_sweep(server);
 }
 
 bool etcd_server_is_leaderless(const struct etcd_server *server)
 {
     uint64_t max_us = server->limits.leaderless_max_us;
     struct service_header header;
+    uint64_t since_us;
 
-    if (server->now_us - server->leader_us <
-        (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US))
-        return false;
     service_header(server->service, &header);
-    return header.leader_id == 0;
+    since_us = header.leader_lost_us != 0 ? header.leader_lost_us : server->opened_us;
+    return header.leader_id == 0 &&
+           server->now_us >= since_us + (max_us > LEADERLESS_MIN_US ? max_us : LEADERLESS_MIN_US);
 }

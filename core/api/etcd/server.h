@@ -32,8 +32,8 @@ struct etcd_server {
     uint64_t (*clock_us)(void);
     struct etcd_limits limits;
     struct event *turn, *sweep;
-    uint64_t now_us;      /* when the newest input or sweep began */
-    uint64_t leader_us;   /* when a sweep last found a leader */
+    uint64_t now_us; /* when the newest input or sweep began */
+    uint64_t opened_us;
     uint64_t draining_us; /* since when the node stops; 0: it does not */
 
     /* rpc.c */

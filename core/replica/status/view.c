@@ -134,6 +134,8 @@ void status__publish_header(const struct replica *r)
     /* A new cluster of the same members has the same id, and its terms begin at 1.  Patroni refuses
      * a term that has fallen, so a restore must raise this one above that of the old cluster. */
     header->term = r->term + r->state.base;
+    if (r->leader == 0 && header->leader_id != 0)
+        header->leader_lost_us = r->now_us;
     header->leader_id = r->leader;
 }
 
