@@ -104,6 +104,33 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
         wait_for(is_refused)
 
 
+def test_a_node_that_starts_without_a_quorum():
+    with Cluster(2, "lmdb", IMPATIENT) as cluster:
+        node, other = cluster.nodes
+        shown = revision_of(node, "Put", key=b"k")
+        other.kill()
+        node.kill()
+        node.start()
+        outcome(node, "MemberList")
+        with client.Grpc(node.etcd) as patient, client.Gateway(node.etcd, HASLEADER) as strict:
+            stream = patient.watch(key=b"k", start_revision=shown + 1)
+            equal(strict.watch(key=b"k").receive(), NO_LEADER)
+            status = patient.call("Status")
+            equal((status.header.revision, status.leader), (0, 0))
+            equal(patient.outcome("Range", **GET), NO_LEADER)
+            cluster.start()
+            assert stream.receive().created
+            node.put("k", "back")
+            equal(stream.receive().events[0].kv.value, b"back")
+
+        # After an orderly stop it has all that it has shown.  This revision has no events to lose.
+        shown = revision_of(node, "DeleteRange", key=b"absent")
+        other.kill()
+        node.stop()
+        node.start()
+        assert revision_of(node, "Range", **GET) >= shown
+
+
 def test_a_restore_ends_the_response_of_a_watch():
     with Cluster(3, "lmdb", THREADS) as cluster:
         node = cluster.follower()

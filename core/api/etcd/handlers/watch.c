@@ -450,6 +450,15 @@ static void retry_next_turn(struct rpc *rpc)
     service_defer(&rpc->op, retry_request);
 }
 
+/* A watch waits for a leader as long as it takes.  The sweep ends a stream that requires one. */
+static void on_settled(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+
+    rpc_note_progress(rpc);
+    retry_request(op, status == DKV_EUNCERTAIN && rpc->server->draining_us == 0 ? DKV_OK : status);
+}
+
 static void on_barrier(struct service_op *op, int status)
 {
     struct stream *s = rpc_of(op)->state;
@@ -465,7 +474,7 @@ static bool start_or_wait(struct stream *s, const Pb__WatchCreate *request, stru
     struct rpc *rpc = s->rpc;
 
     if (!service_is_settled(rpc->op.service)) {
-        service_await_settled(&rpc->op, retry_request);
+        service_await_settled(&rpc->op, on_settled);
     } else if (rpc->input_taken > s->barrier_input) {
         s->asked_input = rpc->input_received;
         service_try_barrier(&rpc->op, on_barrier);

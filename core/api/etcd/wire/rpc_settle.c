@@ -13,13 +13,21 @@ static bool needs_revision(const struct rpc_method *method)
            protobuf_c_message_descriptor_get_field_by_name(method->response, "header") != NULL;
 }
 
+/* Status and Authenticate matter most on a node in trouble, so they go without a revision there. */
+static bool may_omit_revision(const struct rpc_method *method)
+{
+    return !method->is_data && method->needs != NEEDS_LEASES;
+}
+
 static void on_settled(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
     struct service_header header;
 
     service_header(op->service, &header);
-    if (status == DKV_EUNCERTAIN && header.leader_id == 0)
+    if (may_omit_revision(rpc->method))
+        status = DKV_OK;
+    else if (status == DKV_EUNCERTAIN && header.leader_id == 0)
         status = DKV_EUNAVAIL;
     if (rpc__is_past_deadline(rpc))
         rpc__end_for_deadline(rpc);
@@ -29,7 +37,8 @@ static void on_settled(struct service_op *op, int status)
 
 void rpc__handle_when_settled(struct rpc *rpc)
 {
-    if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method))
+    if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method) ||
+        (may_omit_revision(rpc->method) && etcd_server_is_leaderless(rpc->server)))
         rpc->method->handle(rpc);
     else
         service_await_settled(&rpc->op, on_settled);
