@@ -26,7 +26,7 @@ uint64_t service_compacted_revision(const struct service *service)
     return history_compacted(service_history(service));
 }
 
-bool service_is_settled(const struct service *service)
+bool service_may_show(const struct service *service, uint64_t revision)
 {
     const struct node_header *header = service->backend->header;
 
@@ -34,8 +34,12 @@ bool service_is_settled(const struct service *service)
         return true;
     if (header->is_behind)
         return false;
-    return !header->leaves_floor ||
-           service_newest_revision(service) > history_reset_floor(service_history(service));
+    return !header->leaves_floor || revision > history_reset_floor(service_history(service));
+}
+
+bool service_is_settled(const struct service *service)
+{
+    return service_may_show(service, service_newest_revision(service));
 }
 
 /* --- listeners --- */

@@ -25,6 +25,8 @@ uint64_t service_compacted_revision(const struct service *service);
 /* Whether etcd's clients may be given the newest revision: the node has shown no later one, and a
  * watch can begin with it.  That takes a moment after a start, a snapshot or a restore. */
 bool service_is_settled(const struct service *service);
+/* The same for a revision that a read has chosen. */
+bool service_may_show(const struct service *service, uint64_t revision);
 
 /* Caller-owned.  Look at the window after service_listen, because only later moves are reported. */
 struct service_listener {

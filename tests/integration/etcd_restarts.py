@@ -131,6 +131,28 @@ def test_a_node_that_starts_without_a_quorum():
         assert revision_of(node, "Range", **GET) >= shown
 
 
+def catch_up_by_snapshot(cluster):
+    leader, node = cluster.leader(), cluster.follower()
+    shown = revision_of(node, "Put", key=b"k")
+    node.pause()
+    for _ in range(60):
+        leader.put("k", bytes(400_000))
+    calls = [(name, fields) for get in ({"key": b"k"}, {"key": b"k", "range_end": b"l"})
+             for name, fields in (("Range", get), ("Txn", {"success": [{"request_range": get}]}))]
+    with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+        reads = [pool.submit(revision_of, node, name, **fields) for name, fields in calls]
+        node.resume()
+    stream = watch(node, start_revision=min(read.result() for read in reads))
+    node.put("k", "")
+    assert stream.receive().events
+    return watch(node, start_revision=shown).receive().canceled
+
+
+def test_reads_that_a_snapshot_overtakes():
+    with Cluster(3, "trie", "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\ncatch_up_size = 0\n") as cluster:
+        wait_for(lambda: catch_up_by_snapshot(cluster), "a snapshot")
+
+
 def test_a_restore_ends_the_response_of_a_watch():
     with Cluster(3, "lmdb", THREADS) as cluster:
         node = cluster.follower()

@@ -4,6 +4,7 @@
 
 #include "api/etcd/methods.h"
 #include "service/leases.h"
+#include "service/revisions.h"
 #include "service/rights.h"
 
 enum { TTL_MIN_S = 2, MS_PER_S = 1000, BATCH_MAX = 4096, RENEWALS_MAX = 12288 };
@@ -218,7 +219,8 @@ static void on_read(struct service_op *op, int status)
 
     if (lease->lacks_memory)
         status = DKV_ENOMEM;
-    if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status))
+    if (!rpc_goes_on(rpc, status == SERVICE_ENO_LEASE ? DKV_OK : status) ||
+        !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
         return;
     response = response_for(rpc, 0, &header);
     response.ttl = status == DKV_OK ? (int64_t)(lease->base.remaining_ms / MS_PER_S) : -1;
@@ -257,7 +259,8 @@ static void on_listed(struct service_op *op, int status)
     const struct lease *lease = rpc->state;
     Pb__Header header;
 
-    if (!rpc_goes_on(rpc, lease->lacks_memory ? DKV_ENOMEM : status))
+    if (!rpc_goes_on(rpc, lease->lacks_memory ? DKV_ENOMEM : status) ||
+        !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
         return;
     response.header = rpc_header(rpc, 0, &header);
     rpc_send(rpc, &response, lease->items);

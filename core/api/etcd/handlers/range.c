@@ -214,7 +214,7 @@ static void on_readable(struct service_op *op, int status)
     if (status == DKV_OK && request->revision > 0 &&
         (uint64_t)request->revision < service_compacted_revision(op->service))
         status = SERVICE_ECOMPACTED;
-    if (!rpc_goes_on(read->rpc, status))
+    if (!rpc_goes_on(read->rpc, status) || !rpc_read_goes_on(read->rpc, op->revision))
         return;
     read->newest = op->revision;
     read->revision = request->revision > 0 ? (uint64_t)request->revision : op->revision;
@@ -315,6 +315,8 @@ static void on_got(struct service_op *op, int status)
         begin(rpc, SERVICE_STALE);
         return;
     }
+    if (!rpc_read_goes_on(rpc, op->revision))
+        return;
     (void)etcd_key_value(message_slice(request->key), op->record, &kv);
     response.header = rpc_header(
         rpc, op->record->revision > op->revision ? op->record->revision : op->revision, &header);

@@ -264,6 +264,8 @@ static void on_done(struct service_op *op, int status)
         status = etcd_results_error(t->request.results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, t->request.result.revision, status)))
         return;
+    if (!op->is_write && !rpc_read_goes_on(rpc, t->request.result.revision))
+        return;
     rpc_set_state_bytes(rpc, t->bytes);
     complete_steps(rpc);
 }

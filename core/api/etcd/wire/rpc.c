@@ -421,7 +421,9 @@ static void run(struct rpc *rpc)
         rpc->transport->turn(rpc);
     if (rpc->has_ended || !rpc_goes_on(rpc, DKV_OK))
         return;
-    if (rpc->awaits_room && !rpc_is_output_full(rpc)) {
+    if (rpc->must_restart) {
+        rpc__restart(rpc);
+    } else if (rpc->awaits_room && !rpc_is_output_full(rpc)) {
         rpc->awaits_room = false;
         rpc__set_in_flight(rpc, rpc->is_busy);
         rpc_note_progress(rpc);

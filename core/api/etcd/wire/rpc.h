@@ -100,6 +100,7 @@ struct rpc {
 
     enum grpc_code code; /* once has_ended */
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
+    bool must_restart;
     enum service_credentials_kind secret_kind;
     size_t secret_len;
     struct buf input; /* that waits, from input_offset on */
@@ -169,6 +170,9 @@ void rpc_detach(struct rpc *rpc);
 void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks);
 /* First in each done() of the service.  False: the call has ended, now or before. */
 bool rpc_goes_on(struct rpc *rpc, int status);
+/* After that, for a read that has its revision.  False: a snapshot or a restore has overtaken it, so
+ * no watch could begin there.  Its state is then freed, and the handler gets the request again. */
+bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision);
 /* The error that a status means for this call. */
 struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
 /* DKV_OK ends a stream. */
@@ -228,6 +232,7 @@ void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 
 void rpc__take_input(struct rpc *rpc);
 void rpc__handle_when_settled(struct rpc *rpc);
+void rpc__restart(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);
 bool rpc__is_past_deadline(const struct rpc *rpc);
 void rpc__end_for_deadline(struct rpc *rpc);

@@ -1,4 +1,6 @@
 /* Requests wait here while the node has no revision that it may put into a header. */
+#include <stdlib.h>
+
 #include "api/etcd/wire/rpc.h"
 #include "service/revisions.h"
 
@@ -42,4 +44,31 @@ void rpc__handle_when_settled(struct rpc *rpc)
         rpc->method->handle(rpc);
     else
         service_await_settled(&rpc->op, on_settled);
+}
+
+void rpc__restart(struct rpc *rpc)
+{
+    /* A get is answered before the storage has let go of the op. */
+    if (rpc->op.is_held) {
+        rpc_schedule(rpc);
+        return;
+    }
+    rpc->must_restart = false;
+    if (rpc->hooks != NULL && rpc->hooks->fini != NULL)
+        rpc->hooks->fini(rpc);
+    free(rpc->state);
+    rpc->state = NULL;
+    rpc->hooks = NULL;
+    rpc_set_state_bytes(rpc, 0);
+    service_await_settled(&rpc->op, on_settled);
+}
+
+bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision)
+{
+    dkv_assert(!rpc->op.is_write && !rpc->has_ended && !rpc->has_begun_response);
+    if (service_may_show(rpc->op.service, revision))
+        return true;
+    rpc->must_restart = true;
+    rpc_schedule(rpc);
+    return false;
 }
