@@ -117,6 +117,21 @@ def closed_window(node):
 
 
 @check("flow")
+def large_windows(node):
+    """long requests need no round trip for their window, unless calls of their connection wait"""
+    long = put(b"large", 400_000)
+    with Connection(node.address) as connection:
+        small = connection.first_window()
+        equal(connection.call("Put", long).status(), OK)
+        connection.read_until(lambda: connection.first_window() >= len(long))
+        streams = [connection.open("Put", long[:100_000], end=False) for _ in range(2)]
+        connection.read_until(lambda: connection.first_window() == small)
+        for stream in streams:
+            connection.send(stream, long[100_000:], end=True)
+            equal(connection.finish(stream).status(), OK)
+
+
+@check("flow")
 def padding(node):
     """the padding of frames does not use up a request's window"""
     padded, data = 8, put(b"padded", 30_000)

@@ -80,9 +80,12 @@ class Connection:
     def grant(self, number, size):
         self.write(frame(WINDOW_UPDATE, 0, number, struct.pack(">I", size)))
 
+    def first_window(self):
+        return (self.settings or {}).get(INITIAL_WINDOW_SIZE, WINDOW_DEFAULT)
+
     def opening(self, name, headers=None):
         """A new stream and the frames that open it. A header whose value is None is left out."""
-        stream = Stream(2 * len(self.streams) + 1, name, self.settings.get(INITIAL_WINDOW_SIZE, WINDOW_DEFAULT))
+        stream = Stream(2 * len(self.streams) + 1, name, self.first_window())
         self.streams[stream.number] = stream
         headers = {":method": "POST", ":scheme": "http", ":path": METHODS[name].path, ":authority": self.address,
                    "content-type": "application/grpc", "te": "trailers", **(headers or {})}
@@ -138,7 +141,10 @@ class Connection:
     def take(self, kind, flags, number, payload):
         stream = self.streams.get(number)
         if kind == SETTINGS and not flags & ACK:
+            before = self.first_window()
             self.settings = {**(self.settings or {}), **dict(struct.iter_unpack(">HI", payload))}
+            for each in self.streams.values():
+                each.window += self.first_window() - before
             self.write(frame(SETTINGS, ACK, 0))
         elif kind == PING and flags & ACK:
             self.pongs += 1

@@ -54,6 +54,7 @@ struct etcd_server {
     size_t gateway_unsent_bytes; /* as last counted */
 
     /* grpc.c */
+    size_t large_windows; /* connections that have them */
     struct list connections, dirty;
     struct list unparsed; /* connections whose input waits for a turn */
     struct nghttp2_session_callbacks *callbacks;

@@ -11,6 +11,9 @@
 enum {
     STREAMS_MAX = 4096,
     CONNECTION_WINDOW_BYTES = 4 << 20,
+    LARGE_WINDOW_BYTES = 1 << 20,
+    /* Each can fill its connection's window before it learns that its calls have to wait. */
+    LARGE_WINDOW_CONNECTIONS = 16,
     WRITES_PER_FLUSH = 4,
     FLUSH_US = 5 * 1000,
     CLOSES_PER_SWEEP = 256,
@@ -22,6 +25,37 @@ enum {
     QUEUED_FRAMES_MAX = 1024
 };
 
+/* --- the first window of streams --- */
+
+/* A small one keeps waiting calls small, but costs a long request a round trip.  So a connection with
+ * long requests has a large one while none of its calls waits.  Calls count on the small one only. */
+static void set_large_windows(struct grpc_connection *c, bool is_large)
+{
+    const nghttp2_settings_entry size = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                         is_large ? LARGE_WINDOW_BYTES : RPC_FIRST_WINDOW_BYTES};
+
+    dkv_assert(is_large != c->has_large_windows);
+    (void)nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, &size, 1);
+    c->unacked_settings++;
+    c->server->large_windows += (size_t)is_large - (size_t)c->has_large_windows;
+    c->has_large_windows = is_large;
+}
+
+static bool has_waiting_calls(const struct grpc_connection *c)
+{
+    return !list_is_empty(&c->share.for_bytes.calls) || !list_is_empty(&c->share.for_slot.calls);
+}
+
+static void offer_large_windows(struct grpc_connection *c)
+{
+    if (c->wants_large_windows && !c->has_large_windows && c->unacked_settings == 0 &&
+        !has_waiting_calls(c) && c->server->large_windows < LARGE_WINDOW_CONNECTIONS) {
+        set_large_windows(c, true);
+        grpc__mark(c);
+    }
+    c->wants_large_windows = false;
+}
+
 /* --- the end of a connection --- */
 
 static void free_connection(struct grpc_connection *c)
@@ -29,6 +63,7 @@ static void free_connection(struct grpc_connection *c)
     while (!list_is_empty(&c->rpcs))
         rpc_detach(container_of(c->rpcs.next, struct rpc, in_channel));
     rpc_count_held(&c->held_bytes, 0);
+    c->server->large_windows -= c->has_large_windows;
     nghttp2_session_del(c->session);
     list_remove(&c->link);
     list_remove(&c->in_dirty);
@@ -93,6 +128,8 @@ static void flush_connection(struct grpc_connection *c)
 {
     bool is_full = true;
 
+    if (c->has_large_windows && has_waiting_calls(c))
+        set_large_windows(c, false);
     for (int i = 0; i < WRITES_PER_FLUSH && is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH; i++) {
         if (!take_frames(c)) {
             close_connection(c);
@@ -216,6 +253,7 @@ void grpc_take_over(void *server, struct http_tunnel *tunnel, struct bufferevent
     c->server = server;
     c->tunnel = tunnel;
     c->bev = bev;
+    c->unacked_settings = 1;
     list_init(&c->in_dirty);
     list_init(&c->in_unparsed);
     list_init(&c->rpcs);
@@ -266,6 +304,7 @@ void grpc_sweep(struct etcd_server *server)
         struct grpc_connection *c = container_of(at, struct grpc_connection, link);
 
         next = at->next;
+        offer_large_windows(c);
         if (!is_overdue(c) || closed == CLOSES_PER_SWEEP)
             continue;
         closed++;

@@ -48,6 +48,9 @@ struct grpc_connection {
     struct grpc_headers headers;
     bool has_settings;        /* The client has sent its preface. */
     bool is_paused;           /* Input waits, or the client does not read. */
+    bool wants_large_windows; /* A stream has outgrown its first window since the last sweep. */
+    bool has_large_windows;
+    unsigned unacked_settings;
     uint64_t active_us;       /* when it last had a call */
     uint64_t queued, written; /* bytes: given to the socket's buffer, and gone from it at a sweep */
     uint64_t written_us;

@@ -141,6 +141,7 @@ static void open_window(struct rpc *rpc, size_t len)
 {
     (void)nghttp2_submit_window_update(connection_of(rpc)->session, NGHTTP2_FLAG_NONE,
                                        rpc->stream_id, (int32_t)len);
+    connection_of(rpc)->wants_large_windows |= rpc->reserved_bytes > 0;
     grpc__mark(connection_of(rpc));
 }
 
@@ -292,6 +293,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct rpc *rpc;
 
     c->has_settings |= frame->hd.type == NGHTTP2_SETTINGS;
+    c->unacked_settings -=
+        frame->hd.type == NGHTTP2_SETTINGS && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0;
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
     rpc = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
