@@ -90,9 +90,14 @@ void service_follow_history(struct service *service)
 /* In place of a revision: the first one at which the node is settled. */
 #define REVISION_SETTLED UINT64_MAX
 
+static bool awaits_settled(const struct service_op *op)
+{
+    return op->past.revision == REVISION_SETTLED;
+}
+
 static bool is_applied(const struct service_op *op)
 {
-    if (op->past.revision == REVISION_SETTLED)
+    if (awaits_settled(op))
         return service_is_settled(op->service);
     return op->past.revision <= service_newest_revision(op->service);
 }
@@ -174,6 +179,7 @@ bool service__sweep_waits(struct service *service)
 
 void service__cancel_waits(struct service *service)
 {
+    end_waits(service, awaits_settled, DKV_ECANCELED);
     end_waits(service, is_any, DKV_EUNCERTAIN);
 }
 

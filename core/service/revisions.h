@@ -56,7 +56,8 @@ void service_await_revision(struct service_op *op, uint64_t revision,
 /* Waits until this node has applied a revision that is known to be committed, such as that of a
  * write.  DKV_EUNCERTAIN: not within the request timeout, or the node is stopping. */
 void service_await_applied(struct service_op *op, uint64_t revision, service_done_fn *done);
-/* Waits in the same way for service_is_settled, or fails at once with SERVICE_EREBUILDING. */
+/* Waits in the same way for service_is_settled, or fails at once with SERVICE_EREBUILDING.
+ * DKV_ECANCELED: the node is stopping. */
 void service_await_settled(struct service_op *op, service_done_fn *done);
 
 /* --- reading; the caller has checked the rights, and the revision is at most the newest --- */

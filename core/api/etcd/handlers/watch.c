@@ -453,10 +453,8 @@ static void retry_next_turn(struct rpc *rpc)
 /* A watch waits for a leader as long as it takes.  The sweep ends a stream that requires one. */
 static void on_settled(struct service_op *op, int status)
 {
-    struct rpc *rpc = rpc_of(op);
-
-    rpc_note_progress(rpc);
-    retry_request(op, status == DKV_EUNCERTAIN && rpc->server->draining_us == 0 ? DKV_OK : status);
+    rpc_note_progress(rpc_of(op));
+    retry_request(op, status == DKV_EUNCERTAIN ? DKV_OK : status);
 }
 
 static void on_barrier(struct service_op *op, int status)

@@ -27,7 +27,7 @@ static void on_settled(struct service_op *op, int status)
     struct service_header header;
 
     service_header(op->service, &header);
-    if (may_omit_revision(rpc->method))
+    if (status != DKV_ECANCELED && may_omit_revision(rpc->method))
         status = DKV_OK;
     else if (status == DKV_EUNCERTAIN && header.leader_id == 0)
         status = DKV_EUNAVAIL;
