@@ -71,6 +71,17 @@ def test_the_order_holds_across_nodes_with_rights_on_one_longest_key():
         hand_over_in_order(node, fence, waiters, key)
 
 
+def test_a_waiter_whose_token_expires_makes_way():
+    with Cluster(1, conf=CONF, tokens=True) as cluster:
+        node = cluster.leader()
+        fence = take(node, "job")
+        token = dkvctl.run([node], "token", "create", "--ttl", "3s", "app", "allow write job", token=cluster.token)
+        equal(begin_wait(node, token=token.stdout.strip()).getresponse().status, 401)
+        waiter = begin_wait(node, token=cluster.token)
+        release(node, fence, "job")
+        assert fence_of_first([waiter]) > fence
+
+
 def test_the_order_outlasts_the_leader_whose_waiters_make_way():
     with Cluster(3, conf=CONF) as cluster:
         leader = cluster.leader()
