@@ -139,6 +139,7 @@ def catch_up_by_snapshot(cluster):
         leader.put("k", bytes(400_000))
     calls = [(name, fields) for get in ({"key": b"k"}, {"key": b"k", "range_end": b"l"})
              for name, fields in (("Range", get), ("Txn", {"success": [{"request_range": get}]}))]
+    calls += [("LeaseTimeToLive", {"ID": 1}), ("LeaseLeases", {})]
     with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
         reads = [pool.submit(revision_of, node, name, **fields) for name, fields in calls]
         node.resume()

@@ -21,17 +21,6 @@ static bool serves_etcd(const struct replica *r)
     return r->config.etcd_url[0] != '\0';
 }
 
-bool client__holds_reads(const struct replica *r)
-{
-    return serves_etcd(r) && apply__is_at_floor(r) && !r->client->empty_txn.has_released_reads;
-}
-
-static void release_reads(struct replica *r)
-{
-    r->client->empty_txn.has_released_reads = true;
-    replica__release_barriers(r);
-}
-
 static void on_done(struct request *request)
 {
     struct empty_txn *e = container_of(request, struct empty_txn, write.head);
@@ -84,17 +73,8 @@ static void leave_floor(struct replica *r)
         e->retry_us = 0;
     else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r))
         propose(r);
-
-    /* A read must not fail for the sake of a later watch, so it waits one election timeout at most. */
-    if (!apply__is_at_floor(r)) {
-        e->has_released_reads = false;
+    if (!apply__is_at_floor(r))
         e->was_refused = false;
-        e->hold_until_us = 0;
-    } else if (e->hold_until_us == 0 && may_propose(r)) {
-        e->hold_until_us = r->now_us + r->config.election_us;
-    } else if (r->now_us >= e->hold_until_us && !e->has_released_reads) {
-        release_reads(r);
-    }
 }
 
 void client__note_start(struct replica *r, bool was_sealed)

@@ -136,7 +136,7 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 
         barrier->index = index;
-        if (index <= r->state.index && !client__holds_reads(r))
+        if (index <= r->state.index)
             pass(r, barrier);
         else
             wait_for(r, barrier);
@@ -165,7 +165,7 @@ void replica__release_barriers(struct replica *r)
         struct request_barrier *first =
             container_of(r->client->barriers_waiting.next, struct request_barrier, head.link);
 
-        if (first->index > r->state.index || client__holds_reads(r))
+        if (first->index > r->state.index)
             return;
         pass(r, first);
     }

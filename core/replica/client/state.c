@@ -69,8 +69,7 @@ static void check_reads(const struct replica *r)
 
     if (first == NULL)
         return;
-    dkv_assert(container_of(first, struct request_barrier, head)->index > r->state.index ||
-               client__holds_reads(r));
+    dkv_assert(container_of(first, struct request_barrier, head)->index > r->state.index);
     dkv_assert(container_of(first, struct request_barrier, head)->index <=
                container_of(last, struct request_barrier, head)->index);
 }

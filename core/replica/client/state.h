@@ -27,9 +27,6 @@ struct empty_txn {
     struct request_write write;
     bool is_pending;
     uint64_t retry_us; /* none is proposed before */
-    /* While the revision is the floor of the history window. */
-    uint64_t hold_until_us; /* 0: reads have not been held yet */
-    bool has_released_reads;
 };
 
 struct client_state {
@@ -66,10 +63,6 @@ struct client_state {
 /* Refuses new writes, and gives renewals to the lease room.  True if the rest is to be proposed. */
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out);
 int client__hold_status(const struct replica *r); /* of a write that was held until its deadline */
-
-/* empty_txn.c */
-/* Whether confirmed barriers wait for the next revision. */
-bool client__holds_reads(const struct replica *r);
 
 /* slow.c */
 bool replica__tell_if_slow(struct replica *r, const struct request_write *write, raft_index index);

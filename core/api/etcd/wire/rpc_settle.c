@@ -18,7 +18,8 @@ static bool needs_revision(const struct rpc_method *method)
 /* Status and Authenticate matter most on a node in trouble, so they go without a revision there. */
 static bool may_omit_revision(const struct rpc_method *method)
 {
-    return !method->is_data && method->needs != NEEDS_LEASES;
+    return !method->is_data && method->needs != NEEDS_LEASES &&
+           method->response != &pb__lease_response__descriptor;
 }
 
 static void on_settled(struct service_op *op, int status)
