@@ -7,14 +7,22 @@
 
 #include "api/etcd/errors.h"
 #include "api/etcd/handlers/plan.h"
+#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/txn.h"
 
+/* Each level sorts the writes of all levels below it, so long keys are replaced by their ranks among
+ * the keys of all puts. */
 struct write {
-    struct dkv_slice key, end; /* The end is empty for one key. */
-    size_t step;               /* of the branch that is being checked */
+    uint32_t rank, end_rank; /* A delete covers the ranks in [rank, end_rank). */
+    uint32_t step;           /* of the branch that is being checked */
+    uint32_t skip_to; /* of a sorted put: the next one that may conflict where this one does not */
     bool is_inner;
-    size_t skip_to; /* of a sorted put: the next one that may conflict where this one does not */
+};
+
+struct write_keys {
+    struct dkv_slice key, end; /* The end is empty for one key. */
+    struct write *write;
 };
 
 /* The writes of a branch are the newest ones of each array. */
@@ -23,13 +31,48 @@ struct writes {
     size_t put_count, delete_count;
 };
 
-static int compare_puts(const void *a, const void *b)
+/* NULL if the step is neither a put nor a delete. */
+static struct write *next_write(struct writes *w, const struct plan_step *step)
 {
-    return kv_key_compare(((const struct write *)a)->key, ((const struct write *)b)->key);
+    if (step->request->op_case == PB__REQUEST_OP__OP_REQUEST_PUT)
+        return &w->puts[w->put_count++];
+    if (step->request->op_case == PB__REQUEST_OP__OP_REQUEST_DELETE_RANGE)
+        return &w->deletes[w->delete_count++];
+    return NULL;
+}
+
+/* --- ranks --- */
+
+/* Visits the writes in the order of overlaps(). */
+static void collect_keys(struct writes *w, struct write_keys *keys, const struct plan_block *block)
+{
+    for (int succeeded = 1; succeeded >= 0; succeeded--) {
+        for (size_t i = 0; i < block->branches[succeeded].count; i++) {
+            const struct plan_step *step = &block->branches[succeeded].steps[i];
+            const Pb__RequestOp *request = step->request;
+            struct write *write = next_write(w, step);
+
+            if (step->inner != NULL)
+                collect_keys(w, keys, step->inner);
+            else if (request->op_case == PB__REQUEST_OP__OP_REQUEST_PUT)
+                keys[write - w->puts] = (struct write_keys){
+                    .key = message_slice(request->request_put->key), .write = write};
+            else if (write != NULL)
+                keys[write - w->puts] = (struct write_keys){
+                    message_slice(request->request_delete_range->key),
+                    message_slice(request->request_delete_range->range_end), write};
+        }
+    }
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return kv_key_compare(((const struct write_keys *)a)->key, ((const struct write_keys *)b)->key);
 }
 
 /* How many of the sorted puts lie below the key, or with `or_equal` not above it. */
-static size_t rank_of(const struct write *puts, size_t count, struct dkv_slice key, bool or_equal)
+static uint32_t rank_of(const struct write_keys *puts, size_t count, struct dkv_slice key,
+                        bool or_equal)
 {
     size_t low = 0;
 
@@ -41,15 +84,55 @@ static size_t rank_of(const struct write *puts, size_t count, struct dkv_slice k
         else
             count = middle;
     }
+    return (uint32_t)low;
+}
+
+static void set_ranks(struct writes w, const struct plan *plan)
+{
+    struct write_keys *keys = xcalloc(plan->puts + plan->deletes, sizeof(*keys));
+
+    collect_keys(&w, keys, &plan->root);
+    dkv_assert(w.put_count == plan->puts && w.delete_count == plan->deletes);
+    qsort(keys, plan->puts, sizeof(*keys), compare_keys);
+    for (uint32_t i = 1; i < plan->puts; i++)
+        keys[i].write->rank =
+            compare_keys(&keys[i - 1], &keys[i]) == 0 ? keys[i - 1].write->rank : i;
+    for (size_t i = plan->puts; i < plan->puts + plan->deletes; i++) {
+        bool is_one_key = keys[i].end.len == 0;
+
+        keys[i].write->rank = rank_of(keys, plan->puts, keys[i].key, false);
+        keys[i].write->end_rank =
+            rank_of(keys, plan->puts, is_one_key ? keys[i].key : keys[i].end, is_one_key);
+    }
+    free(keys);
+}
+
+/* --- conflicts --- */
+
+static int compare_puts(const void *a, const void *b)
+{
+    return (int)((const struct write *)a)->rank - (int)((const struct write *)b)->rank;
+}
+
+static size_t lower_bound(const struct write *puts, size_t count, uint32_t rank)
+{
+    size_t low = 0;
+
+    while (low < count) {
+        size_t middle = low + (count - low) / 2;
+
+        if (puts[middle].rank < rank)
+            low = middle + 1;
+        else
+            count = middle;
+    }
     return low;
 }
 
 static bool deletes_a_put(const struct write *removal, const struct write *puts, size_t count)
 {
-    bool is_one_key = removal->end.len == 0;
-    size_t end = rank_of(puts, count, is_one_key ? removal->key : removal->end, is_one_key);
-
-    for (size_t i = rank_of(puts, count, removal->key, false); i < end; i = puts[i].skip_to) {
+    for (size_t i = lower_bound(puts, count, removal->rank);
+         i < count && puts[i].rank < removal->end_rank; i = puts[i].skip_to) {
         if (removal->is_inner && puts[i].is_inner ? removal->step < puts[i].step
                                                   : removal->step != puts[i].step)
             return true;
@@ -66,7 +149,7 @@ static void link_puts(struct write *puts, size_t count)
 
         while (next < count && puts[next].is_inner && puts[next].step <= puts[i].step)
             next = puts[next].skip_to;
-        puts[i].skip_to = next;
+        puts[i].skip_to = (uint32_t)next;
     }
 }
 
@@ -91,14 +174,7 @@ static bool overlaps(struct writes *w, const struct plan_branch *branch);
 /* Adds the writes of a step.  True: they overlap among themselves. */
 static bool collect(struct writes *w, const struct plan_step *step)
 {
-    const Pb__RequestOp *request = step->request;
-
-    if (request->op_case == PB__REQUEST_OP__OP_REQUEST_PUT)
-        w->puts[w->put_count++] = (struct write){.key = message_slice(request->request_put->key)};
-    if (request->op_case == PB__REQUEST_OP__OP_REQUEST_DELETE_RANGE)
-        w->deletes[w->delete_count++] =
-            (struct write){.key = message_slice(request->request_delete_range->key),
-                           .end = message_slice(request->request_delete_range->range_end)};
+    (void)next_write(w, step);
     return step->inner != NULL && (overlaps(w, &step->inner->branches[true]) ||
                                    overlaps(w, &step->inner->branches[false]));
 }
@@ -106,7 +182,7 @@ static bool collect(struct writes *w, const struct plan_step *step)
 static void label(struct write *writes, size_t begin, size_t end, size_t step, bool is_inner)
 {
     for (size_t i = begin; i < end; i++) {
-        writes[i].step = step;
+        writes[i].step = (uint32_t)step;
         writes[i].is_inner = is_inner;
     }
 }
@@ -138,6 +214,7 @@ int plan_check_overlap(const struct plan *plan)
         return DKV_OK;
     writes.puts = xcalloc(plan->puts + plan->deletes, sizeof(struct write));
     writes.deletes = writes.puts + plan->puts;
+    set_ranks(writes, plan);
     is_wrong = overlaps(&writes, &plan->root.branches[true]) ||
                overlaps(&writes, &plan->root.branches[false]);
     free(writes.puts);
