@@ -104,57 +104,92 @@ bool text_decode_base64(struct buf *to, const char *text, size_t len)
     return true;
 }
 
-static void add_go_ascii(struct buf *to, uint8_t c)
+/* --- JSON strings --- */
+
+enum { ESCAPE_BYTES_MAX = 6, ESCAPE_PIECE_BYTES = 512 };
+
+static inline bool needs_escape(uint8_t c)
 {
-    switch (c) {
-    case '"':
-        buf_add_text(to, "\\\"");
-        break;
-    case '\\':
-        buf_add_text(to, "\\\\");
-        break;
-    case '\b':
-        buf_add_text(to, "\\b");
-        break;
-    case '\f':
-        buf_add_text(to, "\\f");
-        break;
-    case '\n':
-        buf_add_text(to, "\\n");
-        break;
-    case '\r':
-        buf_add_text(to, "\\r");
-        break;
-    case '\t':
-        buf_add_text(to, "\\t");
-        break;
-    default:
-        if (c < 0x20 || c == '<' || c == '>' || c == '&')
-            buf_addf(to, "\\u%04x", c);
-        else
-            buf_add_u8(to, c);
+    return c < 0x20 || c == '"' || c == '\\';
+}
+
+static inline uint8_t *put_escape(uint8_t *out, unsigned unit, const char *digits)
+{
+    static const uint8_t letters[] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f',
+                                      ['\r'] = 'r', ['"'] = '"',  ['\\'] = '\\'};
+
+    out[0] = '\\';
+    if (unit < sizeof(letters) && letters[unit] != 0) {
+        out[1] = letters[unit];
+        return out + 2;
     }
+    out[1] = 'u';
+    out[2] = (uint8_t)digits[unit >> 12];
+    out[3] = (uint8_t)digits[unit >> 8 & 15];
+    out[4] = (uint8_t)digits[unit >> 4 & 15];
+    out[5] = (uint8_t)digits[unit & 15];
+    return out + ESCAPE_BYTES_MAX;
+}
+
+/* Room for the worst case is reserved piece by piece, because most strings need a sixth of it. */
+static size_t piece_end(size_t at, size_t len)
+{
+    return len - at < ESCAPE_PIECE_BYTES ? len : at + ESCAPE_PIECE_BYTES;
+}
+
+void text_add_json_string(struct buf *to, const void *data, size_t len)
+{
+    const uint8_t *bytes = data;
+
+    buf_add_u8(to, '"');
+    for (size_t at = 0; at < len;) {
+        size_t until = piece_end(at, len);
+        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
+
+        for (; at < until; at++) {
+            if (needs_escape(bytes[at]))
+                out = put_escape(out, bytes[at], "0123456789ABCDEF");
+            else
+                *out++ = bytes[at];
+        }
+        to->len = (size_t)(out - to->data);
+    }
+    buf_add_u8(to, '"');
+}
+
+/* A length of 0 stands for a byte that is not UTF-8. */
+static uint8_t *put_go_character(uint8_t *out, const uint8_t *at, size_t len)
+{
+    static const char digits[] = "0123456789abcdef";
+
+    if (len == 0)
+        return put_escape(out, 0xfffd, digits);
+    if (needs_escape(*at) || *at == '<' || *at == '>' || *at == '&')
+        return put_escape(out, *at, digits);
+    /* U+2028 and U+2029 break JavaScript. */
+    if (len == 3 && at[0] == 0xe2 && at[1] == 0x80 && (at[2] & 0xfe) == 0xa8)
+        return put_escape(out, 0x2020u | (at[2] & 0x0f), digits);
+    while (len-- > 0)
+        *out++ = *at++;
+    return out;
 }
 
 void text_add_go_string(struct buf *to, const void *data, size_t len)
 {
-    const uint8_t *at = data, *end = at + len;
+    const uint8_t *bytes = data;
 
     buf_add_u8(to, '"');
-    while (at < end) {
-        size_t step = utf8_len(at, (size_t)(end - at));
+    for (size_t at = 0; at < len;) {
+        size_t until = piece_end(at, len);
+        uint8_t *out = buf_reserve(to, (until - at) * ESCAPE_BYTES_MAX);
 
-        if (step == 0) {
-            buf_add_text(to, "\\ufffd");
-            step = 1;
-        } else if (step == 1) {
-            add_go_ascii(to, at[0]);
-        } else if (step == 3 && at[0] == 0xe2 && at[1] == 0x80 && (at[2] & 0xfe) == 0xa8) {
-            buf_addf(to, "\\u202%x", at[2] & 0x0f); /* U+2028 and U+2029 break JavaScript */
-        } else {
-            buf_add(to, at, step);
+        while (at < until) {
+            size_t step = bytes[at] < 0x80 ? 1 : utf8_len(bytes + at, len - at);
+
+            out = put_go_character(out, bytes + at, step);
+            at += step > 0 ? step : 1;
         }
-        at += step;
+        to->len = (size_t)(out - to->data);
     }
     buf_add_u8(to, '"');
 }

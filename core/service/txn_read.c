@@ -16,6 +16,9 @@ enum {
     SMALL_READER_BYTES = 64 << 10
 };
 
+/* For each byte that the front end encodes, besides the copy that the run counts. */
+enum { ENCODING_WORK = 3 };
+
 struct txn_reader {
     struct service *service;
     struct service_txn *t;
@@ -60,8 +63,7 @@ static bool visit_record(void *ctx, const struct kv_txn_op *op, struct dkv_slice
         return false;
     r->page_bytes += key.len + record->value.len;
     r->shown_bytes += kv_change_size(key, record);
-    /* The front end encodes the bytes, which costs more than the copy that the run counts. */
-    budget_spend(&r->budget, record->value.len);
+    budget_spend(&r->budget, ENCODING_WORK * record->value.len);
     return t->visitor->record == NULL || t->visitor->record(t->visitor->ctx, op, key, record);
 }
 

@@ -49,6 +49,7 @@ static void answer_get(struct call *call, unsigned status, struct dkv_slice valu
     buf_add_u8(&text, ':');
     text_add_go_string(&text, value.data, value.len);
     buf_add_u8(&text, '}');
+    service_spend(call->op.service, text.len);
     reply_text(call, status, sniffed, text.data, text.len);
     buf_fini(&text);
 }

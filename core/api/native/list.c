@@ -5,9 +5,12 @@
  * value_b64, and the cursor as next_b64, which goes back as after_b64. */
 #include "api/rest/routes.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/text.h"
@@ -18,7 +21,7 @@ enum { PAGE_ITEMS = 1000 };
 
 struct list_state {
     struct service_list page;
-    json_t *items, *prefixes;
+    struct buf items, prefixes; /* the members of JSON arrays */
     bool shows_leases;
 };
 
@@ -27,87 +30,72 @@ static void list_state_free(struct call *call)
     struct list_state *s = call->state;
 
     service_list_fini(&s->page);
-    json_decref(s->items);
-    json_decref(s->prefixes);
+    buf_fini(&s->items);
+    buf_fini(&s->prefixes);
     free(s);
-}
-
-/* Sets object[name] or object[name_b64]. */
-static void set_bytes(json_t *object, const char *name, struct dkv_slice bytes)
-{
-    struct buf text = {0};
-    char name_b64[32];
-
-    if (text_is_utf8(bytes.data, bytes.len)) {
-        json_object_set_new(object, name, json_stringn_nocheck(bytes.data, bytes.len));
-        return;
-    }
-    snprintf(name_b64, sizeof(name_b64), "%s_b64", name);
-    text_add_base64(&text, bytes.data, bytes.len);
-    json_object_set_new(object, name_b64, json_stringn_nocheck((char *)text.data, text.len));
-    buf_fini(&text);
-}
-
-static json_t *key_item(struct dkv_slice key)
-{
-    json_t *object;
-
-    if (text_is_utf8(key.data, key.len))
-        return json_stringn_nocheck(key.data, key.len);
-    object = json_object();
-    set_bytes(object, "key", key);
-    return object;
-}
-
-static json_t *record_item(const struct list_state *s, struct dkv_slice key,
-                           const struct kv_record *record)
-{
-    char lease[PARAMS_LEASE_TEXT_SIZE];
-    json_t *object = json_object();
-
-    set_bytes(object, "key", key);
-    set_bytes(object, "value", record->value);
-    json_object_set_new(object, "revision", json_integer((json_int_t)record->revision));
-    if (s->shows_leases && record->lease != 0)
-        json_object_set_new(object, "lease",
-                            json_string(params_format_lease(record->lease, lease)));
-    return object;
 }
 
 static void add_item(struct service_list *page, struct dkv_slice key,
                      const struct kv_record *record)
 {
     struct list_state *s = container_of(page, struct list_state, page);
+    char lease[PARAMS_LEASE_TEXT_SIZE];
 
-    json_array_append_new(s->items,
-                          s->page.keys_only ? key_item(key) : record_item(s, key, record));
+    json_bytes_separate(&s->items);
+    if (page->keys_only) {
+        json_bytes_add_key(&s->items, key);
+        return;
+    }
+    buf_add_u8(&s->items, '{');
+    json_bytes_add(&s->items, "key", key);
+    buf_add_u8(&s->items, ',');
+    json_bytes_add(&s->items, "value", record->value);
+    buf_addf(&s->items, ",\"revision\":%" PRIu64, record->revision);
+    if (s->shows_leases && record->lease != 0)
+        buf_addf(&s->items, ",\"lease\":\"%s\"", params_format_lease(record->lease, lease));
+    buf_add_u8(&s->items, '}');
 }
 
 static void add_prefix(struct service_list *page, struct dkv_slice prefix)
 {
     struct list_state *s = container_of(page, struct list_state, page);
 
-    json_array_append_new(s->prefixes, key_item(prefix));
+    json_bytes_separate(&s->prefixes);
+    json_bytes_add_key(&s->prefixes, prefix);
+}
+
+/* The revision is known only at the end.  Moving the items touches no new pages, as a copy would. */
+static void prepend_head(struct list_state *s)
+{
+    char head[80];
+    size_t len = (size_t)snprintf(head, sizeof(head), "{\"revision\":%" PRIu64 "%s,\"%s\":[",
+                                  s->page.revision, s->page.is_exact ? "" : ",\"exact\":false",
+                                  s->page.keys_only ? "keys" : "items");
+
+    (void)buf_reserve(&s->items, len);
+    memmove(s->items.data + len, s->items.data, s->items.len);
+    memcpy(s->items.data, head, len);
+    s->items.len += len;
 }
 
 static void list_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     struct list_state *s = call->state;
-    json_t *body;
+    struct buf *body = &s->items;
 
     if (!call_succeeded(call, status))
         return;
-    body = json_object();
-    json_object_set_new(body, "revision", json_integer((json_int_t)s->page.revision));
-    if (!s->page.is_exact)
-        json_object_set_new(body, "exact", json_false());
-    json_object_set(body, s->page.keys_only ? "keys" : "items", s->items);
-    if (s->prefixes != NULL)
-        json_object_set(body, "prefixes", s->prefixes);
+    prepend_head(s);
+    if (s->page.common_prefix != NULL) {
+        buf_add_text(body, "],\"prefixes\":[");
+        buf_add(body, s->prefixes.data, s->prefixes.len);
+    }
+    buf_add_text(body, s->page.has_more ? "]," : "]");
     if (s->page.has_more)
-        set_bytes(body, "next", s->page.last);
-    reply_json(call, body);
+        json_bytes_add(body, "next", s->page.last);
+    buf_add_text(body, "}\n");
+    reply_text(call, 200, "application/json", body->data, body->len);
 }
 
 static bool take_limit(struct call *call, struct list_state *s)
@@ -175,7 +163,6 @@ static bool take_separator(struct call *call, struct list_state *s)
         return false;
     }
     s->page.common_prefix = add_prefix;
-    s->prefixes = json_array();
     return true;
 }
 
@@ -238,7 +225,6 @@ void route_list(struct call *call, struct dkv_slice rest)
         return;
     s = xcalloc(1, sizeof(*s));
     s->page.item = add_item;
-    s->items = json_array();
     call->state = s;
     call->cleanup = list_state_free;
     keys = call_query(call, "keys");

@@ -68,6 +68,7 @@ static void begin_result(void *ctx, const struct kv_txn_op *op, bool succeeded)
 /* No step may copy a long answer as a whole, as growing or sending one buffer would. */
 static void spill(struct txn_state *s)
 {
+    service_spend(s->txn.op->service, s->answer.len);
     if (s->spilled == NULL)
         s->spilled = evbuffer_new();
     s->is_shed |=

@@ -31,6 +31,31 @@ static void test_strings_are_escaped_as_go_does(void **state)
     assert_go("a\xff\xc3", 3, "\"a\\ufffd\\ufffd\"");
 }
 
+static void assert_repeated(void (*add)(struct buf *, const void *, size_t), const char *escaped)
+{
+    struct buf text = {0}, expected = {0}, got = {0};
+
+    buf_add_u8(&expected, '"');
+    for (int i = 0; i < 2000; i++) {
+        buf_add_text(&text, "\x1f\xf0\x90\x80\x80\"\xe2\x80\xa8<\n");
+        buf_add_text(&expected, escaped);
+    }
+    buf_add_u8(&expected, '"');
+    add(&got, text.data, text.len);
+    assert_int_equal(got.len, expected.len);
+    assert_memory_equal(got.data, expected.data, got.len);
+    buf_fini(&text);
+    buf_fini(&expected);
+    buf_fini(&got);
+}
+
+static void test_long_strings_are_escaped_across_pieces(void **state)
+{
+    (void)state;
+    assert_repeated(text_add_json_string, "\\u001F\xf0\x90\x80\x80\\\"\xe2\x80\xa8<\\n");
+    assert_repeated(text_add_go_string, "\\u001f\xf0\x90\x80\x80\\\"\\u2028\\u003c\\n");
+}
+
 static void test_utf8_is_judged_as_rfc_3629_says(void **state)
 {
     static const struct {
@@ -113,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_strings_are_escaped_as_go_does),
+        cmocka_unit_test(test_long_strings_are_escaped_across_pieces),
         cmocka_unit_test(test_utf8_is_judged_as_rfc_3629_says),
         cmocka_unit_test(test_text_of_a_client_is_made_utf8),
         cmocka_unit_test(test_base64_goes_there_and_back),
