@@ -1,0 +1,46 @@
+"""Requests whose cost is in their shape: escapes, nesting and long keys."""
+from concurrent.futures import ThreadPoolExecutor
+
+from client import prefix
+from nodes import equal
+from scenarios_keys import ENTRY_KEYS, call, numbered
+
+LONG_STEM = b"s/" + b"s" * 493
+
+
+def grouped(ops):
+    return [{"request_txn": {"success": ops[start:start + 25]}} for start in range(0, len(ops), 25)]
+
+
+def scenario_escapes(bench):
+    bench.put_all([b"e0", b"e1"], b"\1" * ((1 << 20) - 8))
+    for request in (("GET", "/kv/?prefix=e"), ("GET", "/key/e0"),
+                    ("POST", "/txn", {"then": [{"get": {"key": "e0"}}] * 2})):
+        with bench.measure(f"4 times {request[0]} {request[1]} of control characters"), ThreadPoolExecutor(4) as pool:
+            equal(set(pool.map(lambda _: bench.node.ask(*request).status, range(4))), {200})
+
+
+def scenario_nesting(bench):
+    keys = numbered(LONG_STEM, 14_400)
+    ops = [{"request_put": {"key": keys[number * 7919 % len(keys)]}} for number in range(len(keys))]
+    ops = grouped(grouped(ops))
+    for _ in range(13):
+        ops = [{"request_txn": {"failure": ops}}, {"request_txn": {}}]
+    call(bench, "Txn: 14,400 long keys in 16 levels", "Txn", success=ops)
+    ops = [{"request_range": {"key": bench.key(number)}} for number in range(15_625)]
+    ops = grouped(grouped(ops))
+    call(bench, "Txn: 15,625 gets", "Txn", success=ops)
+
+
+def scenario_long_keys(bench):
+    lease = bench.grpc.call("LeaseGrant", TTL=3600).ID
+    ops = [{"request_put": {"key": key, "lease": lease}} for key in numbered(LONG_STEM, ENTRY_KEYS)[::-1]]
+    ops = grouped(grouped(ops))
+    call(bench, "Txn: 10,000 long keys on a lease", "Txn", success=ops)
+    bench.put_all(numbered(LONG_STEM, ENTRY_KEYS), bytes(2800), lease)
+    call(bench, "LeaseRevoke of them", "LeaseRevoke", ID=lease)
+    keys = numbered(LONG_STEM, ENTRY_KEYS)
+    for start in range(0, len(keys), 100):
+        puts = [{"put": {"key": key.decode(), "value": "", "ttl": "1h"}} for key in keys[start:start + 100]]
+        equal(bench.node.ask("POST", "/txn", {"then": puts}).status, 200)
+    call(bench, "DeleteRange of 10,000 long keys with a lease each", "DeleteRange", **prefix(b"s/"))
