@@ -279,8 +279,10 @@ static void test_a_large_batch_takes_several_iterations(void **state)
     large.apply = (struct dkv_apply){
         .op.done = on_applied, .index = 1, .mutations = &large.mutation, .count = 1};
     assert_int_equal(f->store->ops->apply(f->store, &large.apply), DKV_PENDING);
-    for (; answers == 0; iterations++)
+    while (answers == 0) {
         (void)event_base_loop(f->home, EVLOOP_ONCE);
+        iterations++;
+    }
     assert_int_equal(large.status, DKV_OK);
     assert_true(iterations >= 4);
     assert_int_equal(get_from(f->reader, "a", found, sizeof(found), &len), DKV_OK);
