@@ -331,7 +331,8 @@ static void reply_full(struct call *call)
         reply_problem(
             call, &problem_disk_full,
             "the disk with node.data_dir, or the storage, is full on %s: free disk space there, or "
-            "raise the storage's limit (map_size with lmdb); reads and deletes go on",
+            "raise the storage's limit (map_size with lmdb); reads and deletes go on, the "
+            "deletes until the reserve of the log is used up",
             where[0] != '\0' ? where : "the leader or on most nodes, see /readyz of each");
 }
 
