@@ -167,6 +167,8 @@ struct http_reply_fields {
     bool close;        /* close the connection after this answer */
     /* For http_reply to a POST: the start of a long body, which is moved and not copied; or NULL. */
     struct evbuffer *body_start;
+    /* For http_reply: the buffer that holds just the body, if the server may take its memory; or NULL. */
+    struct buf *body_owner;
 };
 
 #define HTTP_LENGTH_CHUNKED UINT64_MAX

@@ -206,6 +206,7 @@ static const struct http_reply_fields no_fields;
 struct long_body {
     struct http_server *server;
     size_t len;
+    uint8_t *taken; /* the caller's memory, or NULL if the body is in `bytes` */
     uint8_t bytes[];
 };
 
@@ -216,12 +217,13 @@ static void long_body_sent(const void *data, size_t len, void *arg)
     (void)data;
     (void)len;
     body->server->unsent_bytes -= body->len;
+    free(body->taken);
     free(body);
 }
 
 /* False when clients that do not read hold all the memory that there is for answers, or it is
  * out.  One answer is always possible. */
-static bool make_long_body(struct exchange *ex, const void *data, size_t len,
+static bool make_long_body(struct exchange *ex, const void *data, size_t len, struct buf *owner,
                            struct long_body **body_out)
 {
     struct http_server *server = ex->server;
@@ -231,12 +233,17 @@ static bool make_long_body(struct exchange *ex, const void *data, size_t len,
 
     if (server->unsent_bytes > 0 && waiting + len > server->config.in_flight_bytes_max)
         return false;
-    body = mem_try(sizeof(*body) + len);
+    body = mem_try(sizeof(*body) + (owner == NULL ? len : 0));
     if (body == NULL)
         return false;
-    body->server = server;
-    body->len = len;
-    memcpy(body->bytes, data, len);
+    *body = (struct long_body){.server = server, .len = len};
+    if (owner != NULL) {
+        dkv_assert(owner->data == data);
+        body->taken = xrealloc(owner->data, len);
+        *owner = (struct buf){0};
+    } else {
+        memcpy(body->bytes, data, len);
+    }
     server->unsent_bytes += len;
     *body_out = body;
     return true;
@@ -265,7 +272,7 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
     if (fields == NULL)
         fields = &no_fields;
     if (len > REPLY_ROOM && ex->request.method == HTTP_GET && status != 204 && status != 304 &&
-        !make_long_body(ex, body, len, &lent)) {
+        !make_long_body(ex, body, len, fields->body_owner, &lent)) {
         ex->server->stats.shed++;
         http_reply_error(req, 429, "overloaded",
                          "too many bytes of answers wait for their clients to read them");
@@ -294,7 +301,8 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
         if (start_len > 0)
             evbuffer_add_buffer(out, fields->body_start);
         if (lent != NULL)
-            evbuffer_add_reference(out, lent->bytes, len, long_body_sent, lent);
+            evbuffer_add_reference(out, lent->taken != NULL ? lent->taken : lent->bytes, len,
+                                   long_body_sent, lent);
         else
             evbuffer_add(out, body, len);
     }

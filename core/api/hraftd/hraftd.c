@@ -43,6 +43,7 @@ static bool may(struct call *call, enum access_right right, struct dkv_slice key
 static void answer_get(struct call *call, unsigned status, struct dkv_slice value)
 {
     struct buf text = {0};
+    struct http_reply_fields fields = {.content_type = sniffed, .body_owner = &text};
 
     buf_add_u8(&text, '{');
     text_add_go_string(&text, call->key, call->key_len);
@@ -50,7 +51,7 @@ static void answer_get(struct call *call, unsigned status, struct dkv_slice valu
     text_add_go_string(&text, value.data, value.len);
     buf_add_u8(&text, '}');
     service_spend(call->op.service, text.len);
-    reply_text(call, status, sniffed, text.data, text.len);
+    reply_with(call, status, &fields, text.data, text.len);
     buf_fini(&text);
 }
 

@@ -83,6 +83,7 @@ static void list_done(struct service_op *op, int status)
     struct call *call = call_of(op);
     struct list_state *s = call->state;
     struct buf *body = &s->items;
+    struct http_reply_fields fields = {.content_type = "application/json", .body_owner = body};
 
     if (!call_succeeded(call, status))
         return;
@@ -95,7 +96,7 @@ static void list_done(struct service_op *op, int status)
     if (s->page.has_more)
         json_bytes_add(body, "next", s->page.last);
     buf_add_text(body, "}\n");
-    reply_text(call, 200, "application/json", body->data, body->len);
+    reply_with(call, 200, &fields, body->data, body->len);
 }
 
 static bool take_limit(struct call *call, struct list_state *s)
