@@ -283,7 +283,7 @@ static void fini(struct rpc *rpc)
     service_txn_fini(&t->request);
 }
 
-void etcd_txn(struct rpc *rpc)
+static void begin(struct rpc *rpc)
 {
     static const struct rpc_hooks hooks = {.fini = fini};
     struct txn *t = rpc_add_state(rpc, sizeof(*t), &hooks);
@@ -298,4 +298,20 @@ void etcd_txn(struct rpc *rpc)
     t->request.visitor = &t->visitor;
     t->request.on_progress = on_progress;
     service_txn(&rpc->op, &t->request, on_done);
+}
+
+static void begin_deferred(struct service_op *op, int status)
+{
+    service_fill_turn(op->service);
+    if (rpc_goes_on(rpc_of(op), status))
+        begin(rpc_of(op));
+}
+
+void etcd_txn(struct rpc *rpc)
+{
+    /* Unpacking a long request was enough for one step. */
+    if (rpc->input_received > BUDGET_STEP)
+        service_defer(&rpc->op, begin_deferred);
+    else
+        begin(rpc);
 }
