@@ -5,7 +5,9 @@ libdkvcore_a_SOURCES += \
     core/api/hraftd/hraftd.c \
     core/api/json_large.h core/api/json_large.c \
     core/api/meter.h core/api/meter.c \
-    core/api/origins.h core/api/origins.c
+    core/api/origins.h core/api/origins.c \
+    core/api/buf_move.h core/api/buf_move.c \
+    core/api/watch_encoder.h core/api/watch_encoder.c
 libdkvcore_a_SOURCES += \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/native/config.c \

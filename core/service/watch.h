@@ -37,6 +37,7 @@ bool service_changes_next(const struct service_changes *changes, size_t *cursor,
 enum service_delivery {
     SERVICE_TAKEN,
     SERVICE_TAKEN_PAUSE, /* Nothing more comes until service_watch_resume. */
+    SERVICE_UNFINISHED,  /* It needs another turn, and gets the same again before other watches. */
     SERVICE_NOT_TAKEN    /* The front end lacks memory; the same is offered again shortly. */
 };
 
@@ -104,7 +105,7 @@ bool service_watch_is_active(const struct service_watch *watch);
 /* All changes up to this revision have been delivered.  It is never below `after`. */
 uint64_t service_watch_position(const struct service_watch *watch);
 /* Whether its position is service_synced_revision.  It then keeps up with that revision until
- * fell_behind(), or until changes() returns something else than SERVICE_TAKEN. */
+ * fell_behind(), or until changes() pauses it or returns SERVICE_NOT_TAKEN. */
 bool service_watch_is_synced(const struct service_watch *watch);
 /* The thread must have a watch. */
 uint64_t service_synced_revision(const struct service *service);

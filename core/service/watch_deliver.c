@@ -66,7 +66,7 @@ static size_t cost_of(const struct service_changes *changes)
     return changes->end - changes->begin;
 }
 
-/* Offers w->changes.  False: the watch is paused, stalled or gone. */
+/* Offers w->changes.  False: the watch is unfinished, paused, stalled or gone. */
 static bool offer(struct watchers *w, struct service_watch *watch)
 {
     enum service_delivery delivery;
@@ -82,6 +82,12 @@ static bool offer(struct watchers *w, struct service_watch *watch)
     if (w->current == NULL)
         return false;
     w->current = NULL;
+    if (delivery == SERVICE_UNFINISHED) {
+        list_remove(&watch->link);
+        list_push_front(watch->state == WATCH_SYNCED ? &w->pending : &w->catching_up, &watch->link);
+        w->spent += SERVICE_TURN_BYTES_MAX;
+        return false;
+    }
     if (delivery != SERVICE_NOT_TAKEN)
         watch->position = w->changes.revision;
     if (delivery == SERVICE_TAKEN)
@@ -242,7 +248,7 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
     return found->revision != 0;
 }
 
-/* False: the watch is paused, stalled or gone. */
+/* False: the watch is unfinished, paused, stalled or gone. */
 static bool catch_up_run(struct watchers *w, struct service_watch *watch,
                          const struct history_run *run)
 {

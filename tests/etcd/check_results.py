@@ -2,8 +2,8 @@
 import json
 
 import tap
-from client import Status, etcd_error, prefix
-from nodes import Cluster, numbered
+from client import Gateway, Status, etcd_error, prefix
+from nodes import Cluster, created, numbered
 from tap import equal
 
 check = tap.check("results")
@@ -56,6 +56,27 @@ def long_json(node):
     status, body = node.rest("POST", "/txn", json.dumps({"then": [{"get": {"key": "json"}}] * 20}))
     equal(status, 200)
     equal([result["items"][0]["value"] for result in json.loads(body)["results"]], ["\1" * 100_000] * 20)
+
+
+@check
+def long_revision(node):
+    """a revision that takes several turns to encode arrives whole and in order, also from the past"""
+    keys, value = numbered(b"w/", 5), b"\1" * 400_000
+    since = node.put_all(keys, value)
+    for is_past in (False, True):
+        stream = created(node.grpc.watch(**prefix(b"w/"), prev_kv=True, start_revision=since + 1))
+        with Gateway(node.rest_address) as rest:
+            rest.connection.request("GET", f"/watch?prefix=w/&previous=1&since={since}")
+            revisions = filter(None, (json.loads(line)["events"] for line in rest.connection.getresponse()))
+            if not is_past:
+                node.grpc.call("DeleteRange", **prefix(b"w/"))
+                node.put_all([b"w/next"])
+            wanted = [(key, value) for key in keys]
+            equal([(event["key"].encode(), event["previous"]["value"].encode()) for event in next(revisions)], wanted)
+            equal([event["key"] for event in next(revisions)], ["w/next"])
+        equal([(event.kv.key, event.prev_kv.value) for event in stream.receive().events], wanted)
+        equal([event.kv.key for event in stream.receive().events], [b"w/next"])
+        stream.close()
 
 
 if __name__ == "__main__":

@@ -30,13 +30,13 @@ core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
-core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h
+core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch.h event2/buffer.h
 core/api/rest base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h
 core/api/etcd/server.h base/ api/etcd/module.h service/service.h
-core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h
+core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h
 core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/revisions.h service/rights.h service/service.h service/txn.h service/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ event2/buffer.h service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "api/buf_move.h"
 #include "api/rest/json_bytes.h"
 #include "api/native/txn_body.h"
 #include "api/rest/params.h"
@@ -69,11 +70,7 @@ static void begin_result(void *ctx, const struct kv_txn_op *op, bool succeeded)
 static void spill(struct txn_state *s)
 {
     service_spend(s->txn.op->service, s->answer.len);
-    if (s->spilled == NULL)
-        s->spilled = evbuffer_new();
-    s->is_shed |=
-        s->spilled == NULL || evbuffer_add(s->spilled, s->answer.data, s->answer.len) != 0;
-    buf_reset(&s->answer);
+    buf_move(&s->spilled, &s->answer);
 }
 
 static bool add_item(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,

@@ -10,6 +10,7 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
+#include "api/watch_encoder.h"
 #include "base/mem.h"
 #include "service/revisions.h"
 #include "service/watch.h"
@@ -20,6 +21,7 @@ enum { FORMAT_SSE = 1, FORMAT_KEYS = 2, FORMAT_PREVIOUS = 4 };
 struct stream {
     struct service_watch watch;
     struct service_watch_scope scope;
+    struct watch_encoder encoder;
     uint64_t since;
     bool has_since;
     unsigned format;
@@ -44,11 +46,15 @@ static void end_line(struct buf *to, unsigned format)
     buf_add_text(to, (format & FORMAT_SSE) != 0 ? "]}\n\n" : "]}\n");
 }
 
-static void add_event(struct buf *to, unsigned format, const struct kv_change *change)
+static void add_event(struct buf *to, unsigned format, const struct kv_change *change,
+                      bool is_first)
 {
     bool shows_values = (format & FORMAT_KEYS) == 0;
 
-    json_bytes_separate(to);
+    if (is_first)
+        begin_line(to, format, change->revision);
+    else
+        buf_add_u8(to, ',');
     buf_add_text(to, change->has_new ? "{\"type\":\"put\"," : "{\"type\":\"delete\",");
     json_bytes_add(to, "key", change->key);
     if (change->has_new && shows_values) {
@@ -66,32 +72,26 @@ static void add_event(struct buf *to, unsigned format, const struct kv_change *c
     buf_add_u8(to, '}');
 }
 
-static void encode(struct buf *to, unsigned format, const struct service_changes *changes)
-{
-    struct kv_change change;
-    size_t cursor = 0;
-
-    begin_line(to, format, changes->revision);
-    while (service_changes_next(changes, &cursor, &change))
-        add_event(to, format, &change);
-    end_line(to, format);
-}
-
 /* --- the open stream --- */
 
 static enum service_delivery on_changes(struct service_watch *watch,
                                         struct service_changes *changes)
 {
+    static const struct watch_codec codec = {add_event, end_line};
     struct http_request *request = call_of(watch->op)->request;
-    unsigned format = stream_of(watch)->format;
-    struct buf *line = &changes->encodings[format];
+    struct stream *stream = stream_of(watch);
+    const struct buf *line = &changes->encodings[stream->format];
+    int status;
 
-    if (!http_reply_has_room(request, changes->bytes))
+    if (stream->encoder.fragments == NULL && !http_reply_has_room(request, changes->bytes))
         return SERVICE_NOT_TAKEN;
-    if (line->len == 0)
-        encode(line, format, changes);
-    return http_reply_chunk(request, line->data, line->len) == DKV_OK ? SERVICE_TAKEN
-                                                                      : SERVICE_TAKEN_PAUSE;
+    if (!watch_encoder_run(&stream->encoder, changes, stream->format, &codec))
+        return SERVICE_UNFINISHED;
+    status = stream->encoder.fragments != NULL
+                 ? http_reply_chunk_after(request, stream->encoder.fragments, "", 0)
+                 : http_reply_chunk(request, line->data, line->len);
+    watch_encoder_reset(&stream->encoder);
+    return status == DKV_OK ? SERVICE_TAKEN : SERVICE_TAKEN_PAUSE;
 }
 
 static void on_progress(struct service_watch *watch, uint64_t revision)
@@ -280,7 +280,10 @@ static bool take_request(struct call *call, struct stream *stream)
 
 static void stream_free(struct call *call)
 {
-    free(call->state);
+    struct stream *stream = call->state;
+
+    watch_encoder_reset(&stream->encoder);
+    free(stream);
 }
 
 void route_watch(struct call *call, struct dkv_slice rest)

@@ -1,4 +1,5 @@
 """Requests whose cost is in their shape: escapes, nesting and long keys."""
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from client import prefix
@@ -44,3 +45,16 @@ def scenario_long_keys(bench):
         puts = [{"put": {"key": key.decode(), "value": "", "ttl": "1h"}} for key in keys[start:start + 100]]
         equal(bench.node.ask("POST", "/txn", {"then": puts}).status, 200)
     call(bench, "DeleteRange of 10,000 long keys with a lease each", "DeleteRange", **prefix(b"s/"))
+
+
+def scenario_long_revision(bench):
+    bench.put_all(numbered(b"r/", 31), b"\1" * (1 << 20))
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(bench.node.url + "/watch?prefix=r/&previous=1") as lines:
+        stream = bench.grpc.watch(**prefix(b"r/"), prev_kv=True)
+        assert stream.receive().created
+        with bench.measure("watch a delete of 31 MiB with its old values, through both APIs"):
+            bench.grpc.call("DeleteRange", **prefix(b"r/"))
+            equal(len(stream.receive().events), 31)
+            assert any(line.count(b"previous") == 31 for line in lines)
+        stream.close()

@@ -51,6 +51,10 @@ static enum service_delivery on_changes(struct service_watch *watch,
     assert_true(changes->revision > w->progress);
     if (w->answer == SERVICE_NOT_TAKEN)
         return w->answer;
+    if (w->answer == SERVICE_UNFINISHED) {
+        w->answer = SERVICE_TAKEN;
+        return SERVICE_UNFINISHED;
+    }
     if (line->len == 0)
         encode(line, changes);
     assert_true(strlen(w->seen) + line->len < SEEN_MAX);
@@ -177,7 +181,7 @@ static void test_slow_watchers_see_what_a_fast_one_sees(void **state)
         if (step % 100 == 0)
             (void)start(prepare(KV_RANGE_PREFIX, "k", ""), 1);
         if (w != fast)
-            w->answer = (enum service_delivery)(next_random(&seed) % 3);
+            w->answer = (enum service_delivery)(next_random(&seed) % 4);
         service_watch_resume(&w->watch);
         on_progress(&w->watch, service_watch_position(&w->watch));
         if (step % 15 == 0)

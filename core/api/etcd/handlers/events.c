@@ -1,20 +1,24 @@
 #include "api/etcd/handlers/events.h"
 
+#include <event2/buffer.h>
+
 #include "api/etcd/handlers/keys.h"
 #include "service/watch.h"
 
-enum {
-    FIRST_ENCODING = SERVICE_ENCODINGS_MAX - EVENTS_FORMS,
-    FRAGMENT_BYTES = 3 << 19 /* etcd's largest request, 1.5 MiB */
-};
+enum { FIRST_ENCODING = SERVICE_ENCODINGS_MAX - EVENTS_FORMS };
 
-static void add_event(struct buf *to, const struct kv_change *change, unsigned form)
+static void add_event(struct buf *to, unsigned format, const struct kv_change *change,
+                      bool is_first)
 {
+    unsigned form = format - FIRST_ENCODING;
     const struct kv_record deletion = {.revision = change->revision};
     Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
     Pb__Event event = PB__EVENT__INIT, *one = &event;
     Pb__KeyValue kv, previous;
 
+    (void)is_first;
+    if ((form & (change->has_new ? EVENTS_NO_PUT : EVENTS_NO_DELETE)) != 0)
+        return;
     event.type = change->has_new ? PB__EVENT__TYPE__PUT : PB__EVENT__TYPE__DELETE;
     event.kv = etcd_key_value(change->key, change->has_new ? &change->new_record : &deletion, &kv);
     if (change->has_old && (form & EVENTS_PREVIOUS) != 0)
@@ -24,53 +28,49 @@ static void add_event(struct buf *to, const struct kv_change *change, unsigned f
     message_add_to_buf(to, &response);
 }
 
-struct dkv_slice events_pack(struct service_changes *changes, unsigned form)
+bool events_pack(struct watch_encoder *encoder, struct service_changes *changes, unsigned form,
+                 struct events *events_out)
 {
-    struct buf *packed = &changes->encodings[FIRST_ENCODING + form];
-    bool is_packed = packed->len > 0;
-    struct kv_change change;
-    size_t cursor = 0;
+    static const struct watch_codec codec = {.add = add_event};
+    const struct buf *packed = &changes->encodings[FIRST_ENCODING + form];
 
     dkv_assert(form < EVENTS_FORMS);
-    while (!is_packed && service_changes_next(changes, &cursor, &change)) {
-        if ((form & (change.has_new ? EVENTS_NO_PUT : EVENTS_NO_DELETE)) == 0)
-            add_event(packed, &change, form);
-    }
-    return (struct dkv_slice){packed->data, packed->len};
+    if (!watch_encoder_run(encoder, changes, FIRST_ENCODING + form, &codec))
+        return false;
+    *events_out = (struct events){{packed->data, packed->len}, encoder->fragments};
+    return true;
 }
 
-/* As many whole events as fit, and at least one. */
-static size_t fragment_len(struct dkv_slice events)
+static void send_fragments(struct rpc *rpc, Pb__WatchResponse *response, struct evbuffer *fragments)
 {
-    const uint8_t *bytes = events.data;
-    size_t len = 0;
+    struct evbuffer *one = message_buffer_new();
 
-    while (len < events.len) {
-        uint64_t tag, event_len;
-        size_t end = len + message_get_varint(bytes + len, &tag);
+    do {
+        int moved =
+            evbuffer_remove_buffer(fragments, one, evbuffer_get_contiguous_space(fragments));
 
-        end += message_get_varint(bytes + end, &event_len);
-        end += event_len;
-        if (len > 0 && end > FRAGMENT_BYTES)
-            break;
-        len = end;
-    }
-    return len;
+        dkv_assert(moved > 0);
+        response->fragment = evbuffer_get_length(fragments) > 0;
+        rpc_send(rpc, response, one);
+    } while (response->fragment);
+    evbuffer_free(one);
 }
 
-void events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct dkv_slice events,
+bool events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
                  bool may_fragment)
 {
     Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
     Pb__Header header;
 
+    if (events.shared.len == 0 && events.fragments == NULL)
+        return false;
     response.header = rpc_header(rpc, revision, &header);
     response.watch_id = watch_id;
-    while (events.len > 0) {
-        size_t len = may_fragment ? fragment_len(events) : events.len;
-
-        response.fragment = len < events.len;
-        rpc_send_with_bytes(rpc, &response, (struct dkv_slice){events.data, len});
-        events = (struct dkv_slice){(const uint8_t *)events.data + len, events.len - len};
-    }
+    if (events.fragments == NULL)
+        rpc_send_with_bytes(rpc, &response, events.shared);
+    else if (may_fragment)
+        send_fragments(rpc, &response, events.fragments);
+    else
+        rpc_send(rpc, &response, events.fragments);
+    return true;
 }

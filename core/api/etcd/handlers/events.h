@@ -3,7 +3,7 @@
 #define API_ETCD_HANDLERS_EVENTS_H
 
 #include "api/etcd/wire/rpc.h"
-#include "service/watch.h"
+#include "api/watch_encoder.h"
 
 /* The options of a watch that decide what its events are. */
 enum {
@@ -13,11 +13,17 @@ enum {
     EVENTS_FORMS = 8
 };
 
-/* The packed field `events`, which all watches of this range and form share; empty if the filters
- * leave none.  Borrowed from `changes`. */
-struct dkv_slice events_pack(struct service_changes *changes, unsigned form);
-/* Sends them in one response, or in fragments.  The call may end here. */
-void events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct dkv_slice events,
+/* The packed field `events`, borrowed from the changes if it is short, and else from the encoder. */
+struct events {
+    struct dkv_slice shared;
+    struct evbuffer *fragments;
+};
+
+/* False: as for watch_encoder_run. */
+bool events_pack(struct watch_encoder *encoder, struct service_changes *changes, unsigned form,
+                 struct events *events_out);
+/* Sends them in one response, or in fragments.  The call may end here.  False: the filters left none. */
+bool events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
                  bool may_fragment);
 
 #endif

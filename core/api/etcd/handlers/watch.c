@@ -38,6 +38,7 @@ struct watch {
     struct service_watch base;
     struct kv_table_link link;
     struct list in_stream;
+    struct watch_encoder encoder;
     int64_t id;
     uint64_t resumes_after; /* where its client would resume without a notice */
 };
@@ -118,6 +119,7 @@ static void remove_watch(struct stream *s, struct watch *watch)
     list_remove(&watch->in_stream);
     service_watch_cancel(&watch->base);
     atomic_fetch_sub(&watch_count, 1);
+    watch_encoder_reset(&watch->encoder);
     free(watch);
 }
 
@@ -243,18 +245,20 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
 {
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
-    struct dkv_slice events;
+    struct events events;
 
     if (s->rpc->has_ended)
         return SERVICE_TAKEN_PAUSE;
-    if (!has_room(s->rpc, changes->bytes)) {
+    if (watch->encoder.fragments == NULL && !has_room(s->rpc, changes->bytes)) {
         move_to(&s->unchecked, watch);
         return SERVICE_NOT_TAKEN;
     }
-    events = events_pack(changes, base->options % EVENTS_FORMS);
-    if (events.len > 0)
+    if (!events_pack(&watch->encoder, changes, base->options % EVENTS_FORMS, &events))
+        return SERVICE_UNFINISHED;
+    if (events_send(s->rpc, watch->id, changes->revision, events,
+                    (base->options & MAY_FRAGMENT) != 0))
         watch->resumes_after = changes->revision;
-    events_send(s->rpc, watch->id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
+    watch_encoder_reset(&watch->encoder);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
     move_to(&s->paused, watch);
