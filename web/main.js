@@ -15,8 +15,6 @@ import { signIn } from './views/signin.js';
 import { slow } from './views/slow.js';
 import { tokens } from './views/tokens.js';
 
-/** @typedef {{label: string, make(signal: AbortSignal): View, isAllowed(): boolean}} Route */
-
 /** @type {Map<string, Route>} */
 const ROUTES = new Map([
   ['overview', { label: 'Overview', make: overview, isAllowed: () => true }],
@@ -30,7 +28,7 @@ const ROUTES = new Map([
 const IDENTIFY_MS = 15000;
 
 const forever = new AbortController().signal;
-/** @type {{name: string, hash: string, view: View, control: AbortController} | null} */
+/** @type {OpenView | null} */
 let current = null;
 let rights = '';
 

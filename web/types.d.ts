@@ -121,3 +121,17 @@ interface Token {
   name: string; rules: Rule[]; created: string; expires: string | null;
   certificate?: string; warnings?: string[]; token?: string;
 }
+
+type Route = { label: string, make(signal: AbortSignal): View, isAllowed(): boolean };
+type Progress = (bytes: number, total?: number) => void;
+type Kind = 'folder' | 'key' | 'more' | 'note';
+type Row = { id: string, kind: Kind, key: Key, parent: Key, level: number, text?: string };
+type Format = 'Text' | 'JSON' | 'Hex';
+type SlowLog = { threshold_ms: number, entries: SlowEntry[] };
+type Editable =
+  { text: string, note: string, isEscaped: boolean, parse: (text: string) => Uint8Array };
+type KeyRange = { key: string } | { prefix: string };
+type KeyRule = { allows: boolean, right: string, prefix: Key };
+type OpenView = { name: string, hash: string, view: View, control: AbortController };
+type Health = 'healthy' | 'degraded' | 'unavailable' | 'unknown';
+type Pending = { control: AbortController, time: number };

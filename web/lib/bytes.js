@@ -122,7 +122,7 @@ export function parseHex(text) {
 /**
  * The text of a value for a textarea, which would turn each CR into LF.
  * @param {Uint8Array} bytes
- * @returns {{text: string, note: string, isEscaped: boolean, parse: (text: string) => Uint8Array}}
+ * @returns {Editable}
  */
 export function textForm(bytes) {
   const raw = decode(bytes);

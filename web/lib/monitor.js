@@ -21,7 +21,7 @@ export const monitor = {
 const changes = new EventTarget();
 const notify = () => changes.dispatchEvent(new Event('change'));
 
-/** @type {{control: AbortController, time: number} | null} */
+/** @type {Pending | null} */
 let pending = null;
 let membersTime = 0;
 

@@ -11,7 +11,7 @@ export const session = {
   name: null,
   /** @type {string | null} */
   expires: null,
-  /** @type {{allows: boolean, right: string, prefix: Key}[]} */
+  /** @type {KeyRule[]} */
   rules: [],
 };
 

@@ -1,5 +1,4 @@
-// Judges the cluster by the rules of `dkvctl status`, from what one node knows. Both must pass
-// the examples of tests/page/verdicts.json.
+// Judges the cluster from one node's view, as dkvctl does: see tests/page/verdicts.json.
 import { duration, plural, roughCount, roughSize } from './format.js';
 import { hasLeader } from './monitor.js';
 
@@ -147,7 +146,7 @@ export function judge(node, members) {
   const voting = rows.filter(row => row.votes).length;
   const quorum = Math.floor(voters / 2) + 1;
   const isLed = hasLeader(node);
-  /** @type {'healthy' | 'degraded' | 'unavailable' | 'unknown'} */
+  /** @type {Health} */
   let health = rows.every(isFine) && voting === voters ? 'healthy' : 'degraded';
   let text = quorumText(voters, voting, rows.length - voters);
 

@@ -41,7 +41,7 @@ async function stream(query, signal, onLine) {
 }
 
 /**
- * @param {{key: string} | {prefix: string}} range @param {AbortSignal} signal
+ * @param {KeyRange} range @param {AbortSignal} signal
  * @param {Watcher} watcher
  */
 export function watch(range, signal, { onReset, onChanges, onState = () => {} }) {

@@ -7,8 +7,6 @@ import {
 import { date, duration, exact, plural, size } from '../lib/format.js';
 import { isLeaderless, monitor, observe } from '../lib/monitor.js';
 
-/** @typedef {(bytes: number, total?: number) => void} Progress */
-
 /** @param {number} bytes @param {number | undefined} total @param {number} seconds */
 function progressText(bytes, total, seconds) {
   if (bytes === total) return 'Sent. The cluster verifies the file and switches to it…';

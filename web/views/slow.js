@@ -33,7 +33,7 @@ function result({ kind, status, waited_for: phase, slowest_peer: peer }) {
 const details = ({ phases, request_id: id }) => h('small', {}, phases ?
   PHASES.map(phase => `${phase} ${ms(phases[`${phase}_ms`])}`).join(' · ') : `request ${id}`);
 
-/** @param {{threshold_ms: number, entries: SlowEntry[]}} log */
+/** @param {SlowLog} log */
 function logTable({ threshold_ms: threshold, entries }) {
   const longest = Math.max(...entries.map(entry => entry.duration_ms));
   if (entries.length === 0) {

@@ -5,11 +5,6 @@ import { deniedPrefix } from '../../lib/session.js';
 import { Folders } from './folders.js';
 import { folderLink, keyLink } from './links.js';
 
-/**
- * @typedef {'folder' | 'key' | 'more' | 'note'} Kind
- * @typedef {{id: string, kind: Kind, key: Key, parent: Key, level: number, text?: string}} Row
- */
-
 /** @type {Record<string, [text: string, tone: string]>} */
 const STATES = {
   live: ['Live', 'good'],

@@ -6,8 +6,6 @@ import { button, failure, fill, h, mark, markEscapes, patch } from '../../lib/do
 import { exact } from '../../lib/format.js';
 import { indentJson, jsonText } from '../../lib/json.js';
 
-/** @typedef {'Text' | 'JSON' | 'Hex'} Format */
-
 const PART_BYTES = 32768;
 const JSON_TOKEN = /("[^"\\\n]*(?:\\.[^"\\\n]*)*":?|-?\d[\d.eE+-]*|true|false|null)/;
 
