@@ -56,6 +56,7 @@ struct service_list {
     /* Key and record are borrowed until it returns.  Items count only if the status is DKV_OK. */
     void (*item)(struct service_list *list, struct dkv_slice key, const struct kv_record *record);
     void (*common_prefix)(struct service_list *list, struct dkv_slice prefix); /* likewise */
+    bool is_full; /* item() may set it to end the page. */
 
     /* Results. */
     bool has_more;

@@ -41,7 +41,7 @@ static bool on_item(struct service_range *range, struct dkv_slice key,
     struct service_list *list = container_of(range, struct service_list, range);
     struct dkv_slice common = common_prefix_of(list, key);
 
-    if (list->count == list->limit || list->bytes >= PAGE_BYTES)
+    if (list->count == list->limit || list->bytes >= PAGE_BYTES || list->is_full)
         return false;
     service__note_shown(list->op, record->revision);
     list->count++;

@@ -84,6 +84,15 @@ def test_bad_separators_are_refused(node):
         equal((problem["code"], "separator" in problem["detail"]), ("bad_query", True))
 
 
+def test_escapes_count_against_a_page(node):
+    for key in "escapes/1", "escapes/2":
+        node.put(key, "\1" * 400_000)
+    page = node.ask_settled("GET", "/kv/?prefix=escapes/").json()
+    equal((len(page["items"]), page.get("next")), (1, "escapes/1"))
+    page = node.ask_settled("GET", "/kv/?prefix=escapes/&after=escapes/1").json()
+    equal((len(page["items"]), page.get("next")), (1, None))
+
+
 def test_own_keys_stay_out_of_reach(node):
     for operation in {"put": {"key_b64": b64(b"\0x"), "value": ""}}, {"get": {"key_b64": b64(b"\0x")}}, \
             {"delete": {"key_b64": b64(b"\0x")}}:

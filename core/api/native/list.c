@@ -17,7 +17,7 @@
 #include "base/mem.h"
 #include "service/keys.h"
 
-enum { PAGE_ITEMS = 1000 };
+enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20 };
 
 struct list_state {
     struct service_list page;
@@ -54,6 +54,8 @@ static void add_item(struct service_list *page, struct dkv_slice key,
     if (s->shows_leases && record->lease != 0)
         buf_addf(&s->items, ",\"lease\":\"%s\"", params_format_lease(record->lease, lease));
     buf_add_u8(&s->items, '}');
+    /* Escapes make a value up to six times as long, and a page is encoded in one step. */
+    page->is_full = s->items.len >= PAGE_JSON_BYTES;
 }
 
 static void add_prefix(struct service_list *page, struct dkv_slice prefix)
