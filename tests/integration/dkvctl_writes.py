@@ -108,8 +108,9 @@ def test_an_import_checks_the_room():
         wait_for(lambda: node.ask("GET", "/node").json()["storage_bytes"] > 2200000)
         refuses(node, table(range(100, 122), 100000), 9, "the storage of n1 has room for")
         with dkvctl.started([node], "import", "--ignore-room", "-") as process:
-            process.communicate(table(range(100, 122), 100000))
-        assert node.get("100") is not None
+            errors = process.communicate(table(range(100, 122), 100000))[1]
+        # Batches run in parallel, so any of them may be the one that finds the storage full.
+        assert "has room for" not in errors and (process.returncode == 0 or "is used up" in errors), errors
 
 
 def test_export_and_import_warn_of_locks():
