@@ -17,6 +17,7 @@ compile() { echo "build-$1" >>ran && [ "$1" != "${BROKEN_BUILD:-}" ]; }
 build_debs() { compile debs; }
 build_releases() { compile releases; }
 build_etcd37() { compile etcd37; }
+build_noetcd() { compile noetcd; }
 variable() {
     echo tests/unit/test_new tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
         tests/conformance/storage_delay_lmdb.sh
