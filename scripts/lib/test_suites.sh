@@ -4,6 +4,8 @@
 
 # The stage main and --ci leave out stacked storages, bounds on space, and tests of the suite and the benchmarks.
 full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench)\.sh'
+# Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
+full_only+='|/(recovery_manual|backends|plugin_outside)\.sh'
 
 # The stage main has every test program, the comparison with etcd, and these scripts.
 main_scripts='/(sim|conformance)/.*\.sh|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
