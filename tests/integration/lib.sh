@@ -118,11 +118,12 @@ nap() {
 # wait_for SECONDS COMMAND...: polls until the command succeeds; false when the time, and that of
 # lib_patience, is over.
 wait_for() {
-    local end=$((SECONDS + ($1 > lib_patience ? $1 : lib_patience)))
+    local end=$((SECONDS + ($1 > lib_patience ? $1 : lib_patience))) wait_polls=0
     shift
     until "$@"; do
         [ "$SECONDS" -lt "$end" ] || return 1
-        nap 0.05
+        # Most conditions start processes, so a long wait polls less often.
+        if ((wait_polls++ < 4)); then nap 0.05; else nap 0.2; fi
     done
 }
 
