@@ -52,7 +52,7 @@ static void lower(uint64_t *least, uint64_t limit, uint64_t used)
         *least = left;
 }
 
-/* The page cache is charged to a cgroup too, but gives way, so only anonymous memory counts. */
+/* The page cache is charged to a cgroup too, but is reclaimable, so only anonymous memory counts. */
 struct cgroup_layout {
     const char *controller, *mount, *limit_file, *anonymous;
 };

@@ -171,7 +171,7 @@ void service_await_settled(struct service_op *op, service_done_fn *done)
 
 bool service__sweep_waits(struct service *service)
 {
-    /* A node can settle while its window stands still. */
+    /* A node can settle without a change of its window. */
     end_waits(service, is_applied, DKV_OK);
     end_waits(service, service_op_is_overdue, DKV_EUNCERTAIN);
     return !list_is_empty(&service->awaiting);

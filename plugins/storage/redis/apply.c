@@ -73,7 +73,7 @@ static size_t count_arguments(const struct dkv_apply *apply)
 }
 
 /* The daemon commits writes until the store says that it is full, and they can exceed the reserve.
- * Refusing them would also block the deletes behind them, for good. */
+ * Refusing them would also block the deletes behind them permanently. */
 static const char *memory_mode(const struct apply_call *call)
 {
     const struct redis_stats *stats = &call->store->stats;
