@@ -67,6 +67,12 @@ struct blob *kv_command_encode_compact(uint64_t revision)
     return kv_command_encode_payload(KV_OP_COMPACT, (struct dkv_slice){payload, sizeof(payload)});
 }
 
+void kv_command_require_version_4(struct blob *command)
+{
+    dkv_assert(command->len >= KV_PAYLOAD_OFFSET && command->bytes[0] <= KV_COMMAND_VERSION_4);
+    command->bytes[0] = KV_COMMAND_VERSION_4;
+}
+
 unsigned kv_command_version(const void *data, size_t len)
 {
     return len == 0 ? 0 : *(const uint8_t *)data;
@@ -102,6 +108,8 @@ static int decode_plain(const void *data, size_t len, struct kv_command *command
     c.match = decoder_u64(&d);
     c.key.data = decoder_bytes(&d, c.key.len);
     c.value.data = decoder_bytes(&d, c.value.len);
+    if (version == KV_COMMAND_VERSION_4 && !d.failed)
+        version = kv_key_is_own(c.key) ? VERSION_OWN : VERSION_USERS;
     if (d.failed || decoder_left(&d) != 0 || version == 0 || version > VERSION_OWN)
         return DKV_EINVAL;
     if ((op != KV_OP_PUT && op != KV_OP_DELETE) || !condition_is_known(c.flags))

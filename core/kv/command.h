@@ -9,7 +9,10 @@
  * They are replicated like any other, and no list, count or number of keys shows them.  A command that this version cannot read comes from a newer leader; the node
  * that meets one stops, because no replica may skip an entry.
  *
- * Version 3 is u8 version (3) | u8 op | payload; kv/txn.h and kv/timer.h describe the payloads. */
+ * Version 3 is u8 version (3) | u8 op | payload; kv/txn.h and kv/timer.h describe the payloads.
+ *
+ * Version 4 has the layout that its op has in the earlier versions.  It marks a command whose content
+ * release 0.3 would refuse or misread. */
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
@@ -25,9 +28,10 @@ struct blob;
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */
-#define KV_COMMAND_VERSION 3u
+#define KV_COMMAND_VERSION 4u
 
 #define KV_COMMAND_VERSION_TXN 3u /* of all ops from KV_OP_TXN on */
+#define KV_COMMAND_VERSION_4   4u
 
 /* The daemon's own keys; kv/lease.h and kv/receipt.h have more. */
 #define KV_KEY_TOKENS "\0access" /* who may do what: core/access */
@@ -85,11 +89,17 @@ struct blob *kv_command_allocate(enum kv_op op, size_t payload_len);
 struct blob *kv_command_encode_payload(enum kv_op op, struct dkv_slice payload);
 struct blob *kv_command_encode_compact(uint64_t revision);
 
-/* The op of a command of version 3, without validation; 0 for all others. */
+/* Makes an encoded command one of version 4.  A leader refuses it with DKV_ENOTSUP until all members
+ * read that.  Once it is applied, release 0.3 can neither join nor open the data. */
+void kv_command_require_version_4(struct blob *command);
+
+/* The op of a command with a payload, without validation; 0 for all others. */
 static inline unsigned kv_command_peek_op(const void *data, size_t len)
 {
     const uint8_t *bytes = data;
 
+    if (len >= 2 && bytes[0] == KV_COMMAND_VERSION_4)
+        return bytes[1] >= KV_OP_TXN ? bytes[1] : 0;
     return len >= 2 && bytes[0] == KV_COMMAND_VERSION_TXN ? bytes[1] : 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
 #include "kv/lease.h"
@@ -26,7 +27,8 @@ void kv_state_move(uint8_t *bytes, uint64_t directory)
 
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
 {
-    to[0] = state->is_v2 ? 2 : 1;
+    dkv_assert(state->is_v2 || !state->needs_version_4);
+    to[0] = (uint8_t)(1 + state->is_v2 + state->needs_version_4);
     kv_state_move(to, home->directory);
     put_u64(to + 8, state->digest.low);
     put_u64(to + 16, state->digest.high);
@@ -72,7 +74,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && at[0] != 1 && at[0] != 2)
+    if (value.len > 0 && (at[0] < 1 || at[0] > 3))
         return DKV_ENOTSUP;
     if (value.len == 0 || value.len != (at[0] == 1 ? KV_STATE_BYTES : KV_STATE_BYTES_MAX))
         return DKV_ECORRUPT;
@@ -82,6 +84,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->digest.high = get_u64(at + 16);
     state_out->keys = get_u64(at + 24);
     state_out->term = get_u64(at + 48);
+    state_out->needs_version_4 = at[0] == 3;
     decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
 }

@@ -7,6 +7,8 @@
  *
  *   | u64 base | u64 clock | u64 compacted | u64 changed | u64 leases | u64 attachments | u64 receipts
  *
+ * Version 3 has the same fields, and is written from the first command of version 4 on.
+ *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
  * say.  Little-endian. */
@@ -28,11 +30,12 @@ struct kv_state {
     struct kv_digest digest;
     uint64_t keys;
 
-    bool is_v2;         /* all members read commands of version 3; without it the rest is 0 */
-    uint64_t base;      /* revision minus index; only a restore raises it */
-    uint64_t clock_ms;  /* the sum of all TICKs */
-    uint64_t compacted; /* the revision of the last COMPACT */
-    uint64_t changed;   /* no key has changed, and no lease begun or ended, after this revision */
+    bool is_v2;           /* all members read commands of version 3; without it the rest is 0 */
+    bool needs_version_4; /* a command of that version was applied */
+    uint64_t base;        /* revision minus index; only a restore raises it */
+    uint64_t clock_ms;    /* the sum of all TICKs */
+    uint64_t compacted;   /* the revision of the last COMPACT */
+    uint64_t changed;     /* no key has changed, and no lease begun or ended, after this revision */
     uint64_t leases, attachments, receipts; /* numbers of records */
 };
 

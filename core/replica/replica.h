@@ -208,6 +208,8 @@ void replica_peer_http(struct replica *replica, raft_id peer, const char *http,
 void replica_peer_etcd(struct replica *replica, raft_id peer, const char *url);
 
 void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_version);
+/* The newest version of entries that every member reads, as far as this node knows. */
+unsigned replica_common_version(const struct replica *replica);
 /* Whether a node that reads entries up to this version could follow the log. */
 bool replica_admits_version(const struct replica *replica, unsigned entry_version);
 

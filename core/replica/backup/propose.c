@@ -171,6 +171,9 @@ static void propose(struct replica *r)
     command = encode(r);
     if (command == NULL)
         return;
+    /* The backup may hold what release 0.3 cannot read. */
+    if (members__read_by_all(r) >= KV_COMMAND_VERSION_4)
+        kv_command_require_version_4(command);
     payload = (struct raft_payload){.data = command->bytes, .len = command->len, .owner = command};
     event.propose.payloads = &payload;
     event.propose.count = 1;

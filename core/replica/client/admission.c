@@ -88,17 +88,21 @@ static bool waits_for_hellos(const struct replica *r)
            !members__has_met_all(r);
 }
 
-/* The state says whether all members read version 3.  A new leader may not have applied the entry
- * that made it so. */
+/* The state says which version all members read.  A new leader may not have applied the entry that
+ * made it so. */
 static bool waits_for_state(const struct replica *r)
 {
-    if ((r->state.term == r->term && !waits_for_hellos(r)) ||
-        r->config.entry_version < KV_COMMAND_VERSION_TXN ||
-        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN)
+    unsigned readable;
+
+    if (r->state.term == r->term && !waits_for_hellos(r))
         return false;
+    readable = members__read_by_all(r);
     for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
          at = at->next) {
-        if (version_of(write_at(at)) == KV_COMMAND_VERSION_TXN)
+        unsigned version = version_of(write_at(at));
+
+        if (version > readable && version >= KV_COMMAND_VERSION_TXN &&
+            version <= r->config.entry_version)
             return true;
     }
     return false;
@@ -192,7 +196,7 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
             status = DKV_ENOTSUP;
         else if (!claim_log_space(r, write, &claimed_bytes))
             status = DKV_ENOSPC;
-        else if (version_of(write) == KV_COMMAND_VERSION_TXN)
+        else if (kv_command_peek_op(write->command->bytes, write->command->len) != 0)
             status = admit_version_3(r, write, sets_deadlines);
         if (status != DKV_OK)
             replica__fail_write(r, write, status);

@@ -40,18 +40,28 @@ static unsigned presumed_version(const struct replica *r, raft_id member)
         return READ_BY_THE_UNKNOWN;
     /* A first member that has never been up must not keep a new cluster from its features. */
     if (!ops->recall_version(r->config.ctx, member, &version))
-        return KV_COMMAND_VERSION_TXN;
-    return version >= KV_COMMAND_VERSION_TXN ? KV_COMMAND_VERSION_TXN : READ_BY_THE_UNKNOWN;
+        return KV_COMMAND_VERSION;
+    return version >= KV_COMMAND_VERSION_TXN ? version : READ_BY_THE_UNKNOWN;
+}
+
+/* What a node must read to hold the present state. */
+static unsigned version_in_use(const struct replica *r)
+{
+    if (r->state.needs_version_4)
+        return KV_COMMAND_VERSION_4;
+    return r->state.is_v2 ? KV_COMMAND_VERSION_TXN : 1;
 }
 
 static unsigned read_by(const struct replica *r, const struct replica_peer *peer)
 {
-    if (peer->entry_version >= KV_COMMAND_VERSION_TXN)
-        return peer->entry_version;
-    /* Once version 3 is in use, a member that is down must not stop it. */
-    if (r->state.is_v2 && (peer->entry_version == 0 || !replica__runs(r, peer)))
-        return KV_COMMAND_VERSION_TXN;
-    return peer->entry_version != 0 ? peer->entry_version : presumed_version(r, peer->member.id);
+    unsigned in_use = version_in_use(r);
+    unsigned version =
+        peer->entry_version != 0 ? peer->entry_version : presumed_version(r, peer->member.id);
+
+    /* Once a version is in use, a member that is down must not stop it. */
+    if (version < in_use && (peer->entry_version == 0 || !replica__runs(r, peer)))
+        return in_use;
+    return version;
 }
 
 unsigned members__read_by_all(const struct replica *r)
@@ -102,9 +112,14 @@ bool members__can_all_log(const struct replica *r, uint32_t entry_len)
     return true;
 }
 
+unsigned replica_common_version(const struct replica *replica)
+{
+    return members__read_by_all(replica);
+}
+
 bool replica_admits_version(const struct replica *replica, unsigned entry_version)
 {
-    return !replica->state.is_v2 || entry_version >= KV_COMMAND_VERSION_TXN;
+    return entry_version >= version_in_use(replica);
 }
 
 /* Version 0.1 stops when its members change. */

@@ -98,12 +98,48 @@ static void test_who_cannot_read_an_entry_stops_before_it_has_it(void **state)
     assert_answer(&w, DKV_OK);
 }
 
+static void write_version_4(struct replicas *all, int status)
+{
+    struct client_write w;
+
+    replicas_write(all, replicas_leader(all), &w, "new", "v");
+    kv_command_require_version_4(w.write.command);
+    replicas_run(all, T_US);
+    assert_answer(&w, status);
+}
+
+static void announce(struct replicas *all, uint32_t leader, uint32_t n, unsigned version)
+{
+    replica_peer_reads(all->nodes[leader].replica, REPLICA_ID(n % 3), version);
+}
+
+static void test_version_4_waits_for_all_and_then_stays(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all);
+
+    announce(all, leader, leader + 1, KV_COMMAND_VERSION_4);
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_TXN);
+    write_version_4(all, DKV_ENOTSUP);
+    assert_true(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_TXN));
+    announce(all, leader, leader + 2, KV_COMMAND_VERSION_4);
+    write_version_4(all, DKV_OK);
+    assert_false(replica_admits_version(all->nodes[leader].replica, KV_COMMAND_VERSION_TXN));
+
+    for (uint32_t n = 0; n < 3; n++)
+        replicas_kill(all, n);
+    replicas_start(all, 0);
+    replicas_start(all, 1);
+    write_version_4(all, DKV_OK);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_what_one_member_cannot_read_is_not_proposed),
+        WITH(test_version_4_waits_for_all_and_then_stays),
         WITH(test_an_older_leader_refuses_what_it_cannot_read),
         WITH(test_who_cannot_read_an_entry_stops_before_it_has_it),
     };
