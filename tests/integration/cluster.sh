@@ -314,7 +314,7 @@ left_behind() {
         wait_for 60 logs_begin_after $((had + 1)) || give_up "$name: the logs are cut above what n$away has"
         node_start "$away"
         same "$name: n$away (${!away}) was away for 2 MB with a log of 256 KiB"
-        wait_for 10 logged "$away" snapshot.installed || tell_how "$name" "$away"
+        logged "$away" snapshot.installed || tell_how "$name" "$away"
         check "$name: n$away has what was written without it" reads "$away" "while$away" gone
     done
     for i in 1 2 3; do
