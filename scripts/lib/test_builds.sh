@@ -54,14 +54,20 @@ configure_if_stale() (
 )
 
 # compile BUILD: also the test programs that its stage runs.
-compile() {
+compile() (
+    # Huge pages save the compilers a tenth of their time.
+    export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+    # Optimizing the code of a unit test takes longer than running it.
+    unoptimized=(--eval 'tests/unit/%.o: CFLAGS += -O0 -U_FORTIFY_SOURCE')
+    [ "$mode" != full ] || unoptimized=()
     if [ "$1" = fuzz ]; then
         # shellcheck disable=SC2046
         make -C "$work/fuzz" -j"$jobs" $(variable fuzz fuzz_programs)
     else
-        make -C "$work/$1" -j"$jobs" check TESTS= check_PROGRAMS="$(tests_of "$1" | programs_among)"
+        make -C "$work/$1" -j"$jobs" "${unoptimized[@]}" check TESTS= \
+            check_PROGRAMS="$(tests_of "$1" | programs_among)"
     fi
-}
+)
 
 # logged_step STEP BUILD COMMAND: a failure is shown and counted.
 logged_step() {
