@@ -23,6 +23,7 @@ enum env_queue {
     ENV_QUEUE_BACKGROUND,
     ENV_QUEUE_SNAPSHOTS, /* whole snapshot files, which may take minutes: nothing else waits here */
     ENV_QUEUE_NAMES,     /* host names, which may take many seconds; and the configuration, again */
+    ENV_QUEUE_HISTORY,   /* writes the files of the history, and copies them between nodes */
     ENV_QUEUE_COUNT
 };
 

@@ -76,6 +76,7 @@ enum status_reach {
     /* The revision cannot be read. */                                                             \
     X(HISTORY_ECOMPACTED, TO_ALL)           /* It is below the floor. */                           \
     X(HISTORY_EREPLACED, TO_ALL)          /* A snapshot replaces the content, or did meanwhile. */ \
+    X(HISTORY_EFETCHING, TO_ALL)            /* This node is fetching it from its peers. */         \
     X(SERVICE_EFUTURE, TO_NATIVE | TO_ETCD) /* No node has given it. */                            \
                                                                                                    \
     /* The request is not valid. */                                                                \

@@ -37,7 +37,7 @@ const struct conf_section_help conf_schema_sections[] = {
                 "plugin = cache here, and wraps = lmdb and size = 256M in [storage \"cache\"]."},
     {"transport", "TCP or TLS.  A plugin's own options stand in [transport \"NAME\"]."},
     {"raft", "Consensus.  The same on every node."},
-    {"history", "Recent changes in memory, for watches and reads at a revision."},
+    {"history", "Past changes, for watches and reads at a revision."},
     {"snapshot", "Snapshots and log compaction."},
     {"backup", "Scheduled backups."},
     {"wal", "The log on disk."},
@@ -196,7 +196,13 @@ const struct conf_key conf_schema[] = {
 
     {KEY("history", "max_size", SIZE), .fallback = "64MiB", .min = KIB(64), .max = GIB(16),
      .flags = RELOADABLE, FIELD(history.max_size),
-     .help = "Memory for them; up to twice as much while a read needs the oldest."},
+     .help = "Memory for the newest; up to twice as much while a read needs the oldest."},
+    {KEY("history", "disk_size", SIZE), .fallback = "2GiB", .max = GIB(256), .flags = RELOADABLE,
+     FIELD(history.disk_size),
+     .help = "Disk space for them, up to a quarter of what is free; 0 = memory only."},
+    {KEY("history", "retain", DURATION), .fallback = "0s", .max = MIN(60 * 24 * 3650),
+     .flags = RELOADABLE, FIELD(history.retain_us),
+     .help = "Older changes are dropped, such as 24h; 0 = no limit by age."},
 
     {KEY("snapshot", "log_size", SIZE), .fallback = "64MiB", .min = KIB(4), .max = GIB(256),
      .flags = RELOADABLE, FIELD(snapshot.log_size),

@@ -120,7 +120,7 @@ struct settings_raft {
 };
 
 struct settings_history {
-    uint64_t max_size;
+    uint64_t max_size, disk_size, retain_us;
 };
 
 struct settings_snapshot {

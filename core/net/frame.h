@@ -45,6 +45,8 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_VOUCH = 26,
                   FRAME_PROBE = 30, /* does the sender answer at this address? */
                   FRAME_PROBE_ANSWER = 31,
+                  FRAME_HISTORY_WANTED = 35, /* the sender's history has a gap */
+                  FRAME_HISTORY = 36,
                   FRAME_RESTORE_CHUNK = 45, /* of the backup file of a restore */
                   FRAME_RESTORE_ACK = 46,
                   FRAME_RESTORE_DROP = 47,

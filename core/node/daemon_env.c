@@ -35,6 +35,7 @@ static const char *const queue_names[ENV_QUEUE_COUNT] = {
     [ENV_QUEUE_BACKGROUND] = "dkv-background",
     [ENV_QUEUE_SNAPSHOTS] = "dkv-snapshots",
     [ENV_QUEUE_NAMES] = "dkv-names",
+    [ENV_QUEUE_HISTORY] = "dkv-history",
 };
 
 static uint64_t now_us(struct env *env)

@@ -86,7 +86,8 @@ struct node {
     struct event_base *base; /* storage_base, if the storage lives on this thread */
     struct event *timer, *mail_events[3], *opener_event, *signals[NODE_SIGNALS];
     struct history *history;
-    pthread_mutex_t history_lock;
+    struct history_disk *history_disk; /* NULL without a data directory or a cluster */
+    pthread_mutex_t history_lock, history_disk_lock;
     uint64_t history_version; /* that the workers were told of */
     struct applier *applier;
     struct kv_state state; /* of the storage, at start */

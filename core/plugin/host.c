@@ -1,5 +1,6 @@
 #include "plugin/host.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -52,11 +53,38 @@ static bool host_is_stopping(void *ctx)
     return atomic_load(&is_stopping);
 }
 
+/* A storage may be opened before the node that uses it, so this is no part of an instance. */
+static struct {
+    pthread_mutex_t lock;
+    void (*sync)(void *ctx);
+    void *ctx;
+} on_commit = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+void host_on_commit(void (*sync)(void *ctx), void *ctx)
+{
+    (void)pthread_mutex_lock(&on_commit.lock);
+    on_commit.sync = sync;
+    on_commit.ctx = ctx;
+    (void)pthread_mutex_unlock(&on_commit.lock);
+}
+
+/* One sync covers all that the storage was given, whatever the index. */
+static void host_before_commit(void *ctx, uint64_t index)
+{
+    (void)ctx;
+    (void)index;
+    (void)pthread_mutex_lock(&on_commit.lock);
+    if (on_commit.sync != NULL)
+        on_commit.sync(on_commit.ctx);
+    (void)pthread_mutex_unlock(&on_commit.lock);
+}
+
 void host_init(struct dkv_host *host, const char *name)
 {
     *host = (struct dkv_host){.size = sizeof(*host),
                               .ctx = (void *)(uintptr_t)name,
                               .log = host_log,
                               .now_ms = host_now_ms,
-                              .is_stopping = host_is_stopping};
+                              .is_stopping = host_is_stopping,
+                              .before_commit = host_before_commit};
 }

@@ -46,6 +46,8 @@ libdkvcore_a_SOURCES += \
     core/replica/client/state.c \
     core/replica/client/state.h \
     core/replica/client/writes.c \
+    core/replica/history/files.h \
+    core/replica/history/reader.h \
     core/replica/history/history.c \
     core/replica/history/history.h \
     core/replica/history/past.c \

@@ -106,6 +106,7 @@ struct replica {
     struct repair_state *repair;
     struct snapshots *snapshots;
     struct status_state *status;
+    struct undo_state *undo;
 };
 
 /* core.c */

@@ -30,9 +30,10 @@
  * 1.0  dkv 0.2.0.  Plugins built for dkv 0.1 carry the same number, and are refused.
  * 1.1  dkv 0.3.0: dkv_storage_ops.check and .limits, DKV_EINVAL from explain(), dkv_transport_args.uses,
  *      DKV_ROLE_GRPC_SERVER and DKV_CAP_GRPC
+ * 1.2  dkv 0.4.0: dkv_host.before_commit
  */
 #define DKV_ABI_MAJOR    1u
-#define DKV_ABI_MINOR    1u
+#define DKV_ABI_MINOR    2u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
 enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2 };
@@ -72,7 +73,7 @@ struct dkv_option {
 enum dkv_log_level { DKV_LOG_DEBUG, DKV_LOG_INFO, DKV_LOG_WARNING, DKV_LOG_ERROR };
 
 /* What the daemon lends to one instance, from the call of open() until close() has returned.  Any
- * thread may call it, also one of the plugin's own; no call blocks or fails. */
+ * thread may call it, also one of the plugin's own; no call fails, and only before_commit() blocks. */
 struct dkv_host {
     uint32_t size; /* sizeof(struct dkv_host) where the daemon was built */
     uint32_t reserved;
@@ -86,6 +87,11 @@ struct dkv_host {
     /* Whether the daemon was asked to stop.  Who waits or works for more than a second in a call that
      * may block asks now and then, and ends the call with DKV_ECANCELED. */
     bool (*is_stopping)(void *ctx);
+    /* Since 1.2.  A durable store that commits on a thread of its own calls this there, before the
+     * batches up to `index` can survive a crash, and without a lock that its other calls need.  The
+     * daemon then syncs its history of these batches, which the log cannot bring back afterwards.
+     * Without the call, a crash may leave a gap in the history, which only another node can fill. */
+    void (*before_commit)(void *ctx, uint64_t index);
 };
 
 struct dkv_storage_ops;

@@ -29,6 +29,7 @@ static enum answer answer_for(int status)
     case SERVICE_EAWAY:
     case HISTORY_ECOMPACTED:
     case HISTORY_EREPLACED:
+    case HISTORY_EFETCHING:
     case SERVICE_EKEY_EMPTY:
     case SERVICE_EKEY_RESERVED:
     case SERVICE_EKEY_TOO_LONG:

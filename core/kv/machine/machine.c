@@ -130,12 +130,19 @@ static void report_compacted(const struct kv_machine *m, const struct kv_state *
         m->config.history.compacted(m->config.history.ctx, state->compacted);
 }
 
+static void report_next_state(const struct kv_machine *m, const struct kv_state *state)
+{
+    if (feeds_history(m) && m->config.history.next_state != NULL)
+        m->config.history.next_state(m->config.history.ctx, state);
+}
+
 void machine__reset_history(struct kv_machine *m)
 {
     uint64_t revision = kv_state_revision(&m->state);
 
     m->is_history_closed = false;
     report_compacted(m, &m->state);
+    report_next_state(m, &m->state);
     if (feeds_history(m))
         m->config.history.reset(m->config.history.ctx, kv_state_floor(&m->state), revision);
 }
@@ -234,6 +241,7 @@ static int seal_part(struct kv_machine *m)
     dkv_assert(m->cursor > m->part.first);
     if (status != DKV_OK)
         return status;
+    report_next_state(m, &m->next_state);
     for (const struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
         if (item->changed && (item->exists || item->existed))
             machine__mutate(m, item->changed_by, item->get.key,

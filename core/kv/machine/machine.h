@@ -43,6 +43,8 @@ struct kv_history_hooks {
     void (*reset)(void *ctx, uint64_t floor, uint64_t visible);
     /* Optional.  The revision of the last COMPACT, before each publish() and reset(). */
     void (*compacted)(void *ctx, uint64_t revision);
+    /* Optional.  The state that the storage is about to get, after append(); and before reset(). */
+    void (*next_state)(void *ctx, const struct kv_state *state);
     void *ctx;
 };
 

@@ -90,6 +90,13 @@ static uint64_t commit_bytes(const struct lmdb_store *store, const struct genera
     return generation->live_bytes + (pages < tree ? pages : tree);
 }
 
+static void announce_commit(const struct dkv_host *host, uint64_t index)
+{
+    if (host != NULL && host->size > offsetof(struct dkv_host, before_commit) &&
+        host->before_commit != NULL)
+        host->before_commit(host->ctx, index);
+}
+
 static int commit(struct lmdb_store *store, const struct generation *generation)
 {
     struct env_state state = {.index = generation->index, .active = store->active};
@@ -102,6 +109,7 @@ static int commit(struct lmdb_store *store, const struct generation *generation)
     if (code != 0)
         return code;
     env_extend(&store->env, commit_bytes(store, generation));
+    announce_commit(store->host, generation->index);
     fault_point("begin");
     code = env_write(&store->env, &write);
     if (code != 0)
