@@ -228,6 +228,8 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .http_address = s->http.advertise.text,
                                  .etcd_url = n->etcd_url,
                                  .header = &n->header,
+                                 .history = n->history,
+                                 .history_disk = n->history_disk,
                                  .storage_name = s->storage.plugin,
                                  .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
                                  .storage_is_durable = n->store->caps & DKV_CAP_DURABLE,

@@ -1,6 +1,13 @@
-/* The history window as a part of the node: its lock, and waking the threads that follow it. */
+/* The history as a part of the node: its locks, clock and disk, and waking the threads that follow
+ * it. */
+#include <limits.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+
+#include "base/clock.h"
 #include "node/node_private.h"
-#include "replica/history/history.h"
+#include "plugin/host.h"
+#include "replica/history/disk/disk.h"
 
 static void lock(void *ctx)
 {
@@ -12,23 +19,80 @@ static void unlock(void *ctx)
     (void)pthread_mutex_unlock(ctx);
 }
 
+static uint64_t wall_ms(void *ctx)
+{
+    (void)ctx;
+    return (uint64_t)clock_wall_us() / 1000;
+}
+
+static uint64_t free_bytes(void *ctx)
+{
+    const struct node *n = container_of(ctx, struct node, history_disk_lock);
+    char path[PATH_MAX];
+    struct statvfs disk;
+
+    (void)snprintf(path, sizeof(path), "%s/" HISTORY_DIR, datadir_path(n->datadir));
+    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+        return UINT64_MAX;
+    return (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+static void sync_files(void *ctx)
+{
+    history_disk_sync(ctx);
+}
+
+/* A limit that was raised by a reload must hold from the start, or files would be dropped. */
+static void open_files(struct node *n, const struct settings_history *limits)
+{
+    const struct history_disk_config config = {.history = n->history,
+                                               .fs = datadir_fs(n->datadir),
+                                               .owner = n->identity.dir.incarnation,
+                                               .max_bytes = limits->disk_size,
+                                               .lock = lock,
+                                               .unlock = unlock,
+                                               .free_bytes = free_bytes,
+                                               .ctx = &n->history_disk_lock};
+
+    n->history_disk = history_disk_open(&config);
+    host_on_commit(sync_files, n->history_disk);
+}
+
 void node__open_history(struct node *n, struct kv_history_hooks *hooks_out)
 {
-    const struct history_config config = {.max_bytes = n->settings->history.max_size,
+    const struct settings *s =
+        n->life->latest != NULL ? conf_settings(n->life->latest) : n->settings;
+    const struct history_config config = {.max_bytes = s->history.max_size,
                                           .lock = lock,
                                           .unlock = unlock,
+                                          .wall_ms = wall_ms,
                                           .ctx = &n->history_lock};
 
     (void)pthread_mutex_init(&n->history_lock, NULL);
+    (void)pthread_mutex_init(&n->history_disk_lock, NULL);
     n->history = history_new(&config);
     history_hooks(n->history, hooks_out);
+    if (n->datadir != NULL && !n->identity.is_joining)
+        open_files(n, &s->history);
+    node__limit_history(n, &s->history);
+}
+
+void node__limit_history(struct node *n, const struct settings_history *limits)
+{
+    history_set_max_bytes(n->history, limits->max_size);
+    history_set_retain_ms(n->history, limits->retain_us / 1000);
+    if (n->history_disk != NULL)
+        history_disk_set_max_bytes(n->history_disk, limits->disk_size);
 }
 
 void node__close_history(struct node *n)
 {
     if (n->history == NULL)
         return;
+    host_on_commit(NULL, NULL);
+    history_disk_close(&n->history_disk);
     history_free(&n->history);
+    (void)pthread_mutex_destroy(&n->history_disk_lock);
     (void)pthread_mutex_destroy(&n->history_lock);
 }
 

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "node/descriptors.h"
 #include "node/node_private.h"
-#include "replica/history/history.h"
 
 static const struct settings *latest_settings(const struct node *n)
 {
@@ -55,7 +54,7 @@ void node__adopt_limits(struct node *n)
                                            .value_max = n->value_max};
 
     replica_set_limits(n->replica, &replica);
-    history_set_max_bytes(n->history, s->history.max_size);
+    node__limit_history(n, &s->history);
     if (n->rest != NULL)
         rest_set_limits(n->rest, &rest);
     for (size_t i = 0; i < n->workers_count; i++)

@@ -191,6 +191,7 @@ void node__close_storage(struct node *n);
 /* node_history.c */
 void node__open_history(struct node *n, struct kv_history_hooks *hooks_out);
 void node__close_history(struct node *n);
+void node__limit_history(struct node *n, const struct settings_history *limits);
 void node__wake_followers(struct node *n); /* each turn of the loop */
 
 /* node_access.c */

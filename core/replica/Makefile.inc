@@ -113,3 +113,28 @@ libdkvcore_a_SOURCES += \
     core/replica/status/stats.c core/replica/stats.h \
     core/replica/status/transfer.c \
     core/replica/status/view.c
+
+libdkvcore_a_SOURCES += \
+    core/replica/history/disk/builder.c \
+    core/replica/history/disk/builder.h \
+    core/replica/history/disk/copy.c \
+    core/replica/history/disk/disk.h \
+    core/replica/history/disk/folder.c \
+    core/replica/history/disk/format.c \
+    core/replica/history/disk/format.h \
+    core/replica/history/disk/gaps.c \
+    core/replica/history/disk/index.c \
+    core/replica/history/disk/index.h \
+    core/replica/history/disk/limits.c \
+    core/replica/history/disk/private.h \
+    core/replica/history/disk/writer.c \
+    core/replica/history/files.c \
+    core/replica/history/private.h \
+    core/replica/history/reader.c \
+    core/replica/history/stamps.c \
+    core/replica/undo/api.h \
+    core/replica/undo/fetch.c \
+    core/replica/undo/lag.c \
+    core/replica/undo/state.c \
+    core/replica/undo/state.h \
+    core/replica/undo/supply.c

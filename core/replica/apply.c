@@ -18,6 +18,7 @@
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
 
@@ -243,12 +244,17 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     site_pass("apply.committed");
     r->apply->is_applying = true;
     r->apply->applying_since_us = r->now_us;
-    r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
+    if (undo__holds_applies(r))
+        r->apply->retry_apply_us = r->now_us;
+    else
+        r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
 }
 
 void replica__retry_apply(struct replica *r)
 {
     if (r->apply->retry_apply_us == 0 || r->apply->retry_apply_us > r->now_us || r->is_damaged)
+        return;
+    if (undo__holds_applies(r))
         return;
     r->apply->retry_apply_us = 0;
     r->config.ops->apply(r->config.ctx, &r->apply->entries_job);

@@ -9,6 +9,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 
 void replica__check_invariants(struct replica *r)
 {
@@ -21,4 +22,5 @@ void replica__check_invariants(struct replica *r)
     snapshots__check(r);
     repair__check(r);
     status__check(r);
+    undo__check(r);
 }

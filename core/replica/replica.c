@@ -18,6 +18,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -235,6 +236,7 @@ void replica_turn(struct replica *replica)
     replica__repair(r);
     replica__compare(r);
     tick(r);
+    undo__turn(r);
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
@@ -354,6 +356,7 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
         r->held_until_us = 0; /* there is a leader */
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
+    undo__note_message(r, &message);
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
         r->frames_refused++;
@@ -389,6 +392,12 @@ static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, s
     case FRAME_RESTORE_ORDER:
     case FRAME_RESTORE_OUTCOME:
         backup__on_frame(replica, from, type, payload);
+        break;
+    case FRAME_HISTORY_WANTED:
+        undo__on_wanted(replica, from, payload);
+        break;
+    case FRAME_HISTORY:
+        undo__on_chunk(replica, from, payload);
         break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);

@@ -96,7 +96,7 @@ struct replica_config {
     bool auto_join;  /* who asks to join is let in */
     const char *http_address; /* what this node tells the others */
     const char *etcd_url;     /* the same for etcd's API; NULL or "": this node does not serve it */
-    struct node_header *header; /* borrowed; the replica keeps it up to date; may be NULL */
+    struct node_header *header;        /* borrowed; the replica keeps it up to date; may be NULL */
     struct history *history;           /* borrowed, as is the next; may be NULL */
     struct history_disk *history_disk; /* NULL: the history has no files */
     const char *storage_name;

@@ -17,6 +17,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 #include "replica/wire.h"
 
 /* An operator has said so, and it has not begun yet.  It waits for the storage, which may have more than the log. */
@@ -351,6 +352,14 @@ static void follow_newest_members(struct replica *r)
     replica__follow_members(r, raft_members_at(r->raft, status.last));
 }
 
+/* The last entry that this node cannot apply differently from before.  One that begins alone commits
+ * whatever its log has. */
+static raft_index last_certain(const struct replica *r, const struct wal_recovery *recovery)
+{
+    return r->begins_alone || r->state.index > recovery->last_index ? r->state.index
+                                                                    : recovery->last_index;
+}
+
 static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_error *err)
 {
     struct raft_members *members = xcalloc(1, sizeof(*members)), *forced = NULL;
@@ -384,6 +393,8 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
         snapshot__remove_strays(r->env->fs, &recovery);
     if (status == DKV_OK)
         begin_log_after_storage(r, &recovery);
+    if (status == DKV_OK)
+        undo__recover(r, last_certain(r, &recovery));
     wal_recovery_fini(&recovery);
 done:
     free(forced);
@@ -423,6 +434,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     identity__open(r);
     snapshots__open(r);
     repair__open(r);
+    undo__open(r);
     status = config->is_volatile ? DKV_OK : open_folder(r->env->fs, err);
     if (status == DKV_OK)
         status = recover(r, restore, err);
@@ -473,6 +485,7 @@ void replica_close(struct replica **replica)
     /* The log cancels the reads that are under way, and their callbacks use Raft and the repair room. */
     replica__close_log(r);
     raft_free(&r->raft);
+    undo__close(r);
     repair__close(r);
     identity__close(r);
     status__close(r);

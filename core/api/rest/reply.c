@@ -452,7 +452,8 @@ static const struct answer {
     {SERVICE_EREPLACED, &problem_no_content,
      .detail = "a snapshot is replacing this node's content; try again, or ask another node"},
     {HISTORY_EFETCHING, &problem_no_content,
-     .detail = "this node is fetching that revision from its peers; try again, or ask another node"},
+     .detail =
+         "this node is fetching that revision from its peers; try again, or ask another node"},
     {SERVICE_EKEY_EMPTY, &problem_bad_key, .detail = "the key is empty"},
     {SERVICE_EKEY_RESERVED, &problem_bad_key, .detail = "the key begins with a zero byte"},
     {SERVICE_EKEY_TOO_LONG, .reply = reply_key_too_long},

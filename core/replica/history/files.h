@@ -10,13 +10,15 @@
 
 #include "replica/history/history.h"
 
+#define HISTORY_DIR "history" /* in the data directory */
+
 struct history_file {
     uint64_t after, through;
     uint64_t changes, bytes;
     uint64_t from_ms, until_ms; /* Its changes were made between these times. */
 
     /* The rest is private to the files' reader and writer. */
-    uint64_t base; /* of struct kv_state, which tells the content before a restore from that after */
+    uint64_t base; /* of struct kv_state; a restore raises it */
     uint64_t index_offset, stamps_offset, directory_offset;
     _Atomic uint32_t refs;
     atomic_bool is_damaged, is_removed;
@@ -43,7 +45,7 @@ struct fs *history_fs(const struct history *history);
 
 struct history_reach {
     uint64_t oldest;    /* Files and window have every change after this revision. */
-    uint64_t oldest_ms; /* the time of the first of these changes, since 1970; 0: unknown */
+    uint64_t oldest_ms; /* the earliest time that can be looked up, since 1970; 0: no clock */
     uint64_t floor;     /* What is below is compacted.  From here to `oldest` is being fetched. */
     uint64_t disk_bytes, disk_bytes_max, files;
     uint64_t fetched_bytes, damaged_files; /* since the start */
@@ -60,5 +62,11 @@ struct history_stamp {
 };
 
 enum { HISTORY_STAMP_MS = 100 };
+
+/* The earliest time that the stamp knows. */
+static inline uint64_t history_stamp_begin_ms(const struct history_stamp *stamp)
+{
+    return stamp->from_ms != 0 ? stamp->from_ms : stamp->until_ms;
+}
 
 #endif

@@ -1,4 +1,4 @@
-#include "replica/history/history.h"
+#include "replica/history/private.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,30 +18,14 @@ enum {
     INDEX_STEP_CHANGES = 4096
 };
 
-struct history {
-    struct history_config config;
-    _Atomic uint64_t visible, version, compacted;
-    _Atomic uint64_t reset_floor;
-
-    /* Under the lock, as is config.max_bytes. */
-    uint64_t floor, epoch;
-    bool is_open;
-    struct segment **segments; /* the oldest first; none is empty */
-    size_t count, capacity;
-    size_t bytes;
-    uint64_t changes;
-    struct list pins;
-    struct list dropped; /* segments, which unlock() releases */
-};
-
-static void lock(const struct history *h)
+void history__lock(const struct history *h)
 {
     if (h->config.lock != NULL)
         h->config.lock(h->config.ctx);
 }
 
 /* Freeing a segment takes too long to do it under the lock. */
-static void unlock(struct history *h)
+void history__unlock(struct history *h)
 {
     struct list dropped, *node;
 
@@ -81,7 +65,9 @@ static void drop_oldest(struct history *h, size_t count)
         h->changes -= h->segments[i]->changes;
         list_push(&h->dropped, &h->segments[i]->link);
     }
-    h->floor = h->segments[count - 1]->last;
+    h->floor = history__max(h->floor, h->segments[count - 1]->last);
+    history__trim_stamps(h);
+    history__advance_sealed(h);
     h->count -= count;
     memmove(h->segments, h->segments + count, h->count * sizeof(struct segment *));
     dkv_assert(h->count > 0 || (h->bytes == 0 && h->changes == 0));
@@ -103,41 +89,94 @@ static bool is_pinned(const struct history *h, const struct segment *oldest)
  * because no watcher could follow a write that is larger than the limit otherwise. */
 static void trim(struct history *h)
 {
+    bool awaits_files = false;
+
     while (h->count > 1 && h->bytes > h->config.max_bytes) {
         bool may_grow = h->bytes - h->config.max_bytes <= h->config.max_bytes;
 
+        if (h->file_bytes != 0 && h->segments[0]->last > h->sealed) {
+            awaits_files = h->bytes > HISTORY_FILES_PER_WINDOW * h->file_bytes;
+            break;
+        }
         if (may_grow && is_pinned(h, h->segments[0]))
-            return;
+            break;
         drop_oldest(h, 1);
     }
+    atomic_store_explicit(&h->awaits_files, awaits_files, memory_order_relaxed);
+}
+
+bool history_awaits_files(const struct history *history)
+{
+    return atomic_load_explicit(&history->awaits_files, memory_order_relaxed);
+}
+
+void history__files_changed(struct history *h)
+{
+    history__advance_sealed(h);
+    trim(h);
+    atomic_fetch_add(&h->version, 1);
+}
+
+/* The newest revision keeps its changes, because etcd's clients watch from that of a header. */
+static uint64_t last_dispensable(const struct history *h)
+{
+    uint64_t revision = history__max(history_visible(h), 1) - 1;
+
+    for (const struct list *at = h->pins.next; at != &h->pins; at = at->next)
+        revision =
+            history__min(revision, container_of(at, const struct history_pin, link)->revision);
+    return revision;
+}
+
+void history_set_retain_ms(struct history *history, uint64_t retain_ms)
+{
+    atomic_store(&history->retain_ms, retain_ms);
+}
+
+void history_expire(struct history *history)
+{
+    struct history *h = history;
+    uint64_t now_ms = history__now_ms(h), age_ms = atomic_load(&h->retain_ms), revision;
+
+    if (age_ms == 0 || now_ms <= age_ms)
+        return;
+    history__lock(h);
+    revision = history__min(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
+    if (revision > h->floor || revision > h->unwanted) {
+        h->unwanted = history__max(h->unwanted, revision);
+        h->floor = history__max(h->floor, revision);
+        drop_oldest(h, find_segment(h, revision));
+        history__files_changed(h);
+    }
+    history__unlock(h);
 }
 
 void history_set_max_bytes(struct history *history, size_t max_bytes)
 {
-    lock(history);
+    history__lock(history);
     history->config.max_bytes = max_bytes;
     trim(history);
-    unlock(history);
+    history__unlock(history);
 }
 
 void history_pin(struct history *history, struct history_pin *pin, uint64_t revision)
 {
     uint64_t visible;
 
-    lock(history);
+    history__lock(history);
     visible = history_visible(history);
     pin->revision = revision < visible ? revision : visible;
     list_init(&pin->link);
     list_push(&history->pins, &pin->link);
-    unlock(history);
+    history__unlock(history);
 }
 
 void history_unpin(struct history *history, struct history_pin *pin)
 {
-    lock(history);
+    history__lock(history);
     list_remove(&pin->link);
     trim(history);
-    unlock(history);
+    history__unlock(history);
 }
 
 /* --- the machine's hooks --- */
@@ -173,14 +212,16 @@ static void on_append(void *ctx, struct blob *changes)
     struct history *h = ctx;
     size_t cost = segment_cost(changes);
 
-    lock(h);
+    history__lock(h);
     dkv_assert(h->is_open && kv_changes_first(changes) > history_visible(h));
     dkv_assert(h->count == 0 || h->segments[h->count - 1]->last <= history_visible(h));
     segment_add(segment_with_room(h, cost), changes);
     h->bytes += cost;
     h->changes += kv_changes_count(changes);
+    atomic_fetch_add_explicit(&h->appended_bytes, cost, memory_order_relaxed);
+    history__stamp(h, changes);
     trim(h);
-    unlock(h);
+    history__unlock(h);
 }
 
 static void on_publish(void *ctx, uint64_t visible)
@@ -197,11 +238,11 @@ static void on_close(void *ctx)
 {
     struct history *h = ctx;
 
-    lock(h);
+    history__lock(h);
     h->is_open = false;
     h->epoch++;
     atomic_fetch_add(&h->version, 1);
-    unlock(h);
+    history__unlock(h);
 }
 
 static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
@@ -209,23 +250,45 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     struct history *h = ctx;
 
     dkv_assert(floor <= visible);
-    lock(h);
+    history__lock(h);
     drop_oldest(h, h->count);
-    h->floor = floor;
+    h->floor = h->sealed = h->complete = floor;
+    h->base = h->next_base;
+    h->unwanted = history__max(h->unwanted, h->base);
+    buf_reset(&h->stamps);
+    h->stamps_first = 0;
+    h->quiet_ms = history__now_ms(h);
     atomic_store(&h->reset_floor, floor);
     h->is_open = true;
     h->epoch++;
     atomic_store(&h->visible, visible);
-    atomic_fetch_add(&h->version, 1);
-    unlock(h);
+    history__files_changed(h);
+    history__unlock(h);
 }
 
 static void on_compacted(void *ctx, uint64_t revision)
 {
     struct history *h = ctx;
 
-    if (revision != history_compacted(h))
-        atomic_store(&h->compacted, revision);
+    if (revision == history_compacted(h))
+        return;
+    history__lock(h);
+    atomic_store(&h->compacted, revision);
+    h->unwanted = history__max(h->unwanted, history__last_compacted(h));
+    history__advance_sealed(h);
+    history__unlock(h);
+}
+
+/* The state of a new content takes effect with the reset that follows. */
+static void on_next_state(void *ctx, const struct kv_state *state)
+{
+    struct history *h = ctx;
+
+    history__lock(h);
+    h->next_base = state->base;
+    if (h->is_open)
+        h->complete = kv_state_floor(state);
+    history__unlock(h);
 }
 
 void history_hooks(struct history *history, struct kv_history_hooks *hooks_out)
@@ -235,6 +298,7 @@ void history_hooks(struct history *history, struct kv_history_hooks *hooks_out)
                                            .close = on_close,
                                            .reset = on_reset,
                                            .compacted = on_compacted,
+                                           .next_state = on_next_state,
                                            .ctx = history};
 }
 
@@ -262,6 +326,10 @@ void history_free(struct history **history)
     for (size_t i = 0; i < h->count; i++)
         segment_unref(h->segments[i]);
     free(h->segments);
+    for (size_t i = 0; i < h->files_count; i++)
+        history__file_unref(h->files[i]);
+    free(h->files);
+    buf_fini(&h->stamps);
     free(h);
 }
 
@@ -289,7 +357,7 @@ uint64_t history_reset_floor(const struct history *history)
 
 void history_get_status(struct history *history, struct history_status *status_out)
 {
-    lock(history);
+    history__lock(history);
     *status_out = (struct history_status){.floor = history->floor,
                                           .visible = history_visible(history),
                                           .epoch = history->epoch,
@@ -297,19 +365,18 @@ void history_get_status(struct history *history, struct history_status *status_o
                                           .bytes = history->bytes,
                                           .max_bytes = history->config.max_bytes,
                                           .changes = history->changes};
-    unlock(history);
+    history__unlock(history);
 }
 
-static void fill_run(const struct history *h, uint64_t after, struct history_run *run)
+void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
+                       struct history_run *run)
 {
-    uint64_t visible = history_visible(h);
-
-    run->through = after > visible ? after : visible;
+    run->through = history__max(after, until);
     for (size_t i = find_segment(h, after); i < h->count; i++) {
         const struct segment *segment = h->segments[i];
 
         for (uint32_t j = segment_find(segment, segment->count, after); j < segment->count; j++) {
-            if (kv_changes_last(segment->blobs[j]) > visible)
+            if (kv_changes_last(segment->blobs[j]) > until)
                 return;
             if (run->count == HISTORY_RUN_MAX) {
                 run->through = kv_changes_last(run->blobs[run->count - 1]);
@@ -328,12 +395,12 @@ int history_read(struct history *history, uint64_t after, struct history_run *ru
     run_out->count = 0;
     run_out->through = after;
     run_out->has_more = false;
-    lock(history);
+    history__lock(history);
     if (after >= history->floor) {
-        fill_run(history, after, run_out);
+        history__fill_run(history, after, history_visible(history), run_out);
         status = DKV_OK;
     }
-    unlock(history);
+    history__unlock(history);
     return status;
 }
 
@@ -374,9 +441,9 @@ bool history_build_indexes(struct history *history, uint64_t revision, uint64_t 
     for (size_t changes = 0; changes < INDEX_STEP_CHANGES;) {
         struct segment *segment;
 
-        lock(history);
+        history__lock(history);
         segment = first_without_index(history, revision, until);
-        unlock(history);
+        history__unlock(history);
         if (segment == NULL)
             return false;
         (void)segment_shared_index(segment);
@@ -390,10 +457,10 @@ int history_prepare(struct history *history, uint64_t revision, uint64_t *epoch_
 {
     int status;
 
-    lock(history);
+    history__lock(history);
     *epoch_out = history->epoch;
     status = check_revision(history, revision);
-    unlock(history);
+    history__unlock(history);
     return status;
 }
 
@@ -403,7 +470,7 @@ int history__view(struct history *history, uint64_t revision, uint64_t epoch,
     size_t first;
     int status;
 
-    lock(history);
+    history__lock(history);
     status = check_revision(history, revision);
     if (status == DKV_OK && epoch != history->epoch)
         status = HISTORY_EREPLACED;
@@ -416,6 +483,6 @@ int history__view(struct history *history, uint64_t revision, uint64_t epoch,
         (*views_out)[i] =
             (struct segment_view){segment, segment->count, is_whole(history, first + i, revision)};
     }
-    unlock(history);
+    history__unlock(history);
     return status;
 }

@@ -19,6 +19,7 @@ struct history_config {
     size_t max_bytes;
     void (*lock)(void *ctx); /* both NULL if there is only one thread */
     void (*unlock)(void *ctx);
+    uint64_t (*wall_ms)(void *ctx); /* since 1970; NULL: changes have no times */
     void *ctx;
 };
 
@@ -28,6 +29,14 @@ struct history *history_new(const struct history_config *config);
 void history_free(struct history **history);
 void history_hooks(struct history *history, struct kv_history_hooks *hooks_out);
 void history_set_max_bytes(struct history *history, size_t max_bytes);
+/* The node has applied all that was committed `age_ms` ago.  What it applies within `grace_ms` of
+ * that moment counts as made when it is applied. */
+void history_note_current(struct history *history, uint64_t age_ms, uint64_t grace_ms);
+/* history_expire gives up the changes that are older than this, in window and files; 0: none. */
+void history_set_retain_ms(struct history *history, uint64_t retain_ms);
+void history_expire(struct history *history);
+/* The window is full of changes that no sealed file has, so the next batch should wait.  No lock. */
+bool history_awaits_files(const struct history *history);
 
 /* --- where it stands --- */
 

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "kv/files/snapshot.h"
 #include "replica/client/api.h"
+#include "replica/history/disk/disk.h"
 #include "replica/snapshot/api.h"
 
 enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
@@ -51,6 +52,7 @@ static void purge(struct env_job *job)
     const struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
     struct fs *fs = r->env->fs;
 
+    history_disk_distrust(r->config.history_disk);
     snapshot__remove_before(fs, r->repair->replacement);
     (void)fs->ops->remove(fs, DIFFERS_NOTE);
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/client/api.h"
+#include "replica/history/disk/disk.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
 
@@ -254,6 +255,7 @@ static void note_space(struct replica *r, int status)
 static void save_work(struct env_job *job)
 {
     struct snapshots *s = container_of(job, struct snapshots, save_job);
+    const struct replica *r = s->apply_job.owner;
     struct fs *fs = s->fs;
     struct snapshot_file file = {s->info->index, s->info->term};
 
@@ -265,6 +267,8 @@ static void save_work(struct env_job *job)
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
         return;
     }
+    /* A start from this file does not apply the entries before it again. */
+    history_disk_sync(r->config.history_disk);
     s->status = snapshot__publish(fs, SNAPSHOT_SAVE_TMP, &file, s->save_keep_from);
     if (s->status != DKV_OK)
         (void)dkv_error_set(&s->err, s->status, "put the snapshot in place: %s",

@@ -34,7 +34,8 @@ static void unlock(void *ctx)
 static int setup(void **state)
 {
     (void)state;
-    history = history_new(&(struct history_config){LIMIT, lock, unlock, &mutex});
+    history = history_new(&(struct history_config){
+        .max_bytes = LIMIT, .lock = lock, .unlock = unlock, .ctx = &mutex});
     history_hooks(history, &hooks);
     hooks.reset(hooks.ctx, KEYS, KEYS);
     return 0;

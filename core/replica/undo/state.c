@@ -1,0 +1,118 @@
+#include "replica/undo/state.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+enum { MAINTAIN_US = 1000 * 1000 };
+
+void undo__open(struct replica *r)
+{
+    dkv_assert(r->config.history != NULL || r->config.history_disk == NULL);
+    r->undo = xcalloc(1, sizeof(*r->undo));
+    r->undo->replica = r;
+}
+
+void undo__close(struct replica *r)
+{
+    for (size_t i = 0; i < UNDO_EXPORTS_MAX; i++)
+        buf_fini(&r->undo->exports[i].chunk.bytes);
+    buf_fini(&r->undo->fetch.chunk.bytes);
+    free(r->undo);
+    r->undo = NULL;
+}
+
+void undo__check(const struct replica *r)
+{
+    dkv_assert(r->undo->fetch.has_gap || r->undo->fetch.phase == FETCH_IDLE);
+    dkv_assert(r->undo->fetch.lacking_count <= MEMBERS_MAX);
+}
+
+void undo__recover(struct replica *r, raft_index last)
+{
+    struct history_disk *disk = r->config.history_disk;
+    struct history_span gap;
+
+    if (disk == NULL)
+        return;
+    /* An answer to the last process must not pass for one to this process. */
+    r->undo->fetch.ticket = r->env->ops->random(r->env);
+    history_disk_truncate(disk, last);
+    if (replica__is_alone(&r->config) && !r->lacks_content && history_disk_follow(disk, &gap))
+        history_disk_give_up(disk, &gap);
+}
+
+bool undo__holds_applies(const struct replica *r)
+{
+    return r->config.history_disk != NULL && history_awaits_files(r->config.history);
+}
+
+static void work(struct env_job *job)
+{
+    struct undo_state *s = container_of(job, struct undo_state, writer.job);
+    struct history_disk *disk = s->replica->config.history_disk;
+    struct undo_job *w = &s->writer;
+
+    if (w->differs)
+        history_disk_distrust(disk);
+    if (w->maintains)
+        history_disk_maintain(disk, w->is_disk_full);
+    if (w->phase == FETCH_RECEIVED)
+        w->import_status = history_disk_import(disk, &s->fetch.chunk);
+    if (w->phase == FETCH_HOPELESS)
+        history_disk_give_up(disk, &s->fetch.gap);
+    w->has_gap = history_disk_follow(disk, &w->gap);
+}
+
+static void done(struct env_job *job)
+{
+    struct undo_state *s = container_of(job, struct undo_state, writer.job);
+    struct replica *r = s->replica;
+
+    (void)replica__now(r);
+    s->writer.is_running = false;
+    undo__take_result(r, &s->writer);
+    r->needs_turn = true;
+}
+
+static void run_writer(struct replica *r)
+{
+    struct undo_state *s = r->undo;
+    uint64_t reset_floor = history_reset_floor(r->config.history);
+    bool is_disk_full = wal_is_full(r->wal);
+    bool maintains = r->now_us >= s->maintain_us || is_disk_full != s->writer.is_disk_full;
+
+    if (!maintains && s->fetch.phase < FETCH_RECEIVED && reset_floor == s->reset_floor &&
+        !history_disk_is_due(r->config.history_disk))
+        return;
+    if (maintains)
+        s->maintain_us = r->now_us + MAINTAIN_US;
+    s->reset_floor = reset_floor;
+    s->writer = (struct undo_job){.job = {.work = work, .done = done},
+                                  .is_running = true,
+                                  .maintains = maintains,
+                                  .is_disk_full = is_disk_full,
+                                  .differs = r->differs,
+                                  .phase = s->fetch.phase};
+    r->env->ops->submit(r->env, ENV_QUEUE_HISTORY, &s->writer.job);
+}
+
+void undo__turn(struct replica *r)
+{
+    struct undo_state *s = r->undo;
+
+    if (r->config.history == NULL)
+        return;
+    undo__measure_lag(r);
+    if (r->now_us >= s->expire_us) {
+        s->expire_us = r->now_us + MAINTAIN_US;
+        history_expire(r->config.history);
+    }
+    if (r->config.history_disk == NULL)
+        return;
+    replica__retry_apply(r);
+    undo__fetch(r);
+    if (!s->writer.is_running)
+        run_writer(r);
+}

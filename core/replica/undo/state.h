@@ -1,0 +1,79 @@
+/* Private to core/replica/undo.
+ *
+ *   FRAME_HISTORY_WANTED  u64 ticket | u64 base | u64 revision | u64 offset
+ *   FRAME_HISTORY         u64 ticket | u8 answer | u64 after | u64 through | u64 total | bytes */
+#ifndef REPLICA_UNDO_STATE_H
+#define REPLICA_UNDO_STATE_H
+
+#include "replica/history/disk/disk.h"
+#include "replica/undo/api.h"
+
+enum undo_answer { UNDO_CHUNK, UNDO_NONE, UNDO_LATER };
+
+enum { UNDO_EXPORTS_MAX = 4 };
+
+struct undo_export {
+    struct env_job job;
+    struct replica *replica;
+    raft_id peer; /* 0: this one is free */
+    uint64_t ticket;
+    struct history_span gap;
+    struct history_chunk chunk;
+    int status;
+};
+
+enum fetch_phase {
+    FETCH_IDLE,
+    FETCH_ASKED,
+    /* These wait for the writer's next job. */
+    FETCH_RECEIVED,
+    FETCH_HOPELESS
+};
+
+struct undo_fetch {
+    enum fetch_phase phase;
+    bool has_gap;
+    struct history_span gap;
+    raft_id lacking[MEMBERS_MAX]; /* who cannot supply the end of the gap */
+    size_t lacking_count;
+    size_t turn; /* counts through the peers */
+    raft_id peer;
+    uint64_t ticket;
+    uint64_t due_us;      /* of the next request, or of the answer */
+    uint64_t progress_us; /* Patience counts from here. */
+    struct history_chunk chunk;
+};
+
+/* The writer's one job.  While it runs, it owns these fields, and those of a fetch that waits. */
+struct undo_job {
+    struct env_job job;
+    bool is_running;
+    bool maintains, is_disk_full, differs;
+    enum fetch_phase phase;
+    int import_status;
+    bool has_gap;
+    struct history_span gap;
+};
+
+struct undo_state {
+    struct replica *replica;
+    struct undo_job writer;
+    uint64_t maintain_us, expire_us;
+    uint64_t reset_floor; /* as the last job saw it */
+    struct undo_fetch fetch;
+    struct undo_export exports[UNDO_EXPORTS_MAX];
+
+    /* Once this index is applied, the node has all that was committed at that time; 0: none. */
+    raft_index committed;
+    uint64_t committed_us;
+    uint64_t turn_us, sample_us;
+};
+
+/* fetch.c */
+void undo__fetch(struct replica *r);
+void undo__take_result(struct replica *r, const struct undo_job *job);
+
+/* lag.c */
+void undo__measure_lag(struct replica *r);
+
+#endif
