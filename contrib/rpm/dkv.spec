@@ -13,7 +13,7 @@ ExclusiveArch:  x86_64 aarch64 ppc64le riscv64
 BuildRequires:  findutils gcc make protobuf-c-compiler systemd-rpm-macros
 BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
 BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb)
-BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c)
+BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c) pkgconfig(zlib)
 Requires:       openssl
 Requires(post): systemd
 

@@ -10,7 +10,7 @@
 #include "base/histogram.h"
 
 enum { METER_ROUTES = 64, METER_METHODS = 6, METER_CODES = 1 + 4 * 32 };
-enum { METER_ETCD_METHODS = 32, METER_GRPC_CODES = 17 };
+enum { METER_ETCD_METHODS = 64, METER_GRPC_CODES = 17 };
 
 struct meter;
 

@@ -106,12 +106,18 @@ enum status_reach {
     X(SERVICE_ETOO_MANY_WAITING, TO_NATIVE) /* There is no room for another waiter. */             \
     X(SERVICE_EWAIT_OVER, TO_CALLER)        /* The deadline has passed. */                         \
     X(SERVICE_ELOCKED, TO_CALLER)           /* Another lease has the key, or waits for it. */      \
+    X(SERVICE_ECANDIDATE_GONE, TO_ETCD)     /* The key of a waiting candidate was deleted. */      \
+    X(SERVICE_ENO_CANDIDATE, TO_ETCD)       /* The election has no key. */                         \
     X(SERVICE_ELOCK_GONE, TO_CALLER)        /* No lock has this fencing token. */                  \
                                                                                                    \
     /* etcd's API refuses a call; api/etcd/errors.c has the texts. */                              \
     X(ETCD_EMALFORMED, TO_ETCD)                                                                    \
     X(ETCD_EINCOMPLETE, TO_ETCD)                                                                   \
     X(ETCD_ECOMPRESSED, TO_ETCD)                                                                   \
+    X(ETCD_EBAD_GZIP, TO_ETCD)                                                                     \
+    X(ETCD_ENOT_LEADER, TO_ETCD)                                                                   \
+    X(ETCD_ENOT_ELECTED, TO_ETCD)                                                                  \
+    X(ETCD_ENO_LEADER_KEY, TO_ETCD)                                                                \
     X(ETCD_EDUPLICATE_KEY, TO_ETCD)                                                                \
     X(ETCD_ESORT, TO_ETCD)                                                                         \
     X(ETCD_EPAST_IN_WRITE, TO_ETCD)                                                                \

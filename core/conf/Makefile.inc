@@ -6,6 +6,7 @@ libdkvcore_a_SOURCES += \
     core/conf/diag.c \
     core/conf/diff.c \
     core/conf/environment.c \
+    core/conf/etcd_variables.c \
     core/conf/files.c \
     core/conf/options.h core/conf/options.c \
     core/conf/parse.c \

@@ -260,6 +260,7 @@ static void read_variable(struct conf *conf, const char *variable, const char *v
     const char *key = NULL, *plain;
     struct conf_scope scope;
 
+    conf__warn_of_etcd_variable(conf, &origin);
     if (!is_setting(variable))
         return;
     /* log.file is a setting of its own; behind any other name, _FILE means "read it there". */

@@ -3,6 +3,7 @@ libdkvcore_a_SOURCES += \
     core/service/backend.h core/service/op.h core/service/private.h \
     core/service/barrier.h core/service/barrier.c \
     core/service/count.c \
+    core/service/election.h core/service/election_campaign.c core/service/election_observe.c \
     core/service/health.h core/service/health.c \
     core/service/keys.h core/service/keys.c \
     core/service/leases.h core/service/leases.c \

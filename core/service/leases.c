@@ -320,6 +320,7 @@ static bool on_listed(struct service_range *range, struct dkv_slice key,
         return false;
     }
     lease->count++;
+    lease->revision = record->revision;
     lease->item(lease);
     return true;
 }

@@ -214,3 +214,21 @@ uint64_t service_storage_size(const struct service *service)
     service_node_view(service, &view);
     return (view.keys + 1) * GUESSED_BYTES_PER_KEY;
 }
+
+static void note_limit(void *ctx, const char *name, uint64_t value)
+{
+    if (strcmp(name, "limit_bytes") == 0 || strcmp(name, "server_limit_bytes") == 0)
+        *(uint64_t *)ctx = value;
+}
+
+uint64_t service_storage_quota(const struct service *service)
+{
+    struct node_stats stats;
+    uint64_t bytes = 0;
+
+    service_storage_stats(service, note_limit, &bytes);
+    if (bytes != 0)
+        return bytes;
+    service_node_stats(service, &stats);
+    return stats.system.disk_bytes;
+}

@@ -144,7 +144,7 @@ stage_tidy() {
 build_on_trixie() {
     local tree=$work/trixie
     debian_tree trixie "$tree" gcc libc6-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
-        libxxhash-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler make pkgconf &&
+        libxxhash-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev make pkgconf &&
         rm -rf "$tree/src" "$tree/build" && mkdir "$tree/src" "$tree/build" &&
         tar -c --exclude=./.git --exclude=./build --exclude=./build-demo --exclude="./${work##*/}" . |
         tar -x -C "$tree/src" &&

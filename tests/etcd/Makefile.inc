@@ -1,5 +1,7 @@
 EXTRA_DIST += tests/etcd/check_results.py
+EXTRA_DIST += tests/etcd/election_messages.py tests/integration/etcd_cluster.py tests/integration/etcd_services.py
 if ETCD_MODULE
+dist_check_SCRIPTS += tests/integration/etcd_services.sh
 dist_check_SCRIPTS += tests/etcd/results.sh
 dist_check_SCRIPTS += tests/etcd/differential.sh tests/etcd/methods.sh tests/etcd/cluster.sh \
     tests/etcd/access.sh tests/etcd/limits.sh tests/etcd/flow.sh

@@ -89,14 +89,16 @@ def shared_compaction(cluster):
 @check("cluster")
 def move_leader(cluster):
     """MoveLeader transfers leadership while a watch goes on, and refuses an unknown member"""
+    def leader():
+        return wait_for(lambda: [node.grpc for node in cluster.nodes if node.state()["role"] == "leader"])[0]
     watch = created(cluster.grpc.watch(key=b"moved"))
     target = next(node for node in cluster.nodes if node.state()["role"] != "leader")
-    wait_for(lambda: not isinstance(cluster.grpc.outcome("MoveLeader", targetID=member_id(target)), Status)
+    wait_for(lambda: not isinstance(leader().outcome("MoveLeader", targetID=member_id(target)), Status)
              and target.state()["role"] == "leader")
     settled(cluster, "Put", key=b"moved")
     equal(watch.receive().events[0].kv.key, b"moved")
     watch.close()
-    wait_for(lambda: cluster.grpc.outcome("MoveLeader", targetID=12345) == etcd_error(9, "bad leader transferee"))
+    wait_for(lambda: leader().outcome("MoveLeader", targetID=12345) == etcd_error(9, "bad leader transferee"))
 
 
 @check("cluster")
@@ -105,9 +107,8 @@ def unimplemented(cluster):
     for path, way in (("etcdserverpb.Cluster/MemberAdd", "dkvctl"), ("etcdserverpb.Cluster/MemberRemove", "dkvctl"),
                       ("etcdserverpb.Cluster/MemberUpdate", "dkv"), ("etcdserverpb.Cluster/MemberPromote", "dkvctl"),
                       ("etcdserverpb.Auth/AuthEnable", "access.mode"), ("etcdserverpb.Auth/UserAdd", "token"),
-                      ("etcdserverpb.Auth/RoleAdd", "token"), ("etcdserverpb.Maintenance/Hash", "digest"),
-                      ("etcdserverpb.Maintenance/HashKV", "digest"), ("etcdserverpb.Maintenance/Downgrade", "dkv"),
-                      ("v3lockpb.Lock/Lock", "lock"), ("v3electionpb.Election/Campaign", "lect"),
+                      ("etcdserverpb.Auth/RoleAdd", "token"),
+                      ("etcdserverpb.Maintenance/Downgrade", "dkv"),
                       ("no.Such/Thing", "")):
         try:
             outcome = Status(0, cluster.grpc.send_bytes("/" + path, b""))

@@ -176,8 +176,8 @@ def cancellations(node):
         equal(connection.call("Range", GET, headers={name: "y" * 50_000 for name in "abcde"}).status().code, 8)
         equal(connection.call("Range", GET, headers={":method": "GET"}).headers[":status"], "405")
         equal(connection.call("Range", b"\1" + GET[1:]).status().code, 13)
-        packed = connection.call("Range", b"\1" + GET[1:], headers={"grpc-encoding": "gzip"})
-        equal((packed.status().code, packed.headers["grpc-accept-encoding"]), (12, "identity"))
+        packed = connection.call("Range", b"\1" + GET[1:], headers={"grpc-encoding": "snappy"})
+        equal((packed.status().code, packed.headers["grpc-accept-encoding"]), (12, "identity,gzip"))
         equal((connection.call("Range", GET).status(), connection.goaway), (OK, None))
 
 

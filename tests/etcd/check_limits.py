@@ -101,10 +101,10 @@ def oversized(node):
 
 @check
 def compressed(node):
-    """a compressed message gets status 12"""
+    """a message with an unknown compression gets status 12"""
     with Connection(node.address) as connection:
         message = framed(gzip.compress(GET[5:]), compressed=1)
-        refused(connection, connection.open("Range", message, headers={"grpc-encoding": "gzip"}), 12)
+        refused(connection, connection.open("Range", message, headers={"grpc-encoding": "snappy"}), 12)
         refused(connection, connection.open("Range", message), 12, 13)
         serves(connection)
 

@@ -23,6 +23,7 @@ LATER_FIELDS = [
     ("StatusResponse", "dbSizeInUse", 9, "int64"),
     ("StatusResponse", "isLearner", 10, "bool"),
     ("StatusResponse", "storageVersion", 11, "string"),
+    ("StatusResponse", "dbSizeQuota", 12, "int64"),
     ("AuthStatusResponse", "header", 1, "ResponseHeader"),
     ("AuthStatusResponse", "enabled", 2, "bool"),
     ("HealthCheckRequest", "service", 1, "string"),

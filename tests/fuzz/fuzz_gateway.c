@@ -92,7 +92,7 @@ static void check_chunks(char *at, const char *end, long status)
 }
 
 /* A watch ends without a message if its requests have created none. */
-static void check_answer(struct buf *answer, bool is_watch)
+static void check_answer(struct buf *answer, bool is_watch, bool may_be_text)
 {
     char *head, *body, *end;
     long status;
@@ -105,16 +105,25 @@ static void check_answer(struct buf *answer, bool is_watch)
     status = strtol(head + strlen("HTTP/1.1 "), NULL, 10);
     *body = '\0';
     body += strlen("\r\n\r\n");
-    dkv_assert(strstr(head, "Content-Type: application/json") != NULL);
+    if (strstr(head, "Content-Type: application/json") == NULL) {
+        dkv_assert(may_be_text && body < end);
+        return;
+    }
     if (strstr(head, "Transfer-Encoding: chunked") != NULL)
         check_chunks(body, end, status);
     else if (!is_watch || status != 200 || body != end)
         check_object(body, (size_t)(end - body), status);
 }
 
-static bool asks_for_watch(const struct buf *request)
+static bool asks_for(const struct buf *request, const char *path)
 {
-    return memmem(request->data, request->len, "/watch", strlen("/watch")) != NULL;
+    return memmem(request->data, request->len, path, strlen(path)) != NULL;
+}
+
+static bool asks_for_text(const struct buf *request)
+{
+    return asks_for(request, "/livez") || asks_for(request, "/readyz") ||
+           asks_for(request, "/metrics");
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -133,7 +142,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         etcd_world_drain(w);
         etcd_world_settle(w);
         for (size_t i = 0; i < w->socket_count; i++)
-            check_answer(&w->sockets[i].input, asks_for_watch(&w->sockets[i].output));
+            check_answer(&w->sockets[i].input, asks_for(&w->sockets[i].output, "/watch"),
+                         asks_for_text(&w->sockets[i].output));
     }
     etcd_world_check_idle(w);
     etcd_world_free(&w);

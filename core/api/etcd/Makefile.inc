@@ -14,11 +14,15 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/handlers/auth.c \
     core/api/etcd/handlers/cluster.c \
     core/api/etcd/handlers/counts.h core/api/etcd/handlers/counts.c \
+    core/api/etcd/handlers/election.c \
     core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c \
+    core/api/etcd/handlers/hash.c \
     core/api/etcd/handlers/keys.h core/api/etcd/handlers/keys.c \
     core/api/etcd/handlers/lease.c \
+    core/api/etcd/handlers/lease_list.c \
     core/api/etcd/handlers/overlap.c \
     core/api/etcd/handlers/plan.h core/api/etcd/handlers/plan.c \
+    core/api/etcd/handlers/probes.c \
     core/api/etcd/handlers/range.h core/api/etcd/handlers/range.c \
     core/api/etcd/handlers/selection.h core/api/etcd/handlers/selection.c \
     core/api/etcd/handlers/snapshot.c \
@@ -29,11 +33,13 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/gateway.h core/api/etcd/wire/gateway.c \
     core/api/etcd/wire/grpc.h core/api/etcd/wire/grpc.c \
     core/api/etcd/wire/grpc_stream.c \
+    core/api/etcd/wire/gzip.h core/api/etcd/wire/gzip.c \
     core/api/etcd/wire/json.h \
     core/api/etcd/wire/json_number.c \
     core/api/etcd/wire/json_read.c \
     core/api/etcd/wire/json_write.c \
     core/api/etcd/wire/message.h core/api/etcd/wire/message.c \
+    core/api/etcd/wire/page.h core/api/etcd/wire/page.c \
     core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
     core/api/etcd/wire/rpc_memory.c \
@@ -44,8 +50,8 @@ libdkvetcd_a_SOURCES += \
 nodist_libdkvetcd_a_SOURCES = $(ETCD_GENERATED)
 libdkvetcd_a_CPPFLAGS = $(ETCD_CPPFLAGS)
 libdkvetcd_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
-ETCD_CPPFLAGS = $(AM_CPPFLAGS) -isystem core $(NGHTTP2_CFLAGS) $(PROTOBUF_C_CFLAGS) $(JANSSON_CFLAGS) $(CRYPTO_CFLAGS)
-ETCD_LIBS = libdkvetcd.a $(NGHTTP2_LIBS) $(PROTOBUF_C_LIBS)
+ETCD_CPPFLAGS = $(AM_CPPFLAGS) -isystem core $(NGHTTP2_CFLAGS) $(PROTOBUF_C_CFLAGS) $(ZLIB_CFLAGS) $(JANSSON_CFLAGS) $(CRYPTO_CFLAGS)
+ETCD_LIBS = libdkvetcd.a $(NGHTTP2_LIBS) $(PROTOBUF_C_LIBS) $(ZLIB_LIBS)
 
 ETCD_GENERATED = core/api/etcd/etcd.pb-c.c core/api/etcd/etcd.pb-c.h
 CLEANFILES += $(ETCD_GENERATED)

@@ -3,6 +3,8 @@
 #include "api/meter.h"
 
 #define METHOD(service, name)    #name, "/etcdserverpb." #service "/" #name
+#define LOCK(name)               #name, "/v3lockpb.Lock/" #name
+#define ELECTION(name)           #name, "/v3electionpb.Election/" #name
 #define TYPES(request, response) &pb__##request##__descriptor, &pb__##response##__descriptor
 
 /* The rights on keys follow from each request.  A watch is refused by a message, not by a status. */
@@ -31,12 +33,31 @@ static const struct rpc_method methods[] = {
      TYPES(time_to_live_request, lease_response), etcd_lease_time_to_live, .needs = NEEDS_TOKEN},
     {METHOD(Lease, LeaseLeases), "/lease/leases", TYPES(empty, leases_response), etcd_lease_list,
      .needs = NEEDS_LEASES},
+    {LOCK(Lock), "/lock/lock", TYPES(lock_request, lock_response), etcd_lock, NEEDS_WRITE,
+     .is_data = true, .is_recipe = true, .may_park = true},
+    {LOCK(Unlock), "/lock/unlock", TYPES(unlock_request, header_response), etcd_unlock, NEEDS_WRITE,
+     .is_data = true, .is_recipe = true},
+    {ELECTION(Campaign), "/election/campaign", TYPES(campaign_request, campaign_response),
+     etcd_campaign, NEEDS_WRITE, .has_values = true, .is_data = true, .is_recipe = true,
+     .may_park = true},
+    {ELECTION(Proclaim), "/election/proclaim", TYPES(proclaim_request, header_response),
+     etcd_proclaim, NEEDS_WRITE, .has_values = true, .is_data = true, .is_recipe = true},
+    {ELECTION(Resign), "/election/resign", TYPES(resign_request, header_response), etcd_resign,
+     NEEDS_WRITE, .is_data = true, .is_recipe = true},
+    {ELECTION(Leader), "/election/leader", TYPES(leader_request, leader_response), etcd_observe,
+     NEEDS_TOKEN, .is_data = true, .is_recipe = true},
+    {ELECTION(Observe), "/election/observe", TYPES(leader_request, leader_response), etcd_observe,
+     NEEDS_TOKEN, .kind = RPC_SERVER_STREAM, .is_data = true, .may_park = true},
     {METHOD(Cluster, MemberList), "/cluster/member/list",
      TYPES(member_list_request, member_list_response), etcd_member_list, .needs = NEEDS_TOKEN},
     {METHOD(Maintenance, Status), "/maintenance/status", TYPES(empty, status_response), etcd_status,
      .needs = NEEDS_TOKEN},
     {METHOD(Maintenance, Alarm), "/maintenance/alarm", TYPES(alarm_request, alarm_response),
      etcd_alarm, .needs = NEEDS_TOKEN},
+    {METHOD(Maintenance, Hash), "/maintenance/hash", TYPES(empty, hash_response), etcd_hash,
+     NEEDS_ADMIN_OF_ALL, .is_data = true},
+    {METHOD(Maintenance, HashKV), "/maintenance/hashkv", TYPES(hash_request, hash_response),
+     etcd_hash_kv, NEEDS_ADMIN_OF_ALL, .is_data = true},
     {METHOD(Maintenance, Snapshot), "/maintenance/snapshot", TYPES(empty, snapshot_response),
      etcd_snapshot, NEEDS_ADMIN_OF_ALL, .kind = RPC_SERVER_STREAM},
     {METHOD(Maintenance, MoveLeader), "/maintenance/transfer-leadership",
@@ -49,9 +70,13 @@ static const struct rpc_method methods[] = {
      .needs = NEEDS_NOTHING},
     {"Check", "/grpc.health.v1.Health/Check", NULL, TYPES(health_request, health_response),
      etcd_health_check, .needs = NEEDS_NOTHING},
-    {"health", NULL, "/health", TYPES(empty, health_page), etcd_health_page,
+    {"health", NULL, "/health", TYPES(page_request, health_page), etcd_health_page,
      .needs = NEEDS_NOTHING},
-    {"version", NULL, "/version", TYPES(empty, version_page), etcd_version_page,
+    {"livez", NULL, "/livez", TYPES(page_request, empty), etcd_livez_page, NEEDS_NOTHING,
+     .is_text = true},
+    {"readyz", NULL, "/readyz", TYPES(page_request, empty), etcd_readyz_page, NEEDS_NOTHING,
+     .is_text = true},
+    {"version", NULL, "/version", TYPES(page_request, version_page), etcd_version_page,
      .needs = NEEDS_NOTHING},
 };
 enum { METHODS = sizeof(methods) / sizeof(methods[0]) };
@@ -65,14 +90,8 @@ static const struct rpc_advice advice[] = {
      "authentication is turned on and off by access.mode in dkv.conf"},
     {"/etcdserverpb.Auth/", "/auth/",
      "there are tokens in place of users and roles; see `dkvctl token`"},
-    {"/etcdserverpb.Maintenance/Hash", "/maintenance/hash",
-     "nodes compare digests by themselves; `dkvctl status` says if they differ"},
     {"/etcdserverpb.Maintenance/Downgrade", "/maintenance/downgrade",
      "there is no downgrade; restore a backup instead (docs/backup.md)"},
-    {"/v3lockpb.Lock/", "/lock/",
-     "use the locks of your etcd client library, `etcdctl lock`, or /lock/ of dkv's own API"},
-    {"/v3electionpb.Election/", "/election/",
-     "use the elections of your etcd client library, or `etcdctl elect`"},
     {"/grpc.health.v1.Health/", "/health/", "only Health/Check and GET /health are served"},
 };
 

@@ -27,7 +27,21 @@ void etcd_lease_grant(struct rpc *rpc);
 void etcd_lease_revoke(struct rpc *rpc);
 void etcd_lease_keep_alive(struct rpc *rpc);
 void etcd_lease_time_to_live(struct rpc *rpc);
+/* lease_list.c */
 void etcd_lease_list(struct rpc *rpc);
+/* election.c */
+void etcd_lock(struct rpc *rpc);
+void etcd_unlock(struct rpc *rpc);
+void etcd_campaign(struct rpc *rpc);
+void etcd_proclaim(struct rpc *rpc);
+void etcd_resign(struct rpc *rpc);
+void etcd_observe(struct rpc *rpc); /* also Leader */
+/* hash.c */
+void etcd_hash(struct rpc *rpc);
+void etcd_hash_kv(struct rpc *rpc);
+/* probes.c */
+void etcd_livez_page(struct rpc *rpc);
+void etcd_readyz_page(struct rpc *rpc);
 /* cluster.c */
 void etcd_member_list(struct rpc *rpc);
 void etcd_status(struct rpc *rpc);

@@ -83,6 +83,7 @@ static void set_limits(struct etcd_server *server, const struct etcd_limits *lim
 static void flush(struct etcd_server *server)
 {
     server->watch_requests = 0;
+    server->inflated = (struct budget){0};
     etcd_watch_answer_progress(server);
     grpc_flush(server);
     rpc_recycle(server);

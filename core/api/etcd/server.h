@@ -4,6 +4,7 @@
 
 #include "api/etcd/module.h"
 #include "base/assert.h"
+#include "base/budget.h"
 #include "base/list.h"
 #include "service/service.h"
 
@@ -52,6 +53,8 @@ struct etcd_server {
     size_t calls, request_bytes;     /* in flight */
     size_t reserved_bytes, queued_bytes;
     size_t gateway_unsent_bytes; /* as last counted */
+
+    struct budget inflated; /* rpc_input.c; since the last flush */
 
     /* grpc.c */
     size_t large_windows; /* connections that have them */

@@ -81,6 +81,7 @@ void etcd_status(struct rpc *rpc)
     response.header = rpc_header(rpc, 0, &header);
     response.version = response.storageversion = message_borrow(ETCD_VERSION);
     response.dbsize = response.dbsizeinuse = (int64_t)service_storage_size(rpc->op.service);
+    response.dbsizequota = (int64_t)service_storage_quota(rpc->op.service);
     response.leader = known.leader_id;
     response.raftindex = view.commit_index;
     response.raftterm = known.term;
@@ -104,12 +105,13 @@ void etcd_alarm(struct rpc *rpc)
     struct node_view view;
     Pb__Header header;
 
-    if (request->action != PB__ALARM_REQUEST__ACTION__GET) {
+    service_node_view(rpc->op.service, &view);
+    if (request->action == PB__ALARM_REQUEST__ACTION__ACTIVATE ||
+        (request->action == PB__ALARM_REQUEST__ACTION__DEACTIVATE && is_full(&view))) {
         rpc_fail(rpc, GRPC_UNIMPLEMENTED,
                  "dkv: NOSPACE begins and ends by itself; free space to end it");
         return;
     }
-    service_node_view(rpc->op.service, &view);
     response.header = rpc_header(rpc, 0, &header);
     alarm.memberid = header.member_id;
     alarm.alarm = PB__ALARM__TYPE__NOSPACE;
@@ -131,8 +133,12 @@ void etcd_move_leader(struct rpc *rpc)
     const Pb__MoveLeaderRequest *request = rpc->request;
     struct service_change *change = rpc_add_state(rpc, sizeof(*change), NULL);
     struct cluster_view view;
+    struct service_header known;
     int status = service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL);
 
+    service_header(rpc->op.service, &known);
+    if (status == DKV_OK && known.leader_id != known.member_id)
+        status = ETCD_ENOT_LEADER;
     service_known_members(rpc->op.service, &view);
     for (uint32_t i = 0; i < view.members_count; i++) {
         if (view.members[i].id == request->targetid)
@@ -179,7 +185,7 @@ static void on_page_checked(struct service_op *op, int status)
 
     page.health = message_borrow(status == DKV_OK ? "true" : "false");
     if (status != DKV_OK) {
-        page.reason = message_borrow("the node is not ready; /readyz of dkv's own API says why");
+        page.reason = message_borrow("the node is not ready; /readyz says why");
         rpc_of(op)->http_status = 503;
     }
     rpc_send(rpc_of(op), &page, NULL);
@@ -187,7 +193,21 @@ static void on_page_checked(struct service_op *op, int status)
 
 void etcd_health_page(struct rpc *rpc)
 {
-    service_check_ready(&rpc->op, on_page_checked);
+    const Pb__PageRequest *request = rpc->request;
+    struct service_health health;
+    int status = DKV_OK;
+
+    if (!request->serializable) {
+        service_check_ready(&rpc->op, on_page_checked);
+        return;
+    }
+    /* Supervisors restart a node that fails this probe, so it must not depend on a majority. */
+    service_health_live(rpc->op.service, &health);
+    for (size_t i = 0; i < health.count; i++) {
+        if (!health.checks[i].is_ok)
+            status = DKV_EUNAVAIL;
+    }
+    on_page_checked(&rpc->op, status);
 }
 
 void etcd_version_page(struct rpc *rpc)

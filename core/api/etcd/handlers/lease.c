@@ -11,7 +11,7 @@ enum { TTL_MIN_S = 2, MS_PER_S = 1000, BATCH_MAX = 4096, RENEWALS_MAX = 12288 };
 
 struct lease {
     struct service_lease base;
-    struct evbuffer *items; /* packed keys or leases; NULL if the method has none */
+    struct evbuffer *items; /* packed keys; NULL if the method has none */
     bool lacks_memory;
     struct buf renewals; /* struct service_renewal, while they are in flight */
 };
@@ -239,38 +239,4 @@ void etcd_lease_time_to_live(struct rpc *rpc)
         lease->base.key = add_key;
     }
     service_lease_read(&rpc->op, &lease->base, on_read);
-}
-
-static void add_lease(struct service_lease *base)
-{
-    Pb__LeasesResponse response = PB__LEASES_RESPONSE__INIT;
-    Pb__Lease lease = PB__LEASE__INIT, *one = &lease;
-
-    lease.id = (int64_t)base->id;
-    response.n_leases = 1;
-    response.leases = &one;
-    add_item(base, &response);
-}
-
-static void on_listed(struct service_op *op, int status)
-{
-    Pb__LeasesResponse response = PB__LEASES_RESPONSE__INIT;
-    struct rpc *rpc = rpc_of(op);
-    const struct lease *lease = rpc->state;
-    Pb__Header header;
-
-    if (!rpc_goes_on(rpc, lease->lacks_memory ? DKV_ENOMEM : status) ||
-        !rpc_read_goes_on(rpc, service_newest_revision(op->service)))
-        return;
-    response.header = rpc_header(rpc, 0, &header);
-    rpc_send(rpc, &response, lease->items);
-}
-
-void etcd_lease_list(struct rpc *rpc)
-{
-    struct lease *lease = begin(rpc, 0);
-
-    lease->items = message_buffer_new();
-    lease->base.item = add_lease;
-    service_lease_list(&rpc->op, &lease->base, on_listed);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "api/etcd/wire/json.h"
+#include "api/etcd/wire/page.h"
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
 #include "base/mem.h"
@@ -128,7 +129,9 @@ static void reset(struct rpc *rpc)
 
 static void reply_whole(struct rpc *rpc, const struct buf *body)
 {
-    const struct http_reply_fields fields = {.content_type = content_type};
+    bool is_text = rpc->method->is_text && rpc->code == GRPC_OK;
+    const struct http_reply_fields fields = {.content_type = is_text ? "text/plain; charset=utf-8"
+                                                                     : content_type};
     int status = rpc->http_status != 0 ? rpc->http_status : etcd_code_http_status(rpc->code);
 
     http_reply(detach(rpc), status, &fields, body->data, body->len);
@@ -153,6 +156,15 @@ static void send_chunk(struct rpc *rpc, const struct buf *chunk)
         (void)http_request_park(x->request);
     if (status == DKV_ECANCELED || x->has_lost_client)
         reset(rpc);
+}
+
+static void write_text(struct rpc *rpc, struct buf *to)
+{
+    size_t len = evbuffer_get_length(rpc->output) - RPC_PREFIX_BYTES;
+
+    (void)evbuffer_drain(rpc->output, RPC_PREFIX_BYTES);
+    (void)evbuffer_remove(rpc->output, buf_reserve(to, len), len);
+    to->len += len;
 }
 
 static void write_piece(struct rpc *rpc, struct buf *to)
@@ -204,7 +216,10 @@ static void write_output(struct rpc *rpc)
     while (rpc->transport != NULL && evbuffer_get_length(rpc->output) > 0 &&
            may_write(rpc, written)) {
         buf_reset(&piece);
-        write_piece(rpc, &piece);
+        if (rpc->method->is_text)
+            write_text(rpc, &piece);
+        else
+            write_piece(rpc, &piece);
         written += piece.len;
         if (!is_stream(rpc) && !rpc->has_begun_response && evbuffer_get_length(rpc->output) == 0)
             reply_whole(rpc, &piece);
@@ -231,13 +246,13 @@ static void on_drain(struct http_request *request)
     rpc_schedule(rpc);
 }
 
-/* Only a watch would wait without end for a client that has closed its socket. */
+/* Other calls do not wait without end for a client that has closed its socket. */
 static void on_abort(struct http_request *request, enum http_abort why)
 {
     struct rpc *rpc = request->user;
     struct exchange *x = rpc->channel;
 
-    if (why != HTTP_ABORT_GONE && !rpc->method->outlives_input)
+    if (why != HTTP_ABORT_GONE && !rpc->method->outlives_input && !rpc->method->may_park)
         return;
     x->has_lost_client = true;
     if (!x->is_replying)
@@ -247,6 +262,11 @@ static void on_abort(struct http_request *request, enum http_abort why)
 static const struct http_request *request_of(const struct rpc *rpc)
 {
     return ((const struct exchange *)rpc->channel)->request;
+}
+
+static bool park(struct rpc *rpc)
+{
+    return http_request_park(((struct exchange *)rpc->channel)->request);
 }
 
 static const char *peer(const struct rpc *rpc)
@@ -261,14 +281,18 @@ static const char *identity(const struct rpc *rpc)
 
 /* An answer can hand over the connection's next request, which must not begin inside the service's
  * callback.  So the output is written in a turn of its own. */
-static const struct rpc_transport transport = {
-    .wake = rpc_schedule, .turn = write_output, .reset = reset, .peer = peer, .identity = identity};
+static const struct rpc_transport transport = {.wake = rpc_schedule,
+                                               .turn = write_output,
+                                               .park = park,
+                                               .reset = reset,
+                                               .peer = peer,
+                                               .identity = identity};
 
 /* --- requests --- */
 
 static bool is_page(struct dkv_slice path)
 {
-    return slice_is(path, "/health") || slice_is(path, "/version");
+    return page_url(path).len > 0;
 }
 
 /* What follows the version; empty if the path has none. */
@@ -302,8 +326,8 @@ static void refuse_path(const struct etcd_server *server, struct http_request *r
 
     (void)snprintf(text, sizeof(text), "dkv: %s",
                    advice != NULL ? advice
-                                  : "this port has etcd's v3 API (docs/etcd.md); dkv's own API, "
-                                    "/readyz, /metrics and /ui/ are on http.listen");
+                                  : "this port has etcd's v3 API (docs/etcd.md); dkv's own API "
+                                    "and /ui/ are on http.listen");
     refuse(request, 0,
            (struct etcd_error){advice != NULL ? GRPC_UNIMPLEMENTED : GRPC_NOT_FOUND, text}, NULL);
 }
@@ -314,10 +338,12 @@ static const struct rpc_method *route(const struct etcd_server *server,
 {
     bool is_get = request->method == HTTP_GET || request->method == HTTP_HEAD;
     bool wants_page = is_page(request->path);
-    const struct rpc_method *method =
-        routes_find_url(server->routes, wants_page ? request->path : url_of(request->path));
+    const struct rpc_method *method = routes_find_url(
+        server->routes, wants_page ? page_url(request->path) : url_of(request->path));
 
-    if (!wants_page && !api_allows_request(server->api, request))
+    if (slice_is(request->path, "/metrics"))
+        api_handle(server->api, request);
+    else if (!wants_page && !api_allows_request(server->api, request))
         refuse(request, 0,
                (struct etcd_error){
                    GRPC_PERMISSION_DENIED,
@@ -430,7 +456,9 @@ void gateway_request(void *server, struct http_request *request)
     if (rpc == NULL)
         return;
     status = take_timeout(rpc, request, why);
-    if (status == DKV_OK)
+    if (is_page(request->path))
+        page_read_request(request->path, request->query, &messages);
+    else if (status == DKV_OK)
         status = read_body(rpc, request->body, &messages, why);
     if (status == DKV_OK && rpc->method->outlives_input && !http_request_park(request))
         status = DKV_ENOMEM;

@@ -32,9 +32,9 @@ static size_t add_head(nghttp2_nv *to, const struct rpc *rpc, char http_status[4
         (void)snprintf(http_status, 4, "%u", (unsigned)rpc->http_status % 1000);
     to[0] = field(":status", rpc->http_status != 0 ? http_status : "200", 0);
     to[1] = field("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
-    if (!rpc->has_encoding)
+    if (rpc->encoding == RPC_IDENTITY)
         return 2;
-    to[2] = field("grpc-accept-encoding", "identity", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
+    to[2] = field("grpc-accept-encoding", "identity,gzip", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
     return 3;
 }
 
@@ -220,6 +220,13 @@ static int on_headers_begin(nghttp2_session *session, const nghttp2_frame *frame
     return nghttp2_session_set_stream_user_data(session, rpc->stream_id, rpc);
 }
 
+static enum rpc_encoding encoding_of(struct dkv_slice name)
+{
+    if (name.len == 0 || slice_is(name, "identity"))
+        return RPC_IDENTITY;
+    return slice_is(name, "gzip") ? RPC_GZIP : RPC_UNKNOWN_ENCODING;
+}
+
 static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice value)
 {
     struct grpc_headers *headers = &connection_of(rpc)->headers;
@@ -240,7 +247,7 @@ static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice
     } else if (slice_is(name, "grpc-timeout")) {
         headers->has_bad_timeout = !rpc_set_timeout(rpc, value, 0);
     } else if (slice_is(name, "grpc-encoding")) {
-        rpc->has_encoding = value.len > 0 && !slice_is(value, "identity");
+        rpc->encoding = encoding_of(value);
     } else if (slice_is(name, "hasleader")) {
         rpc->requires_leader = slice_is(value, "true");
     }

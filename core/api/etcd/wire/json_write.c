@@ -64,6 +64,8 @@ static void add_number(const ProtobufCFieldDescriptor *field, uint64_t value, st
     }
     if (field->type == PROTOBUF_C_TYPE_BOOL)
         (void)snprintf(text, sizeof(text), "true");
+    else if (field->type == PROTOBUF_C_TYPE_UINT32)
+        (void)snprintf(text, sizeof(text), "%u", (unsigned)value);
     else if (field->type == PROTOBUF_C_TYPE_INT64)
         (void)snprintf(text, sizeof(text), "\"%lld\"", (long long)value);
     else

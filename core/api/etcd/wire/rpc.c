@@ -190,7 +190,7 @@ static void count_call(const struct rpc *rpc)
     const struct rpc_method *method = rpc->method;
     uint64_t elapsed_us = UINT64_MAX;
 
-    if (method->kind == RPC_UNARY) {
+    if (method->kind == RPC_UNARY && !rpc->is_parked) {
         elapsed_us = rpc->server->clock_us() - rpc->began_us;
         keep_if_slow(rpc, elapsed_us);
     }
@@ -265,6 +265,11 @@ void rpc_end(struct rpc *rpc, int status)
         status = DKV_ECANCELED;
     etcd_log_limit(rpc->op.service, status);
     error = rpc_error_of(rpc, status);
+    /* The statuses after which clients retry stay as they are. */
+    if (rpc->method != NULL && rpc->method->is_recipe &&
+        (error.code == GRPC_INVALID_ARGUMENT || error.code == GRPC_NOT_FOUND ||
+         error.code == GRPC_PERMISSION_DENIED))
+        error.code = GRPC_UNKNOWN;
     rpc_fail(rpc, error.code, "%s", error.text);
 }
 
@@ -500,7 +505,8 @@ static void sweep_call(struct rpc *rpc, bool is_leaderless)
         rpc__end_for_deadline(rpc);
     else if (rpc__is_input_late(rpc))
         rpc_end(rpc, ETCD_ESLOW_REQUEST);
-    else if (kind == RPC_BIDIRECTIONAL && rpc->requires_leader && is_leaderless)
+    else if ((kind == RPC_BIDIRECTIONAL || (kind == RPC_SERVER_STREAM && rpc->is_parked)) &&
+             rpc->requires_leader && is_leaderless)
         rpc_end(rpc, DKV_EUNAVAIL);
     else if (kind == RPC_BIDIRECTIONAL ? is_drained || is_stream_drained(rpc)
                                        : is_drained && !rpc->op.is_write)

@@ -36,6 +36,8 @@ struct rpc_share {
 
 enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDIRECTIONAL };
 
+enum rpc_encoding { RPC_IDENTITY, RPC_GZIP, RPC_UNKNOWN_ENCODING };
+
 struct rpc_method {
     const char *name;
     const char *path; /* of gRPC, or NULL */
@@ -48,6 +50,9 @@ struct rpc_method {
     bool has_values;     /* Its request may be as large as an entry of the log. */
     bool is_data;        /* It counts as a read or a write of keys. */
     bool outlives_input; /* The stream goes on when the client has nothing more to send. */
+    bool may_park;       /* It can wait without end, so it must notice that its client has left. */
+    bool is_recipe; /* etcd runs it through a client of its own, which turns statuses into 2. */
+    bool is_text;   /* The response is plain text in place of a message. */
 };
 
 struct rpc_transport {
@@ -57,6 +62,8 @@ struct rpc_transport {
     void (*open_window)(struct rpc *rpc, size_t len);
     /* After rpc_schedule, in a later turn.  May be NULL. */
     void (*turn)(struct rpc *rpc);
+    /* For rpc_park.  False: too many requests wait.  May be NULL. */
+    bool (*park)(struct rpc *rpc);
     /* Drops the output, tells the client that it is incomplete, and detaches. */
     void (*reset)(struct rpc *rpc);
     const char *(*peer)(const struct rpc *rpc);
@@ -88,7 +95,7 @@ struct rpc {
     int32_t stream_id;
     bool has_begun_response;
     bool requires_leader; /* the metadata `hasleader` */
-    bool has_encoding;    /* The metadata names a compression. */
+    enum rpc_encoding encoding;
 
     /* The handler's. */
     void *request; /* valid until the call ends, or until rpc_next */
@@ -101,6 +108,7 @@ struct rpc {
     enum grpc_code code; /* once has_ended */
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
     bool must_restart;
+    bool is_parked; /* It is never in flight again. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
     struct buf input; /* that waits, from input_offset on */
@@ -195,6 +203,9 @@ void rpc_set_state_bytes(struct rpc *rpc, size_t len);
 bool rpc_is_output_full(const struct rpc *rpc);
 /* has_room() follows in a later turn, when the output is not full. */
 void rpc_await_room(struct rpc *rpc);
+/* The call waits for other clients: it gives up its slot, is never slow, and its time-out starts
+ * again.  False: there is no room for another waiter. */
+bool rpc_park(struct rpc *rpc);
 /* A long read moves on, so its time-out starts again. */
 void rpc_note_progress(struct rpc *rpc);
 /* The handler of a bidirectional stream is ready for the next request. */

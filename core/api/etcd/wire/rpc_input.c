@@ -2,6 +2,7 @@
 #include <event2/buffer.h>
 #include <string.h>
 
+#include "api/etcd/wire/gzip.h"
 #include "api/etcd/wire/rpc.h"
 #include "service/rights.h"
 
@@ -48,10 +49,38 @@ static bool may_take(const struct rpc *rpc)
            has_room_for_response(rpc);
 }
 
-static int unpack(struct rpc *rpc, struct dkv_slice message)
+static size_t request_max(const struct rpc *rpc)
+{
+    return rpc->method->has_values ? KV_TXN_BYTES_MAX : RPC_SMALL_REQUEST_MAX;
+}
+
+/* A few bytes can inflate to megabytes, so the size of the input does not bound a turn. */
+static bool must_yield(const struct rpc *rpc)
+{
+    return rpc->encoding == RPC_GZIP && budget_is_spent(&rpc->server->inflated);
+}
+
+static int unpack_plain(struct rpc *rpc, struct dkv_slice message)
 {
     message_arena_reset(&rpc->arena, message.len);
     return message_unpack(&rpc->arena, rpc->method->request, message, &rpc->request);
+}
+
+/* Takes a result of find_message, which its prefix precedes. */
+static int unpack(struct rpc *rpc, struct dkv_slice message)
+{
+    const uint8_t *prefix = (const uint8_t *)message.data - RPC_PREFIX_BYTES;
+    struct buf plain = {0};
+    int status;
+
+    if (prefix[0] == 0)
+        return unpack_plain(rpc, message);
+    status = gzip_inflate(message, request_max(rpc), &plain);
+    budget_spend(&rpc->server->inflated, plain.len);
+    if (status == DKV_OK)
+        status = unpack_plain(rpc, (struct dkv_slice){plain.data, plain.len});
+    buf_fini(&plain);
+    return status;
 }
 
 /* Since the call began, its token may have expired or been revoked, and the leader may be gone. */
@@ -87,10 +116,12 @@ static int find_message(const struct rpc *rpc, struct dkv_slice input,
 
     if (input.len < RPC_PREFIX_BYTES)
         return DKV_PENDING;
-    if (bytes[0] != 0)
-        return bytes[0] == 1 && rpc->has_encoding ? ETCD_ECOMPRESSED : ETCD_EMALFORMED;
+    if (bytes[0] > 1 || (bytes[0] == 1 && rpc->encoding == RPC_IDENTITY))
+        return ETCD_EMALFORMED;
+    if (bytes[0] == 1 && rpc->encoding != RPC_GZIP)
+        return ETCD_ECOMPRESSED;
     len = rpc_message_len(bytes);
-    if (len > (rpc->method->has_values ? KV_TXN_BYTES_MAX : RPC_SMALL_REQUEST_MAX))
+    if (len > request_max(rpc))
         return DKV_ETOOBIG;
     *message_out = (struct dkv_slice){bytes + RPC_PREFIX_BYTES, len};
     return len <= input.len - RPC_PREFIX_BYTES ? DKV_OK : DKV_PENDING;
@@ -147,7 +178,7 @@ static void take_requests(struct rpc *rpc)
             await_rest(rpc, message.len);
             return;
         }
-        if (taken == REQUESTS_PER_TURN) {
+        if (taken == REQUESTS_PER_TURN || must_yield(rpc)) {
             rpc_schedule(rpc);
             return;
         }
@@ -194,7 +225,7 @@ void rpc_receive(struct rpc *rpc, const uint8_t *data, size_t len)
     rpc->input_us = rpc->server->now_us;
     rpc->input_received += len;
     /* Most requests come in one piece, and need no copy. */
-    if (rpc->input.len == 0 && !is_stream(rpc) &&
+    if (rpc->input.len == 0 && !is_stream(rpc) && !must_yield(rpc) &&
         find_message(rpc, (struct dkv_slice){data, len}, &message) == DKV_OK &&
         rpc__acquire_slot(rpc)) {
         if (rpc_goes_on(rpc, unpack(rpc, message)))
@@ -217,7 +248,8 @@ bool rpc_take_another(struct rpc *rpc)
     struct dkv_slice message;
 
     dkv_assert(is_stream(rpc) && rpc->is_busy && !rpc->has_ended);
-    if (find_message(rpc, waiting_input(rpc), &message) != DKV_OK || unpack(rpc, message) != DKV_OK)
+    if (must_yield(rpc) || find_message(rpc, waiting_input(rpc), &message) != DKV_OK ||
+        unpack(rpc, message) != DKV_OK)
         return false;
     drop_input(rpc, RPC_PREFIX_BYTES + message.len);
     if (rpc->transport != NULL)

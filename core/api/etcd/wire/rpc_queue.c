@@ -121,11 +121,26 @@ static bool has_free_slot(const struct etcd_server *server)
 
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight)
 {
-    is_in_flight = is_in_flight && !is_exempt(rpc);
+    is_in_flight = is_in_flight && !is_exempt(rpc) && !rpc->is_parked;
     rpc->server->calls += (size_t)is_in_flight - (size_t)rpc->is_in_flight;
     rpc->is_in_flight = is_in_flight;
     if (rpc->reserved_bytes > 0)
         set_reserved(rpc, 0);
+}
+
+bool rpc_park(struct rpc *rpc)
+{
+    dkv_assert(rpc->method->may_park);
+    rpc_note_progress(rpc);
+    if (rpc->is_parked || rpc->transport == NULL)
+        return true;
+    if (!rpc_may_hold(rpc, rpc->request_bytes) ||
+        (rpc->transport->park != NULL && !rpc->transport->park(rpc)))
+        return false;
+    rpc->is_parked = true;
+    rpc__set_in_flight(rpc, false);
+    rpc__count_bytes(rpc);
+    return true;
 }
 
 static struct rpc *next_for_slot(const struct etcd_server *server)
