@@ -1,5 +1,5 @@
 #!/bin/bash
-# Idle watches, leases and large lists through etcd's API, on dkv and on etcd, alternately. See --help.
+# Idle watches, leases, locks and large lists through etcd's API, on dkv and on etcd, alternately. See --help.
 # shellcheck disable=SC2317
 set -u -o pipefail
 # shellcheck source=tests/bench/lib.sh
@@ -22,6 +22,7 @@ commits.sh compares a node without etcd.listen with an earlier commit.
   --warmup S     before it (0.5)
   --watches N    100000, on one stream to the leader; half of keys and half of prefixes
   --leases N     50000, of 10 s
+  --contenders "N..."  "2 8 64"; each number gives a row of the figure lock
   --objects N    100000, of 5 kB
   --strict       a missed target is a failure; otherwise only what could not be measured is
   --json FILE    gets the value of each round
@@ -30,6 +31,7 @@ Three nodes:
   watch-writes   writes of 64 bytes beside idle watches, against the same cluster without them
   watch-bytes    by how much the leader's anonymous memory grows for each watch
   leases         one client keeps leases alive on a follower for 30 s; after 10 s the leader is killed
+  lock           handovers of one lock of v3lock, whose contenders are connected to the leader
 One node, which is restarted before each list, so that its peak memory is that of the list:
   stream         RangeStream
   pages500, pages10000
@@ -40,9 +42,9 @@ It needs a build (make check TESTS=), and the Go of tests/bench/etcd/go.mod. ETC
 TEXT
 }
 
-only=watch-writes,watch-bytes,leases,stream,pages500,pages10000,range
-rounds=3 seconds=2 warmup=0.5 watches=100000 leases=50000 objects=100000 strict='' json=''
-take_options 'only= rounds= seconds= warmup= watches= leases= objects= strict json=' "$@"
+only=watch-writes,watch-bytes,leases,lock,stream,pages500,pages10000,range
+rounds=3 seconds=2 warmup=0.5 watches=100000 leases=50000 objects=100000 contenders='2 8 64' strict='' json=''
+take_options 'only= rounds= seconds= warmup= watches= leases= objects= contenders= strict json=' "$@"
 check_options count watches leases objects
 check_options seconds warmup
 
@@ -104,6 +106,18 @@ keep_leases() {
 
 figure_leases() {
     on_both 3 keep_leases
+}
+
+hand_over() {
+    local count
+    for count in $contenders; do
+        grpc_load clientv3 lock -in-flight "$count" || return 1
+        record_measured "v3lock with $count contenders: handovers a second" "$store" .per_second 'ratio >= 2'
+    done
+}
+
+figure_lock() {
+    on_both 3 hand_over
 }
 
 # start_filled dkv|etcd: one node with the objects. They are written once, and kept in $work/filled.WHO.

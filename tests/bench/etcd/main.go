@@ -25,6 +25,7 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   mix      works as kube-apiservers do, after fill
   list     reads all keys after fill, while a watch runs on the same connection
   watches  opens idle watches, prints "ready", and holds them until SIGTERM
+  lock     takes and releases one lock of v3lock
   leases   keeps leases of 10 s alive, and kills the process -pid meanwhile
 
 The exit code is 1 after an error or a wrong answer, and 3 if a list is too large for the server.
@@ -51,7 +52,7 @@ type command func(context.Context, *clientv3.Client, options) (result, error)
 
 var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "list": list, "watches": idleWatches,
-	"leases": keepLeases,
+	"leases": keepLeases, "lock": contend,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -62,7 +63,7 @@ func parseOptions() (command, options) {
 	flag.IntVar(&o.keys, "keys", 10000, "number of keys")
 	flag.IntVar(&o.size, "size", 64, "bytes of a value")
 	flag.IntVar(&o.inFlight, "in-flight", 64, "concurrent calls, all on one connection")
-	flag.DurationVar(&o.duration, "duration", 2*time.Second, "of put, get, mix and leases")
+	flag.DurationVar(&o.duration, "duration", 2*time.Second, "of put, get, mix, lock and leases")
 	flag.Float64Var(&o.rate, "rate", 0, "calls a second in an open loop; 0 is a closed loop")
 	flag.Int64Var(&o.page, "page", 0, "list: keys in a page; 0 is one Range")
 	flag.BoolVar(&o.stream, "stream", false, "list: use RangeStream")
