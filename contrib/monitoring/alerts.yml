@@ -47,6 +47,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Over 5 % of the requests to a dkv node fail.
+      - alert: DkvEtcdCallsFailing
+        expr: >-
+          sum by (job, instance)
+          (rate(dkv_etcd_requests_total{code=~"Unavailable|Internal|ResourceExhausted"}[5m]))
+          / sum by (job, instance) (rate(dkv_etcd_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 5 % of the calls to etcd's API on a dkv node fail.
       - alert: DkvSlowFsync
         expr: histogram_quantile(0.99, rate(dkv_wal_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

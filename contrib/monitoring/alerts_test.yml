@@ -5,6 +5,20 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n1",method="Put",code="Unavailable"}'
+        values: 0+10x200
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n2",method="Leader",code="Unknown"}'
+        values: 0+10x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvEtcdCallsFailing}
+      - eval_time: 40m
+        alertname: DkvEtcdCallsFailing
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: Over 5 % of the calls to etcd's API on a dkv node fail.
+  - interval: 1m
+    input_series:
       - series: 'up{job="dkv",instance="n1"}'
         values: 1 0x200
     alert_rule_test:

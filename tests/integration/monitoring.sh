@@ -15,6 +15,8 @@ quietly() {
 }
 
 cluster_new 3 lmdb
+etcd=127.0.0.1:$(free_ports 1)
+printf '[etcd]\nlisten = %s\n' "$etcd" >>"$work/n1.conf"
 check "the configuration for compose is valid" quietly promtool check config "$contrib/prometheus.yml"
 check "the rules pass their unit tests" quietly promtool test rules "$contrib/alerts_test.yml"
 while read -r _ _ alert; do
@@ -33,6 +35,7 @@ printf '[backup]\ninterval = 5s\n' >>"$work/n1.conf"
 cluster_start
 wait_for 60 all_ready || give_up "the cluster starts"
 put_settled 1 key value || give_up "a write succeeds"
+get "$etcd" /version >/dev/null
 for i in 1 2 3; do
     get "${http[i]}" /metrics >"$work/metrics"
     check "n$i is clean under promtool check metrics" quietly promtool check metrics <"$work/metrics"
