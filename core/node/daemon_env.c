@@ -36,6 +36,7 @@ static const char *const queue_names[ENV_QUEUE_COUNT] = {
     [ENV_QUEUE_SNAPSHOTS] = "dkv-snapshots",
     [ENV_QUEUE_NAMES] = "dkv-names",
     [ENV_QUEUE_HISTORY] = "dkv-history",
+    [ENV_QUEUE_ARCHIVE] = "dkv-archive",
 };
 
 static uint64_t now_us(struct env *env)

@@ -1,3 +1,5 @@
+include core/replica/archive/Makefile.inc
+
 libdkvcore_a_SOURCES += \
     core/replica/apply.c \
     core/replica/apply_job.h \

@@ -98,6 +98,7 @@ struct replica {
 
     struct apply_state *apply; /* apply.c */
     struct log_state *log;     /* log.c */
+    struct archive_state *archive;
     struct backup_state *backup;
     struct client_state *client;
     struct identity_state *identity;

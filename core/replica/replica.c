@@ -334,6 +334,8 @@ void replica_ask(struct replica *replica, struct request *request)
     case REQUEST_BACKUP:
         backup__ask(replica, container_of(request, struct request_backup, head));
         return;
+    case REQUEST_FLUSH:
+        break;
     case REQUEST_MEMBERS:
         replica__ask_members(replica, container_of(request, struct request_members, head));
         return;

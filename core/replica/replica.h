@@ -16,6 +16,7 @@
 #include "base/env.h"
 #include "net/frame.h"
 #include "replica/apply_job.h"
+#include "replica/archive/host.h"
 #include "replica/backup/host.h"
 #include "raft/types.h"
 
@@ -130,6 +131,7 @@ struct replica_config {
     uint32_t key_max, value_max;
     uint64_t deadlines_max;   /* of leases and receipts together */
     const char *cluster_name; /* for backups; may be NULL */
+    struct archive_host archive;
     struct backup_host backup_host;
     const char *backup_dir;      /* its path, for people */
     uint64_t backup_interval_us; /* 0: no schedule */

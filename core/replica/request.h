@@ -13,6 +13,7 @@
 #include "base/list.h"
 #include "base/status.h"
 #include "kv/reader.h"
+#include "replica/archive_view.h"
 
 struct blob;
 
@@ -29,7 +30,8 @@ enum request_kind {
     REQUEST_CLUSTER,
     REQUEST_MEMBERS,
     REQUEST_RENEW,
-    REQUEST_BACKUP
+    REQUEST_BACKUP,
+    REQUEST_FLUSH
 };
 
 /* The head of every request: what the threads on its way need of it.
@@ -101,6 +103,17 @@ struct request_barrier {
     uint64_t index;       /* out */
     uint64_t revision;    /* out: of this node's state when the barrier completed */
     uint64_t clock_ms;    /* out: the lease clock then, with the time since its last TICK */
+};
+
+/* Completes when the archive has every write that was acknowledged before it. It fails as a barrier
+ * does, and with DKV_EINVAL if this node has no archive. */
+struct request_flush {
+    struct request head;
+    uint64_t revision;           /* out: the archive reaches it */
+    char why[ARCHIVE_ERROR_MAX]; /* out, with DKV_EUNAVAIL; "": there is no leader */
+    /* The replica's own. */
+    struct request_barrier barrier;
+    struct replica *replica;
 };
 
 enum view_role {
@@ -233,6 +246,7 @@ struct node_view {
     struct storage_check_view check;
     struct backup_view backup;
     struct restore_view restore;
+    struct archive_view archive;
     bool is_stopping, is_restoring, is_disk_full;
     bool lacks_snapshot_space; /* its disk has no room to make one, which another node needs */
     bool is_recovering;        /* it lacks something that it had acknowledged */

@@ -1,0 +1,30 @@
+/* What the archive needs from the owner of a replica. All of it outlives the replica's jobs. */
+#ifndef REPLICA_ARCHIVE_HOST_H
+#define REPLICA_ARCHIVE_HOST_H
+
+#include <stdbool.h>
+
+#include "replica/archive/store.h"
+
+struct archive_scratch;
+
+enum archive_restore { ARCHIVE_RESTORE_NO, ARCHIVE_RESTORE_IF_PRESENT, ARCHIVE_RESTORE_REQUIRED };
+
+/* Only jobs of ENV_QUEUE_ARCHIVE call the stores. */
+struct archive_host {
+    struct archive_store *store; /* NULL: this node archives nothing. */
+    uint64_t interval_us, base_interval_us;
+    uint64_t retain_us; /* 0: nothing is deleted. */
+    uint64_t backlog_bytes_max;
+
+    /* The rest is for the founding of a cluster. */
+    enum archive_restore restore;
+    struct archive_store *source;    /* It may be `store`. */
+    const char *source_timeline;     /* 32 hexadecimal digits; NULL or "": the latest */
+    struct archive_scratch *scratch; /* replica/archive/extract.h */
+
+    /* Tests make objects small with this. 0 selects the usual size. */
+    uint32_t object_bytes;
+};
+
+#endif

@@ -1,0 +1,24 @@
+/* What a node shows of the archive. struct node_view has it. */
+#ifndef REPLICA_ARCHIVE_VIEW_H
+#define REPLICA_ARCHIVE_VIEW_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { ARCHIVE_ERROR_MAX = 400 };
+
+/* Followers have the revisions, the time and the error from the leader. */
+struct archive_view {
+    bool is_on;
+    bool is_writer;
+    uint64_t interval_us;                /* archive.interval */
+    uint64_t revision;                   /* the newest that can be extracted; 0: none is known */
+    uint64_t lag_us;                     /* the age of the oldest unarchived write; 0: none */
+    uint64_t backlog_bytes;              /* of the log that waits */
+    uint64_t base_revision, base_time_s; /* of the newest base; 0: none is known */
+    /* This node's counts since its start. The bytes are those before compression. */
+    uint64_t requests, failures, uploaded_bytes, gaps;
+    char error[ARCHIVE_ERROR_MAX]; /* why the archive does not advance; "" if it does */
+};
+
+#endif
