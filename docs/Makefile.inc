@@ -1,5 +1,6 @@
 dist_man_MANS += docs/dkvd.8 docs/dkv.conf.5 docs/dkv-make-certs.1 docs/dkv-plugin-check.1
 nobase_dist_doc_DATA += docs/admin-api.md
+nobase_dist_doc_DATA += docs/archive-format.md
 nobase_dist_doc_DATA += docs/architecture.md
 nobase_dist_doc_DATA += docs/backup.md
 nobase_dist_doc_DATA += docs/benchmarks.md
@@ -67,6 +68,7 @@ nobase_dist_doc_DATA += docs/decisions/0040-machine-reads-first.md
 nobase_dist_doc_DATA += docs/decisions/0041-replicated-clock.md
 nobase_dist_doc_DATA += docs/decisions/0042-history-window.md
 nobase_dist_doc_DATA += docs/decisions/0043-live-restore.md
+nobase_dist_doc_DATA += docs/decisions/0051-archive.md
 nobase_dist_doc_DATA += docs/decisions/0044-libcurl.md
 nobase_dist_doc_DATA += docs/decisions/0045-etcd-module.md
 nobase_dist_doc_DATA += docs/decisions/0053-gzip.md

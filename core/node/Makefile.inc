@@ -4,6 +4,7 @@ libdkvcore_a_SOURCES += \
     core/node/storage/absent_store.h core/node/storage/absent_store.c \
     core/node/addresses.h core/node/addresses.c \
     core/node/storage/applier.h core/node/storage/applier.c \
+    core/node/archive_scratch.h core/node/archive_scratch.c \
     core/tools/check_config.h core/tools/check_config.c \
     core/tools/check_recovery.h core/tools/check_recovery.c \
     core/node/core_dumps.h core/node/core_dumps.c \

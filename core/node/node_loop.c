@@ -11,6 +11,7 @@
 #include "node/notify.h"
 #include "node/node_private.h"
 #include "plugin/host.h"
+#include "replica/archive/stop.h"
 
 enum {
     RESIGN_US = 2 * 1000 * 1000,
@@ -45,7 +46,8 @@ static bool is_drained(const struct node *n)
             return false;
     }
     /* Peers that relayed a write here while this node led wait for its answer. */
-    return (n->rest == NULL || n->rest_is_drained) && !replica_has_writes(n->replica);
+    return (n->rest == NULL || n->rest_is_drained) && !replica_has_writes(n->replica) &&
+           !replica_is_flushing(n->replica);
 }
 
 /* The raft loop goes on meanwhile: what is under way needs it. */

@@ -18,6 +18,7 @@ libdkvcore_a_SOURCES += \
     core/replica/wire.h \
     core/replica/client/admission.c \
     core/replica/backup/api.h \
+    core/replica/backup/copy.c \
     core/replica/backup/download.c \
     core/replica/backup/folder.c \
     core/replica/backup/folder.h \
@@ -61,6 +62,7 @@ libdkvcore_a_SOURCES += \
     core/replica/identity/contacts.c \
     core/replica/identity/founding.c \
     core/replica/identity/identity.h \
+    core/replica/identity/origin.h \
     core/replica/identity/record.c \
     core/replica/identity/record.h \
     core/replica/identity/rivals.c \

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/archive/api.h"
 #include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
@@ -146,6 +147,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
         r->storage_is_full = false;
     status__publish_header(r);
     lease__content_replaced(r);
+    archive__content_replaced(r);
     if (r->state.is_v2)
         r->apply->look_us = 0;
 }
@@ -163,6 +165,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);
     lease__batch_applied(r, &job->batch);
+    archive__batch_applied(r, &job->batch);
     replica__answer_applied(r, &job->batch);
     site_pass("apply.answered");
     drop_entries(r);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/archive/api.h"
 #include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
@@ -250,6 +251,7 @@ void replica_turn(struct replica *replica)
         carry_out(r, &out);
     }
     backup__turn(r);
+    archive__turn(r);
     replica__answer_queries(r);
     replica__answer_changes(r);
     replica__send_results(r);
@@ -279,6 +281,7 @@ bool replica_resign(struct replica *replica)
     (void)replica__now(replica);
     replica->is_stopping = true;
     replica__snapshots_stop(replica);
+    archive__stop(replica);
     if (!replica->is_resigning) {
         if (replica->role != RAFT_LEADER)
             return true;
@@ -335,7 +338,8 @@ void replica_ask(struct replica *replica, struct request *request)
         backup__ask(replica, container_of(request, struct request_backup, head));
         return;
     case REQUEST_FLUSH:
-        break;
+        archive__ask_flush(replica, container_of(request, struct request_flush, head));
+        return;
     case REQUEST_MEMBERS:
         replica__ask_members(replica, container_of(request, struct request_members, head));
         return;
@@ -400,6 +404,10 @@ static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, s
         break;
     case FRAME_HISTORY:
         undo__on_chunk(replica, from, payload);
+        break;
+    case FRAME_ARCHIVED:
+    case FRAME_FLUSH:
+        archive__on_frame(replica, from, type, payload);
         break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);

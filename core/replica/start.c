@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "replica/archive/api.h"
 #include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
@@ -426,8 +427,9 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         r->config.etcd_url = "";
     r->env = config->env;
     lease__open(r);
-    apply__open(r);
     backup__open(r);
+    archive__open(r);
+    apply__open(r);
     client__open(r);
     members__open(r);
     status__open(r);
@@ -446,6 +448,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         want_file_if_none(r);
         replica__recall_damage(r);
         backup__recover(r);
+        archive__recover(r);
         client__publish_readiness(r);
         *replica_out = r;
     } else {
@@ -462,6 +465,7 @@ void replica_cancel(struct replica *replica)
     replica__cancel_queries(replica);
     replica__cancel_changes(replica);
     backup__cancel(replica);
+    archive__cancel(replica);
 }
 
 void replica_leave_storage(struct replica *replica)
@@ -484,6 +488,7 @@ void replica_close(struct replica **replica)
     snapshots__close(r);
     /* The log cancels the reads that are under way, and their callbacks use Raft and the repair room. */
     replica__close_log(r);
+    archive__close(r);
     raft_free(&r->raft);
     undo__close(r);
     repair__close(r);

@@ -15,10 +15,16 @@
 enum { PIECE_BYTES = 1 << 20 };
 #define RETRY_US SECONDS(2)
 
-bool backup__awaits_content(const struct replica *r)
+bool backup__awaits_restore(const struct replica *r)
 {
     return (identity__awaits_restore(r) || survivor__awaits_restore(r)) &&
            !replica__cannot_judge(r);
+}
+
+bool backup__awaits_content(const struct replica *r)
+{
+    return backup__awaits_restore(r) || (r->config.archive.store != NULL &&
+                                         identity__origin(r)->awaits_base && !replica__cannot_judge(r));
 }
 
 int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
@@ -45,7 +51,7 @@ static void fail(struct backup_founding *f, const char *why)
     f->is_active = false;
     /* A large file that keeps failing occupies the disks for half of the time at most. */
     f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
-    (void)snprintf(error, sizeof(error), "%.150s: %.240s", r->config.backup_host.founding_name,
+    (void)snprintf(error, sizeof(error), "%.150s: %.240s", f->path != NULL ? "the archive" : r->config.backup_host.founding_name,
                    why);
     if (strcmp(error, f->error) != 0 && !r->backup->is_cancelled)
         log_error(
@@ -61,7 +67,10 @@ static void read_piece(struct env_job *job)
     const struct backup_host *host = &f->replica->config.backup_host;
 
     buf_reset(&f->request.data);
-    f->status = host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
+    if (f->path != NULL)
+        f->status = backup__read_file(f->replica, f->path, f->offset, PIECE_BYTES, &f->request.data, &f->err);
+    else
+        f->status = host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
 }
 
 static void on_read(struct env_job *job)
@@ -123,21 +132,41 @@ static bool is_up_to_date(const struct replica *r)
            cluster_identity_is_set(replica_identity(r)) && !backup__blocks_writes(r);
 }
 
-void founding__turn(struct replica *r)
+static bool is_due(const struct replica *r)
+{
+    const struct backup_founding *f = &r->backup->founding;
+
+    return identity__awaits_restore(r) && !replica__cannot_judge(r) && !f->is_active &&
+           r->now_us >= f->retry_us && is_up_to_date(r);
+}
+
+static void begin(struct replica *r, const char *path)
 {
     struct backup_founding *f = &r->backup->founding;
 
-    if (!identity__awaits_restore(r) || replica__cannot_judge(r) || f->is_active ||
-        r->now_us < f->retry_us || !is_up_to_date(r))
-        return;
-    if (!is_coordinator(r)) {
-        f->error[0] = '\0';
-        return;
-    }
     f->is_active = true;
+    f->path = path;
     f->began_us = r->now_us;
     f->offset = 0;
     buf_fini(&f->request.data);
     f->request = (struct request_backup){.head = {.kind = REQUEST_BACKUP, .done = on_answer}};
     read_next(f);
+}
+
+void backup__found_from(struct replica *r, const char *path)
+{
+    if (is_due(r))
+        begin(r, path);
+}
+
+void founding__turn(struct replica *r)
+{
+    struct backup_founding *f = &r->backup->founding;
+
+    if (!is_due(r))
+        return;
+    if (r->config.backup_host.read_founding != NULL && is_coordinator(r))
+        begin(r, NULL);
+    else if (f->path == NULL || r->role != RAFT_LEADER)
+        f->error[0] = '\0';
 }

@@ -93,8 +93,10 @@ static bool objects(struct replica *r)
         give_up(r, status, "");
     else if (r->is_stopping || replica__cannot_judge(r))
         give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
-    else if (p->order.is_founding && !backup__awaits_content(r))
+    else if (p->order.is_founding && !backup__awaits_restore(r))
         give_up(r, BACKUP_EREFUSED, "the cluster has its content already");
+    else if (p->order.is_founding && identity__origin(r)->awaits_base && p->from != r->config.self)
+        give_up(r, BACKUP_EREFUSED, "the new leader makes its own extraction");
     else if (replica__is_outdated(r, &tokens))
         give_up(r, REQUEST_EOUTDATED, "");
     else if (replica__lacks_space(r))

@@ -67,12 +67,12 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
     struct buf piece = {0};
     int status = DKV_OK, step = DKV_PENDING;
 
-    for (uint64_t offset = 0; status == DKV_OK && step == DKV_PENDING; offset += piece.len) {
+    for (s->bytes = 0; status == DKV_OK && step == DKV_PENDING; s->bytes += piece.len) {
         buf_reset(&piece);
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
-        status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, offset);
+        status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, s->bytes);
         if (status == DKV_OK)
             status = file->fs->ops->sync(file);
         if (status == DKV_OK && atomic_load(&s->is_cancelled))
@@ -144,6 +144,15 @@ static void work(struct env_job *job)
     saver__close_folder(s->replica, &s->folder);
 }
 
+static void work_on_copy(struct env_job *job)
+{
+    struct backup_saver *s = container_of(job, struct backup_saver, job);
+
+    s->folder = (struct backup_folder){.fs = s->replica->env->fs, .dir = BACKUP_WORK_DIR};
+    s->status = write_file(s, s->copy_path);
+    source__close_view(&s->source);
+}
+
 /* --- the raft thread --- */
 
 static void on_worked(struct env_job *job)
@@ -158,7 +167,7 @@ static void on_worked(struct env_job *job)
         replica_storage_damaged(s->replica, s->err.text);
     saver__path(s->replica, s->name, path);
     if (s->status != DKV_OK && !s->is_replaced_content)
-        (void)dkv_error_wrap(&s->err, "save %s", path);
+        (void)dkv_error_wrap(&s->err, "save %s", s->copy_path != NULL ? s->copy_path : path);
 }
 
 void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replaced_content)
@@ -189,7 +198,7 @@ int saver__poll(struct replica *r, struct backup_saver *saver)
     s->folder = saver__folder(r);
     folder__name(&s->folder, &s->source.export.info, s->is_replaced_content, s->name);
     s->is_busy = true;
-    s->job = (struct env_job){.work = work, .done = on_worked};
+    s->job = (struct env_job){.work = s->copy_path != NULL ? work_on_copy : work, .done = on_worked};
     r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
     return DKV_PENDING;
 }

@@ -39,6 +39,7 @@ static void on_pinned(struct apply_job *job)
 
     source->is_pinning = false;
     source->retry_us = replica__now(r) + RETRY_US;
+    source->time_us = backup__time_us(r);
     r->needs_turn = true;
     if (job->status == DKV_OK)
         describe(r, &source->export, &job->state);

@@ -34,6 +34,7 @@ void backup__cancel(struct replica *r)
     b->is_cancelled = true;
     atomic_store(&b->schedule.saver.is_cancelled, true);
     atomic_store(&b->proposal.saver.is_cancelled, true);
+    atomic_store(&b->copier.is_cancelled, true);
     download__cancel(r);
     if (b->coordinator.phase == RESTORE_ORDERED)
         upload__end(r, DKV_EUNCERTAIN, "this node is stopping");
@@ -49,6 +50,7 @@ void backup__leave_storage(struct replica *r)
 
     for (size_t i = 0; i < DOWNLOADS_MAX; i++)
         source__close_view(&b->downloads[i].source);
+    source__close_view(&b->copier.source);
     source__close_view(&b->schedule.saver.source);
     source__close_view(&b->proposal.saver.source);
 }
@@ -63,6 +65,7 @@ void backup__close(struct replica *r)
     }
     kv_export_fini(&b->schedule.saver.source.export);
     kv_export_fini(&b->proposal.saver.source.export);
+    kv_export_fini(&b->copier.source.export);
     buf_fini(&b->chunks.chunk);
     buf_fini(&b->founding.request.data);
     stage__close(r);
@@ -163,7 +166,7 @@ void backup__view_restore(const struct replica *r, struct restore_view *view_out
     view_out->is_founding = backup__awaits_content(r) && !survivor__awaits_restore(r);
     if (b->install.entry.index != 0)
         (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->install.stall);
-    else if (view_out->is_founding)
+    else if (view_out->is_founding && backup__awaits_restore(r))
         (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->founding.error);
 }
 

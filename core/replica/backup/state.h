@@ -29,6 +29,7 @@ struct backup_source {
     struct apply_job pin;
     bool is_pinning;
     uint64_t retry_us, deadline_us;
+    uint64_t time_us; /* since 1970, when it was pinned */
     struct kv_export export;
 };
 
@@ -55,6 +56,8 @@ struct backup_saver {
     struct backup_folder folder;
     bool is_replaced_content;
     struct kv_footprint incoming; /* of the content that replaces it */
+    const char *copy_path; /* If set, the file goes there in the data directory instead. */
+    uint64_t bytes;
     uint32_t keep;
     struct env_job job;
     char name[BACKUP_NAME_MAX];
@@ -205,6 +208,7 @@ struct backup_install {
 struct backup_founding {
     struct replica *replica;
     bool is_active; /* The job or the coordinator has the request. */
+    const char *path; /* in the data directory; NULL: the file is backup.restore_from */
     struct request_backup request;
     uint64_t offset, began_us, retry_us;
     struct env_job job;
@@ -226,6 +230,7 @@ struct backup_state {
     bool is_cancelled;
     struct backup_download downloads[DOWNLOADS_MAX];
     struct backup_schedule schedule;
+    struct backup_saver copier;
 
     struct backup_stage stage;
     struct backup_staged staged[STAGED_MAX];
@@ -246,7 +251,6 @@ void backup__answer(struct request_backup *request, int status, const char *why)
 /* For jobs; as check_room of host.h. */
 int backup__check_room(const struct replica *r, const struct kv_footprint *content,
                        uint64_t unwritten_bytes, struct dkv_error *err);
-uint64_t backup__time_us(const struct replica *r); /* since 1970 */
 uint64_t backup__time_s(const struct replica *r);
 const char *backup__name_of(struct replica *r, raft_id id);
 uint64_t backup__new_id(struct replica *r);

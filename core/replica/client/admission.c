@@ -75,7 +75,7 @@ static bool waits_for_identity(const struct replica *r)
 bool client__holds_all_writes(const struct replica *r)
 {
     return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r) ||
-           backup__blocks_writes(r);
+           backup__blocks_writes(r) || backup__awaits_content(r);
 }
 
 enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
@@ -123,7 +123,7 @@ static bool waits_for_releases(const struct replica *r)
 
 static bool must_wait(const struct replica *r)
 {
-    return client__holds_all_writes(r) || backup__awaits_content(r) ||
+    return client__holds_all_writes(r) ||
            replica__writes_wait_for_tokens(r) || waits_for_state(r) || waits_for_releases(r);
 }
 

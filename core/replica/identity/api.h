@@ -2,6 +2,7 @@
 #ifndef REPLICA_IDENTITY_API_H
 #define REPLICA_IDENTITY_API_H
 
+#include "replica/identity/origin.h"
 #include "replica/internal.h"
 
 void identity__open(struct replica *r);
@@ -29,6 +30,10 @@ bool identity__is_founding(const struct replica *r);
 bool identity__has_backup(const struct replica *r, raft_id member);
 /* The cluster is founded from a backup, or is about to be, and r->state is from before any restore. */
 bool identity__awaits_restore(const struct replica *r);
+/* By the newest configuration; borrowed until the next turn. */
+const struct cluster_origin *identity__origin(const struct replica *r);
+/* The leader proposes this origin, unless the log has it.  True once it is applied. */
+bool identity__record_origin(struct replica *r, const struct cluster_origin *origin);
 /* Another cluster may still serve, and the next contact will tell.  Requests wait until then. */
 bool identity__must_wait(const struct replica *r);
 /* One step of MEMBER_LIFT_FENCE, as replica__change. */

@@ -118,7 +118,9 @@ bool identity__has_backup(const struct replica *r, raft_id member)
     const struct claimant *claimant = identity__claimant(r, member);
 
     if (member == r->config.self)
-        return r->config.backup_host.read_founding != NULL && !r->config.is_joining;
+        return (r->config.backup_host.read_founding != NULL ||
+                r->config.archive.restore != ARCHIVE_RESTORE_NO) &&
+               !r->config.is_joining;
     return claimant != NULL && claimant->has_backup;
 }
 
@@ -233,6 +235,28 @@ void identity__turn(struct replica *r)
     identity__record_fence(r);
 }
 
+const struct cluster_origin *identity__origin(const struct replica *r)
+{
+    return &r->identity->record.origin;
+}
+
+bool identity__record_origin(struct replica *r, const struct cluster_origin *origin)
+{
+    const struct cluster_origin *now = identity__origin(r);
+    struct cluster_record *record;
+
+    if (!r->identity->record.is_confirmed || r->state.index < r->members_index)
+        return false;
+    if (memcmp(now->parent, origin->parent, sizeof(now->parent)) == 0 &&
+        now->parent_index == origin->parent_index && now->awaits_base == origin->awaits_base)
+        return true;
+    record = identity__copy_record(r);
+    record->origin = *origin;
+    (void)identity__propose(r, record);
+    free(record);
+    return false;
+}
+
 /* --- former members --- */
 
 const char *replica_logged_address(const struct replica *replica, raft_id id)
@@ -253,6 +277,11 @@ void identity__fork(struct replica *r, const struct raft_members *before,
     (void)cluster_record_decode(before->context, before->context_len, record);
     if (cluster_identity_is_older(&record->identity, &r->identity->own))
         record->identity = r->identity->own;
+    /* A cluster that has never served passes on its own parent. */
+    if (!record->origin.awaits_base) {
+        memcpy(record->origin.parent, record->identity.id, sizeof(record->origin.parent));
+        record->origin.parent_index = 0;
+    }
     draw_id(r, &record->identity);
     record->identity.forked_us = wall_clock_after(r, record->identity.forked_us);
     record->is_confirmed = true;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 
 enum { FLAG_CONFIRMED = 1, FLAG_FENCED = 2, FLAG_FROM_BACKUP = 8, LENGTH_BYTES = 2 };
+enum { ORIGIN_BYTES = 25 };
 
 static size_t former_bytes(const struct former_member *former)
 {
@@ -26,6 +27,28 @@ static void encode_former(struct buf *to, const struct cluster_record *record, s
     }
 }
 
+/* It comes last, where release 0.3 ignores it, and only if it is set. */
+static void encode_origin(struct buf *to, const struct cluster_origin *origin)
+{
+    static const uint8_t none[sizeof(origin->parent)];
+
+    if (!origin->awaits_base && memcmp(origin->parent, none, sizeof(none)) == 0)
+        return;
+    buf_add(to, origin->parent, sizeof(origin->parent));
+    buf_add_u64(to, origin->parent_index);
+    buf_add_u8(to, origin->awaits_base);
+}
+
+static void decode_origin(struct decoder *d, struct cluster_origin *origin)
+{
+    if (decoder_left(d) < ORIGIN_BYTES)
+        return;
+    put_u64(origin->parent, decoder_u64(d));
+    put_u64(origin->parent + 8, decoder_u64(d));
+    origin->parent_index = decoder_u64(d);
+    origin->awaits_base = decoder_u8(d) != 0;
+}
+
 void cluster_record_encode(struct buf *to, const struct cluster_record *record)
 {
     dkv_assert(cluster_identity_is_set(&record->identity));
@@ -39,7 +62,8 @@ void cluster_record_encode(struct buf *to, const struct cluster_record *record)
         cluster_identity_encode(to, &record->fence.rival);
         buf_add_string(to, record->fence.node);
     }
-    encode_former(to, record, RAFT_CONTEXT_MAX - to->len - LENGTH_BYTES);
+    encode_former(to, record, RAFT_CONTEXT_MAX - to->len - LENGTH_BYTES - ORIGIN_BYTES);
+    encode_origin(to, &record->origin);
     dkv_assert(to->len <= RAFT_CONTEXT_MAX);
 }
 
@@ -69,6 +93,7 @@ bool cluster_record_decode(const uint8_t *data, size_t len, struct cluster_recor
         (void)decoder_string(&d, record->former[i].address, sizeof(record->former[i].address));
         record->former[i].is_called = decoder_u8(&d) != 0;
     }
+    decode_origin(&d, &record->origin);
     if (!d.failed && record->former_count <= FORMER_MEMBERS_MAX &&
         cluster_identity_is_set(&record->identity))
         return true;

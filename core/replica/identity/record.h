@@ -5,6 +5,7 @@
 #define REPLICA_IDENTITY_RECORD_H
 
 #include "replica/identity/identity.h"
+#include "replica/identity/origin.h"
 
 enum { FORMER_MEMBERS_MAX = 64 };
 
@@ -20,6 +21,7 @@ struct cluster_record {
     /* An earlier entry with this identity is committed.  Until then a new leader may replace it. */
     bool is_confirmed;
     bool is_from_backup; /* Nothing is served before the first restore. */
+    struct cluster_origin origin;
     uint32_t fences_lifted;
     struct fence fence;
     uint32_t former_count;

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/archive/api.h"
 #include "replica/client/api.h"
 #include "replica/history/disk/disk.h"
 #include "replica/repair/api.h"
@@ -122,10 +123,11 @@ static raft_index first_wanted(const struct replica *r)
 static raft_index harmless_cut(const struct replica *r)
 {
     raft_index wanted = first_wanted(r), forget = repair__compact_through(r);
+    raft_index cut = archive__harmless_cut(r);
 
-    if (replica__is_full(r) || wal_bytes_after(r->wal, wanted - 1) > r->config.log_catch_up_bytes)
-        return UINT64_MAX;
-    return wanted > forget ? wanted - 1 : forget; /* nobody can be sent a hole */
+    if (!replica__is_full(r) && wal_bytes_after(r->wal, wanted - 1) <= r->config.log_catch_up_bytes)
+        cut = least(cut, wanted - 1);
+    return cut > forget ? cut : forget; /* nobody can be sent a hole */
 }
 
 /* Up to where the log has to be cut for its files to keep within limits, whatever else would like to

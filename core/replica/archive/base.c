@@ -1,0 +1,273 @@
+/* Makes a base. It is saved locally first, because a storage may give up a view that a slow bucket
+ * keeps open. Then come its parts, its `done`, and a pass that reads all of it back. */
+#include "replica/archive/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/status/api.h"
+
+/* Less log than so many full segments never causes a base. */
+enum { LOG_OBJECTS_MIN = 64, RETRY_DOUBLINGS_MAX = 9 };
+
+void base__drop(struct replica *r)
+{
+    struct archive_new_base *b = &r->archive->writer.base;
+
+    if (b->phase == BASE_SAVING && !backup__cancel_copy(r))
+        return;
+    if (b->phase == BASE_SAVING || b->phase == BASE_UPLOADING)
+        archive__remove_file(r, BASE_PATH);
+    if (b->reader != NULL)
+        kv_backup_reader_free(&b->reader);
+    b->phase = BASE_NONE;
+}
+
+static void give_up(struct replica *r, const char *why)
+{
+    struct archive_new_base *b = &r->archive->writer.base;
+
+    base__drop(r);
+    r->archive->failures++;
+    r->archive->writer.wants_base = true;
+    b->retry_us = r->now_us + (SECONDS(1) << b->failures);
+    if (b->failures < RETRY_DOUBLINGS_MAX)
+        b->failures++;
+    (void)snprintf(b->error, sizeof(b->error), "make a base: %.380s", why);
+    log_error("snapshot", "archive.base_failed", "a base has failed; another one is made later",
+              LOG_STR("err", why), LOG_END);
+}
+
+/* --- saving --- */
+
+static bool is_due(const struct replica *r)
+{
+    const struct archive_host *host = &r->config.archive;
+    const struct archive_writer *w = &r->archive->writer;
+    const struct archive_chain *chain = &w->chain;
+    uint64_t now_us, base_us = chain->base.time_us;
+
+    if (r->now_us < w->base.retry_us || replica__is_full(r))
+        return false;
+    /* In an outage the last segment waits, and a base would be outdated before its upload. */
+    if (!w->is_chain_open)
+        return w->segment.phase == SEGMENT_NONE;
+    if (r->is_stopping || w->failures > 0)
+        return false;
+    if (w->wants_base || (chain->log_bytes > chain->base.bytes &&
+                          chain->log_bytes > (uint64_t)LOG_OBJECTS_MIN * host->object_bytes))
+        return true;
+    /* A base from a clock that was far ahead must not put off all later ones. */
+    now_us = backup__time_us(r);
+    return r->state.index > chain->done.index &&
+           (now_us > base_us ? now_us - base_us : base_us - now_us) >= host->base_interval_us;
+}
+
+static void begin_upload(struct replica *r, const struct backup_copy *copy)
+{
+    const struct cluster_identity *identity = replica_identity(r);
+    const struct cluster_origin *origin = identity__origin(r);
+    struct archive_new_base *b = &r->archive->writer.base;
+    uint64_t part_bytes = r->config.archive.object_bytes;
+
+    b->phase = BASE_UPLOADING;
+    b->part = 0;
+    b->is_bad = false;
+    b->done = writer__new_name(r, ARCHIVE_DONE, copy->state.index);
+    b->record = (struct archive_base){
+        .state = copy->state,
+        .time_us = copy->time_us,
+        .parts = (copy->bytes + part_bytes - 1) / part_bytes,
+        .bytes = copy->bytes,
+        .began_us = identity->forked_us != 0 ? identity->forked_us : identity->founded_us,
+        .parent_index = origin->parent_index};
+    memcpy(b->record.parent.bytes, origin->parent, sizeof(origin->parent));
+}
+
+void base__prepare(struct replica *r)
+{
+    struct archive_writer *w = &r->archive->writer;
+    struct archive_new_base *b = &w->base;
+
+    if (b->phase == BASE_NONE && is_due(r)) {
+        b->phase = BASE_SAVING;
+        w->wants_base = false;
+        backup__begin_copy(r, BASE_PATH);
+    }
+    if (b->phase == BASE_SAVING) {
+        struct backup_copy copy;
+        struct dkv_error err;
+        int status = backup__poll_copy(r, &copy, &err);
+
+        if (status == DKV_PENDING)
+            r->archive->turn_us = 0;
+        else if (status == DKV_OK)
+            begin_upload(r, &copy);
+        else
+            give_up(r, err.text);
+    }
+    if (b->phase != BASE_UPLOADING)
+        return;
+    if (w->task == NULL && replica__is_full(r))
+        give_up(r, "the leader's disk is full");
+    else if (w->target < b->done.index)
+        segment__want_all(r);
+}
+
+/* Returns whether the task has succeeded. */
+static bool note_outcome(struct replica *r, int status)
+{
+    struct archive_writer *w = &r->archive->writer;
+
+    if (w->base.is_bad)
+        give_up(r, w->err.text);
+    else if (status != DKV_OK)
+        writer__fail(r, w->err.text);
+    else
+        writer__succeed(r);
+    return status == DKV_OK;
+}
+
+/* --- the parts --- */
+
+static int read_part(struct archive_writer *w, struct buf *to)
+{
+    uint64_t part_bytes = w->replica->config.archive.object_bytes;
+    uint64_t offset = w->base.part * part_bytes, left = w->base.record.bytes - offset;
+    size_t len = (size_t)(left < part_bytes ? left : part_bytes), end = to->len + len;
+    int status = backup__read_file(w->replica, BASE_PATH, offset, len, to, &w->err);
+
+    if (status == DKV_OK && to->len != end)
+        return dkv_error_set(&w->err, DKV_EIO, "%s was truncated", BASE_PATH);
+    return status;
+}
+
+static int put_part(struct archive_writer *w)
+{
+    struct archive_name name = archive_part_name(&w->base.done, w->base.part);
+    struct buf *object = &w->bucket.object;
+
+    archive_object_begin(object);
+    w->base.is_bad = read_part(w, object) != DKV_OK;
+    return w->base.is_bad ? DKV_EIO : archive_put(&w->bucket, &name, object, &w->err);
+}
+
+static void on_part_put(struct replica *r, int status)
+{
+    if (note_outcome(r, status))
+        r->archive->writer.base.part++;
+}
+
+/* --- done --- */
+
+static int put_done(struct archive_writer *w)
+{
+    archive_object_begin(&w->bucket.object);
+    archive_add_base(&w->bucket.object, &w->base.record);
+    return archive_put(&w->bucket, &w->base.done, &w->bucket.object, &w->err);
+}
+
+static void on_done_put(struct replica *r, int status)
+{
+    struct archive_writer *w = &r->archive->writer;
+    struct archive_new_base *b = &w->base;
+    raft_index end = r->archive->progress.index;
+
+    if (!note_outcome(r, status))
+        return;
+    w->chain = (struct archive_chain){.done = b->done, .base = b->record};
+    if (b->done.index > end) {
+        end = b->done.index;
+        w->is_chain_open = true;
+        w->restore_index = 0;
+    }
+    writer__reach(r, end);
+    archive__remove_file(r, BASE_PATH);
+    b->phase = BASE_VERIFYING;
+    b->part = 0;
+    b->reader = kv_backup_reader_new(NULL, NULL);
+    b->error[0] = '\0';
+    log_info("snapshot", "archive.base", "the archive has a new base",
+             LOG_U64("revision", kv_state_revision(&b->record.state)),
+             LOG_U64("bytes", b->record.bytes), LOG_END);
+}
+
+/* --- reading back --- */
+
+static int verify(struct archive_writer *w)
+{
+    struct archive_new_base *b = &w->base;
+    bool is_part = b->part < b->record.parts;
+    struct dkv_slice body = {0};
+    struct kv_backup_info info;
+    struct archive_base record;
+    int status = is_part ? archive_get_part(&w->bucket, &b->done, b->part, &body, &w->err)
+                         : archive_get_base(&w->bucket, &b->done, &record, &w->err);
+
+    if (status != DKV_OK) {
+        b->is_bad = archive_is_unusable(status);
+        return status;
+    }
+    status = is_part ? kv_backup_read(b->reader, body.data, body.len, &w->err)
+                     : kv_backup_finish(b->reader, &info, &w->err);
+    b->is_bad = status != DKV_OK;
+    return status;
+}
+
+static void on_verified(struct replica *r, int status)
+{
+    struct archive_writer *w = &r->archive->writer;
+    struct archive_new_base *b = &w->base;
+
+    if (b->is_bad) {
+        writer__note_gap(r, "the newest base cannot be read back");
+        writer__reach(r, 0);
+    }
+    if (!note_outcome(r, status))
+        return;
+    if (b->part < b->record.parts) {
+        b->part++;
+        return;
+    }
+    b->failures = 0;
+    base__drop(r);
+    retention__begin(r);
+}
+
+/* The next writer goes on after the newest base, so `done` waits for the log before it. */
+bool base__has_task(const struct replica *r)
+{
+    const struct archive_writer *w = &r->archive->writer;
+    const struct archive_new_base *b = &w->base;
+
+    if (b->phase != BASE_UPLOADING)
+        return b->phase == BASE_VERIFYING;
+    return b->part < b->record.parts || r->archive->progress.index >= b->done.index ||
+           (!w->is_chain_open && w->segment.phase == SEGMENT_NONE);
+}
+
+void base__run_task(struct replica *r)
+{
+    static const struct archive_task part_task = {put_part, on_part_put};
+    static const struct archive_task done_task = {put_done, on_done_put};
+    static const struct archive_task verify_task = {verify, on_verified};
+    struct archive_writer *w = &r->archive->writer;
+    struct archive_new_base *b = &w->base;
+
+    dkv_assert(base__has_task(r));
+    if (b->phase == BASE_VERIFYING) {
+        writer__run(r, &verify_task);
+    } else if (b->part < b->record.parts) {
+        writer__run(r, &part_task);
+    } else {
+        if (w->restore_index != 0 && w->restore_index <= b->done.index) {
+            b->record.restore_index = w->restore_index;
+            b->record.restore_us = stamps__time_of(r, w->restore_index);
+        }
+        writer__run(r, &done_task);
+    }
+}

@@ -1,0 +1,123 @@
+#include "replica/archive/bucket.h"
+
+#include "base/assert.h"
+#include "base/error.h"
+
+bool archive_is_unusable(int status)
+{
+    return status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP;
+}
+
+int archive_blame(const struct archive_name *name, struct dkv_error *err)
+{
+    char text[ARCHIVE_NAME_MAX];
+
+    dkv_assert(err->status != DKV_OK);
+    archive_name_format(name, text);
+    return dkv_error_wrap(err, "%s", text);
+}
+
+static int outcome(int status, const struct archive_name *name, struct dkv_error *err)
+{
+    if (status != DKV_OK) {
+        err->status = status;
+        (void)archive_blame(name, err);
+    }
+    return status;
+}
+
+int archive_put(struct archive_bucket *bucket, const struct archive_name *name, struct buf *object,
+                struct dkv_error *err)
+{
+    struct archive_store *store = bucket->store;
+    char text[ARCHIVE_NAME_MAX];
+    size_t unsealed_len = object->len;
+    int status;
+
+    archive_name_format(name, text);
+    archive_object_seal(object, text);
+    bucket->requests++;
+    status = store->ops->put(store, text, (struct dkv_slice){object->data, object->len}, err);
+    if (status == DKV_OK)
+        bucket->uploaded_bytes += object->len;
+    object->len = unsealed_len;
+    return outcome(status, name, err);
+}
+
+int archive_remove(struct archive_bucket *bucket, const struct archive_name *name,
+                   struct dkv_error *err)
+{
+    char text[ARCHIVE_NAME_MAX];
+
+    archive_name_format(name, text);
+    bucket->requests++;
+    return outcome(bucket->store->ops->remove(bucket->store, text, err), name, err);
+}
+
+static int get(struct archive_bucket *bucket, const struct archive_name *name,
+               struct dkv_slice *body_out, struct dkv_error *err)
+{
+    char text[ARCHIVE_NAME_MAX];
+    unsigned attempts = 0;
+    int status;
+
+    archive_name_format(name, text);
+    do {
+        *err = (struct dkv_error){0};
+        bucket->requests++;
+        status = bucket->store->ops->get(bucket->store, text, &bucket->object, err);
+    } while ((status == DKV_EUNAVAIL || status == DKV_EIO) && attempts++ < bucket->retries);
+    if (status == DKV_OK)
+        status = archive_object_open(&bucket->object, text, body_out, err);
+    return outcome(status, name, err);
+}
+
+static int malformed(int status, const struct archive_name *name, struct dkv_error *err)
+{
+    (void)dkv_error_set(err, status, "%s",
+                        status == DKV_ENOTSUP ? "a newer version of dkv has written it"
+                                              : "its content is malformed");
+    return outcome(status, name, err);
+}
+
+int archive_get_base(struct archive_bucket *bucket, const struct archive_name *done,
+                     struct archive_base *base_out, struct dkv_error *err)
+{
+    struct dkv_slice body = {0};
+    int status = get(bucket, done, &body, err);
+
+    if (status != DKV_OK)
+        return status;
+    status = archive_base_decode(body, done, base_out);
+    return status == DKV_OK ? DKV_OK : malformed(status, done, err);
+}
+
+int archive_get_segment(struct archive_bucket *bucket, const struct archive_name *name,
+                        struct archive_segment *segment_out, struct dkv_error *err)
+{
+    struct dkv_slice body = {0};
+    int status = get(bucket, name, &body, err);
+
+    if (status != DKV_OK)
+        return status;
+    return archive_segment_decode(body, name, segment_out) ? DKV_OK
+                                                           : malformed(DKV_ECORRUPT, name, err);
+}
+
+struct archive_name archive_part_name(const struct archive_name *done, uint64_t part)
+{
+    struct archive_name name = *done;
+
+    dkv_assert(done->kind == ARCHIVE_DONE);
+    name.kind = ARCHIVE_PART;
+    name.part = part;
+    return name;
+}
+
+int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done, uint64_t part,
+                     struct dkv_slice *body_out, struct dkv_error *err)
+{
+    struct archive_name name = archive_part_name(done, part);
+
+    return get(bucket, &name, body_out, err);
+}

@@ -1,0 +1,35 @@
+/* Reads and writes the objects of format.h in a store. All calls block. An error is the store's or
+ * the format's, and its text begins with the name of the object. */
+#ifndef REPLICA_ARCHIVE_BUCKET_H
+#define REPLICA_ARCHIVE_BUCKET_H
+
+#include "replica/archive/format.h"
+
+/* The owner sets `store`, and frees `object`. */
+struct archive_bucket {
+    struct archive_store *store;
+    unsigned retries;  /* of a get whose error may pass */
+    struct buf object; /* The results of a get point into it, until the next one. */
+    uint64_t requests, uploaded_bytes;
+};
+
+/* The bucket has answered, and the object is missing, damaged or too new. */
+bool archive_is_unusable(int status);
+/* Puts the name before the text of `err`, and returns its status. */
+int archive_blame(const struct archive_name *name, struct dkv_error *err);
+
+/* Takes an object without its seal, and leaves it so. */
+int archive_put(struct archive_bucket *bucket, const struct archive_name *name, struct buf *object,
+                struct dkv_error *err);
+int archive_remove(struct archive_bucket *bucket, const struct archive_name *name,
+                   struct dkv_error *err);
+int archive_get_base(struct archive_bucket *bucket, const struct archive_name *done,
+                     struct archive_base *base_out, struct dkv_error *err);
+int archive_get_segment(struct archive_bucket *bucket, const struct archive_name *name,
+                        struct archive_segment *segment_out, struct dkv_error *err);
+
+struct archive_name archive_part_name(const struct archive_name *done, uint64_t part);
+int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done, uint64_t part,
+                     struct dkv_slice *body_out, struct dkv_error *err);
+
+#endif

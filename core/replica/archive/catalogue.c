@@ -1,0 +1,272 @@
+#include "replica/archive/catalogue.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/mem.h"
+
+/* --archive-check leaves such an object in a bucket that refuses deletes. */
+#define PROBE_PREFIX "check/"
+
+enum { OBJECTS_MAX = 16 << 20, TIMELINES_SHOWN = 4 };
+
+/* --- listing --- */
+
+static void add_name(void *ctx, const char *text, uint64_t bytes)
+{
+    struct archive_catalogue *c = ctx;
+    struct archive_name name;
+
+    if (!archive_name_parse(text, &name)) {
+        c->foreign_count += strncmp(text, PROBE_PREFIX, strlen(PROBE_PREFIX)) != 0;
+        return;
+    }
+    if (c->count == OBJECTS_MAX) {
+        c->is_truncated = true;
+        return;
+    }
+    if (c->count == c->cap) {
+        c->cap = c->cap == 0 ? 64 : 2 * c->cap;
+        c->objects = xreallocarray(c->objects, c->cap, sizeof(*c->objects));
+    }
+    c->objects[c->count++] = (struct archive_listed){name, bytes};
+}
+
+static int compare_objects(const void *left, const void *right)
+{
+    const struct archive_name *a = &((const struct archive_listed *)left)->name;
+    const struct archive_name *b = &((const struct archive_listed *)right)->name;
+    const uint64_t fields[][2] = {
+        {a->kind, b->kind}, {a->index, b->index}, {a->nonce, b->nonce}, {a->first, b->first}};
+    int order = memcmp(a->timeline.bytes, b->timeline.bytes, sizeof(a->timeline.bytes));
+
+    for (size_t i = 0; order == 0 && i < sizeof(fields) / sizeof(fields[0]); i++)
+        order = (fields[i][0] > fields[i][1]) - (fields[i][0] < fields[i][1]);
+    return order;
+}
+
+static size_t count_run(const struct archive_catalogue *c, const struct archive_listed *first,
+                        const struct archive_id *id, enum archive_kind kind)
+{
+    const struct archive_listed *at = first;
+
+    while (at < c->objects + c->count && at->name.kind == kind &&
+           archive_id_equal(&at->name.timeline, id))
+        at++;
+    return (size_t)(at - first);
+}
+
+static void group_by_timeline(struct archive_catalogue *c)
+{
+    c->timelines_count = 0;
+    for (size_t at = 0; at < c->count;) {
+        struct archive_timeline t = {.id = c->objects[at].name.timeline, .bases = &c->objects[at]};
+
+        t.bases_count = count_run(c, t.bases, &t.id, ARCHIVE_DONE);
+        t.parts = t.bases + t.bases_count;
+        t.parts_count = count_run(c, t.parts, &t.id, ARCHIVE_PART);
+        t.segments = t.parts + t.parts_count;
+        t.segments_count = count_run(c, t.segments, &t.id, ARCHIVE_SEGMENT);
+        at += t.bases_count + t.parts_count + t.segments_count;
+        c->timelines = xreallocarray(c->timelines, c->timelines_count + 1, sizeof(t));
+        c->timelines[c->timelines_count++] = t;
+    }
+}
+
+int archive_catalogue_add(struct archive_catalogue *catalogue, struct archive_bucket *bucket,
+                          const struct archive_id *timeline, const char *folder, raft_index from,
+                          struct dkv_error *err)
+{
+    char id[ARCHIVE_ID_TEXT_SIZE], prefix[ARCHIVE_NAME_MAX / 2] = "", after[ARCHIVE_NAME_MAX] = "";
+    int status;
+
+    if (timeline != NULL) {
+        archive_id_format(timeline, id);
+        (void)snprintf(prefix, sizeof(prefix), "%s/%s", id, folder);
+    }
+    if (from != 0)
+        (void)snprintf(after, sizeof(after), "%s%016" PRIx64, prefix, from);
+    bucket->requests++;
+    status = bucket->store->ops->list(bucket->store, prefix, after, add_name, catalogue, err);
+    if (status == DKV_OK && catalogue->is_truncated)
+        status = dkv_error_set(err, DKV_ETOOBIG, "it has over %d objects", OBJECTS_MAX);
+    if (status != DKV_OK) {
+        archive_catalogue_fini(catalogue);
+        /* A missing bucket must not pass for a missing object. */
+        err->status = archive_is_unusable(status) ? DKV_EUNAVAIL : status;
+        return dkv_error_wrap(err, "list the archive");
+    }
+    if (catalogue->count > 0)
+        qsort(catalogue->objects, catalogue->count, sizeof(*catalogue->objects), compare_objects);
+    group_by_timeline(catalogue);
+    return DKV_OK;
+}
+
+void archive_catalogue_fini(struct archive_catalogue *catalogue)
+{
+    free(catalogue->objects);
+    free(catalogue->timelines);
+    *catalogue = (struct archive_catalogue){0};
+}
+
+const struct archive_timeline *archive_find_timeline(const struct archive_catalogue *catalogue,
+                                                     const struct archive_id *id)
+{
+    for (size_t i = 0; i < catalogue->timelines_count; i++) {
+        if (archive_id_equal(&catalogue->timelines[i].id, id))
+            return &catalogue->timelines[i];
+    }
+    return NULL;
+}
+
+/* --- one timeline --- */
+
+raft_index archive_timeline_end(const struct archive_timeline *timeline)
+{
+    const struct archive_timeline *t = timeline;
+    raft_index base = t->bases_count == 0 ? 0 : t->bases[t->bases_count - 1].name.index;
+    raft_index log = t->segments_count == 0 ? 0 : t->segments[t->segments_count - 1].name.index;
+
+    return base > log ? base : log;
+}
+
+raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index index)
+{
+    for (size_t i = 0; i < timeline->segments_count; i++) {
+        const struct archive_name *segment = &timeline->segments[i].name;
+
+        if (segment->first <= index + 1 && segment->index > index)
+            index = segment->index;
+    }
+    return index;
+}
+
+uint64_t archive_count_parts(const struct archive_timeline *timeline,
+                             const struct archive_name *done)
+{
+    uint64_t count = 0;
+
+    for (size_t i = 0; i < timeline->parts_count; i++) {
+        const struct archive_name *part = &timeline->parts[i].name;
+
+        count += part->index == done->index && part->nonce == done->nonce;
+    }
+    return count;
+}
+
+int archive_chain_time(struct archive_bucket *bucket, const struct archive_timeline *timeline,
+                       const struct archive_base *base, uint64_t *time_us_out,
+                       struct dkv_error *err)
+{
+    raft_index end = archive_chain_end(timeline, base->state.index);
+    bool is_found = false;
+
+    *time_us_out = base->time_us;
+    for (size_t i = timeline->segments_count; i > 0 && !is_found; i--) {
+        const struct archive_name *name = &timeline->segments[i - 1].name;
+        struct archive_segment segment;
+        struct archive_stamp stamp;
+
+        if (name->index > end || name->index <= base->state.index)
+            continue;
+        if (archive_get_segment(bucket, name, &segment, err) != DKV_OK)
+            return err->status;
+        while (archive_next_stamp(&segment, &stamp)) {
+            *time_us_out = stamp.time_us;
+            is_found = true;
+        }
+    }
+    return DKV_OK;
+}
+
+/* --- the latest timeline --- */
+
+/* All bases of a timeline name the same parent, so a damaged one is passed over. */
+static int get_newest_usable(struct archive_bucket *bucket, const struct archive_timeline *t,
+                             struct archive_base *base_out, struct dkv_error *err)
+{
+    size_t i = t->bases_count;
+    int status;
+
+    dkv_assert(i > 0);
+    do {
+        status = archive_get_base(bucket, &t->bases[--i].name, base_out, err);
+    } while (i > 0 && archive_is_unusable(status));
+    return status;
+}
+
+/* A parent that has gone on after its child began has writes that the child lacks. */
+static int mark_parent(struct archive_bucket *bucket, const struct archive_catalogue *c,
+                       const struct archive_timeline *child, bool *is_continued,
+                       struct dkv_error *err)
+{
+    const struct archive_timeline *parent;
+    struct archive_base base, parent_base;
+    uint64_t end_us;
+
+    if (get_newest_usable(bucket, child, &base, err) != DKV_OK)
+        return err->status;
+    parent = archive_find_timeline(c, &base.parent);
+    if (parent == NULL)
+        return DKV_OK;
+    if (base.parent_index != 0 || parent->bases_count == 0) {
+        is_continued[parent - c->timelines] |= base.parent_index >= archive_timeline_end(parent);
+        return DKV_OK;
+    }
+    if (get_newest_usable(bucket, parent, &parent_base, err) != DKV_OK ||
+        archive_chain_time(bucket, parent, &parent_base, &end_us, err) != DKV_OK)
+        return err->status;
+    is_continued[parent - c->timelines] |= end_us <= base.began_us;
+    return DKV_OK;
+}
+
+static int choose(const struct archive_catalogue *c, const bool *is_continued,
+                  const struct archive_timeline **timeline_out, struct dkv_error *err)
+{
+    char shown[TIMELINES_SHOWN * ARCHIVE_ID_TEXT_SIZE + 1] = "";
+    size_t count = 0;
+
+    for (size_t i = 0; i < c->timelines_count; i++) {
+        if (is_continued[i] || archive_timeline_end(&c->timelines[i]) == 0)
+            continue;
+        *timeline_out = &c->timelines[i];
+        if (count < TIMELINES_SHOWN) {
+            shown[count * ARCHIVE_ID_TEXT_SIZE] = ' ';
+            archive_id_format(&c->timelines[i].id, shown + count * ARCHIVE_ID_TEXT_SIZE + 1);
+        }
+        count++;
+    }
+    if (count > 1)
+        return dkv_error_set(err, DKV_EINVAL,
+                             "%zu timelines could be the latest; name one with --timeline or in "
+                             "archive.restore_from:%s%s",
+                             count, shown, count > TIMELINES_SHOWN ? " ..." : "");
+    if (count == 1)
+        return DKV_OK;
+    if (c->count + c->foreign_count == 0)
+        return dkv_error_set(err, DKV_ENOENT, "the archive is empty");
+    return dkv_error_set(err, DKV_ENOENT,
+                         "the archive has %" PRIu64 " objects, but no base with its `done`; check "
+                         "the prefix of the URL",
+                         c->count + c->foreign_count);
+}
+
+int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,
+                        const struct archive_timeline **timeline_out, struct dkv_error *err)
+{
+    const struct archive_catalogue *c = catalogue;
+    bool *is_continued = xcalloc(c->timelines_count + 1, sizeof(*is_continued));
+    int status = DKV_OK;
+
+    for (size_t i = 0; status == DKV_OK && c->timelines_count > 1 && i < c->timelines_count; i++) {
+        if (c->timelines[i].bases_count > 0)
+            status = mark_parent(bucket, c, &c->timelines[i], is_continued, err);
+    }
+    if (status == DKV_OK)
+        status = choose(c, is_continued, timeline_out, err);
+    free(is_continued);
+    return status;
+}

@@ -1,0 +1,58 @@
+/* What a listing says about the timelines in a bucket. Calls that take the bucket block.
+ *
+ * A chain is a base with the segments that continue it without a hole. A writer uploads a segment
+ * only to continue a chain, so a hole after the newest base always means a lost object. */
+#ifndef REPLICA_ARCHIVE_CATALOGUE_H
+#define REPLICA_ARCHIVE_CATALOGUE_H
+
+#include "replica/archive/bucket.h"
+
+struct archive_listed {
+    struct archive_name name;
+    uint64_t bytes;
+};
+
+/* The arrays follow each other, and each is sorted by index. `bases` has the `done` objects. */
+struct archive_timeline {
+    struct archive_id id;
+    const struct archive_listed *bases, *parts, *segments;
+    size_t bases_count, parts_count, segments_count;
+};
+
+/* It starts zeroed. */
+struct archive_catalogue {
+    struct archive_listed *objects; /* sorted by timeline, kind and index */
+    size_t count, cap;
+    struct archive_timeline *timelines;
+    size_t timelines_count;
+    uint64_t foreign_count; /* of the objects that dkv has not written */
+    bool is_truncated;
+};
+
+/* Adds what the store lists, and invalidates earlier pointers into the catalogue. With a timeline,
+ * only its `folder` is listed: "", "base/" or "log/", the last from the entry `from` on. */
+int archive_catalogue_add(struct archive_catalogue *catalogue, struct archive_bucket *bucket,
+                          const struct archive_id *timeline, const char *folder, raft_index from,
+                          struct dkv_error *err);
+void archive_catalogue_fini(struct archive_catalogue *catalogue);
+/* NULL if it has no object. */
+const struct archive_timeline *archive_find_timeline(const struct archive_catalogue *catalogue,
+                                                     const struct archive_id *id);
+
+/* The highest index of a base or a segment; 0: there is neither. */
+raft_index archive_timeline_end(const struct archive_timeline *timeline);
+/* The last index of the chain that has `index`. */
+raft_index archive_chain_end(const struct archive_timeline *timeline, raft_index index);
+uint64_t archive_count_parts(const struct archive_timeline *timeline,
+                             const struct archive_name *done);
+/* The time of the last stamp in the chain of this base, or else that of the base. */
+int archive_chain_time(struct archive_bucket *bucket, const struct archive_timeline *timeline,
+                       const struct archive_base *base, uint64_t *time_us_out,
+                       struct dkv_error *err);
+
+/* Finds the one timeline whose end no other continues. DKV_ENOENT: there is none. DKV_EINVAL:
+ * there are several, and `err` lists them. */
+int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,
+                        const struct archive_timeline **timeline_out, struct dkv_error *err);
+
+#endif

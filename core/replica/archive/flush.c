@@ -1,0 +1,93 @@
+/* A flush takes a read barrier, which covers all acknowledged writes, and waits until the archive
+ * reaches its index. A follower asks the leader to hurry, and so outlasts a change of leader. */
+#include "replica/archive/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "replica/client/api.h"
+
+enum { FLUSHES_MAX = 1024 };
+
+static void answer(struct request_flush *flush, int status)
+{
+    struct archive_state *a = flush->replica->archive;
+
+    dkv_assert(a->flushes_count > 0);
+    a->flushes_count--;
+    flush->revision = a->progress.revision;
+    request_answer(&flush->head, status);
+}
+
+static void on_barrier(struct request *request)
+{
+    struct request_flush *flush = container_of(request, struct request_flush, barrier.head);
+    struct replica *r = flush->replica;
+
+    if (r->config.archive.store == NULL) {
+        answer(flush, DKV_EINVAL);
+    } else if (request->status != DKV_OK) {
+        answer(flush, request->status);
+    } else if (r->archive->flushes_count > FLUSHES_MAX) {
+        answer(flush, DKV_ENOMEM);
+    } else {
+        list_push(&r->archive->flushes, &flush->head.link);
+        archive__wake(r);
+    }
+}
+
+void archive__ask_flush(struct replica *r, struct request_flush *flush)
+{
+    r->archive->flushes_count++;
+    flush->replica = r;
+    flush->why[0] = '\0';
+    flush->head.deadline_us = r->now_us + r->config.request_timeout_us;
+    flush->barrier =
+        (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_barrier}};
+    replica__ask_barrier(r, &flush->barrier);
+}
+
+raft_index flush__index(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+    raft_index index = r->now_us < a->writer.flush_until_us ? a->writer.flush_index : 0;
+
+    for (struct list *at = a->flushes.next; at != &a->flushes; at = at->next) {
+        const struct request_flush *flush = container_of(at, struct request_flush, head.link);
+
+        if (flush->barrier.index > index)
+            index = flush->barrier.index;
+    }
+    return index > a->progress.index ? index : 0;
+}
+
+static int outcome(const struct replica *r, const struct request_flush *flush)
+{
+    if (r->archive->progress.index >= flush->barrier.index)
+        return DKV_OK;
+    if (atomic_load(&r->archive->is_cancelled))
+        return DKV_ECANCELED;
+    return r->now_us >= flush->head.deadline_us ? DKV_EUNAVAIL : DKV_PENDING;
+}
+
+void flush__turn(struct replica *r)
+{
+    struct list *flushes = &r->archive->flushes;
+
+    for (struct list *at = flushes->next; at != flushes;) {
+        struct request_flush *flush = container_of(at, struct request_flush, head.link);
+        int status = outcome(r, flush);
+
+        at = at->next;
+        if (status == DKV_PENDING)
+            continue;
+        if (status == DKV_EUNAVAIL) {
+            const char *error = archive__error(r);
+
+            (void)snprintf(flush->why, sizeof(flush->why), "%s",
+                           error[0] != '\0' ? error : "the upload is still under way");
+        }
+        list_remove(&flush->head.link);
+        answer(flush, status);
+    }
+}

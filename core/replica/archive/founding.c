@@ -1,0 +1,182 @@
+/* Founds a cluster from the archive. The leader extracts a backup, records its origin in the log,
+ * and has the backup room restore it. The cluster serves once its own timeline has a base, or else
+ * the next founding would take the parent again and lose the writes since.
+ *
+ * Each step follows from the log alone, so a new leader or a restart just goes on. */
+#include "replica/archive/state.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/status/api.h"
+
+#define RETRY_US  SECONDS(2)
+#define REPORT_US SECONDS(5)
+
+/* --- the job --- */
+
+static void report(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
+                   uint64_t total)
+{
+    struct archive_founding *f = container_of(x, struct archive_founding, extraction);
+    uint64_t now_us = f->replica->env->ops->now_us(f->replica->env);
+
+    if (now_us < f->reported_us + REPORT_US)
+        return;
+    f->reported_us = now_us;
+    log_info("snapshot", "archive.extracting", "the cluster's content is being extracted",
+             LOG_STR("step", archive_phase_text(phase)), LOG_U64("done", done),
+             LOG_U64("total", total), LOG_END);
+}
+
+/* An empty cluster begins with a restore too, so its revisions are above those of any lost one. */
+static int write_empty_backup(struct archive_extraction *x)
+{
+    struct fs *fs = x->fs;
+    struct kv_backup_writer writer = {0};
+    struct buf bytes = {0};
+    struct fs_file *file;
+    int status = fs->ops->open(fs, FOUNDING_PATH, FS_WRITE | FS_CREATE, &file);
+
+    if (status == DKV_OK) {
+        int closed;
+
+        kv_backup_begin(&writer, &(struct kv_backup_info){0}, &bytes);
+        kv_backup_end(&writer, &bytes);
+        status = fs->ops->write(file, &(struct iovec){bytes.data, bytes.len}, 1, 0);
+        closed = fs->ops->close(file);
+        status = status != DKV_OK ? status : closed;
+    }
+    kv_backup_writer_fini(&writer);
+    buf_fini(&bytes);
+    if (status != DKV_OK)
+        (void)snprintf(x->error, sizeof(x->error), "write %s: %s", x->path, status_text(status));
+    return status;
+}
+
+static void extract(struct env_job *job)
+{
+    struct archive_founding *f = container_of(job, struct archive_founding, job);
+    struct fs *fs = f->extraction.fs;
+
+    /* If either fails, creating the file says why. */
+    (void)fs->ops->mkdir(fs, BACKUP_WORK_DIR);
+    (void)fs->ops->remove(fs, FOUNDING_PATH);
+    f->status = archive_extract(&f->extraction);
+    if (!f->extraction.is_empty)
+        return;
+    if (f->replica->config.archive.restore == ARCHIVE_RESTORE_IF_PRESENT)
+        f->status = write_empty_backup(&f->extraction);
+    else
+        (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
+                       "the archive is empty, and archive.restore is required");
+}
+
+/* --- the raft thread --- */
+
+static void fail(struct archive_founding *f, const char *why)
+{
+    struct replica *r = f->replica;
+
+    f->phase = FOUNDING_NONE;
+    f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
+    if (strncmp(why, f->error, sizeof(f->error) - 1) != 0)
+        log_error(
+            "snapshot", "archive.founding_failed",
+            "the cluster cannot be founded from the archive; it serves nothing, and keeps trying",
+            LOG_STR("err", why), LOG_END);
+    (void)snprintf(f->error, sizeof(f->error), "%.399s", why);
+}
+
+static void on_extracted(struct env_job *job)
+{
+    struct archive_founding *f = container_of(job, struct archive_founding, job);
+    const struct archive_extraction *x = &f->extraction;
+    char timeline[ARCHIVE_ID_TEXT_SIZE];
+
+    if (atomic_load(x->is_cancelled))
+        return;
+    (void)replica__now(f->replica);
+    archive__wake(f->replica);
+    if (f->status != DKV_OK) {
+        fail(f, x->error);
+        return;
+    }
+    f->phase = FOUNDING_EXTRACTED;
+    f->error[0] = '\0';
+    archive_id_format(&x->timeline, timeline);
+    if (x->is_empty)
+        log_info("snapshot", "archive.empty", "the archive is empty, so the cluster begins empty",
+                 LOG_END);
+    else
+        log_info("snapshot", "archive.extracted", "the cluster is founded from the archive",
+                 LOG_STR("timeline", timeline), LOG_U64("revision", kv_state_revision(&x->state)),
+                 LOG_U64("keys", x->state.keys), LOG_END);
+}
+
+static void begin_extraction(struct replica *r)
+{
+    const struct archive_host *host = &r->config.archive;
+    struct archive_founding *f = &r->archive->founding;
+    bool names_timeline = host->source_timeline != NULL && host->source_timeline[0] != '\0';
+
+    dkv_assert(host->source != NULL && host->scratch != NULL);
+    f->began_us = f->reported_us = r->now_us;
+    if (names_timeline && !archive_id_parse(host->source_timeline, &f->timeline)) {
+        fail(f, "archive.restore_from does not end in the identity of a timeline");
+        return;
+    }
+    f->phase = FOUNDING_EXTRACTING;
+    f->extraction =
+        (struct archive_extraction){.store = host->source,
+                                    .scratch = host->scratch,
+                                    .wanted_timeline = names_timeline ? &f->timeline : NULL,
+                                    .fs = r->env->fs,
+                                    .path = FOUNDING_PATH,
+                                    .is_cancelled = &r->archive->is_cancelled,
+                                    .progress = report};
+    f->extraction.hash_key[0] = r->env->ops->random(r->env);
+    f->extraction.hash_key[1] = r->env->ops->random(r->env);
+    f->job = (struct env_job){.work = extract, .done = on_extracted};
+    r->env->ops->submit(r->env, ENV_QUEUE_ARCHIVE, &f->job);
+}
+
+static void restore_extracted(struct replica *r)
+{
+    const struct archive_extraction *x = &r->archive->founding.extraction;
+    struct cluster_origin origin = {.parent_index = x->state.index, .awaits_base = true};
+
+    memcpy(origin.parent, x->timeline.bytes, sizeof(origin.parent));
+    if (identity__record_origin(r, &origin))
+        backup__found_from(r, FOUNDING_PATH);
+}
+
+void archive__found(struct replica *r)
+{
+    struct archive_founding *f = &r->archive->founding;
+    bool leads = r->role == RAFT_LEADER && r->state.term == r->term && !r->is_stopping &&
+                 cluster_identity_is_set(replica_identity(r));
+    struct cluster_origin origin = *identity__origin(r);
+
+    if (replica__cannot_judge(r))
+        return;
+    if (!identity__awaits_restore(r)) {
+        if (f->phase == FOUNDING_EXTRACTED) {
+            f->phase = FOUNDING_NONE;
+            archive__remove_file(r, FOUNDING_PATH);
+        }
+        if (leads && origin.awaits_base && r->archive->progress.index != 0) {
+            origin.awaits_base = false;
+            (void)identity__record_origin(r, &origin);
+        }
+    } else if (leads && r->config.archive.restore != ARCHIVE_RESTORE_NO) {
+        if (f->phase == FOUNDING_EXTRACTED)
+            restore_extracted(r);
+        else if (f->phase == FOUNDING_NONE && r->now_us >= f->retry_us)
+            begin_extraction(r);
+    }
+}

@@ -1,0 +1,103 @@
+/* Both frames are sent on each change and repeated every second, so a lost one needs no care.
+ *
+ *   FRAME_ARCHIVED: u8 is_known | u64 index | u64 revision | u64 base revision | u64 base time
+ *                   | u16 len | error
+ *   FRAME_FLUSH:    u64 index | u64 index at which the sender was found diverged, or 0 */
+#include "replica/archive/state.h"
+
+#define REPEAT_US SECONDS(1)
+
+static void send_to(struct replica *r, const struct replica_peer *peer, enum frame_type type)
+{
+    if (peer != NULL && peer->member.id != r->config.self &&
+        peer->entry_version >= KV_COMMAND_VERSION_4)
+        (void)replica__send(r, peer->member.id, type, &r->frame);
+}
+
+static void send_progress(struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    buf_add_u8(&r->frame, a->writer.term == r->term);
+    buf_add_u64(&r->frame, a->progress.index);
+    buf_add_u64(&r->frame, a->progress.revision);
+    buf_add_u64(&r->frame, a->progress.base_revision);
+    buf_add_u64(&r->frame, a->progress.base_time_s);
+    buf_add_string(&r->frame, archive__error(r));
+    for (size_t i = 0; i < r->peers_count; i++)
+        send_to(r, &r->peers[i], FRAME_ARCHIVED);
+}
+
+void archive__send_frames(struct replica *r)
+{
+    struct archive_state *a = r->archive;
+
+    if (r->now_us < a->send_us && a->sent_roles == r->roles)
+        return;
+    if (r->role != RAFT_LEADER && flush__index(r) == 0 && !r->differs)
+        return;
+    a->send_us = r->now_us + REPEAT_US;
+    a->sent_roles = r->roles;
+    buf_reset(&r->frame);
+    if (r->role == RAFT_LEADER) {
+        send_progress(r);
+        return;
+    }
+    buf_add_u64(&r->frame, flush__index(r));
+    buf_add_u64(&r->frame, r->differs ? a->stamps.last : 0);
+    send_to(r, replica__peer(r, r->leader), FRAME_FLUSH);
+}
+
+static void on_progress(struct replica *r, raft_id from, struct decoder *d)
+{
+    struct archive_state *a = r->archive;
+    bool is_known = decoder_u8(d) != 0;
+    struct archive_progress progress;
+    char error[ARCHIVE_ERROR_MAX] = "";
+
+    progress.index = decoder_u64(d);
+    progress.revision = decoder_u64(d);
+    progress.base_revision = decoder_u64(d);
+    progress.base_time_s = decoder_u64(d);
+    d->failed |= progress.index > RAFT_NUMBER_MAX;
+    if (!decoder_string(d, error, sizeof(error)) || from != r->leader || writer__is_active(r))
+        return;
+    a->heard_us = r->now_us;
+    memcpy(a->leader_error, error, sizeof(error));
+    if (is_known)
+        archive__set_progress(r, &progress);
+}
+
+/* A diverged node may have uploaded wrong marks or a wrong base, which only a new base cures. */
+static void on_flush(struct replica *r, struct decoder *d)
+{
+    struct archive_writer *w = &r->archive->writer;
+    raft_index index = decoder_u64(d);
+    raft_index diverged_index = decoder_u64(d);
+
+    if (d->failed || r->role != RAFT_LEADER)
+        return;
+    if (index > w->flush_index && index <= r->commit_index)
+        w->flush_index = index;
+    w->flush_until_us = r->now_us + 2 * REPEAT_US;
+    if (diverged_index > w->diverged_index) {
+        w->diverged_index = diverged_index;
+        w->wants_base = true;
+    }
+}
+
+void archive__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+{
+    struct decoder d;
+
+    if (r->config.archive.store == NULL || replica__peer(r, from) == NULL)
+        return;
+    decoder_init(&d, payload->bytes, payload->len);
+    if (type == FRAME_ARCHIVED)
+        on_progress(r, from, &d);
+    else
+        on_flush(r, &d);
+    r->frames_refused += d.failed;
+    r->archive->turn_us = 0;
+    r->needs_turn = true;
+}

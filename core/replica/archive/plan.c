@@ -1,0 +1,218 @@
+#include "replica/archive/plan.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+
+int archive__progress(struct archive_extraction *x, enum archive_phase phase, uint64_t done,
+                      uint64_t total, struct dkv_error *err)
+{
+    if (x->is_cancelled != NULL && atomic_load(x->is_cancelled))
+        return dkv_error_set(err, DKV_ECANCELED, "the extraction was interrupted");
+    if (x->progress != NULL)
+        x->progress(x, phase, done, total);
+    return DKV_OK;
+}
+
+void archive__suggest_older(struct archive_plan *plan)
+{
+    raft_index before = plan->done->name.index - 1, end;
+    struct archive_base older;
+    struct dkv_error ignored;
+
+    if (plan->done == plan->timeline->bases ||
+        archive_get_base(&plan->bucket, &plan->done[-1].name, &older, &ignored) != DKV_OK)
+        return;
+    end = archive_chain_end(plan->timeline, older.state.index);
+    plan->x->good_revision = older.state.base + (end < before ? end : before);
+}
+
+/* --- the timeline and the base --- */
+
+static int find_timeline(struct archive_plan *p, struct dkv_error *err)
+{
+    const struct archive_id *wanted = p->x->wanted_timeline;
+    char id[ARCHIVE_ID_TEXT_SIZE];
+    int status = archive_catalogue_add(&p->catalogue, &p->bucket, wanted, "", 0, err);
+
+    if (status != DKV_OK)
+        return status;
+    if (wanted == NULL) {
+        p->x->is_empty = p->catalogue.count + p->catalogue.foreign_count == 0;
+        return archive_find_latest(&p->bucket, &p->catalogue, &p->timeline, err);
+    }
+    p->timeline = archive_find_timeline(&p->catalogue, wanted);
+    if (p->timeline != NULL)
+        return DKV_OK;
+    archive_id_format(wanted, id);
+    (void)dkv_error_set(err, DKV_ENOENT, "the archive has no timeline %s", id);
+    return DKV_ENOENT;
+}
+
+static bool is_base_after_goal(const struct archive_plan *p)
+{
+    if (p->x->goal == ARCHIVE_AT_REVISION)
+        return kv_state_revision(&p->base.state) > p->x->at;
+    return p->x->goal == ARCHIVE_AT_TIME && p->base.time_us > p->x->at;
+}
+
+static int report_missing_done(const struct archive_name *part, struct dkv_error *err)
+{
+    struct archive_name done = *part;
+
+    done.kind = ARCHIVE_DONE;
+    (void)dkv_error_set(err, DKV_ENOENT, "it is missing");
+    return archive_blame(&done, err);
+}
+
+/* Takes the newest base that is not after the goal, or else the oldest. */
+static int find_base_in_timeline(struct archive_plan *p, struct dkv_error *err)
+{
+    const struct archive_timeline *t = p->timeline;
+    char id[ARCHIVE_ID_TEXT_SIZE];
+    int status = DKV_OK;
+
+    archive_id_format(&t->id, id);
+    if (t->bases_count == 0 && t->parts_count > 0)
+        return report_missing_done(&t->parts[t->parts_count - 1].name, err);
+    if (t->bases_count == 0)
+        return dkv_error_set(err, DKV_ENOENT, "%s/base/: it is missing", id);
+    for (size_t i = t->bases_count; i > 0; i--) {
+        p->done = &t->bases[i - 1];
+        status = archive_get_base(&p->bucket, &p->done->name, &p->base, err);
+        if (status == DKV_OK && !is_base_after_goal(p))
+            break;
+        /* Damage must not hide the revisions before it. */
+        if (status != DKV_OK && (!archive_is_unusable(status) || p->x->goal == ARCHIVE_LATEST))
+            break;
+    }
+    if (archive_is_unusable(status))
+        archive__suggest_older(p);
+    return status;
+}
+
+static int find_base(struct archive_plan *p, struct dkv_error *err)
+{
+    const struct archive_extraction *x = p->x;
+
+    /* The count ends a circle of parents. */
+    for (size_t i = 0; i < p->catalogue.timelines_count && p->timeline != NULL; i++) {
+        int status = find_base_in_timeline(p, err);
+
+        if (status != DKV_OK || !is_base_after_goal(p))
+            return status;
+        if (x->goal == ARCHIVE_AT_TIME && x->at >= p->base.began_us)
+            break;
+        p->timeline = archive_find_timeline(&p->catalogue, &p->base.parent);
+    }
+    (void)dkv_error_set(err, DKV_ENOENT,
+                        "the archive does not reach back so far: it begins at revision %" PRIu64,
+                        kv_state_revision(&p->base.state));
+    return DKV_ENOENT;
+}
+
+/* --- the last entry --- */
+
+/* The first base after the entry `index`, or NULL. */
+static const struct archive_name *base_after(const struct archive_timeline *t, raft_index index)
+{
+    for (size_t i = 0; i < t->bases_count; i++) {
+        if (t->bases[i].name.index > index)
+            return &t->bases[i].name;
+    }
+    return NULL;
+}
+
+/* Says why the chain ends at `end`, before the goal. */
+static int report_end(struct archive_plan *p, raft_index end, struct dkv_error *err)
+{
+    const struct archive_timeline *t = p->timeline;
+    const struct archive_name *next = base_after(t, end);
+    raft_index hole_end = UINT64_MAX;
+    char id[ARCHIVE_ID_TEXT_SIZE];
+    struct archive_base base;
+
+    p->x->good_revision = p->base.state.base + end;
+    for (size_t i = 0; i < t->segments_count; i++) {
+        if (t->segments[i].name.index > end && t->segments[i].name.first <= hole_end)
+            hole_end = t->segments[i].name.first - 1;
+    }
+    if (next != NULL && next->index <= hole_end) {
+        if (archive_get_base(&p->bucket, next, &base, err) != DKV_OK)
+            return err->status;
+        return dkv_error_set(err, DKV_ENOENT, "the archive has a gap%s before revision %" PRIu64,
+                             base.restore_index == end + 1 ? ", from a restore," : "",
+                             kv_state_revision(&base.state));
+    }
+    if (hole_end == UINT64_MAX)
+        return dkv_error_set(err, DKV_ENOENT, "the timeline ends before that revision");
+    for (size_t i = 0; i < t->parts_count; i++) {
+        if (t->parts[i].name.index == hole_end)
+            return report_missing_done(&t->parts[i].name, err);
+    }
+    archive_id_format(&t->id, id);
+    return dkv_error_set(err, DKV_ENOENT, "%s/log/%016" PRIx64 "-%016" PRIx64 "-*: it is missing",
+                         id, hole_end, end + 1);
+}
+
+/* Whether the content of the entry `end` is known to have lasted until the goal's time. */
+static bool lasts_until_goal(struct archive_plan *p, raft_index end)
+{
+    const struct archive_name *next = base_after(p->timeline, end);
+    struct archive_base base;
+    struct dkv_error ignored;
+
+    if (next == NULL)
+        return end == archive_timeline_end(p->timeline);
+    return archive_get_base(&p->bucket, next, &base, &ignored) == DKV_OK &&
+           base.restore_index == end + 1 && p->x->at < base.restore_us;
+}
+
+/* The clocks of leaders differ, so stamps are not sorted by time, and the first later one counts. */
+static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *err)
+{
+    raft_index from = p->base.state.index;
+
+    p->last = from;
+    for (size_t i = 0; i < p->timeline->segments_count; i++) {
+        const struct archive_name *name = &p->timeline->segments[i].name;
+        struct archive_segment segment;
+        struct archive_stamp stamp;
+
+        if (name->index <= p->last || name->index > end)
+            continue;
+        if (archive__progress(p->x, ARCHIVE_SEARCHING, p->last - from, end - from, err) != DKV_OK ||
+            archive_get_segment(&p->bucket, name, &segment, err) != DKV_OK) {
+            p->x->good_revision = p->base.state.base + p->last;
+            return err->status;
+        }
+        while (archive_next_stamp(&segment, &stamp)) {
+            if (stamp.index <= p->last)
+                continue;
+            if (stamp.time_us > p->x->at)
+                return DKV_OK;
+            p->last = stamp.index;
+        }
+    }
+    return lasts_until_goal(p, end) ? DKV_OK : report_end(p, end, err);
+}
+
+int archive__make_plan(struct archive_plan *plan, struct dkv_error *err)
+{
+    const struct archive_extraction *x = plan->x;
+    int status = find_timeline(plan, err);
+    raft_index end;
+
+    if (status == DKV_OK)
+        status = find_base(plan, err);
+    if (status != DKV_OK)
+        return status;
+    end = archive_chain_end(plan->timeline, plan->base.state.index);
+    if (x->goal == ARCHIVE_AT_TIME)
+        return find_time(plan, end, err);
+    plan->last = x->goal == ARCHIVE_LATEST ? archive_timeline_end(plan->timeline)
+                                           : x->at - plan->base.state.base;
+    dkv_assert(plan->last >= plan->base.state.index);
+    return plan->last <= end ? DKV_OK : report_end(plan, end, err);
+}

@@ -1,0 +1,103 @@
+/* Keeps the newest complete base that is older than archive.retain, and all after it. A pass follows
+ * each base that was read back, and touches only the writer's own timeline. */
+#include "replica/archive/state.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+
+/* A segment that is due waits for no more deletes than these. */
+enum { DELETES_MAX = 8 };
+
+void retention__drop(struct replica *r)
+{
+    struct archive_retention *p = &r->archive->writer.retention;
+
+    archive_catalogue_fini(&p->catalogue);
+    *p = (struct archive_retention){0};
+}
+
+void retention__begin(struct replica *r)
+{
+    struct archive_retention *p = &r->archive->writer.retention;
+    uint64_t now_us = backup__time_us(r), retain_us = r->config.archive.retain_us;
+
+    if (p->is_due || retain_us == 0 || now_us <= retain_us)
+        return;
+    p->is_due = true;
+    p->before_us = now_us - retain_us;
+    p->verified = r->archive->writer.chain.done.index;
+}
+
+static int choose_kept(struct archive_writer *w)
+{
+    struct archive_retention *p = &w->retention;
+    int status = archive_catalogue_add(&p->catalogue, &w->bucket, &w->timeline, "", 0, &w->err);
+    const struct archive_timeline *t = archive_find_timeline(&p->catalogue, &w->timeline);
+
+    for (size_t i = 0; t != NULL && i < t->bases_count; i++) {
+        const struct archive_name *done = &t->bases[i].name;
+        struct archive_base base;
+        int got = archive_get_base(&w->bucket, done, &base, &w->err);
+
+        if (archive_is_unusable(got))
+            continue;
+        if (got != DKV_OK || base.time_us > p->before_us || done->index > p->verified)
+            return got;
+        if (archive_count_parts(t, done) == base.parts)
+            p->kept = done->index;
+    }
+    return status;
+}
+
+static bool has_expired(const struct archive_writer *w, const struct archive_name *name)
+{
+    raft_index kept = w->retention.kept;
+
+    return archive_id_equal(&name->timeline, &w->timeline) &&
+           (name->kind == ARCHIVE_SEGMENT ? name->index <= kept : name->index < kept);
+}
+
+/* The catalogue begins with the `done` objects, so no base looks complete without its parts. */
+static int prune(struct archive_writer *w)
+{
+    struct archive_retention *p = &w->retention;
+
+    if (p->kept == 0)
+        return choose_kept(w);
+    for (unsigned deletes = 0; deletes < DELETES_MAX && p->next < p->catalogue.count; p->next++) {
+        const struct archive_name *name = &p->catalogue.objects[p->next].name;
+
+        if (!has_expired(w, name))
+            continue;
+        if (archive_remove(&w->bucket, name, &w->err) != DKV_OK)
+            return w->err.status;
+        deletes++;
+        p->removed++;
+    }
+    return DKV_OK;
+}
+
+static void on_pruned(struct replica *r, int status)
+{
+    const struct archive_writer *w = &r->archive->writer;
+    const struct archive_retention *p = &w->retention;
+
+    if (status == DKV_OK && p->kept != 0 && p->next < p->catalogue.count)
+        return;
+    if (status != DKV_OK)
+        log_warn("snapshot", "archive.prune_failed",
+                 "expired objects stay in the archive until the next base",
+                 LOG_STR("err", w->err.text), LOG_END);
+    else if (p->removed > 0)
+        log_info("snapshot", "archive.pruned", "expired objects were deleted from the archive",
+                 LOG_U64("objects", p->removed), LOG_END);
+    retention__drop(r);
+}
+
+void retention__run_task(struct replica *r)
+{
+    static const struct archive_task task = {prune, on_pruned};
+
+    dkv_assert(r->archive->writer.retention.is_due);
+    writer__run(r, &task);
+}

@@ -1,0 +1,140 @@
+/* Entries have no time, so each node notes when it applies them, to a second. The same notes give
+ * the lag, which therefore grows also when the writer hangs or there is none. */
+#include "replica/archive/state.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define PERIOD_US SECONDS(1)
+
+/* A long outage costs precision, not memory. */
+static void merge_pairs(struct archive_stamps *s)
+{
+    dkv_assert(s->count % 2 == 0);
+    for (size_t i = 0; i < s->count; i += 2) {
+        struct archive_period merged = s->periods[i];
+        const struct archive_period *later = &s->periods[i + 1];
+
+        merged.stamp = later->stamp;
+        if (merged.last_write == 0)
+            merged.first_write_us = later->first_write_us;
+        if (later->last_write != 0)
+            merged.last_write = later->last_write;
+        s->periods[i / 2] = merged;
+    }
+    s->count /= 2;
+}
+
+static void begin_period(struct archive_stamps *s, uint64_t now_us)
+{
+    if (s->count == STAMPS_MAX)
+        merge_pairs(s);
+    if (s->count == s->cap) {
+        s->cap = s->cap == 0 ? 16 : 2 * s->cap;
+        s->periods = xreallocarray(s->periods, s->cap, sizeof(*s->periods));
+    }
+    s->periods[s->count++] = (struct archive_period){.began_us = now_us};
+    s->open_until_us = now_us + PERIOD_US;
+}
+
+static void note(struct replica *r, raft_index last_write)
+{
+    struct archive_stamps *s = &r->archive->stamps;
+    uint64_t now_us = replica__now(r);
+    struct archive_period *period;
+
+    if (r->state.index <= s->last || r->state.index <= r->archive->progress.index)
+        return;
+    s->last = r->state.index;
+    if (s->count == 0 || now_us >= s->open_until_us)
+        begin_period(s, now_us);
+    period = &s->periods[s->count - 1];
+    period->stamp = (struct archive_stamp){s->last, backup__time_us(r), kv_state_mark(&r->state)};
+    if (period->last_write == 0)
+        period->first_write_us = now_us;
+    if (last_write != 0)
+        period->last_write = last_write;
+}
+
+/* A cluster that loses both ticks and renewals only finds its leases as they were earlier. */
+static bool is_write(const struct raft_entry *entry)
+{
+    unsigned op = kv_command_peek_op(entry->data, entry->len);
+
+    return entry->type == RAFT_ENTRY_DATA && op != KV_OP_TICK && op != KV_OP_RENEW;
+}
+
+void archive__batch_applied(struct replica *r, const struct kv_batch *batch)
+{
+    raft_index last_write = 0;
+
+    if (r->config.archive.store == NULL)
+        return;
+    for (size_t i = 0; i < batch->count; i++) {
+        r->archive->stamps.bytes += batch->entries[i].len;
+        if (is_write(&batch->entries[i]))
+            last_write = batch->entries[i].index;
+    }
+    note(r, last_write);
+}
+
+/* Any of the entries that this content stands for may be a write. */
+void archive__content_replaced(struct replica *r)
+{
+    if (r->config.archive.store == NULL)
+        return;
+    stamps__close(r);
+    note(r, r->state.index);
+    stamps__close(r);
+    archive__wake(r);
+}
+
+void stamps__close(struct replica *r)
+{
+    r->archive->stamps.open_until_us = 0;
+    r->archive->stamps.bytes = 0;
+}
+
+void stamps__follow_progress(struct replica *r, raft_index before)
+{
+    struct archive_stamps *s = &r->archive->stamps;
+    raft_index archived = r->archive->progress.index;
+    size_t over = 0;
+
+    if (archived < before && before >= s->lost_index) {
+        s->lost_index = before;
+        s->lost_us = r->now_us;
+    }
+    while (over < s->count && s->periods[over].stamp.index <= archived)
+        over++;
+    if (over == 0)
+        return;
+    s->count -= over;
+    memmove(s->periods, s->periods + over, s->count * sizeof(*s->periods));
+}
+
+bool stamps__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out)
+{
+    const struct archive_stamps *s = &r->archive->stamps;
+    raft_index archived = r->archive->progress.index;
+    uint64_t since_us = archived < s->lost_index ? s->lost_us : UINT64_MAX;
+    size_t i = 0;
+
+    while (i < s->count && s->periods[i].last_write <= archived)
+        i++;
+    if (i < s->count && s->periods[i].first_write_us < since_us)
+        since_us = s->periods[i].first_write_us;
+    *since_us_out = since_us;
+    return since_us != UINT64_MAX && archived < last;
+}
+
+uint64_t stamps__time_of(const struct replica *r, raft_index index)
+{
+    const struct archive_stamps *s = &r->archive->stamps;
+
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->periods[i].stamp.index >= index)
+            return s->periods[i].stamp.time_us;
+    }
+    return 0;
+}

@@ -1,0 +1,197 @@
+/* The life cycle of the archive room, and what it shows to the others. */
+#include "replica/archive/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "replica/identity/api.h"
+#include "replica/identity/identity.h"
+#include "replica/status/api.h"
+
+enum { TURN_US = 20 * 1000 };
+#define SILENCE_US SECONDS(10)
+
+void archive__open(struct replica *r)
+{
+    struct archive_state *a = xcalloc(1, sizeof(*a));
+
+    dkv_assert(r->config.archive.store == NULL || !r->config.is_volatile);
+    dkv_assert(r->config.archive.object_bytes <= OBJECT_BYTES);
+    r->archive = a;
+    list_init(&a->flushes);
+    a->writer.replica = a->founding.replica = r;
+    a->writer.bucket.store = r->config.archive.store;
+    if (r->config.archive.object_bytes == 0)
+        r->config.archive.object_bytes = OBJECT_BYTES;
+}
+
+static int remove_leftover(void *ctx, const char *name)
+{
+    struct fs *fs = ctx;
+
+    if (strncmp(name, "archive-", strlen("archive-")) != 0)
+        return 0;
+    (void)fs->ops->remove(fs, BASE_PATH);
+    (void)fs->ops->remove(fs, FOUNDING_PATH);
+    return 1;
+}
+
+void archive__recover(struct replica *r)
+{
+    struct fs *fs = r->env->fs;
+
+    if (!r->config.is_volatile)
+        (void)fs->ops->list(fs, BACKUP_WORK_DIR, remove_leftover, fs);
+}
+
+void archive__cancel(struct replica *r)
+{
+    atomic_store(&r->archive->is_cancelled, true);
+    flush__turn(r);
+}
+
+void archive__close(struct replica *r)
+{
+    struct archive_state *a = r->archive;
+
+    dkv_assert(a->flushes_count == 0);
+    retention__drop(r);
+    if (a->writer.base.reader != NULL)
+        kv_backup_reader_free(&a->writer.base.reader);
+    buf_fini(&a->writer.segment.object);
+    free(a->stamps.periods);
+    free(a);
+    r->archive = NULL;
+}
+
+void archive__check(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    dkv_assert(a->stamps.count <= STAMPS_MAX);
+    dkv_assert(a->stamps.count == 0 || a->stamps.periods[0].stamp.index > a->progress.index);
+    dkv_assert(a->flushes_count > 0 || list_is_empty(&a->flushes));
+}
+
+void archive__turn(struct replica *r)
+{
+    struct archive_state *a = r->archive;
+
+    if (r->config.archive.store == NULL || r->is_failed || atomic_load(&a->is_cancelled))
+        return;
+    if (r->now_us < a->turn_us && !r->is_stopping)
+        return;
+    a->turn_us = r->now_us + TURN_US;
+    archive__found(r);
+    writer__turn(r);
+    flush__turn(r);
+    archive__send_frames(r);
+}
+
+void archive__wake(struct replica *r)
+{
+    r->archive->turn_us = r->archive->send_us = 0;
+    r->needs_turn = true;
+}
+
+void archive__set_progress(struct replica *r, const struct archive_progress *progress)
+{
+    raft_index before = r->archive->progress.index;
+
+    r->archive->progress = *progress;
+    stamps__follow_progress(r, before);
+}
+
+/* --- local files --- */
+
+struct removal {
+    struct env_job job;
+    struct fs *fs;
+    const char *path;
+};
+
+static void remove_file(struct env_job *job)
+{
+    struct removal *removal = container_of(job, struct removal, job);
+
+    (void)removal->fs->ops->remove(removal->fs, removal->path);
+}
+
+static void free_removal(struct env_job *job)
+{
+    free(container_of(job, struct removal, job));
+}
+
+void archive__remove_file(struct replica *r, const char *path)
+{
+    struct removal *removal = xmalloc(sizeof(*removal));
+
+    *removal = (struct removal){
+        .job = {.work = remove_file, .done = free_removal, .drop = free_removal},
+        .fs = r->env->fs,
+        .path = path};
+    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &removal->job);
+}
+
+/* Followers keep the backlog too, because any of them may be the next writer. */
+raft_index archive__harmless_cut(const struct replica *r)
+{
+    const struct archive_writer *w = &r->archive->writer;
+    raft_index cut = r->archive->progress.index;
+
+    if (r->config.archive.store == NULL || replica__is_full(r))
+        return UINT64_MAX;
+    if (!w->is_chain_open && w->base.phase == BASE_UPLOADING)
+        cut = w->base.done.index;
+    return wal_bytes_after(r->wal, cut) > r->config.archive.backlog_bytes_max ? UINT64_MAX : cut;
+}
+
+/* --- the view --- */
+
+const char *archive__error(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    if (r->role != RAFT_LEADER) {
+        bool is_silent = r->leader != 0 && r->now_us > a->heard_us + SILENCE_US &&
+                         r->now_us > r->leader_since_us + SILENCE_US;
+
+        return is_silent ? "the leader does not archive; give all nodes the same [archive]"
+                         : a->leader_error;
+    }
+    if (identity__awaits_restore(r))
+        return a->founding.error;
+    if (replica_is_fenced(r))
+        return "this cluster is fenced";
+    if (!cluster_identity_is_set(replica_identity(r)) && !identity__is_founding(r))
+        return "the cluster has no identity yet; upgrade and start all members";
+    return a->writer.error[0] != '\0' ? a->writer.error : a->writer.base.error;
+}
+
+void archive__view(const struct replica *r, struct node_view *view)
+{
+    const struct archive_state *a = r->archive;
+    uint64_t since_us;
+
+    if (r->config.archive.store == NULL)
+        return;
+    view->archive =
+        (struct archive_view){.is_on = true,
+                              .is_writer = writer__is_active(r),
+                              .interval_us = r->config.archive.interval_us,
+                              .revision = a->progress.revision,
+                              .backlog_bytes = wal_bytes_after(r->wal, a->progress.index),
+                              .base_revision = a->progress.base_revision,
+                              .base_time_s = a->progress.base_time_s,
+                              .requests = a->requests,
+                              .failures = a->failures,
+                              .uploaded_bytes = a->uploaded_bytes,
+                              .gaps = a->gaps};
+    if (stamps__oldest_write(r, UINT64_MAX, &since_us))
+        view->archive.lag_us = r->now_us > since_us ? r->now_us - since_us : 1;
+    (void)snprintf(view->archive.error, sizeof(view->archive.error), "%s", archive__error(r));
+    if (view->restore.is_founding && view->restore.error[0] == '\0')
+        (void)snprintf(view->restore.error, sizeof(view->restore.error), "%s", archive__error(r));
+}

@@ -1,0 +1,221 @@
+/* Private to this folder. Every node keeps stamps, and knows how far the archive reaches. The leader
+ * is also the writer, which runs one task at a time on ENV_QUEUE_ARCHIVE:
+ *
+ *   survey.c     After an election it finds where the archive ends.
+ *   segment.c    It uploads the log from there.
+ *   base.c       It saves, uploads and reads back a base, between the segments.
+ *   retention.c  After that it deletes what has expired.
+ *
+ * All that is uploaded is committed, so a task that outlasts its leadership does no harm. While a
+ * task runs, it owns the writer's `bucket` and `err`, and the struct of its file. */
+#ifndef REPLICA_ARCHIVE_STATE_H
+#define REPLICA_ARCHIVE_STATE_H
+
+#include "replica/archive/api.h"
+#include "replica/archive/extract.h"
+#include "replica/backup/api.h"
+
+#define SECONDS(n)    ((uint64_t)(n)*1000 * 1000)
+#define BASE_PATH     BACKUP_WORK_DIR "/archive-base.tmp"
+#define FOUNDING_PATH BACKUP_WORK_DIR "/archive-founding.tmp"
+
+enum { OBJECT_BYTES = 4 << 20, STAMPS_MAX = 16384 };
+
+/* A stamp, with what the lag needs of the entries since the stamp before. */
+struct archive_period {
+    struct archive_stamp stamp;
+    uint64_t began_us;
+    uint64_t first_write_us;
+    raft_index last_write; /* 0: it has only entries that can wait */
+};
+
+struct archive_stamps {
+    struct archive_period *periods; /* that are not archived, the oldest first */
+    size_t count, cap;
+    raft_index last;        /* that was noted */
+    uint64_t open_until_us; /* So long the newest period takes more entries. */
+    uint64_t bytes;         /* of the entries since stamps__close */
+    /* The archive had reached this entry, and at that time was found not to any more. */
+    raft_index lost_index;
+    uint64_t lost_us;
+};
+
+/* What the writer knows of the bucket, and tells the followers. */
+struct archive_progress {
+    raft_index index; /* It can be extracted; 0: none is known. */
+    uint64_t revision;
+    uint64_t base_revision, base_time_s;
+};
+
+/* The newest base, and the log after it. */
+struct archive_chain {
+    struct archive_name done;
+    struct archive_base base;
+    uint64_t log_bytes;
+};
+
+struct archive_survey {
+    struct archive_chain chain;
+    raft_index end;
+    raft_term end_term;
+    bool is_whole;
+    raft_term term;       /* in which it was begun */
+    raft_term ahead_term; /* in which the archive was ahead of the log */
+};
+
+struct archive_upload {
+    enum { SEGMENT_NONE, SEGMENT_READING, SEGMENT_READY } phase;
+    struct archive_name name;
+    struct buf object;
+    struct wal_read read;
+    bool checks_base, lacks_base;
+    uint64_t check_us;
+};
+
+struct archive_new_base {
+    enum { BASE_NONE, BASE_SAVING, BASE_UPLOADING, BASE_VERIFYING } phase;
+    struct archive_name done;
+    struct archive_base record;
+    uint64_t part; /* the next one */
+    struct kv_backup_reader *reader;
+    bool is_bad; /* Repeating the task cannot help. */
+    uint64_t retry_us;
+    unsigned failures;
+    char error[ARCHIVE_ERROR_MAX];
+};
+
+struct archive_retention {
+    bool is_due;
+    uint64_t before_us;
+    raft_index verified; /* the base that was read back */
+    struct archive_catalogue catalogue;
+    raft_index kept; /* the oldest base that stays; 0: not decided */
+    size_t next;
+    uint64_t removed;
+};
+
+struct archive_writer;
+
+struct archive_task {
+    int (*work)(struct archive_writer *w);
+    void (*done)(struct replica *r, int status);
+};
+
+struct archive_writer {
+    struct replica *replica;
+    struct archive_id timeline;
+    raft_term term; /* of the last good survey; 0: one is needed */
+    struct archive_chain chain;
+    bool is_chain_open;       /* Segments can continue it. */
+    raft_index restore_index; /* of the RESTORE that has closed it */
+    raft_index target;        /* The log is due up to here. */
+    raft_index flush_index; /* that followers wait for */
+    uint64_t flush_until_us;
+    raft_index diverged_index; /* Up to here, a node with wrong content may have been the writer. */
+    bool wants_base;
+    raft_index stop_index; /* A stopping node has led up to here; 0: it has not. */
+    bool has_given_up;     /* the flush at its stop */
+
+    const struct archive_task *task; /* NULL: none runs */
+    struct env_job job;
+    struct archive_bucket bucket;
+    int status;
+    struct dkv_error err;
+    bool was_segment; /* the last task */
+    unsigned failures; /* in a row */
+    uint64_t failed_us;
+    char error[ARCHIVE_ERROR_MAX];
+
+    struct archive_survey survey;
+    struct archive_upload segment;
+    struct archive_new_base base;
+    struct archive_retention retention;
+};
+
+struct archive_founding {
+    struct replica *replica;
+    enum { FOUNDING_NONE, FOUNDING_EXTRACTING, FOUNDING_EXTRACTED } phase;
+    struct archive_extraction extraction;
+    struct archive_id timeline;
+    struct env_job job;
+    int status;
+    uint64_t began_us, reported_us, retry_us;
+    char error[ARCHIVE_ERROR_MAX];
+};
+
+struct archive_state {
+    atomic_bool is_cancelled;
+    uint64_t turn_us; /* when the room has its next turn */
+    struct archive_progress progress;
+    struct archive_stamps stamps;
+    struct list flushes; /* that have passed their barrier */
+    size_t flushes_count;
+    uint64_t send_us, sent_roles, heard_us;
+    char leader_error[ARCHIVE_ERROR_MAX];
+    uint64_t requests, failures, uploaded_bytes, gaps;
+    struct archive_writer writer;
+    struct archive_founding founding;
+};
+
+/* state.c */
+/* The room has something to do, and the peers may have something to hear. */
+void archive__wake(struct replica *r);
+void archive__set_progress(struct replica *r, const struct archive_progress *progress);
+const char *archive__error(const struct replica *r);
+/* In the background, and before any copy that is begun later. `path` is a constant. */
+void archive__remove_file(struct replica *r, const char *path);
+
+/* stamps.c */
+/* The applied entry keeps its stamp. */
+void stamps__close(struct replica *r);
+void stamps__follow_progress(struct replica *r, raft_index before);
+/* False if all writes up to the entry `last` are archived. */
+bool stamps__oldest_write(const struct replica *r, raft_index last, uint64_t *since_us_out);
+/* The time of the first stamp from `index` on, or 0. */
+uint64_t stamps__time_of(const struct replica *r, raft_index index);
+
+/* writer.c */
+bool writer__is_active(const struct replica *r);
+void writer__turn(struct replica *r);
+void writer__run(struct replica *r, const struct archive_task *task);
+void writer__fail(struct replica *r, const char *why);
+void writer__succeed(struct replica *r);
+/* The chain reaches this entry; 0: nothing can be extracted. */
+void writer__reach(struct replica *r, raft_index index);
+/* Closes the chain, so that a new base follows. */
+void writer__note_gap(struct replica *r, const char *why);
+struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, raft_index index);
+
+/* survey.c */
+void survey__begin(struct replica *r);
+
+/* segment.c */
+/* Makes all that is applied due. */
+void segment__want_all(struct replica *r);
+void segment__prepare(struct replica *r);
+void segment__upload(struct replica *r);
+void segment__drop(struct replica *r);
+
+/* base.c */
+void base__prepare(struct replica *r);
+bool base__has_task(const struct replica *r);
+void base__run_task(struct replica *r);
+void base__drop(struct replica *r);
+
+/* retention.c */
+void retention__begin(struct replica *r);
+void retention__run_task(struct replica *r);
+void retention__drop(struct replica *r);
+
+/* flush.c */
+void flush__turn(struct replica *r);
+/* The highest entry that a flush waits for, or 0. */
+raft_index flush__index(const struct replica *r);
+
+/* frames.c */
+void archive__send_frames(struct replica *r);
+
+/* founding.c */
+void archive__found(struct replica *r);
+
+#endif
