@@ -4,7 +4,7 @@ fuzz_programs = tests/fuzz/fuzz_body tests/fuzz/fuzz_conf tests/fuzz/fuzz_connec
     tests/fuzz/fuzz_greeting tests/fuzz/fuzz_hello tests/fuzz/fuzz_http tests/fuzz/fuzz_peer tests/fuzz/fuzz_query \
     tests/fuzz/fuzz_raft tests/fuzz/fuzz_target tests/fuzz/fuzz_token tests/fuzz/fuzz_vote \
     tests/fuzz/fuzz_txn tests/fuzz/fuzz_wal
-fuzz_programs += tests/fuzz/fuzz_backup
+fuzz_programs += tests/fuzz/fuzz_archive tests/fuzz/fuzz_backup
 if HAVE_CMOCKA
 fuzz_programs += tests/fuzz/fuzz_replica tests/fuzz/fuzz_snapshot
 endif
@@ -25,6 +25,9 @@ fuzz_api = tests/fuzz/api_world.c tests/fuzz/api_world.h tests/fuzz/watch_log.h 
 fuzz_follower = tests/fuzz/follower.c tests/fuzz/follower.h tests/fuzz/watch_log.h $(FUZZ_MAIN)
 EXTRA_DIST += tests/fuzz/main.c tests/fuzz/corpus tests/fuzz/dict tests/fuzz/grown tests/fuzz/run.sh
 
+tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_archive_CPPFLAGS = $(fuzz_cppflags) -I$(top_srcdir)/tests/sim
+tests_fuzz_fuzz_archive_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_backup_SOURCES = tests/fuzz/fuzz_backup.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_backup_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_backup_LDADD = $(FUZZ_LIBS)

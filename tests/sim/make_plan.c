@@ -74,6 +74,7 @@ static const struct profile profiles[] = {
     {"heavy", 5, 16, 28000, 4000, false, false, 0, false},
     {"members", 0, 0, 0, 0, true, true, 0, false},
     {"long", 0, 0, 0, 0, true, true, 120000, false},
+    {"archive", 0, 0, 0, 0, true, false, 0, false},
     {"clusters", 0, 0, 0, 0, true, false, 0, true},
 };
 
@@ -408,6 +409,16 @@ static void make_clusters(struct rng *rng, struct plan *plan)
         add_accident(rng, plan, at_us);
 }
 
+/* A diverged leader archives wrong content until it is found, as test_archive shows. */
+static void add_archive(struct plan *plan, bool *is_on)
+{
+    plan->settings.archive = 1;
+    for (uint32_t i = 0; i < FAULTS_COUNT; i++) {
+        if (faults[i].verb == PLAN_DIVERGE || faults[i].verb == PLAN_LEAD)
+            is_on[i] = faults[i].verb == PLAN_LEAD;
+    }
+}
+
 bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t seconds)
 {
     const struct profile *p = NULL;
@@ -448,6 +459,8 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         add_upgrades(&rng, plan_out);
     if (p->has_changes || !p->is_drawn)
         set_changes(is_on, p->has_changes);
+    if (strcmp(name, "archive") == 0)
+        add_archive(plan_out, is_on);
     if (p->calm_ms != 0)
         add_groups(&rng, plan_out, p->calm_ms, is_on);
     else

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "archives.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
@@ -57,6 +58,9 @@ static uint64_t job_us(struct node *n, int lane)
 
     if (lane == LANE_STORE)
         return latest(w->now_us, n->store_until_us) + STORE_US + world_chance(w, STORE_US);
+    /* Some uploads outlast a change of leader. */
+    if (lane == ENV_QUEUE_ARCHIVE)
+        return w->now_us + world_chance(w, world_chance(w, 32) == 0 ? 3000000 : 50000);
     us = us / 2 + world_chance(w, us);
     if (world_chance(w, 256) == 0)
         us *= 20; /* now and then a disk does something else first */
@@ -286,6 +290,7 @@ void node_start(struct node *n)
     for (int i = 0; i < LANES; i++)
         n->lane_us[i] = NEVER;
     greeting_configure(n, &config);
+    archives_configure(w, &config);
     if (node_boot(n, &config, rng_next(&w->rng) >> 24, &err) != DKV_OK) {
         if (!n->host->may_stop)
             world_fail(w, n->number, "the node does not start: %s", err.text);

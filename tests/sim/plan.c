@@ -118,6 +118,7 @@ static const struct setting settings[] = {
     SETTING(clusters, 0),
     SETTING(bug, 0),
     SETTING(tls, 0),
+    SETTING(archive, 0),
 };
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 

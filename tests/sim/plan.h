@@ -33,6 +33,7 @@ struct plan_settings {
     uint64_t old_nodes; /* the first nodes begin as release 0.2 */
     uint64_t clusters;  /* there may be several, so the ledger is not kept */
     uint64_t tls;       /* the transport authenticates the names of nodes */
+    uint64_t archive;   /* the leader uploads to a bucket that has faults of its own */
     uint64_t bug;       /* enum host_sabotage, which must be found */
 };
 

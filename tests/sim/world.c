@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "archives.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "clusters.h"
@@ -217,6 +218,7 @@ static void settle(struct world *w)
     expect(w, restore_clients_are_answered(w), "a restore has no answer");
     greeting_check_end(w);
     model_check_end(w);
+    archives_check_end(w);
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
 }
 
@@ -284,6 +286,7 @@ void world_close(struct world *w)
     }
     if (w->clients != NULL)
         clients_free(w);
+    archives_free(w);
     members_free(w);
     restore_clients_free(w);
     histories_free(w);

@@ -164,6 +164,7 @@ struct world {
     struct moment history[HISTORY];
     uint64_t history_count;
 
+    struct archives *archives;
     struct histories *histories;
     struct ledger *ledger;
     struct model *model;

@@ -78,13 +78,13 @@ static void begin_upload(struct replica *r, const struct backup_copy *copy)
     b->part = 0;
     b->is_bad = false;
     b->done = writer__new_name(r, ARCHIVE_DONE, copy->state.index);
-    b->record = (struct archive_base){
-        .state = copy->state,
-        .time_us = copy->time_us,
-        .parts = (copy->bytes + part_bytes - 1) / part_bytes,
-        .bytes = copy->bytes,
-        .began_us = identity->forked_us != 0 ? identity->forked_us : identity->founded_us,
-        .parent_index = origin->parent_index};
+    b->record = (struct archive_base){.state = copy->state,
+                                      .time_us = copy->time_us,
+                                      .parts = (copy->bytes + part_bytes - 1) / part_bytes,
+                                      .bytes = copy->bytes,
+                                      .began_us = identity->forked_us != 0 ? identity->forked_us
+                                                                           : identity->founded_us,
+                                      .parent_index = origin->parent_index};
     memcpy(b->record.parent.bytes, origin->parent, sizeof(origin->parent));
 }
 

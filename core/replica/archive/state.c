@@ -128,10 +128,10 @@ void archive__remove_file(struct replica *r, const char *path)
 {
     struct removal *removal = xmalloc(sizeof(*removal));
 
-    *removal = (struct removal){
-        .job = {.work = remove_file, .done = free_removal, .drop = free_removal},
-        .fs = r->env->fs,
-        .path = path};
+    *removal =
+        (struct removal){.job = {.work = remove_file, .done = free_removal, .drop = free_removal},
+                         .fs = r->env->fs,
+                         .path = path};
     r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &removal->job);
 }
 

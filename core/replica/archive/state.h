@@ -109,7 +109,7 @@ struct archive_writer {
     bool is_chain_open;       /* Segments can continue it. */
     raft_index restore_index; /* of the RESTORE that has closed it */
     raft_index target;        /* The log is due up to here. */
-    raft_index flush_index; /* that followers wait for */
+    raft_index flush_index;   /* that followers wait for */
     uint64_t flush_until_us;
     raft_index diverged_index; /* Up to here, a node with wrong content may have been the writer. */
     bool wants_base;
@@ -121,7 +121,7 @@ struct archive_writer {
     struct archive_bucket bucket;
     int status;
     struct dkv_error err;
-    bool was_segment; /* the last task */
+    bool was_segment;  /* the last task */
     unsigned failures; /* in a row */
     uint64_t failed_us;
     char error[ARCHIVE_ERROR_MAX];

@@ -23,8 +23,9 @@ bool backup__awaits_restore(const struct replica *r)
 
 bool backup__awaits_content(const struct replica *r)
 {
-    return backup__awaits_restore(r) || (r->config.archive.store != NULL &&
-                                         identity__origin(r)->awaits_base && !replica__cannot_judge(r));
+    return backup__awaits_restore(r) ||
+           (r->config.archive.store != NULL && identity__origin(r)->awaits_base &&
+            !replica__cannot_judge(r));
 }
 
 int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
@@ -51,8 +52,8 @@ static void fail(struct backup_founding *f, const char *why)
     f->is_active = false;
     /* A large file that keeps failing occupies the disks for half of the time at most. */
     f->retry_us = r->now_us + RETRY_US + (r->now_us - f->began_us);
-    (void)snprintf(error, sizeof(error), "%.150s: %.240s", f->path != NULL ? "the archive" : r->config.backup_host.founding_name,
-                   why);
+    (void)snprintf(error, sizeof(error), "%.150s: %.240s",
+                   f->path != NULL ? "the archive" : r->config.backup_host.founding_name, why);
     if (strcmp(error, f->error) != 0 && !r->backup->is_cancelled)
         log_error(
             "snapshot", "restore.founding_failed",
@@ -68,9 +69,11 @@ static void read_piece(struct env_job *job)
 
     buf_reset(&f->request.data);
     if (f->path != NULL)
-        f->status = backup__read_file(f->replica, f->path, f->offset, PIECE_BYTES, &f->request.data, &f->err);
+        f->status = backup__read_file(f->replica, f->path, f->offset, PIECE_BYTES, &f->request.data,
+                                      &f->err);
     else
-        f->status = host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
+        f->status =
+            host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
 }
 
 static void on_read(struct env_job *job)

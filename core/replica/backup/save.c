@@ -198,7 +198,8 @@ int saver__poll(struct replica *r, struct backup_saver *saver)
     s->folder = saver__folder(r);
     folder__name(&s->folder, &s->source.export.info, s->is_replaced_content, s->name);
     s->is_busy = true;
-    s->job = (struct env_job){.work = s->copy_path != NULL ? work_on_copy : work, .done = on_worked};
+    s->job =
+        (struct env_job){.work = s->copy_path != NULL ? work_on_copy : work, .done = on_worked};
     r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
     return DKV_PENDING;
 }

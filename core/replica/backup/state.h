@@ -56,7 +56,7 @@ struct backup_saver {
     struct backup_folder folder;
     bool is_replaced_content;
     struct kv_footprint incoming; /* of the content that replaces it */
-    const char *copy_path; /* If set, the file goes there in the data directory instead. */
+    const char *copy_path;        /* If set, the file goes there in the data directory instead. */
     uint64_t bytes;
     uint32_t keep;
     struct env_job job;
@@ -207,7 +207,7 @@ struct backup_install {
 /* The restore that founds the cluster, of which this node is the client. */
 struct backup_founding {
     struct replica *replica;
-    bool is_active; /* The job or the coordinator has the request. */
+    bool is_active;   /* The job or the coordinator has the request. */
     const char *path; /* in the data directory; NULL: the file is backup.restore_from */
     struct request_backup request;
     uint64_t offset, began_us, retry_us;

@@ -123,8 +123,8 @@ static bool waits_for_releases(const struct replica *r)
 
 static bool must_wait(const struct replica *r)
 {
-    return client__holds_all_writes(r) ||
-           replica__writes_wait_for_tokens(r) || waits_for_state(r) || waits_for_releases(r);
+    return client__holds_all_writes(r) || replica__writes_wait_for_tokens(r) ||
+           waits_for_state(r) || waits_for_releases(r);
 }
 
 int client__hold_status(const struct replica *r)

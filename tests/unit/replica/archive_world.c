@@ -1,0 +1,182 @@
+#include "archive_world.h"
+
+#include "replica/identity/identity.h"
+
+struct replicas *all;
+struct bucket_mem bucket;
+struct archive_host settings;
+static uint64_t clusters, writes;
+
+/* Each cluster lives a day after the one before. */
+uint64_t wall_us(void)
+{
+    return (1800000000 + clusters * 86400) * SECOND_US + all->now_us;
+}
+
+static void configure(struct replicas *replicas, uint32_t n, struct replica_config *config)
+{
+    (void)replicas, (void)n;
+    config->wall_clock_us = wall_us();
+    config->archive = settings;
+}
+
+int archive_setup(void **state)
+{
+    (void)state;
+    bucket_mem_init(&bucket);
+    settings = (struct archive_host){.store = &bucket.store,
+                                     .source = &bucket.store,
+                                     .scratch = &bucket.scratch,
+                                     .interval_us = INTERVAL_US,
+                                     .base_interval_us = 86400 * SECOND_US,
+                                     .backlog_bytes_max = 1 << 30,
+                                     .object_bytes = 4096};
+    return 0;
+}
+
+int archive_teardown(void **state)
+{
+    (void)state;
+    replicas_free(all);
+    all = NULL;
+    bucket_mem_clear(&bucket);
+    return 0;
+}
+
+static void greet_all(void)
+{
+    for (uint32_t from = 0; from < NODES; from++) {
+        struct cluster_claim claim;
+
+        replica_claim(all->nodes[from].replica, &claim);
+        for (uint32_t i = 1; i < NODES; i++)
+            replica_peer_claims(all->nodes[(from + i) % NODES].replica, REPLICA_ID(from), &claim);
+    }
+}
+
+void cut_power(uint32_t node)
+{
+    replicas_power_cut(all, node, FS_MEM_LOSE_ALL, 1);
+    replicas_start(all, node);
+    greet_all();
+}
+
+void new_nodes(void)
+{
+    if (all != NULL)
+        replicas_free(all);
+    all = replicas_new(NODES);
+    all->adapt = configure;
+    /* The clock seeds the nodes, and so their identity. */
+    replicas_set_clock(all, all->now_us + ++clusters);
+    for (uint32_t n = 0; n < NODES; n++)
+        cut_power(n);
+}
+
+void new_cluster(void)
+{
+    new_nodes();
+    (void)replicas_leader(all);
+    replicas_run(all, SECOND_US);
+    assert_string_equal(leader_view().error, "");
+    assert_true(leader_view().revision > 0);
+}
+
+void change_leader(void)
+{
+    uint32_t old = replicas_leader(all);
+
+    replicas_power_cut(all, old, FS_MEM_LOSE_ALL, 1);
+    replicas_run(all, 3 * T_US);
+    (void)replicas_leader(all);
+    replicas_start(all, old);
+    greet_all();
+    replicas_run(all, T_US);
+}
+
+void set_bucket_status(int status)
+{
+    for (int call = 0; call < BUCKET_CALLS; call++)
+        bucket.status[call] = status;
+}
+
+struct archive_view leader_view(void)
+{
+    return replicas_view(all, replicas_leader(all)).archive;
+}
+
+uint64_t write_keys(unsigned count)
+{
+    uint32_t leader = replicas_leader(all);
+    struct client_write w = {0};
+
+    for (unsigned i = 0; i < count; i++) {
+        char key[32], value[300];
+
+        (void)snprintf(key, sizeof(key), "key%llu", (unsigned long long)writes++);
+        (void)snprintf(value, sizeof(value), "%299s", key);
+        replicas_write(all, leader, &w, key, value);
+        replicas_run(all, T_US / 40);
+        assert_answer(&w, DKV_OK);
+    }
+    return w.write.result.revision;
+}
+
+void on_answered(struct request *request)
+{
+    request->done = NULL;
+}
+
+int flush(uint32_t node, struct request_flush *request)
+{
+    *request = (struct request_flush){.head = {.kind = REQUEST_FLUSH, .done = on_answered}};
+    replica_ask(all->nodes[node].replica, &request->head);
+    while (request->head.done != NULL)
+        replicas_run(all, T_US / 40);
+    return request->head.status;
+}
+
+uint64_t write_and_flush(unsigned count)
+{
+    uint64_t revision = write_keys(count);
+    struct request_flush request;
+
+    assert_int_equal(flush((replicas_leader(all) + count) % NODES, &request), DKV_OK);
+    assert_true(request.revision >= revision);
+    return revision;
+}
+
+void remove_object(const char *name)
+{
+    struct dkv_error err;
+
+    assert_int_equal(bucket.store.ops->remove(&bucket.store, name, &err), DKV_OK);
+}
+
+uint64_t keys_at(enum archive_goal goal, uint64_t at)
+{
+    struct archive_extraction x = {.goal = goal, .at = at};
+    struct fake_store *content = NULL;
+
+    if (bucket_mem_extract(&bucket, &x, &content) != DKV_OK)
+        fail_msg("%s", x.error);
+    fake_store_free(content);
+    return x.state.keys;
+}
+
+void assert_contains(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("\"%s\" lacks \"%s\"", text, part);
+}
+
+uint64_t refused_at(enum archive_goal goal, uint64_t at, const char *text)
+{
+    struct archive_extraction x = {.goal = goal, .at = at};
+
+    assert_int_not_equal(bucket_mem_extract(&bucket, &x, NULL), DKV_OK);
+    assert_contains(x.error, text);
+    if (x.good_revision != 0)
+        (void)keys_at(ARCHIVE_AT_REVISION, x.good_revision);
+    return x.good_revision;
+}
