@@ -1,6 +1,6 @@
 #!/bin/sh
 # embed.sh NAME DIRECTORY FILE...: prints C source that defines the table NAME of api/rest/embedded.h with
-# these files of the directory.
+# these files of the directory. Scripts and style sheets pass through its strip.sed.
 set -eu
 LC_ALL=C
 export LC_ALL
@@ -8,6 +8,13 @@ export LC_ALL
 name=$1
 cd "$2"
 shift 2
+
+content() {
+    case $1 in
+    *.js | *.css) sed -f strip.sed "$1" ;;
+    *) cat "$1" ;;
+    esac
+}
 
 echo '#include "api/rest/embedded.h"'
 i=0
@@ -18,9 +25,9 @@ for file; do
         exit 1
         ;;
     esac
-    [ -r "$file" ] || { echo "embed.sh: cannot read $file" >&2 && exit 1; }
+    content "$file" >/dev/null || { echo "embed.sh: cannot read $file" >&2 && exit 1; }
     echo "static const unsigned char file_${i}[] = {"
-    od -A n -v -t u1 "$file" | sed 's/ *\([0-9][0-9]*\)/\1,/g'
+    content "$file" | od -A n -v -t u1 | sed 's/ *\([0-9][0-9]*\)/\1,/g'
     echo "0};"
     i=$((i + 1))
 done
@@ -28,7 +35,7 @@ done
 echo "const struct embedded_file ${name}[] = {"
 i=0
 for file; do
-    sum=$(cksum <"$file")
+    sum=$(content "$file" | cksum)
     echo "{\"$file\", file_$i, sizeof(file_$i) - 1, ${sum%%[!0-9]*}u},"
     i=$((i + 1))
 done
