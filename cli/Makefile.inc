@@ -26,6 +26,8 @@ libdkvctl_a_SOURCES = \
     cli/status/report.h cli/status/survey.c cli/status/survey.h cli/term/escape.c cli/term/escape.h \
     cli/term/grid.c cli/term/grid.h cli/term/human.c cli/term/human.h cli/term/progress.c \
     cli/term/progress.h cli/term/term.c cli/term/term.h
+libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
+    cli/etcd/load.c cli/etcd/load.h
 
 bin_PROGRAMS += dkvctl
 dkvctl_SOURCES = cli/main.c

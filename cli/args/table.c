@@ -238,6 +238,14 @@ const struct command commands[] = {
                 "first: the exit code is 4 if a key without a lease changes meanwhile, and 9 if "
                 "keys do not fit dkv.",
      .example = "dkvctl snapshot from-etcd http://127.0.0.1:2379 etcd.backup"},
+    {.name = "snapshot to-etcd", .operands = "FILE URL", .run = run_snapshot_to_etcd,
+     .is_offline = true, .flags = FLAG(USER) | FLAG(PASSWORD_FILE),
+     .summary = "Write a backup into an empty running etcd",
+     .details = "It copies all keys and leases, but no revisions, history, tokens or users. "
+                "--cacert, --cert and --key are those for etcd. The exit code is 4 if etcd is not "
+                "empty, and 9 if the keys do not fit. docs/back-to-etcd.md has the steps that keep "
+                "revisions from falling.",
+     .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,

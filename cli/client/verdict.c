@@ -205,10 +205,13 @@ static void judge_etcd(const struct evidence *evidence, struct verdict *verdict)
         {"invalid auth token", "", CTL_DENIED},
         {"revision of auth store is old", "", CTL_DENIED},
         {"permission denied", "; the user must be able to read all keys", CTL_DENIED},
+        {"database space exceeded", "; raise --quota-backend-bytes", CTL_LIMIT},
+        {"larger than max", "", CTL_LIMIT},
         {"has been compacted", "; stop the programs that write to it, and try again", CTL_FAILED}};
     const char *message = field_text(evidence->json, "message");
+    bool is_unrouted = evidence->status == 404 && strstr(message, "etcdserver: ") == NULL;
 
-    if (message[0] == '\0' || evidence->status == 404 || evidence->status / 100 == 2) {
+    if (message[0] == '\0' || is_unrouted || evidence->status / 100 == 2) {
         judge_etcd_server(evidence, verdict);
         return;
     }
@@ -218,6 +221,7 @@ static void judge_etcd(const struct evidence *evidence, struct verdict *verdict)
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
         if (strstr(message, known[i].words) != NULL) {
             verdict->exit = known[i].exit;
+            verdict->is_transient = false;
             explain(verdict, "%s%s", message, known[i].advice);
         }
     }

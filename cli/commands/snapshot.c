@@ -5,12 +5,11 @@
 
 #include "access/timestamp.h"
 #include "base/clock.h"
+#include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
 #include "cli/etcd/copy.h"
 #include "kv/files/backup.h"
-
-enum { READ_BYTES = 256 * 1024 };
 
 /* The cluster copies the file to a majority, saves its content and loads the file before it
  * answers.  It gets ten minutes, and a second for each megabyte. */
@@ -182,30 +181,10 @@ int run_snapshot_from_etcd(struct ctl *ctl)
 
 static int verify(FILE *file, const char *path, struct backup *backup_out)
 {
-    struct kv_backup_reader *reader = kv_backup_reader_new(NULL, NULL);
-    struct dkv_error error = {0};
-    struct progress progress;
-    struct buf piece = {0};
-    struct stat facts;
-    int status = DKV_OK, exit = CTL_OK;
+    const struct backup_pass pass = {.label = "Verifying"};
+    int exit = backup_file_read(file, path, &pass, &backup_out->info);
 
-    progress_start(&progress, "Verifying", NULL,
-                   fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0);
-    while (status == DKV_OK && !feof(file) && !ferror(file)) {
-        size_t len = fread(buf_reserve(&piece, READ_BYTES), 1, READ_BYTES, file);
-
-        if (ferror(file))
-            exit = say_error(CTL_FAILED, "cannot read %s: %s", input_name(path), strerror(errno));
-        status = kv_backup_read(reader, piece.data, len, &error);
-        backup_out->size += len;
-        progress_update(&progress, backup_out->size);
-    }
-    progress_finish(&progress);
-    if (exit == CTL_OK &&
-        (status != DKV_OK || kv_backup_finish(reader, &backup_out->info, &error) != DKV_OK))
-        exit = say_error(CTL_FAILED, "%s: %s", input_name(path), error.text);
-    kv_backup_reader_free(&reader);
-    buf_fini(&piece);
+    backup_out->size = backup_out->info.bytes;
     return exit;
 }
 
@@ -323,12 +302,8 @@ int run_snapshot_restore(struct ctl *ctl)
 
     if (file == NULL)
         return CTL_FAILED;
-    if (fseek(file, 0, SEEK_SET) != 0)
-        exit = say_error(CTL_USAGE,
-                         "%s is a pipe, but a backup is verified before it is sent; "
-                         "save it as a file",
-                         input_name(path));
-    else
+    exit = backup_file_rewind(file, path);
+    if (exit == CTL_OK)
         exit = verify(file, path, &backup);
     if (exit == CTL_OK)
         exit = confirm_restore(ctl, &backup);

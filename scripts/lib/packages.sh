@@ -140,14 +140,14 @@ packages_for() {
     clients) client_packages ;;
     etcd) echo etcd-client python3-etcd3 patroni python3-etcd postgresql ;;
     page) echo chromium chromium-driver iproute2 python3-selenium ;;
-    kubernetes) echo ca-certificates etcd-server iproute2 && packages_of go=golang-go ;;
+    kubernetes) echo ca-certificates etcd-client iproute2 && packages_of go=golang-go ;;
     monitoring) packages_of prometheus=prometheus promtool='promtool|prometheus' ;;
     containers) echo debootstrap ca-certificates yq debhelper systemd && container_packages ;;
     distros) echo debhelper systemd lintian rpm ;;
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     noetcd) echo python3 ;;
     upgrade) echo git python3 ;;
-    etcd37) echo ca-certificates && packages_of go=golang-go ;;
+    etcd37) echo ca-certificates etcd-client && packages_of go=golang-go ;;
     nemeses) echo iproute2 e2fsprogs ;;
     trixie) echo ca-certificates ;;
     esac

@@ -109,6 +109,8 @@ build_releases() {
 build_etcd37() (
     mkdir -p "$work/etcd37" && cd "$work/etcd37" &&
         printf 'module etcd37\ngo 1.26\nrequire go.etcd.io/etcd/server/v3 v3.7.5\n' >go.mod &&
+        echo 'require go.etcd.io/etcd/etcdutl/v3 v3.7.5' >>go.mod &&
+        go build -mod=mod -buildvcs=false -o etcdutl go.etcd.io/etcd/etcdutl/v3 &&
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )
 
@@ -128,7 +130,7 @@ build_for() {
     asan | tsan | fuzz) built "$1" ;;
     containers | distros) built_other debs ;;
     upgrade) built_other releases && built gcc ;;
-    etcd37) built_other etcd37 && built gcc ;;
+    etcd37 | kubernetes) built_other etcd37 && built gcc ;;
     noetcd) built_other noetcd ;;
     trixie) ;;
     *) built gcc ;;

@@ -74,6 +74,7 @@ stage_etcd() {
 
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
+    ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
 }
 
 stage_noetcd() {
@@ -94,7 +95,8 @@ stage_page() {
 
 # The Go programs stay in the work directory for the next run.
 stage_kubernetes() {
-    run_script kubernetes tests/kubernetes/run.sh "$work/kubernetes"
+    ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl \
+        run_script kubernetes tests/kubernetes/run.sh "$work/kubernetes"
     run_script kubernetes tests/lint/check_go.sh --vet
 }
 

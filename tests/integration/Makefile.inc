@@ -73,10 +73,11 @@ EXTRA_DIST += tests/integration/packages_watch.sh
 EXTRA_DIST += tests/integration/without_etcd.sh tests/integration/without_etcd.py
 EXTRA_DIST += tests/integration/etcd_restarts.py
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/integration/etcd_restarts.sh
+dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
 endif
+EXTRA_DIST += tests/integration/to_etcd.py tests/etcd/way_back.sh
 EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
     tests/integration/etcd_members.py
 

@@ -5,7 +5,7 @@
 # usage: run.sh WORKDIR [PART...]
 #   storage     Kubernetes' own storage tests; KUBE_TESTS=REGEX selects some, as go test -run does
 #   apiserver   kube-apiserver on three nodes, which are restarted and killed
-#   migration   from a real etcd under a kube-apiserver to dkv
+#   migration   from a real etcd under a kube-apiserver to dkv, and back; it needs an etcdutl
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 usage() {
@@ -22,6 +22,8 @@ done
 
 # shellcheck source=tests/etcd/lib.sh
 . "$here/../etcd/lib.sh"
+# shellcheck source=tests/etcd/way_back.sh
+. "$here/../etcd/way_back.sh"
 # shellcheck source=tests/kubernetes/lib.sh
 . "$here/lib.sh"
 # shellcheck source=tests/kubernetes/storage.sh
@@ -52,7 +54,7 @@ build() (
 
 need_go
 need_tool curl jq openssl ss
-[[ $* != *migration* ]] || need_tool "$ETCD"
+[[ $* != *migration* ]] || need_tool "$ETCD" "$ETCDCTL" "$ETCDUTL"
 make_work
 note "building Kubernetes $(awk '$1 == "k8s.io/kubernetes" { print $2 }' "$here/go.mod") in $bin"
 build >"$work/build.log" 2>&1 || give_up "the Go programs are built"

@@ -1,0 +1,24 @@
+/* Reads a backup (kv/files/backup.h) from a file. */
+#ifndef CLI_COMMANDS_BACKUP_FILE_H
+#define CLI_COMMANDS_BACKUP_FILE_H
+
+#include <stdio.h>
+
+#include "kv/files/backup.h"
+
+struct backup_pass {
+    const char *label; /* of the progress bar */
+    /* Optional.  DKV_ECANCELED ends the pass with CTL_FAILED, and without a message. */
+    kv_backup_record_fn *each;
+    void *context;
+};
+
+/* Both return the exit code, and have said why they failed.  `path` is only for messages. */
+
+/* Reads and verifies the rest of the file. */
+int backup_file_read(FILE *file, const char *path, const struct backup_pass *pass,
+                     struct kv_backup_info *info_out);
+/* Refuses a pipe. */
+int backup_file_rewind(FILE *file, const char *path);
+
+#endif
