@@ -48,6 +48,8 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Read the node's own state, which needs no leader and may be old."},
     [FLAG_REVISION] = {"revision", TYPE_NUMBER, "REV", "Read the state at this recent revision.",
         .min = 1},
+    [FLAG_TIME] = {"time", TYPE_TEXT, "WHEN",
+        .help = "The state at this time: RFC 3339, or an age such as 10m."},
     [FLAG_IF_REVISION] = {"if-revision", TYPE_NUMBER, "REV",
         "Only if the key was last changed at this revision.", .min = 1},
     [FLAG_IF_ABSENT] = {"if-absent", TYPE_SWITCH, .help = "Only if the key does not exist."},

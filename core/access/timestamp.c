@@ -1,6 +1,7 @@
 #include "access/timestamp.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -95,5 +96,33 @@ const char *access_time_parse(const char *text, int64_t *time_out)
         normalized.tm_hour != tm.tm_hour || normalized.tm_min != tm.tm_min || second > 60)
         return "has a day or a time of day that does not exist";
     *time_out = minute_s + second - offset_s;
+    return NULL;
+}
+
+const char *access_time_format_ms(int64_t time_ms, char text_out[ACCESS_TIME_MS_SIZE])
+{
+    char *zone;
+
+    access_time_format(time_ms / 1000, text_out);
+    zone = strchr(text_out, 'Z');
+    if (zone != NULL)
+        (void)snprintf(zone, sizeof(".000Z"), ".%03uZ", (unsigned)((uint64_t)time_ms % 1000));
+    return text_out;
+}
+
+const char *access_time_parse_ms(const char *text, int64_t *time_out)
+{
+    const char *wrong = access_time_parse(text, time_out);
+    const char *at = strpbrk(text, ".,");
+    int digit;
+
+    if (wrong != NULL)
+        return wrong;
+    *time_out *= 1000;
+    if (at == NULL)
+        return NULL;
+    at++;
+    for (int64_t unit = 100; unit > 0 && take_number(&at, 1, &digit); unit /= 10)
+        *time_out += unit * digit;
     return NULL;
 }

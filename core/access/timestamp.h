@@ -12,4 +12,9 @@ void access_time_format(int64_t time_s, char text_out[ACCESS_TIME_SIZE]);
  * NULL, or what is wrong. */
 const char *access_time_parse(const char *text, int64_t *time_out);
 
+/* The same in milliseconds.  Formatting takes no time before 1970, and returns `text_out`. */
+#define ACCESS_TIME_MS_SIZE (ACCESS_TIME_SIZE + 4)
+const char *access_time_format_ms(int64_t time_ms, char text_out[ACCESS_TIME_MS_SIZE]);
+const char *access_time_parse_ms(const char *text, int64_t *time_out);
+
 #endif
