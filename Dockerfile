@@ -2,6 +2,7 @@ FROM debian:bookworm-slim AS build
 LABEL dkv.stage=build
 RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends build-essential autoconf automake \
+        libzstd-dev libexpat1-dev \
         pkg-config libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev \
         libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev && \
     rm -rf /var/lib/apt/lists/*
@@ -20,6 +21,7 @@ LABEL org.opencontainers.image.title="dkv" \
       org.opencontainers.image.licenses="Apache-2.0"
 RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends libevent-core-2.1-7 libevent-openssl-2.1-7 \
+        libzstd1 libexpat1 ca-certificates \
         libjansson4 liblmdb0 libssl3 libxxhash0 libhiredis0.14 libcurl4 libnghttp2-14 libprotobuf-c1 zlib1g openssl && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt /var/log/* && \
     groupadd --gid 10001 dkv && \

@@ -27,6 +27,7 @@ DKV_DEPENDENCY([JANSSON], [jansson >= 2.13], [libjansson-dev], [jansson-devel])
 DKV_DEPENDENCY([XXHASH], [libxxhash >= 0.8], [libxxhash-dev], [xxhash-devel])
 DKV_XXHASH_DISPATCH
 DKV_DEPENDENCY([CRYPTO], [libcrypto >= 1.1.1], [libssl-dev], [openssl-devel])
+DKV_DEPENDENCY([ZSTD], [libzstd >= 1.4], [libzstd-dev], [libzstd-devel])
 DKV_DEPENDENCY([CURL], [libcurl >= 7.68], [libcurl4-openssl-dev], [libcurl-devel])
 
 DKV_PLUGIN([storage], [memory])
@@ -36,6 +37,8 @@ DKV_PLUGIN([storage], [lmdb], [LMDB], [lmdb >= 0.9.17 lmdb < 0.9.90], [liblmdb-d
 DKV_PLUGIN([storage], [redis], [HIREDIS], [hiredis >= 0.14 libssl >= 3.0 libcrypto], [libhiredis-dev libssl-dev], [hiredis-devel openssl-devel], [auto])
 DKV_PLUGIN([transport], [tcp])
 DKV_PLUGIN([transport], [tls], [OPENSSL], [libssl >= 3.0 libcrypto], [libssl-dev], [openssl-devel])
+DKV_PLUGIN([archive], [file])
+DKV_PLUGIN([archive], [s3], [EXPAT], [expat >= 2.2], [libexpat1-dev], [expat-devel])
 DKV_ETCD
 
 PKG_CHECK_MODULES([CMOCKA], [cmocka >= 1.1.5], [have_cmocka=yes], [have_cmocka=no])

@@ -2,11 +2,11 @@
 noinst_LIBRARIES += libdkvcore.a
 libdkvcore_a_SOURCES =
 libdkvcore_a_CPPFLAGS = $(AM_CPPFLAGS) -DDKV_PLUGINS_DIR='"$(pluginsdir)"' -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
-libdkvcore_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS) $(JANSSON_CFLAGS) $(XXHASH_CFLAGS) $(CRYPTO_CFLAGS)
+libdkvcore_a_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS) $(JANSSON_CFLAGS) $(XXHASH_CFLAGS) $(CRYPTO_CFLAGS) $(ZSTD_CFLAGS)
 # These have the folders of the installation in them, which another run of configure may change.
 core/conf/libdkvcore_a-cmdline.$(OBJEXT) core/conf/libdkvcore_a-conf.$(OBJEXT) core/plugin/libdkvcore_a-loader.$(OBJEXT): Makefile
 # What links the library needs these too.
-CORE_LIBS = libdkvcore.a $(LIBEVENT_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS)
+CORE_LIBS = libdkvcore.a $(LIBEVENT_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS) $(ZSTD_LIBS)
 
 include core/base/Makefile.inc
 include core/conf/Makefile.inc
@@ -17,6 +17,7 @@ include core/kv/Makefile.inc
 include core/access/Makefile.inc
 include core/net/Makefile.inc
 include core/replica/Makefile.inc
+include core/bucket/Makefile.inc
 include core/datadir/Makefile.inc
 include core/admission/Makefile.inc
 include core/service/Makefile.inc

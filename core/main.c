@@ -6,8 +6,11 @@
 
 #include "base/exit_codes.h"
 #include "base/mem.h"
+#include "base/thread.h"
+#include "bucket/bucket.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
+#include "tools/archive_check.h"
 #include "tools/check_config.h"
 #include "tools/check_recovery.h"
 #include "node/core_dumps.h"
@@ -110,6 +113,32 @@ static int make_token(const struct cmdline *cmdline)
     return EXIT_CODE_IO;
 }
 
+static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
+{
+    if (!conf_settings(conf)->archive.is_on) {
+        fputs("dkvd: archive.url is not set\n", stderr);
+        return EXIT_CODE_CONFIG;
+    }
+    return cmdline->action == CMDLINE_ARCHIVE_CHECK ? archive_check_main(conf) : EXIT_CODE_USAGE;
+}
+
+/* The tools also run where the node's certificates and data are gone, so only the archive is checked. */
+static int archive_tool(const struct cmdline *cmdline)
+{
+    struct dkv_error err = {0};
+    struct conf *conf;
+    int code = load(cmdline, &conf);
+
+    thread_raise_default_stack();
+    if (bucket_check_conf(conf, &err) != DKV_OK)
+        code = EXIT_CODE_CONFIG;
+    conf_report(conf, stderr);
+    if (code == EXIT_CODE_OK)
+        code = run_archive_tool(cmdline, conf);
+    conf_free(&conf);
+    return code;
+}
+
 static struct conf *load_again(void *ctx)
 {
     struct conf *conf;
@@ -157,6 +186,10 @@ static int act(struct cmdline *cmdline)
         return plugin_help(cmdline);
     case CMDLINE_MAKE_TOKEN:
         return make_token(cmdline);
+    case CMDLINE_ARCHIVE_CHECK:
+    case CMDLINE_ARCHIVE_LIST:
+    case CMDLINE_ARCHIVE_EXTRACT:
+        return archive_tool(cmdline);
     case CMDLINE_RUN:
         break;
     }

@@ -5,3 +5,5 @@ include plugins/storage/lmdb/Makefile.inc
 include plugins/storage/redis/Makefile.inc
 include plugins/transport/tcp/Makefile.inc
 include plugins/transport/tls/Makefile.inc
+include plugins/archive/file/Makefile.inc
+include plugins/archive/s3/Makefile.inc

@@ -380,9 +380,14 @@ void conf__check_sections(struct conf *conf)
 {
     for (size_t i = 0; i < conf->sections_count; i++) {
         const struct conf_section *section = conf->sections[i];
-        const struct conf_item *plugin = item_of(conf, section->kind, "plugin");
         const char **names = names_in_use(conf, section);
+        const struct conf_item *plugin;
 
+        if (strcmp(section->kind, "archive") == 0) {
+            conf__check_archive_section(conf, section);
+            continue;
+        }
+        plugin = item_of(conf, section->kind, "plugin");
         if (section->origin.layer != CONF_DEFAULT && !is_one_of(section->name, names))
             conf_warning(conf, &section->origin, "[%s \"%s\"] is not used: %s.plugin = %s%s",
                          section->kind, section->name, section->kind,
@@ -421,5 +426,6 @@ void conf__check(struct conf *conf)
     check_allowed_origins(conf);
     check_data_dir(conf);
     check_backup(conf);
+    conf__check_archive(conf);
     check_token_file(conf);
 }

@@ -29,6 +29,12 @@ enum {
     FLAG_RECOVER_ALONE,
     FLAG_PLUGIN_HELP,
     FLAG_HEALTH,
+    FLAG_ARCHIVE_CHECK,
+    FLAG_ARCHIVE_LIST,
+    FLAG_ARCHIVE_EXTRACT,
+    FLAG_REVISION,
+    FLAG_TIME,
+    FLAG_TIMELINE,
     FLAG_MAKE_TOKEN
 };
 
@@ -56,6 +62,17 @@ static const struct flag FLAGS[] = {
      "ask the dkvd that runs with this configuration whether it is ready; 0 if it is"},
     {"make-token", FLAG_MAKE_TOKEN, "[FILE]", required_argument,
      "make a token with all rights, in a new FILE for access.token_file; without FILE: print it"},
+    {"archive-check", FLAG_ARCHIVE_CHECK, NULL, no_argument,
+     "try put, get, list and delete on the archive, and say what is wrong"},
+    {"archive-list", FLAG_ARCHIVE_LIST, NULL, no_argument,
+     "print the timelines of the archive, with their revisions, times and gaps"},
+    {"archive-extract", FLAG_ARCHIVE_EXTRACT, "FILE", required_argument,
+     "write the newest state in the archive to the backup FILE"},
+    {"revision", FLAG_REVISION, "N", required_argument, "extract the state at revision N"},
+    {"time", FLAG_TIME, "TIME", required_argument,
+     "extract the state at TIME, such as 2026-12-24T18:00:00Z"},
+    {"timeline", FLAG_TIMELINE, "IDENTITY", required_argument,
+     "list or extract the timeline of this cluster identity"},
     {"help", 'h', NULL, no_argument, "print this text"},
     {"version", 'V', NULL, no_argument, "print the version"},
 };
@@ -131,11 +148,11 @@ static int set_action(struct cmdline *cmdline, enum cmdline_action action, const
                       FILE *to)
 {
     if (cmdline->action != CMDLINE_RUN && cmdline->action != action) {
-        fputs(
-            "dkvd: only one of --check-config, --print-sample-config, --dump-config, "
-            "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, --help and "
-            "--version at a time\n",
-            to);
+        fputs("dkvd: only one of --check-config, --print-sample-config, --dump-config, "
+              "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, "
+              "--archive-check, --archive-list, --archive-extract, --help and "
+              "--version at a time\n",
+              to);
         return EXIT_CODE_USAGE;
     }
     cmdline->action = action;
@@ -171,6 +188,15 @@ static int take_flag(struct cmdline *cmdline, int letter, const char *argument, 
     case FLAG_DEV:
         cmdline->dev = true;
         return EXIT_CODE_OK;
+    case FLAG_REVISION:
+        cmdline->revision = argument;
+        return EXIT_CODE_OK;
+    case FLAG_TIME:
+        cmdline->time = argument;
+        return EXIT_CODE_OK;
+    case FLAG_TIMELINE:
+        cmdline->timeline = argument;
+        return EXIT_CODE_OK;
     case FLAG_DUMP:
         return set_dump(cmdline, argument, to);
     case FLAG_CHECK_CONFIG:
@@ -187,6 +213,12 @@ static int take_flag(struct cmdline *cmdline, int letter, const char *argument, 
         return set_action(cmdline, CMDLINE_HEALTH, NULL, to);
     case FLAG_MAKE_TOKEN:
         return set_action(cmdline, CMDLINE_MAKE_TOKEN, argument, to);
+    case FLAG_ARCHIVE_CHECK:
+        return set_action(cmdline, CMDLINE_ARCHIVE_CHECK, NULL, to);
+    case FLAG_ARCHIVE_LIST:
+        return set_action(cmdline, CMDLINE_ARCHIVE_LIST, NULL, to);
+    case FLAG_ARCHIVE_EXTRACT:
+        return set_action(cmdline, CMDLINE_ARCHIVE_EXTRACT, argument, to);
     case 'h':
         return set_action(cmdline, CMDLINE_HELP, NULL, to);
     default:
@@ -253,6 +285,21 @@ static int parse_flags(int argc, char **argv, const struct option *options, stru
     return status;
 }
 
+static int check_archive_flags(const struct cmdline *c, FILE *to)
+{
+    bool extracts = c->action == CMDLINE_ARCHIVE_EXTRACT;
+
+    if (c->revision != NULL && c->time != NULL)
+        fputs("dkvd: give either --revision or --time\n", to);
+    else if ((c->revision != NULL || c->time != NULL) && !extracts)
+        fputs("dkvd: --revision and --time need --archive-extract\n", to);
+    else if (c->timeline != NULL && !extracts && c->action != CMDLINE_ARCHIVE_LIST)
+        fputs("dkvd: --timeline needs --archive-list or --archive-extract\n", to);
+    else
+        return EXIT_CODE_OK;
+    return EXIT_CODE_USAGE;
+}
+
 int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
 {
     struct option options[FLAGS_COUNT + 1] = {0};
@@ -262,6 +309,8 @@ int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
     for (size_t i = 0; i < FLAGS_COUNT; i++)
         options[i] = (struct option){FLAGS[i].name, FLAGS[i].argument_kind, NULL, FLAGS[i].letter};
     status = parse_flags(argc, argv, options, &cmdline, to);
+    if (status == EXIT_CODE_OK)
+        status = check_archive_flags(&cmdline, to);
     if (status == EXIT_CODE_OK)
         *cmdline_out = cmdline;
     else

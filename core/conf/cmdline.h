@@ -19,13 +19,17 @@ enum cmdline_action {
     CMDLINE_RECOVER_ALONE,  /* the same */
     CMDLINE_PLUGIN_HELP,    /* argument: the plugin's name */
     CMDLINE_HEALTH,
-    CMDLINE_MAKE_TOKEN /* argument: the file, or NULL */
+    CMDLINE_ARCHIVE_CHECK,
+    CMDLINE_ARCHIVE_LIST,
+    CMDLINE_ARCHIVE_EXTRACT, /* argument: the file */
+    CMDLINE_MAKE_TOKEN       /* argument: the file, or NULL */
 };
 
 struct cmdline {
     enum cmdline_action action;
     const char *argument;
-    const char *config; /* NULL: not given */
+    const char *config;                     /* NULL: not given */
+    const char *revision, *time, *timeline; /* of the archive; NULL: not given */
     bool dev;
     enum conf_format dump_format;
     const char **sets; /* freed by cmdline_fini */

@@ -47,7 +47,7 @@ struct conf_entry {
 
 /* [storage "lmdb"]: the options of one plugin, not yet checked; see conf/options.h. */
 struct conf_section {
-    const char *kind; /* "storage" or "transport" */
+    const char *kind; /* "storage", "transport" or "archive" */
     const char *name;
     struct conf_origin origin;
     struct conf_entry *entries;
@@ -124,7 +124,7 @@ const char *conf_plugin_dir(const struct conf *conf);
  * the folder cannot be read. */
 int conf_scan_plugins(const char *folder, void (*each)(void *ctx, const char *name), void *ctx);
 
-/* "storage", "transport", or NULL if the plugin cannot be asked. */
+/* "storage", "transport", "archive", or NULL if the plugin cannot be asked. */
 typedef const char *conf_plugin_kind_fn(const struct conf *conf, const char *name);
 /* Adds an error for every plugin named in the configuration of which the folder has no file, or one
  * of the other kind; without kind_of, names are all that is looked at.  Then a warning for every

@@ -141,7 +141,9 @@ const char *conf__origin_text(struct conf *conf, const struct conf_origin *origi
 
 void conf__derive(struct conf *conf);
 void conf__check(struct conf *conf);
+void conf__check_archive(struct conf *conf);
 /* Warns of sections of plugins that nothing names. */
 void conf__check_sections(struct conf *conf);
+void conf__check_archive_section(struct conf *conf, const struct conf_section *section);
 
 #endif

@@ -371,9 +371,23 @@ static void print_option(const struct dkv_plugin *plugin, const struct dkv_optio
     fprintf(to, "\n      %s\n", option->help != NULL ? option->help : "");
 }
 
+const char *options_kind_name(uint32_t kind)
+{
+    switch (kind) {
+    case DKV_PLUGIN_STORAGE:
+        return "storage";
+    case DKV_PLUGIN_TRANSPORT:
+        return "transport";
+    case DKV_PLUGIN_ARCHIVE:
+        return "archive";
+    default:
+        return "unknown";
+    }
+}
+
 void options_print_help(const struct dkv_plugin *plugin, FILE *to)
 {
-    const char *kind = plugin->kind == DKV_PLUGIN_STORAGE ? "storage" : "transport";
+    const char *kind = options_kind_name(plugin->kind);
     const struct dkv_option *option = plugin->options;
 
     fprintf(to, "%s plugin %s %s: %s\n", kind, plugin->name, plugin->version,

@@ -24,6 +24,9 @@ int options_fill(struct conf *conf, const struct conf_section *section,
 /* Whether the text is a value of the option's type, within its range. */
 bool options_parses(struct conf *conf, const struct dkv_option *option, const char *text);
 
+/* The section for a dkv_plugin_kind, or "unknown". */
+const char *options_kind_name(uint32_t kind);
+
 /* The text of `dkvd --plugin-help NAME`. */
 void options_print_help(const struct dkv_plugin *plugin, FILE *to);
 

@@ -22,6 +22,7 @@
 
 /* In the order of the enum in conf/settings.h. */
 static const char *const ACCESS_MODES[] = {"off", "token", NULL};
+static const char *const RESTORE_MODES[] = {"no", "if-present", "required", NULL};
 /* In the order of the enum in base/log.h. */
 static const char *const LOG_FORMATS[] = {"auto", "text", "json", NULL};
 
@@ -40,6 +41,7 @@ const struct conf_section_help conf_schema_sections[] = {
     {"history", "Past changes, for watches and reads at a revision."},
     {"snapshot", "Snapshots and log compaction."},
     {"backup", "Scheduled backups."},
+    {"archive", "The continuous archive, in S3 or a directory.  The same on every node."},
     {"wal", "The log on disk."},
     {"threads", "Threads."},
     {"metrics", "Prometheus metrics, which http.listen serves too."},
@@ -229,6 +231,40 @@ const struct conf_key conf_schema[] = {
      FIELD(backup.keep), .help = "Scheduled backups of this node that are kept."},
     {KEY("backup", "restore_from", TEXT), .fallback = "\"\"", FIELD(backup.restore_from),
      .help = "A new cluster is founded from this backup file. Ignored once the cluster exists."},
+
+    {KEY("archive", "url", TEXT), .fallback = "\"\"", FIELD(archive.url),
+     .help = "s3://BUCKET/PREFIX, or file:///DIRECTORY that all nodes share; empty = no archive."},
+    {KEY("archive", "endpoint", TEXT), .fallback = "\"\"", FIELD(archive.endpoint),
+     .help = "The S3 server, such as https://s3.example.org:9000; empty = AWS."},
+    {KEY("archive", "region", NAME), .fallback = "us-east-1", FIELD(archive.region),
+     .help = "The region of the bucket."},
+    {KEY("archive", "ca_file", TEXT), .fallback = "\"\"", FIELD(archive.ca_file),
+     .help = "Certificates that verify the S3 server, in PEM; empty = those of the system."},
+    {KEY("archive", "credentials_file", TEXT), .fallback = "\"\"", FIELD(archive.credentials_file),
+     .help =
+         "Credentials in AWS's ini format; empty = AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
+    {KEY("archive", "key_file", TEXT), .fallback = "\"\"", FIELD(archive.key_file),
+     .help = "Keys of 64 hexadecimal digits, one a line. The first encrypts, and all decrypt."},
+    {KEY("archive", "encrypt", BOOL), .fallback = "yes", FIELD(archive.encrypt),
+     .help = "Encrypt objects, and refuse unencrypted ones. It needs key_file."},
+    {KEY("archive", "interval", DURATION), .fallback = "10s", .min = MS(100), .max = MIN(60),
+     FIELD(archive.interval_us),
+     .help = "New writes are uploaded so often. The loss of all nodes loses about so much."},
+    {KEY("archive", "base_interval", DURATION), .fallback = "24h", .min = SEC(1),
+     .max = MIN(60 * 24 * 365), FIELD(archive.base_interval_us),
+     .help = "A full copy of changed data is uploaded so often, and sooner after many writes."},
+    {KEY("archive", "retain", DURATION), .fallback = "7d", .max = MIN(60 * 24 * 3650),
+     FIELD(archive.retain_us),
+     .help = "Every revision of this period can be extracted; 0 = nothing is deleted."},
+    {KEY("archive", "backlog_max", SIZE), .fallback = "1GiB", .min = KIB(64), .max = GIB(256),
+     FIELD(archive.backlog_max),
+     .help = "Log that each node keeps while uploads fail. Beyond it, the archive gets a gap."},
+    {KEY("archive", "restore", CHOICE), .fallback = "no", .choices = RESTORE_MODES,
+     FIELD(archive.restore),
+     .help =
+         "Whether empty nodes found their cluster from the archive: no, if-present or required."},
+    {KEY("archive", "restore_from", TEXT), .fallback = "\"\"", FIELD(archive.restore_from),
+     .help = "The archive that they read, optionally with /TIMELINE at its end; empty = url."},
 
     {KEY("wal", "segment_size", SIZE), .fallback = "16MiB", .min = KIB(64), .max = GIB(2),
      FIELD(wal.segment_size),

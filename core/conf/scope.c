@@ -7,7 +7,8 @@
 
 bool conf__is_plugin_kind(const char *section)
 {
-    return strcmp(section, "storage") == 0 || strcmp(section, "transport") == 0;
+    return strcmp(section, "storage") == 0 || strcmp(section, "transport") == 0 ||
+           strcmp(section, "archive") == 0;
 }
 
 struct conf_section *conf__section_find(const struct conf *conf, const char *kind, const char *name)
@@ -85,8 +86,8 @@ void conf__enter(struct conf *conf, const struct conf_origin *origin, const char
         scope.is_unknown = true;
     } else if (name != NULL && !conf__is_plugin_kind(kind)) {
         conf_error(conf, origin,
-                   "[%s] takes no name; only [storage \"...\"] and "
-                   "[transport \"...\"] do",
+                   "[%s] takes no name; only [storage \"...\"], [transport \"...\"] and "
+                   "[archive \"...\"] do",
                    kind);
         scope.is_unknown = true;
     } else if (name != NULL && !conf__is_name(name)) {
@@ -188,7 +189,7 @@ static void complain_about_key(struct conf *conf, const struct conf_scope *scope
     if (scope->kind == NULL) {
         conf_error(conf, &entry->origin, "'%s' stands outside of a section; put it under [%s]",
                    entry->key, section != NULL ? section : "section");
-    } else if (suggest.best == NULL && conf__is_plugin_kind(scope->kind) &&
+    } else if (suggest.best == NULL && conf_schema_find(scope->kind, "plugin") != NULL &&
                (elsewhere.best == NULL || elsewhere.distance > 0)) {
         complain_about_option(conf, scope, entry);
     } else if (suggest.best != NULL || elsewhere.best == NULL) {

@@ -139,6 +139,28 @@ struct settings_backup {
     const char *restore_from; /* "": a new cluster is empty */
 };
 
+enum settings_restore {
+    SETTINGS_RESTORE_NO,
+    SETTINGS_RESTORE_IF_PRESENT,
+    SETTINGS_RESTORE_REQUIRED
+};
+
+/* A text that is not set is "". */
+struct settings_archive {
+    const char *url, *endpoint, *region;
+    const char *ca_file, *credentials_file, *key_file;
+    bool encrypt;
+    uint64_t interval_us, base_interval_us;
+    uint64_t retain_us; /* 0: nothing is deleted */
+    uint64_t backlog_max;
+    enum settings_restore restore;
+    const char *restore_from;
+
+    /* The rest is derived. */
+    bool is_on;                               /* The URL is set, and the section has no error. */
+    const char *source_url, *source_timeline; /* the parts of restore_from, or else of url */
+};
+
 struct settings_wal {
     uint64_t segment_size;
 };
@@ -184,6 +206,7 @@ struct settings {
     struct settings_history history;
     struct settings_snapshot snapshot;
     struct settings_backup backup;
+    struct settings_archive archive;
     struct settings_wal wal;
     struct settings_threads threads;
     struct settings_metrics metrics;

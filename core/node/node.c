@@ -260,6 +260,7 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .log_catch_up_bytes = s->snapshot.catch_up_size,
                                  .snapshot_interval_us = s->snapshot.schedule_us,
                                  .cluster_name = s->cluster.name,
+                                 .archive = n->archive,
                                  .backup_host = node__backup_host(n),
                                  .backup_dir = n->backup_dir.path,
                                  .backup_interval_us = s->backup.interval_us,
@@ -277,8 +278,10 @@ static int open_replica(struct node *n)
 {
     struct replica_config config;
     struct dkv_error err = {0};
-    int status;
+    int status = node__open_archive(n, &err);
 
+    if (status != DKV_OK)
+        return fail(n, status, &err);
     node__configure_replica(n, &config);
     notify_status("recovering the log and restoring the content");
     status = replica_open(&config, node__restore, &n->replica, &err);
@@ -381,6 +384,7 @@ static void close_all(struct node *n)
     if (n->replica != NULL)
         replica_seal(n->replica);
     atomic_store(&n->addresses_are_left, true);
+    node__cancel_archive(n);
     daemon_env_close(&n->env);
     node__close_monitor(n);
     client_urls_close(&n->urls);
@@ -388,6 +392,7 @@ static void close_all(struct node *n)
     node__close_history(n);
     outlast_promise(n);
     replica_close(&n->replica);
+    node__close_archive(n);
     admission_close(&n->admission);
     if (n->has_from_workers)
         mailbox_close(&n->from_workers);

@@ -79,6 +79,7 @@ struct node {
 
     struct datadir *datadir; /* NULL with --dev */
     struct backup_dir backup_dir;
+    struct archive_host archive;
     /* The storage, or what stands in for it until the opener has it. */
     struct dkv_store *store;
     bool is_storage_away, is_storage_stuck; /* stuck: its plugin does not even return from open() */
@@ -182,6 +183,12 @@ int node__open_storage(struct node *n, struct dkv_error *err); /* after */
 bool node__storage_is_gone(struct node *n, int status, const struct dkv_error *err);
 void node__watch_storage(struct node *n); /* each turn of the loop */
 raft_index node__sync_storage(void *ctx);
+
+/* node_archive.c */
+int node__open_archive(struct node *n, struct dkv_error *err);
+void node__cancel_archive(
+    struct node *n); /* before the env closes, whose jobs wait for the bucket */
+void node__close_archive(struct node *n); /* after the replica */
 
 /* node_backup.c */
 struct backup_host node__backup_host(struct node *n);

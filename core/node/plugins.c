@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "bucket/bucket.h"
 #include "conf/options.h"
 #include "kv/command.h"
 #include "node/size_limits.h"
@@ -89,6 +90,7 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
         keep_first(plain_peers_check(conf, caps, &found), &found, err);
     if (s->etcd.listen.count > 0)
         check_etcd(conf, err);
+    keep_first(bucket_check_conf(conf, &found), &found, err);
     return err->status;
 }
 
@@ -100,7 +102,7 @@ const char *plugins_kind(const struct conf *conf, const char *name)
 
     if (plugin_load(conf_plugin_dir(conf), name, 0, &plugin, &err) != DKV_OK)
         return NULL;
-    kind = plugin->descriptor->kind == DKV_PLUGIN_STORAGE ? "storage" : "transport";
+    kind = options_kind_name(plugin->descriptor->kind);
     plugin_free(&plugin);
     return kind;
 }
@@ -225,8 +227,7 @@ static void print_summary(void *to, const char *name)
         fprintf(to, "%s: %s\n", name, err.text);
         return;
     }
-    fprintf(to, "%s: %s plugin, %s\n", name,
-            plugin->descriptor->kind == DKV_PLUGIN_STORAGE ? "storage" : "transport",
+    fprintf(to, "%s: %s plugin, %s\n", name, options_kind_name(plugin->descriptor->kind),
             plugin->descriptor->summary != NULL ? plugin->descriptor->summary : "");
     plugin_free(&plugin);
 }

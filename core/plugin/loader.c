@@ -15,20 +15,9 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "conf/conf.h"
+#include "conf/options.h"
 
 enum { NAME_MAX_BYTES = 32 };
-
-static const char *kind_name(uint32_t kind)
-{
-    switch (kind) {
-    case DKV_PLUGIN_STORAGE:
-        return "storage";
-    case DKV_PLUGIN_TRANSPORT:
-        return "transport";
-    default:
-        return "unknown";
-    }
-}
 
 static bool is_name(const char *name)
 {
@@ -140,6 +129,11 @@ static void *load(int fd, const char *path)
     return dlopen(access(by_fd, F_OK) == 0 ? by_fd : path, how);
 }
 
+static const char *article(uint32_t kind)
+{
+    return kind == DKV_PLUGIN_STORAGE || kind == DKV_PLUGIN_TRANSPORT ? "a" : "an";
+}
+
 static int check_fits(const char *path, const char *name, uint32_t kind, const struct dkv_plugin *p,
                       struct dkv_error *err)
 {
@@ -158,10 +152,11 @@ static int check_fits(const char *path, const char *name, uint32_t kind, const s
                              "plugin",
                              path, p->libevent, (unsigned)LIBEVENT_VERSION_NUMBER);
     if (kind != 0 && p->kind != kind)
-        return dkv_error_set(
-            err, DKV_EINVAL, "%s: %s is a %s plugin, but the section asks for a %s plugin", path,
-            p->name == NULL ? "this" : p->name, kind_name(p->kind), kind_name(kind));
-    if (p->kind != DKV_PLUGIN_STORAGE && p->kind != DKV_PLUGIN_TRANSPORT)
+        return dkv_error_set(err, DKV_EINVAL,
+                             "%s: %s is %s %s plugin, but the section asks for %s %s plugin", path,
+                             p->name == NULL ? "this" : p->name, article(p->kind),
+                             options_kind_name(p->kind), article(kind), options_kind_name(kind));
+    if (p->kind < DKV_PLUGIN_STORAGE || p->kind > DKV_PLUGIN_ARCHIVE)
         return dkv_error_set(err, DKV_EINVAL, "%s: unknown kind of plugin %u", path, p->kind);
     if (p->name == NULL || strcmp(p->name, name) != 0)
         return dkv_error_set(err, DKV_EINVAL,
@@ -169,7 +164,7 @@ static int check_fits(const char *path, const char *name, uint32_t kind, const s
                              p->name == NULL ? "" : p->name, name);
     if (p->ops.storage == NULL)
         return dkv_error_set(err, DKV_EINVAL, "%s: %s plugin has no table of functions", path,
-                             kind_name(p->kind));
+                             options_kind_name(p->kind));
     return DKV_OK;
 }
 
@@ -182,14 +177,17 @@ static int check_fits(const char *path, const char *name, uint32_t kind, const s
 static int check_table_size(const char *path, const struct dkv_plugin *p, struct dkv_error *err)
 {
     bool is_storage = p->kind == DKV_PLUGIN_STORAGE;
-    uint32_t size = is_storage ? p->ops.storage->size : p->ops.transport->size;
+    uint32_t size;
 
+    /* Every kind of table begins with its size. */
+    memcpy(&size, p->ops.storage, sizeof(size));
     if (size == 0)
         return dkv_error_set(
             err, DKV_EINVAL,
             "%s: its table of functions has no size; set .size = sizeof(struct dkv_%s_ops)", path,
-            kind_name(p->kind));
-    if (size < (is_storage ? STORAGE_TABLE_BYTES_MIN : TRANSPORT_TABLE_BYTES_MIN))
+            options_kind_name(p->kind));
+    if (p->kind != DKV_PLUGIN_ARCHIVE &&
+        size < (is_storage ? STORAGE_TABLE_BYTES_MIN : TRANSPORT_TABLE_BYTES_MIN))
         return dkv_error_set(err, DKV_EINVAL,
                              "%s: built for dkv 0.1, whose plugin ABI is incompatible; rebuild it "
                              "with the headers of this version",
@@ -230,6 +228,17 @@ static const char *missing_storage_slot(const struct dkv_storage_ops *ops)
     return NULL;
 }
 
+static const char *missing_archive_slot(const struct dkv_archive_ops *ops)
+{
+    REQUIRE(open);
+    REQUIRE(close);
+    REQUIRE(put);
+    REQUIRE(get);
+    REQUIRE(list);
+    REQUIRE(remove);
+    return NULL;
+}
+
 static const char *missing_transport_slot(const struct dkv_transport_ops *ops)
 {
     REQUIRE(open);
@@ -248,13 +257,16 @@ static int check_slots(const char *path, struct plugin *plugin, struct dkv_error
     if (p->kind == DKV_PLUGIN_STORAGE) {
         copy_table(&plugin->storage, sizeof(plugin->storage), p->ops.storage);
         missing = missing_storage_slot(&plugin->storage);
+    } else if (p->kind == DKV_PLUGIN_ARCHIVE) {
+        copy_table(&plugin->archive, sizeof(plugin->archive), p->ops.archive);
+        missing = missing_archive_slot(&plugin->archive);
     } else {
         copy_table(&plugin->transport, sizeof(plugin->transport), p->ops.transport);
         missing = missing_transport_slot(&plugin->transport);
     }
     if (missing != NULL)
-        return dkv_error_set(err, DKV_EINVAL, "%s: %s plugin lacks %s()", path, kind_name(p->kind),
-                             missing);
+        return dkv_error_set(err, DKV_EINVAL, "%s: %s plugin lacks %s()", path,
+                             options_kind_name(p->kind), missing);
     return DKV_OK;
 }
 

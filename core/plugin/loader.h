@@ -11,6 +11,7 @@
 #ifndef PLUGIN_LOADER_H
 #define PLUGIN_LOADER_H
 
+#include "dkv/archive.h"
 #include "dkv/storage.h"
 #include "dkv/transport.h"
 
@@ -18,6 +19,7 @@ struct plugin {
     const struct dkv_plugin *descriptor; /* in the library, valid for ever */
     struct dkv_storage_ops storage;      /* of the right kind only, else zero */
     struct dkv_transport_ops transport;
+    struct dkv_archive_ops archive;
 };
 
 /* kind is a dkv_plugin_kind, or 0 for any.  Gives a plugin, freed with plugin_free.  DKV_ENOENT:

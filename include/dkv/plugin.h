@@ -36,12 +36,12 @@
 #define DKV_ABI_MINOR    2u
 #define DKV_PLUGIN_MAGIC 0x31564b44u /* "DKV1" */
 
-enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2 };
+enum dkv_plugin_kind { DKV_PLUGIN_STORAGE = 1, DKV_PLUGIN_TRANSPORT = 2, DKV_PLUGIN_ARCHIVE = 3 };
 
 /* descriptor flags */
 #define DKV_PLUGIN_WRAPS (1u << 0) /* storage decorator: needs "wraps = NAME" in its section */
 
-/* An option is a key of [storage "NAME"] or [transport "NAME"] in dkv.conf.  The daemon parses and
+/* An option is a key of a section such as [storage "NAME"] in dkv.conf.  The daemon parses and
  * checks it, reports mistakes with their line, and stores the value at `offset` of a zeroed struct of
  * dkv_plugin.options_size bytes, which open() gets.  The keys "plugin" and "wraps" are the daemon's. */
 enum dkv_option_type {
@@ -96,6 +96,7 @@ struct dkv_host {
 
 struct dkv_storage_ops;
 struct dkv_transport_ops;
+struct dkv_archive_ops;
 
 /* Constant, and in the library for as long as the process lives. */
 struct dkv_plugin {
@@ -117,6 +118,7 @@ struct dkv_plugin {
     union {
         const struct dkv_storage_ops *storage;
         const struct dkv_transport_ops *transport;
+        const struct dkv_archive_ops *archive;
     } ops;
     void *reserved[4]; /* NULL */
 };

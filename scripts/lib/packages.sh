@@ -112,7 +112,7 @@ need_package_lists() {
     fi
 }
 
-BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev"
+BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libzstd-dev libexpat1-dev libhiredis-dev libssl-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev"
 # shellcheck disable=SC2034
 DEMO_PACKAGES="$BUILD_PACKAGES curl"
 
@@ -148,6 +148,7 @@ packages_for() {
     noetcd) echo python3 ;;
     upgrade) echo git python3 ;;
     etcd37) echo ca-certificates etcd-client && packages_of go=golang-go ;;
+    archive) echo ca-certificates && packages_of go=golang-go ;;
     nemeses) echo iproute2 e2fsprogs ;;
     trixie) echo ca-certificates ;;
     esac
@@ -156,6 +157,9 @@ packages_for() {
     esac
     case $1 in
     main | gcc | asan | tsan | etcd37 | nemeses | mutants) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;
+    esac
+    case $1 in
+    main | gcc | asan | tsan | archive) echo python3-swift ;;
     esac
     case $1 in
     gcc | lint | asan | tsan | fuzz | distcheck) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;

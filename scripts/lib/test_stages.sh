@@ -8,7 +8,7 @@ run_gcc_suite() {
     run_suite "$1" gcc || rc=1
     [ -z "$failed" ] || return "$rc"
     say "dkv-plugin-check over each plugin:"
-    (cd "$work/gcc/tests/conformance" && plugin_counts storage_*.log transport_*.log)
+    (cd "$work/gcc/tests/conformance" && plugin_counts storage_*.log transport_*.log archive_*.log)
     return "$rc"
 }
 
@@ -75,6 +75,11 @@ stage_etcd() {
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
     ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
+}
+
+stage_archive() {
+    VERSITYGW=$work/versitygw/versitygw run_script archive tests/integration/archive_s3.sh
+    run_script archive tests/integration/archive_packages.sh
 }
 
 stage_noetcd() {
@@ -146,7 +151,7 @@ stage_tidy() {
 build_on_trixie() {
     local tree=$work/trixie
     debian_tree trixie "$tree" gcc libc6-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
-        libxxhash-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev make pkgconf &&
+        libxxhash-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev make pkgconf &&
         rm -rf "$tree/src" "$tree/build" && mkdir "$tree/src" "$tree/build" &&
         tar -c --exclude=./.git --exclude=./build --exclude=./build-demo --exclude="./${work##*/}" . |
         tar -x -C "$tree/src" &&

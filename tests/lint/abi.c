@@ -1,4 +1,5 @@
 /* Everything that a plugin may see, in one object, for check_abi.sh. */
+#include "dkv/archive.h"
 #include "dkv/storage.h"
 #include "dkv/transport.h"
 

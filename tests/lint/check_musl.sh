@@ -8,7 +8,7 @@ command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not
 headers=$scratch/include
 arch=/usr/include/$(gcc -print-multiarch)
 mkdir -p "$headers/openssl"
-for name in event2 jansson.h jansson_config.h xxhash.h xxh_x86dispatch.h lmdb.h hiredis curl nghttp2 protobuf-c zlib.h zconf.h linux asm asm-generic; do
+for name in event2 jansson.h jansson_config.h xxhash.h xxh_x86dispatch.h lmdb.h zstd.h zstd_errors.h expat.h expat_external.h expat_config.h hiredis curl nghttp2 protobuf-c zlib.h zconf.h linux asm asm-generic; do
     for dir in /usr/include "$arch"; do
         [ ! -e "$dir/$name" ] || ln -sfn "$dir/$name" "$headers/$name"
     done

@@ -101,8 +101,8 @@ static void test_options_of_plugins_are_told_where_they_belong(void **state)
 static void test_only_plugin_sections_have_names(void **state)
 {
     load_bad(*state, "[raft \"x\"]\nfoo = 1\n[storage \"a b\"]\n[storage \"lmdb\"]\nany = 1\n[]\n",
-             "dkv.conf:1:1: error: [raft] takes no name; only [storage \"...\"] and [transport "
-             "\"...\"] do\n"
+             "dkv.conf:1:1: error: [raft] takes no name; only [storage \"...\"], [transport "
+             "\"...\"] and [archive \"...\"] do\n"
              "dkv.conf:3:1: error: \"a b\" is not a name: letters, digits, . _ - only\n"
              "dkv.conf:6:2: error: not a section; write [section] or [section \"name\"]\n"
              "dkvd: 3 errors, 0 warnings in 1 file\n");

@@ -1,0 +1,24 @@
+/* The archive_store of the daemon and its tools: an archive plugin, with each object in an envelope.
+ *
+ * The key file is read for each object, so a new key needs no restart. */
+#ifndef BUCKET_BUCKET_H
+#define BUCKET_BUCKET_H
+
+#include "replica/archive/store.h"
+
+struct conf;
+
+/* Gives the store for a URL of the configuration, without a request to it.  Borrows conf only
+ * during the call. */
+int bucket_open(struct conf *conf, const char *url, struct archive_store **store_out,
+                struct dkv_error *err);
+/* Any thread.  The running call and all later ones return DKV_ECANCELED at once, even if the plugin
+ * hangs.  NULL is fine. */
+void bucket_cancel(struct archive_store *store);
+/* No call may be running.  NULL is fine. */
+void bucket_close(struct archive_store **store);
+
+/* Adds to conf what would keep bucket_open from opening the stores that it names. */
+int bucket_check_conf(struct conf *conf, struct dkv_error *err);
+
+#endif

@@ -1,0 +1,40 @@
+/* The daemon's side of replica/archive/host.h. */
+#include "base/error.h"
+#include "bucket/bucket.h"
+#include "node/node_private.h"
+
+static const enum archive_restore RESTORE_MODES[] = {
+    [SETTINGS_RESTORE_NO] = ARCHIVE_RESTORE_NO,
+    [SETTINGS_RESTORE_IF_PRESENT] = ARCHIVE_RESTORE_IF_PRESENT,
+    [SETTINGS_RESTORE_REQUIRED] = ARCHIVE_RESTORE_REQUIRED};
+
+int node__open_archive(struct node *n, struct dkv_error *err)
+{
+    const struct settings_archive *s = &n->settings->archive;
+    int status;
+
+    if (!s->is_on)
+        return DKV_OK;
+    n->archive = (struct archive_host){.interval_us = s->interval_us,
+                                       .base_interval_us = s->base_interval_us,
+                                       .retain_us = s->retain_us,
+                                       .backlog_bytes_max = s->backlog_max,
+                                       .restore = RESTORE_MODES[s->restore],
+                                       .source_timeline = s->source_timeline};
+    status = bucket_open(n->conf, s->url, &n->archive.store, err);
+    if (status == DKV_OK)
+        status = bucket_open(n->conf, s->source_url, &n->archive.source, err);
+    return status == DKV_OK ? DKV_OK : dkv_error_wrap(err, "archive");
+}
+
+void node__cancel_archive(struct node *n)
+{
+    bucket_cancel(n->archive.store);
+    bucket_cancel(n->archive.source);
+}
+
+void node__close_archive(struct node *n)
+{
+    bucket_close(&n->archive.store);
+    bucket_close(&n->archive.source);
+}

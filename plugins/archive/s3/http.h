@@ -1,0 +1,44 @@
+/* One HTTP exchange at a time through libcurl, on a connection that is kept. */
+#ifndef S3_HTTP_H
+#define S3_HTTP_H
+
+#include <curl/curl.h>
+
+#include "dkv/plugin.h"
+
+struct http {
+    const struct dkv_host *host;
+    CURLM *multi;
+    char *ca_file; /* "": the system's */
+    long timeout_s;
+};
+
+struct http_request {
+    const char *method, *url;
+    struct curl_slist *headers;
+    struct dkv_slice body; /* of a PUT */
+};
+
+struct http_response {
+    CURLcode result;
+    char detail[CURL_ERROR_SIZE]; /* of a failed result */
+    long status;
+    bool has_etag;
+    time_t date;     /* of the server; not positive if it is unknown */
+    char region[64]; /* from x-amz-bucket-region, or "" */
+    char *body;      /* The caller frees it. */
+    size_t len, capacity;
+};
+
+/* http_close follows also after a failure. */
+bool http_open(struct http *http, const struct dkv_host *host, const char *ca_file, long timeout_s);
+void http_close(struct http *http);
+
+/* Follows no redirect.  A stop of the host ends it with CURLE_ABORTED_BY_CALLBACK, and a body that
+ * is too long with CURLE_WRITE_ERROR. */
+void http_send(struct http *http, const struct http_request *request,
+               struct http_response *response_out);
+/* Ends early at a stop of the host. */
+void http_pause(const struct http *http, uint64_t ms);
+
+#endif

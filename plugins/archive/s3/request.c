@@ -1,0 +1,134 @@
+#include "request.h"
+
+#include <stdlib.h>
+
+#include <openssl/evp.h>
+
+#include "common/archive.h"
+#include "credentials.h"
+#include "diagnose.h"
+#include "sign.h"
+
+/* The pause doubles each time.  The daemon covers longer outages with its own back-off. */
+enum { ATTEMPTS = 4, FIRST_PAUSE_MS = 200 };
+
+/* What all attempts of a request share. */
+struct prepared {
+    const struct s3_request *request;
+    struct credentials credentials;
+    char path[1024], *url;
+    char body_hash[SIGN_HASH_SIZE];
+    char body_md5[25]; /* in base64, or "" */
+};
+
+static bool prepare(const struct location *l, struct prepared *p)
+{
+    const struct s3_request *r = p->request;
+    uint8_t md5[16];
+
+    if (r->name != NULL)
+        snprintf(p->path, sizeof(p->path), "%s/%s%s", l->bucket_path, l->prefix, r->name);
+    else
+        snprintf(p->path, sizeof(p->path), "%s", l->bucket_path[0] == '\0' ? "/" : l->bucket_path);
+    /* A bucket with Object Lock demands this checksum, which libcrypto lacks in FIPS mode. */
+    if (r->body.len > 0 && EVP_Digest(r->body.data, r->body.len, md5, NULL, EVP_md5(), NULL) == 1)
+        EVP_EncodeBlock((uint8_t *)p->body_md5, md5, sizeof(md5));
+    return sign_hash(r->body, p->body_hash) &&
+           asprintf(&p->url, "%s://%s%s%s%s", l->scheme, l->host, p->path,
+                    r->query[0] == '\0' ? "" : "?", r->query) >= 0;
+}
+
+static bool add_header(struct curl_slist **headers, const char *name, const char *value)
+{
+    struct curl_slist *longer;
+    char *line;
+
+    if (asprintf(&line, "%s: %s", name, value) < 0)
+        return false;
+    longer = curl_slist_append(*headers, line);
+    free(line);
+    if (longer != NULL)
+        *headers = longer;
+    return longer != NULL;
+}
+
+static bool add_signed_headers(const struct location *l, const struct prepared *p, const char *now,
+                               struct curl_slist **headers)
+{
+    bool is_put = strcmp(p->request->method, "PUT") == 0;
+    const struct sign_field fields[] = {{"content-md5", p->body_md5},
+                                        {"content-type", is_put ? "application/octet-stream" : ""},
+                                        {"host", l->host},
+                                        {"x-amz-content-sha256", p->body_hash},
+                                        {"x-amz-date", now},
+                                        {"x-amz-security-token", p->credentials.token},
+                                        {NULL, NULL}};
+    const struct sign_request to_sign = {.method = p->request->method,
+                                         .path = p->path,
+                                         .query = p->request->query,
+                                         .headers = fields,
+                                         .body_hash = p->body_hash,
+                                         .time = now,
+                                         .region = l->region,
+                                         .key_id = p->credentials.key_id,
+                                         .secret = p->credentials.secret};
+    char *authorization = sign_authorization(&to_sign);
+    bool ok = authorization != NULL && add_header(headers, "authorization", authorization);
+
+    free(authorization);
+    for (const struct sign_field *f = fields; ok && f->name != NULL; f++) {
+        if (f->value[0] != '\0')
+            ok = add_header(headers, f->name, f->value);
+    }
+    return ok;
+}
+
+static void send_once(struct s3_client *c, const struct prepared *p,
+                      struct http_response *response_out)
+{
+    struct http_request r = {.method = p->request->method, .url = p->url, .body = p->request->body};
+    time_t seconds = time(NULL);
+    char now[32];
+    struct tm tm;
+
+    (void)strftime(now, sizeof(now), "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &tm));
+    if (add_signed_headers(&c->location, p, now, &r.headers))
+        http_send(&c->http, &r, response_out);
+    else
+        *response_out = (struct http_response){.result = CURLE_OUT_OF_MEMORY};
+    curl_slist_free_all(r.headers);
+}
+
+static int send_with_retries(struct s3_client *c, const struct prepared *p,
+                             struct http_response *response_out, struct dkv_error *err)
+{
+    for (unsigned attempt = 0;; attempt++) {
+        bool is_transient;
+        int status;
+
+        send_once(c, p, response_out);
+        status = diagnose_response(response_out, &c->location, &is_transient, err);
+        if (!is_transient || attempt + 1 == ATTEMPTS)
+            return status;
+        *err = (struct dkv_error){0};
+        free(response_out->body);
+        http_pause(&c->http, (uint64_t)FIRST_PAUSE_MS << attempt);
+    }
+}
+
+int request_run(struct s3_client *client, const struct s3_request *request,
+                struct http_response *response_out, struct dkv_error *err)
+{
+    struct prepared p = {.request = request};
+    int status = credentials_read(client->credentials_file, client->profile, &p.credentials, err);
+
+    *response_out = (struct http_response){0};
+    if (status == DKV_OK && !prepare(&client->location, &p))
+        status = archive_error(err, DKV_ENOMEM, "out of memory");
+    if (status == DKV_OK) {
+        status = send_with_retries(client, &p, response_out, err);
+        free(p.url);
+    }
+    explicit_bzero(&p.credentials, sizeof(p.credentials));
+    return status;
+}

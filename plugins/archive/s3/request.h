@@ -1,0 +1,25 @@
+/* Signs and sends a request to S3, and repeats it after a transient failure. */
+#ifndef S3_REQUEST_H
+#define S3_REQUEST_H
+
+#include "http.h"
+#include "location.h"
+
+struct s3_client {
+    struct location location;
+    struct http http;
+    char *credentials_file, *profile;
+};
+
+struct s3_request {
+    const char *method;
+    const char *name;  /* below the prefix; NULL: the bucket itself */
+    const char *query; /* from sign_query, or "" */
+    struct dkv_slice body;
+};
+
+/* Reads the credentials anew each time.  The caller frees the response's body, also after an error. */
+int request_run(struct s3_client *client, const struct s3_request *request,
+                struct http_response *response_out, struct dkv_error *err);
+
+#endif

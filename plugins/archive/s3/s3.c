@@ -1,0 +1,207 @@
+/* An archive in an S3 bucket.  It needs only PutObject, GetObject, ListObjectsV2 and DeleteObject. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/archive.h"
+#include "credentials.h"
+#include "listing.h"
+#include "request.h"
+#include "sign.h"
+
+struct s3_options {
+    const char *profile;
+    int64_t addressing, page_size;
+    uint64_t timeout_ms;
+};
+
+struct s3_archive {
+    struct dkv_archive base;
+    struct s3_client client;
+    char page_size[16];
+};
+
+static struct s3_client *client_of(struct dkv_archive *archive)
+{
+    return &((struct s3_archive *)archive)->client;
+}
+
+static int s3_put(struct dkv_archive *archive, const char *name, struct dkv_slice content,
+                  struct dkv_error *err)
+{
+    const struct s3_request request = {.method = "PUT", .name = name, .query = "", .body = content};
+    struct http_response response;
+    int status = request_run(client_of(archive), &request, &response, err);
+
+    free(response.body);
+    /* A web console or a portal may answer 200 to anything. */
+    if (status == DKV_OK && !response.has_etag)
+        return archive_error(err, DKV_EINVAL,
+                             "address: the answer to a put has no ETag; check archive.endpoint");
+    return status;
+}
+
+static int s3_get(struct dkv_archive *archive, const char *name, dkv_archive_data_fn *data,
+                  void *ctx, struct dkv_error *err)
+{
+    const struct s3_request request = {.method = "GET", .name = name, .query = ""};
+    struct http_response response;
+    int status = request_run(client_of(archive), &request, &response, err);
+
+    if (status == DKV_OK)
+        (void)data(ctx, (struct dkv_slice){response.body, response.len});
+    free(response.body);
+    return status;
+}
+
+static int s3_remove(struct dkv_archive *archive, const char *name, struct dkv_error *err)
+{
+    const struct s3_request request = {.method = "DELETE", .name = name, .query = ""};
+    struct http_response response;
+    int status = request_run(client_of(archive), &request, &response, err);
+
+    free(response.body);
+    return status == DKV_ENOENT ? DKV_OK : status;
+}
+
+static int list_page(struct s3_archive *a, const char *prefix, const char *after,
+                     struct listing *listing, struct dkv_error *err)
+{
+    /* Without the encoding, a foreign name with a control character would break the XML. */
+    const struct sign_field parameters[] = {{"continuation-token", listing->token},
+                                            {"encoding-type", "url"},
+                                            {"list-type", "2"},
+                                            {"max-keys", a->page_size},
+                                            {"prefix", prefix},
+                                            {"start-after", listing->token[0] == '\0' ? after : ""},
+                                            {NULL, NULL}};
+    char *query = sign_query(parameters);
+    const struct s3_request request = {.method = "GET", .query = query};
+    struct http_response response;
+    int status;
+
+    if (query == NULL)
+        return archive_error(err, DKV_ENOMEM, "out of memory");
+    status = request_run(&a->client, &request, &response, err);
+    if (status == DKV_OK)
+        status = listing_read_page(listing, (struct dkv_slice){response.body, response.len}, err);
+    else if (status == DKV_ENOENT)
+        status = archive_error(err, DKV_EINVAL,
+                               "address: the server takes the bucket for an object; leave the "
+                               "bucket out of archive.endpoint");
+    free(response.body);
+    free(query);
+    return status;
+}
+
+static int s3_list(struct dkv_archive *archive, const char *prefix, const char *after,
+                   dkv_archive_name_fn *each, void *ctx, struct dkv_error *err)
+{
+    struct s3_archive *a = (struct s3_archive *)archive;
+    struct listing listing = {.prefix = a->client.location.prefix, .each = each, .ctx = ctx};
+    char whole_prefix[1024], whole_after[1024] = "";
+    int status;
+
+    snprintf(whole_prefix, sizeof(whole_prefix), "%s%s", listing.prefix, prefix);
+    if (after[0] != '\0')
+        snprintf(whole_after, sizeof(whole_after), "%s%s", listing.prefix, after);
+    do {
+        status = list_page(a, whole_prefix, whole_after, &listing, err);
+    } while (status == DKV_OK && listing.token[0] != '\0');
+    return status;
+}
+
+static void s3_close(struct dkv_archive *archive)
+{
+    struct s3_client *client = client_of(archive);
+
+    http_close(&client->http);
+    free(client->credentials_file);
+    free(client->profile);
+    free(archive);
+}
+
+static int check_files(const struct dkv_archive_args *args, const char *profile,
+                       struct dkv_error *err)
+{
+    struct credentials credentials;
+    int status = credentials_read(args->credentials_file, profile, &credentials, err);
+
+    explicit_bzero(&credentials, sizeof(credentials));
+    if (status == DKV_OK && args->ca_file[0] != '\0' && access(args->ca_file, R_OK) != 0)
+        return archive_error(err, DKV_EINVAL, "certificate: %s: %s", args->ca_file,
+                             strerror(errno));
+    return status;
+}
+
+static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **archive_out,
+                   struct dkv_error *err)
+{
+    const struct s3_options *o = args->options;
+    struct location location;
+    struct s3_archive *a;
+    int status = location_parse(args, (enum addressing)o->addressing, &location, err);
+
+    if (status == DKV_OK)
+        status = check_files(args, o->profile, err);
+    if (status != DKV_OK)
+        return status;
+    a = calloc(1, sizeof(*a));
+    if (a == NULL)
+        return archive_error(err, DKV_ENOMEM, "out of memory");
+    snprintf(a->page_size, sizeof(a->page_size), "%d", (int)o->page_size);
+    a->client = (struct s3_client){.location = location,
+                                   .credentials_file = strdup(args->credentials_file),
+                                   .profile = strdup(o->profile)};
+    if (!http_open(&a->client.http, args->host, args->ca_file, (long)(o->timeout_ms / 1000)) ||
+        a->client.credentials_file == NULL || a->client.profile == NULL) {
+        s3_close(&a->base);
+        return archive_error(err, DKV_ENOMEM, "out of memory");
+    }
+    *archive_out = &a->base;
+    return DKV_OK;
+}
+
+/* In the order of enum addressing. */
+static const char *const ADDRESSINGS[] = {"auto", "path", "virtual", NULL};
+
+static const struct dkv_option OPTIONS[] = {
+    {.name = "profile",
+     .type = DKV_OPTION_STRING,
+     .offset = offsetof(struct s3_options, profile),
+     .fallback = "default",
+     .help = "The section of archive.credentials_file."},
+    {.name = "addressing",
+     .type = DKV_OPTION_CHOICE,
+     .offset = offsetof(struct s3_options, addressing),
+     .fallback = "auto",
+     .choices = ADDRESSINGS,
+     .help = "Whether the path or the host names the bucket; auto = the host on AWS only."},
+    {.name = "timeout",
+     .type = DKV_OPTION_DURATION,
+     .offset = offsetof(struct s3_options, timeout_ms),
+     .fallback = "30s",
+     .min = 1000,
+     .max = 300000,
+     .help = "A request fails when it has moved less than 1 KiB a second for so long."},
+    {.name = "page_size",
+     .type = DKV_OPTION_INT,
+     .offset = offsetof(struct s3_options, page_size),
+     .fallback = "1000",
+     .min = 1,
+     .max = 1000,
+     .help = "Names in one page of a listing."},
+    {.name = NULL}};
+
+static const struct dkv_archive_ops s3_ops = {.size = sizeof(struct dkv_archive_ops),
+                                              .open = s3_open,
+                                              .close = s3_close,
+                                              .put = s3_put,
+                                              .get = s3_get,
+                                              .list = s3_list,
+                                              .remove = s3_remove};
+
+DKV_PLUGIN_DECLARE(.name = "s3", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_ARCHIVE,
+                   .abi_minor = 2, .summary = "a bucket of Amazon S3 or a compatible server",
+                   .options = OPTIONS, .options_size = sizeof(struct s3_options),
+                   .ops.archive = &s3_ops);
