@@ -16,6 +16,7 @@ libdkvctl_a_SOURCES = \
     cli/commands/lease.c cli/commands/list.c cli/commands/lock.c cli/commands/members.c \
     cli/commands/new_file.c cli/commands/new_file.h cli/commands/snapshot.c cli/commands/status.c \
     cli/commands/tar.c cli/commands/tar.h cli/commands/token.c cli/commands/txn.c cli/commands/watch.c \
+    cli/commands/archive.c \
     cli/etcd/changes.c cli/etcd/changes.h cli/etcd/copy.c cli/etcd/copy.h cli/etcd/gateway.c \
     cli/etcd/gateway.h \
     cli/exit.h cli/fields.c cli/fields.h cli/import/batch.c cli/import/batch.h cli/import/csv.c \

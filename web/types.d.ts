@@ -105,6 +105,9 @@ interface NodeStatus {
   role: string;
   storage_full: string | null;
   restore: { founding: boolean, error: string | null };
+  archive: {
+    revision: number | null, lag_ms: number, behind: boolean, error: string | null,
+  } | null;
   backup: {
     interval_s: number, result: string, error: string | null, age_s: number | null,
     file: string | null, dir_missing: boolean,

@@ -248,6 +248,9 @@ const struct command commands[] = {
                 "empty, and 9 if the keys do not fit. docs/back-to-etcd.md has the steps that keep "
                 "revisions from falling.",
      .example = "dkvctl snapshot to-etcd dkv.backup http://127.0.0.1:2379"},
+    {.name = "archive flush", .operands = "", .run = run_archive_flush,
+     .summary = "Wait until the archive has all acknowledged writes",
+     .details = "Raise --timeout if a large upload is under way."},
 
     {.group = "Access",
      .name = "token create", .operands = "NAME [RULE...]", .run = run_token_create,

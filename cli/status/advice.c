@@ -83,7 +83,7 @@ static void advise_on_restores(struct advice *advice)
                 field_text(node, "name"), field_text(restore, "error"));
     }
     if (is_founding && !is_stalled)
-        add(advice->steps, "Wait until a node with backup.restore_from has restored that file.");
+        add(advice->steps, "Wait until backup.restore_from or the archive has been restored.");
 }
 
 static void advise_by_state(struct advice *advice)
@@ -215,6 +215,17 @@ static void warn_of_node(struct advice *advice, const json_t *node, size_t index
     }
 }
 
+static void warn_of_archive(struct advice *advice)
+{
+    const json_t *archive = json_object_get(advice->report, "archive");
+
+    if (field_exists(archive, "error"))
+        add(advice->warnings, "The archive is failing: %s", field_text(archive, "error"));
+    else if (field_is_true(archive, "behind"))
+        add(advice->warnings,
+            "The archive is over a minute late, so the loss of all nodes would lose more writes.");
+}
+
 static bool contains(const json_t *array, const json_t *element)
 {
     for (size_t i = 0; i < json_array_size(array); i++) {
@@ -263,6 +274,7 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
         warn_of_member(&advice, json_array_get(advice.rows, i));
     for (size_t i = 0; i < json_array_size(nodes); i++)
         warn_of_node(&advice, json_array_get(nodes, i), i);
+    warn_of_archive(&advice);
     warn_of_endpoints(&advice);
     json_object_set_new(report, "warnings", advice.warnings);
     json_object_set_new(report, "next_steps", advice.steps);

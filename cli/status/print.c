@@ -59,6 +59,18 @@ static void print_figures(const json_t *report)
         puts(field_is_true(report, "has_backup_schedule") ? "no backup yet" : "no backup schedule");
 }
 
+static void print_archive(const json_t *archive)
+{
+    if (field_exists(archive, "revision"))
+        printf("Archive at revision %" PRIu64, field_u64(archive, "revision"));
+    else
+        fputs("Archive without a known revision", stdout);
+    if (field_u64(archive, "lag_ms") == 0)
+        puts("   no lag");
+    else
+        printf("   lag %s\n", human_duration(field_number(archive, "lag_ms") / 1e3).text);
+}
+
 static enum color color_of(const json_t *row)
 {
     static const char *const passing[] = {"syncing",  "restoring",  "starting",
@@ -121,6 +133,8 @@ void report_print(const json_t *report, bool is_raw)
     if (!is_raw) {
         print_verdict(report);
         print_figures(report);
+        if (field_exists(report, "archive"))
+            print_archive(json_object_get(report, "archive"));
         putchar('\n');
     }
     grid_init(&grid, titles, is_raw);

@@ -166,6 +166,24 @@ static json_t *describe_members(const struct facts *facts)
 
 /* --- the cluster --- */
 
+/* Returns the node that writes the archive, or else the one that reports the longest lag. */
+static const json_t *find_archive_node(const json_t *nodes)
+{
+    const json_t *worst = NULL;
+
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const json_t *archive = json_object_get(node, "archive");
+
+        if (field_is_true(archive, "writer"))
+            return node;
+        if (json_is_object(archive) &&
+            field_u64(archive, "lag_ms") >= field_u64(json_object_get(worst, "archive"), "lag_ms"))
+            worst = node;
+    }
+    return worst;
+}
+
 static void add_totals(json_t *report, const struct facts *facts)
 {
     double reads = 0, writes = 0;
@@ -191,6 +209,7 @@ static void add_totals(json_t *report, const struct facts *facts)
     json_object_set_new(report, "reads_per_s", has_rates ? json_real(reads) : json_null());
     json_object_set_new(report, "has_backup_schedule", json_boolean(has_schedule));
     copy(report, "last_backup_age_s", backup, "age_s");
+    copy(report, "archive", find_archive_node(facts->nodes), "archive");
 }
 
 static bool is_fine(const json_t *row)

@@ -109,6 +109,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A dkv node has missed two scheduled backups.
+      - alert: DkvArchiveBehind
+        expr: dkv_archive_lag_seconds > dkv_archive_interval_seconds + 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The archive of a dkv cluster lacks writes that are minutes old.
+      - alert: DkvArchiveGap
+        expr: increase(dkv_archive_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The archive of a dkv cluster has lost a range of revisions.
       - alert: DkvCertificateExpiring
         expr: dkv_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -247,3 +247,29 @@ tests:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
               summary: The backup directory of a dkv node is missing or read-only.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_archive_lag_seconds{job="dkv",instance="n1"}'
+        values: 0+60x200
+      - series: 'dkv_archive_interval_seconds{job="dkv",instance="n1"}'
+        values: 10x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvArchiveBehind}
+      - eval_time: 40m
+        alertname: DkvArchiveBehind
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: critical}
+            exp_annotations:
+              summary: The archive of a dkv cluster lacks writes that are minutes old.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_archive_gaps_total{job="dkv",instance="n1"}'
+        values: 0x10 1x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvArchiveGap}
+      - eval_time: 40m
+        alertname: DkvArchiveGap
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The archive of a dkv cluster has lost a range of revisions.

@@ -23,3 +23,4 @@ libdkvcore_a_SOURCES += \
     core/service/reads.h core/service/reads.c \
     core/service/rights.h core/service/rights.c \
     core/service/service.h core/service/service.c
+libdkvcore_a_SOURCES += core/service/archive.h core/service/archive.c

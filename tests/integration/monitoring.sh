@@ -25,12 +25,14 @@ while read -r _ _ alert; do
 done < <(grep -e '- alert:' "$contrib/alerts.yml") >"$work/lacking"
 is "every alert has a test and a row in the manual" "" "$(<"$work/lacking")"
 
-# With a certificate and a backup schedule, n1 has every metric.
+# With a certificate, an archive and a backup schedule, n1 has every metric.
 "$lib_srcdir/scripts/make-certs" "$work/certs" n1 n2 n3 >"$work/certs.log" 2>&1 || give_up "certificates are made"
 for i in 1 2 3; do
     printf '[peer]\ntransport = tls\n[transport "tls"]\ncert = %s\nkey = %s\nca = %s\n' \
         "$work/certs/n$i.pem" "$work/certs/n$i.key" "$work/certs/ca.pem" >>"$work/n$i.conf"
+    printf '[archive]\nurl = file://%s\nencrypt = no\n' "$work/archive" >>"$work/n$i.conf"
 done
+mkdir "$work/archive"
 printf '[backup]\ninterval = 5s\n' >>"$work/n1.conf"
 cluster_start
 wait_for 60 all_ready || give_up "the cluster starts"

@@ -3,11 +3,12 @@ import copy
 import json
 import re
 import subprocess
+import tempfile
 import urllib.parse
 
 import jsonschema
 
-from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_for
 
 METHODS = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"}
 NOT_NATIVE = {"*", "/key", "/join", "/status"}
@@ -243,6 +244,11 @@ def test_status_and_static_files(api):
     api.ask(304, "GET", "/openapi.json", None, {"If-None-Match": api.ask(200, "GET", "/openapi.json").headers["ETag"]})
 
 
+def test_the_archive(api):
+    wait_for(lambda: api.ask((200, 503), "POST", "/archive/flush").status == 200)
+    wait_for(lambda: api.ask(200, "GET", "/node").json()["archive"]["revision"])
+
+
 def test_backups(api):
     backup = api.ask(200, "GET", "/snapshot").body
     api.ask(400, "PUT", "/snapshot", backup[:-1])
@@ -307,7 +313,9 @@ def test_undeclared_fields_statuses_and_headers_fail(api):
 
 def main():
     tap = Tap()
-    with Cluster(3, "lmdb", "[log]\nslow_request = 1ms\n[http]\nrequest_timeout = 2s", tokens=True) as cluster:
+    conf = ("[log]\nslow_request = 1ms\n[http]\nrequest_timeout = 2s\n"
+            f"[archive]\nurl = file://{tempfile.mkdtemp(dir=WORK)}\nencrypt = no")
+    with Cluster(3, "lmdb", conf, tokens=True) as cluster:
         api = Api(cluster)
         for test in tests_of(globals()):
             tap.run(test, api)

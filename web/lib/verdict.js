@@ -95,7 +95,7 @@ function stepsWithoutLeader(rows, hasQuorum) {
 /** @param {NodeStatus} node */
 function stepsOfRestore({ name, restore: { founding, error } }) {
   if (error) return [`The restore is stalled on ${name}: ${error}. It then goes on by itself.`];
-  return founding ? ['Wait until a node with backup.restore_from has restored that file.'] : [];
+  return founding ? ['Wait until backup.restore_from or the archive has been restored.'] : [];
 }
 
 /** @param {MemberRow[]} rows @param {'version' | 'access'} field */
@@ -129,6 +129,9 @@ function warningsOf(node, rows) {
       backup.result === 'failed' && `The last backup on ${name} has failed: ${backup.error}`,
     ['differs', 'undecided'].includes(node.digest_check) &&
       `The digest of ${name} differs from that of another node.`,
+    node.archive && (node.archive.error ? `The archive is failing: ${node.archive.error}` :
+      node.archive.behind &&
+        'The archive is over a minute late, so the loss of all nodes would lose more writes.'),
   ].flatMap(text => text ? [text] : []);
 }
 

@@ -33,7 +33,7 @@ const tile = (id, label, value, detail) => h('div', {},
 
 /** @param {NodeStatus} node */
 function tiles(node) {
-  const { disk, backup, storage_bytes: used } = node;
+  const { disk, archive, backup, storage_bytes: used } = node;
   const isLed = hasLeader(node);
   return [
     tile('leader', 'Leader', isLed ? String(node.leader) : 'none',
@@ -47,6 +47,8 @@ function tiles(node) {
     tile('last-backup', `Backup on ${node.name}`,
       backup.age_s === null ? 'none' : `${duration(backup.age_s)} ago`,
       backup.interval_s > 0 ? `every ${duration(backup.interval_s)}` : 'no schedule'),
+    archive && tile('archive-lag', 'Archive lag', duration(archive.lag_ms / 1000),
+      archive.revision === null ? 'no known revision' : `at revision ${exact(archive.revision)}`),
   ];
 }
 

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "api/rest/conflict.h"
+#include "api/native/archive.h"
 #include "api/native/snapshot.h"
 #include "api/native/stats.h"
 #include "api/rest/reply.h"
@@ -191,6 +192,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "damaged_entries", json_integer((json_int_t)view.damaged_entries));
     json_object_set_new(body, "storage_check", storage_check(&view.check));
     json_object_set_new(body, "backup", snapshot_describe_schedule(&view.backup));
+    json_object_set_new(body, "archive", archive_describe(&view.archive));
     json_object_set_new(body, "restore",
                         json_pack("{sb so}", "founding", view.restore.is_founding, "error",
                                   snapshot_text(view.restore.error)));

@@ -4,6 +4,7 @@
 
 #include "api/meter.h"
 #include "api/native/stats.h"
+#include "api/native/archive.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "api/exposition.h"
@@ -291,6 +292,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_etcd_calls(&out);
     add_state(&out, &view, &stats);
     add_backup(&out, &view.backup);
+    archive_add_metrics(&out, &view.archive);
     add_health(&out, call, &stats);
     add_process(&out, &stats);
     reply_text(call, 200, "text/plain; version=0.0.4; charset=utf-8", out.text.data, out.text.len);

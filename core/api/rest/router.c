@@ -94,6 +94,8 @@ static const struct route routes[] = {
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
     {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS, .streams_put = true},
+    {"/archive/flush", ROUTE_EXACT, route_archive_flush, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS},
     {"/livez", ROUTE_PARTS, route_livez, .reading = NEEDS_NOTHING},
     {"/readyz", ROUTE_PARTS, route_readyz, .reading = NEEDS_NOTHING},
     {"/health", ROUTE_EXACT, route_health, .reading = NEEDS_NOTHING},

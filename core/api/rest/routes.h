@@ -61,6 +61,8 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
 void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
+void route_archive_flush(struct call *call, struct dkv_slice rest);
+
 void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
 void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */
 /* Whether a request for / comes from a browser's address bar. */

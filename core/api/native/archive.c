@@ -1,0 +1,100 @@
+/* POST /archive/flush, and the archive's status. */
+#include "api/native/archive.h"
+
+#include <stdlib.h>
+
+#include "api/exposition.h"
+#include "api/native/snapshot.h"
+#include "api/rest/routes.h"
+#include "base/mem.h"
+#include "service/archive.h"
+
+/* An upload may take so long after its interval before the archive counts as behind. */
+enum { UPLOAD_GRACE_US = 60 * 1000 * 1000 };
+
+static const struct problem problem_off = {409, "no_archive", "There is no archive", OUTCOME_NONE};
+static const struct problem problem_behind = {503, "archive_behind", "The archive is behind",
+                                              OUTCOME_NONE};
+
+static json_t *revision_or_null(uint64_t revision)
+{
+    return revision == 0 ? json_null() : json_integer((json_int_t)revision);
+}
+
+json_t *archive_describe(const struct archive_view *view)
+{
+    if (!view->is_on)
+        return json_null();
+    return json_pack("{sb so sI sb sI so so so}", "writer", view->is_writer, "revision",
+                     revision_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
+                     "behind", view->lag_us > view->interval_us + UPLOAD_GRACE_US, "backlog_bytes",
+                     (json_int_t)view->backlog_bytes, "base_revision",
+                     revision_or_null(view->base_revision), "base_time",
+                     view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s),
+                     "error", snapshot_text(view->error));
+}
+
+void archive_add_metrics(struct exposition *to, const struct archive_view *view)
+{
+    if (!view->is_on)
+        return;
+    exposition_family(to, "dkv_archive_lag_seconds", "gauge",
+                      "Age of the oldest unarchived write.");
+    exposition_seconds(to, NULL, view->lag_us);
+    exposition_family(to, "dkv_archive_interval_seconds", "gauge", "Time between uploads.");
+    exposition_seconds(to, NULL, view->interval_us);
+    exposition_gauge(to, "dkv_archive_failing", "Whether the archive reports an error.",
+                     view->error[0] != '\0');
+    exposition_gauge(to, "dkv_archive_revision", "Newest revision in the archive.", view->revision);
+    exposition_gauge(to, "dkv_archive_backlog_bytes", "Log that waits for its upload.",
+                     view->backlog_bytes);
+    exposition_gauge(to, "dkv_archive_base_timestamp_seconds", "When the newest base was made.",
+                     view->base_time_s);
+    exposition_counter(to, "dkv_archive_requests_total", "Puts, gets, lists and deletes.",
+                       view->requests);
+    exposition_counter(to, "dkv_archive_failures_total", "Requests to the archive that failed.",
+                       view->failures);
+    exposition_counter(to, "dkv_archive_uploaded_bytes_total", "Uploads, before compression.",
+                       view->uploaded_bytes);
+    exposition_counter(to, "dkv_archive_gaps_total", "Times that unarchived log was lost.",
+                       view->gaps);
+}
+
+static void free_flush(struct call *call)
+{
+    free(call->state);
+}
+
+static void on_flushed(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct request_flush *flush = &((struct service_flush *)call->state)->request;
+
+    /* A flush changes no key, so its failures are those of a read. */
+    op->is_write = false;
+    if (status == DKV_OK)
+        reply_json(call, json_pack("{sI}", "revision", (json_int_t)flush->revision));
+    else if (status == DKV_EINVAL)
+        reply_problem(call, &problem_off, "archive.url is not set on this node");
+    else if (status == DKV_EUNAVAIL && flush->why[0] != '\0')
+        reply_problem(call, &problem_behind, "%s", flush->why);
+    else
+        reply_status(call, status);
+}
+
+void route_archive_flush(struct call *call, struct dkv_slice rest)
+{
+    static const char *const no_parameters[] = {NULL};
+
+    (void)rest;
+    if (call->request->method != HTTP_POST) {
+        reply_method_not_allowed(call, "POST");
+        return;
+    }
+    if (!call_check_query(call, no_parameters))
+        return;
+    call->state = xcalloc(1, sizeof(struct service_flush));
+    call->cleanup = free_flush;
+    http_request_set_lengthy(call->request);
+    service_flush_archive(&call->op, call->state, on_flushed);
+}
