@@ -3,6 +3,7 @@ nobase_dist_doc_DATA += docs/admin-api.md
 nobase_dist_doc_DATA += docs/archive-format.md
 nobase_dist_doc_DATA += docs/architecture.md
 nobase_dist_doc_DATA += docs/backup.md docs/back-to-etcd.md
+nobase_dist_doc_DATA += docs/archive.md docs/decisions/0052-s3-client.md
 nobase_dist_doc_DATA += docs/benchmarks.md
 nobase_dist_doc_DATA += docs/comparison.md
 nobase_dist_doc_DATA += docs/containers.md

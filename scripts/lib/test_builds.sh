@@ -114,6 +114,12 @@ build_etcd37() (
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )
 
+build_versitygw() (
+    mkdir -p "$work/versitygw" && cd "$work/versitygw" &&
+        printf 'module versitygw\ngo 1.26\nrequire github.com/versity/versitygw v1.7.0\n' >go.mod &&
+        go build -mod=mod -buildvcs=false -o versitygw github.com/versity/versitygw/cmd/versitygw
+)
+
 build_noetcd() (
     rm -rf "$work/noetcd" && mkdir "$work/noetcd" && cd "$work/noetcd" &&
         "$srcdir/configure" -q --enable-werror --disable-dependency-tracking --without-etcd CFLAGS=-O0 &&
@@ -131,6 +137,7 @@ build_for() {
     containers | distros) built_other debs ;;
     upgrade) built_other releases && built gcc ;;
     etcd37 | kubernetes) built_other etcd37 && built gcc ;;
+    archive) built_other versitygw && built gcc ;;
     noetcd) built_other noetcd ;;
     trixie) ;;
     *) built gcc ;;

@@ -51,7 +51,7 @@ all_tests() {
 select_tests() {
     local with_gcc="$main_scripts|$need_plain_build|$not_for_sanitizers"
     case $mode:$1 in
-    *:main) grep -E "$programs|$main_scripts" | grep -v -E "$full_only" ;;
+    *:main) grep -E "$programs|$main_scripts|/archive_s3\.sh" | grep -v -E "$full_only" ;;
     *:lint) grep /lint/ ;;
     ci:gcc) grep -E "$programs|$with_gcc" | grep -v -E "/lint/|$full_only" ;;
     ci:asan) grep -v -E "$with_gcc|$full_only" ;;

@@ -17,7 +17,8 @@ dkv_plugin_check_SOURCES = tests/conformance/suite/main.c tests/conformance/suit
     tests/conformance/transport/kind.c tests/conformance/transport/case_basic.c \
     tests/conformance/transport/case_flush.c tests/conformance/transport/case_trouble.c \
     tests/conformance/transport/ends.c tests/conformance/transport/ends.h \
-    tests/conformance/transport/jam.c tests/conformance/transport/jam.h
+    tests/conformance/transport/jam.c tests/conformance/transport/jam.h \
+    tests/conformance/archive/kind.c
 dkv_plugin_check_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/tests/conformance/suite \
     -I$(srcdir)/tests/conformance/storage
 dkv_plugin_check_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
@@ -25,6 +26,10 @@ dkv_plugin_check_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS) -rdynamic
 dkv_plugin_check_LDADD = $(CORE_LIBS)
 
 EXTRA_DIST += tests/conformance/check_storage.sh
+
+if PLUGIN_ARCHIVE_FILE
+dist_check_SCRIPTS += tests/conformance/archive_file.sh
+endif
 
 # Starts a server for whoever needs one.
 EXTRA_DIST += tests/conformance/redis_server.sh

@@ -81,6 +81,13 @@ EXTRA_DIST += tests/integration/to_etcd.py tests/etcd/way_back.sh
 EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
     tests/integration/etcd_members.py
 
+if PLUGIN_ARCHIVE_S3
+dist_check_SCRIPTS += tests/integration/archive_s3.sh tests/integration/archive_outages.sh
+endif
+EXTRA_DIST += tests/integration/archive_s3.py tests/integration/archive_outages.py \
+    tests/integration/archive_packages.sh tests/integration/archive_packages.py \
+    tests/integration/buckets.py tests/integration/swift_server.py
+
 dist_check_SCRIPTS += tests/integration/worst_day.sh
 EXTRA_DIST += tests/integration/worst_day.py
 

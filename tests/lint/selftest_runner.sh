@@ -16,6 +16,7 @@ configure_if_stale() { :; }
 compile() { echo "build-$1" >>ran && [ "$1" != "${BROKEN_BUILD:-}" ]; }
 build_debs() { compile debs; }
 build_releases() { compile releases; }
+build_versitygw() { compile versitygw; }
 build_etcd37() { compile etcd37; }
 build_noetcd() { compile noetcd; }
 variable() {
@@ -52,7 +53,7 @@ is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/
 is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
 is "and runs each stage of --help once, with main as part of gcc" \
     "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 != "main" { print $1 }' | sort | xargs)" "$(stages_run)"
-is "each build is made once, before any stage" '1 2 3 4 5 6 7 8' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
+is "each build is made once, before any stage" '1 2 3 4 5 6 7 8 9' "$(sed -n '/^build-/=' "$work/ran" | xargs)"
 run --quick --distcheck >/dev/null
 is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null

@@ -35,6 +35,7 @@ static const struct cause CAUSES[] = {
     {"XMinioAdminBucketQuotaExceeded", 0, DKV_ENOSPC, false, FULL},
     {"EntityTooLarge", 0, DKV_ENOSPC, false, FULL},
     {"InvalidAccessKeyId", 0, DKV_EPERM, false, "credentials: the access key id is unknown"},
+    {"XAdminUserNotFound", 0, DKV_EPERM, false, "credentials: the access key id is unknown"},
     {"SignatureDoesNotMatch", 0, DKV_EPERM, false, "credentials: the secret or its id is wrong"},
     {"InvalidToken", 0, DKV_EPERM, false, "credentials: the session token is wrong"},
     {"ExpiredToken", 0, DKV_EPERM, false, EXPIRED},

@@ -137,6 +137,12 @@ void http_send(struct http *http, const struct http_request *request,
     curl_easy_cleanup(easy);
 }
 
+void http_response_fini(struct http_response *response)
+{
+    free(response->body);
+    response->body = NULL;
+}
+
 void http_pause(const struct http *http, uint64_t ms)
 {
     for (uint64_t slept = 0; slept < ms && !http->host->is_stopping(http->host->ctx);

@@ -26,7 +26,7 @@ struct http_response {
     bool has_etag;
     time_t date;     /* of the server; not positive if it is unknown */
     char region[64]; /* from x-amz-bucket-region, or "" */
-    char *body;      /* The caller frees it. */
+    char *body;
     size_t len, capacity;
 };
 
@@ -38,6 +38,7 @@ void http_close(struct http *http);
  * is too long with CURLE_WRITE_ERROR. */
 void http_send(struct http *http, const struct http_request *request,
                struct http_response *response_out);
+void http_response_fini(struct http_response *response);
 /* Ends early at a stop of the host. */
 void http_pause(const struct http *http, uint64_t ms);
 

@@ -111,7 +111,7 @@ static int send_with_retries(struct s3_client *c, const struct prepared *p,
         if (!is_transient || attempt + 1 == ATTEMPTS)
             return status;
         *err = (struct dkv_error){0};
-        free(response_out->body);
+        http_response_fini(response_out);
         http_pause(&c->http, (uint64_t)FIRST_PAUSE_MS << attempt);
     }
 }

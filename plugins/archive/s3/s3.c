@@ -33,7 +33,7 @@ static int s3_put(struct dkv_archive *archive, const char *name, struct dkv_slic
     struct http_response response;
     int status = request_run(client_of(archive), &request, &response, err);
 
-    free(response.body);
+    http_response_fini(&response);
     /* A web console or a portal may answer 200 to anything. */
     if (status == DKV_OK && !response.has_etag)
         return archive_error(err, DKV_EINVAL,
@@ -50,7 +50,7 @@ static int s3_get(struct dkv_archive *archive, const char *name, dkv_archive_dat
 
     if (status == DKV_OK)
         (void)data(ctx, (struct dkv_slice){response.body, response.len});
-    free(response.body);
+    http_response_fini(&response);
     return status;
 }
 
@@ -60,7 +60,7 @@ static int s3_remove(struct dkv_archive *archive, const char *name, struct dkv_e
     struct http_response response;
     int status = request_run(client_of(archive), &request, &response, err);
 
-    free(response.body);
+    http_response_fini(&response);
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 
@@ -89,7 +89,7 @@ static int list_page(struct s3_archive *a, const char *prefix, const char *after
         status = archive_error(err, DKV_EINVAL,
                                "address: the server takes the bucket for an object; leave the "
                                "bucket out of archive.endpoint");
-    free(response.body);
+    http_response_fini(&response);
     free(query);
     return status;
 }

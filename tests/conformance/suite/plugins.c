@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "conf/schema.h"
 #include "plugin/loader.h"
 
 static const char *section;
@@ -101,7 +102,9 @@ const struct suite_kind *plugins_find(const char *scratch, const char *plugin, c
     number = kind_of(suite.spec);
     if (number == 0)
         return NULL;
-    kind = number == DKV_PLUGIN_TRANSPORT ? &transport_kind : &storage_kind;
+    kind = number == DKV_PLUGIN_TRANSPORT ? &transport_kind
+           : number == DKV_PLUGIN_ARCHIVE ? &archive_kind
+                                          : &storage_kind;
     section = kind->section;
     return kind;
 }
@@ -149,6 +152,25 @@ static void write_options(FILE *conf, const char *name, bool is_outermost)
     }
 }
 
+/* An option may also be a key of [archive], such as the URL. */
+static void write_archive_options(FILE *conf)
+{
+    fputs("[archive]\nencrypt = no\n", conf);
+    for (int i = 0; i < given_count; i++) {
+        const char *other = is_stranger ? option_of_stranger(given[i]) : NULL;
+        char key[64];
+
+        (void)snprintf(key, sizeof(key), "%.*s", (int)strcspn(given[i], "="), given[i]);
+        if (strncmp(key, stranger, sizeof(stranger) - 1) == 0)
+            continue;
+        if (conf_schema_find("archive", key) != NULL)
+            fputs("[archive]\n", conf);
+        else
+            fprintf(conf, "[archive \"%s\"]\n", suite.spec);
+        fprintf(conf, "%s\n", other != NULL ? other : given[i]);
+    }
+}
+
 /* A section for each link of "a(b(c))". */
 void suite_write_conf(const char *line)
 {
@@ -167,7 +189,10 @@ void suite_write_conf(const char *line)
         fprintf(conf, "\n[%s \"%s\"]\n", section, name);
         if (rest != NULL)
             fprintf(conf, "wraps = %.*s\n", (int)strcspn(rest, "("), rest);
-        write_options(conf, name, is_outermost);
+        if (strcmp(section, "archive") == 0)
+            write_archive_options(conf);
+        else
+            write_options(conf, name, is_outermost);
         if (is_outermost && line != NULL)
             fprintf(conf, "%s\n", line);
         is_outermost = false;

@@ -33,7 +33,7 @@ struct suite_kind {
     void (*before)(void), (*after)(void);     /* a case, in its process; each may be NULL */
     const char *(*capability)(uint32_t caps); /* the name of one of those */
 };
-extern const struct suite_kind storage_kind, transport_kind;
+extern const struct suite_kind storage_kind, transport_kind, archive_kind;
 
 struct suite_probed {
     uint32_t caps;

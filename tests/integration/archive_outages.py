@@ -1,0 +1,188 @@
+"""Nodes whose archive is slow, full, gone, refusing or damaged."""
+import os
+import re
+import tarfile
+import time
+from pathlib import Path
+
+from buckets import (KEY, OTHER_KEY, Archive, Proxy, Request, Server, assert_no_secret, credentials, dkvctl, expect,
+                     flush, new_directory, new_file, refusal, replace_file, run)
+from nodes import Cluster, Tap, equal, tests_of, wait_for
+
+DATA, DAMAGE = 65, 70
+IS_FULL = bool(os.environ.get("TEST_FULL"))
+
+
+def one_node(archive, **keys):
+    return Cluster(1, conf=archive.conf(**{"interval": "100ms", **keys}) + "[http]\nrequest_timeout = 1s")
+
+
+def status(node):
+    return node.ask("GET", "/node").json()["archive"]
+
+
+def metric(node, name):
+    return float(re.search(f"^dkv_archive_{name} (.*)", node.ask("GET", "/metrics").body.decode(), re.M)[1])
+
+
+def wait_for_error(node, text):
+    node.put("written during", text)
+    wait_for(lambda: text in (status(node)["error"] or ""), text)
+    equal(node.get("written during"), text.encode())
+
+
+def check_restores(archive, key, value):
+    with one_node(archive, restore="required") as cluster:
+        equal(cluster.nodes[0].get(key), value)
+        cluster.nodes[0].stop()
+
+
+def check_shows_no_secret(node):
+    path = new_directory() / "bundle.tar"
+    expect(dkvctl(node, "debug", "bundle", path), 0)
+    with tarfile.open(path) as bundle:
+        text = "".join(bundle.extractfile(member).read().decode() for member in bundle if member.isfile())
+    assert "archive.credentials_file" in text and "dkv_archive_lag_seconds" in text
+    assert_no_secret(text + Path(node.path + ".log").read_text())
+
+
+def test_a_full_gone_or_refusing_bucket_stops_no_write(server):
+    proxy = Proxy(server)
+    archive = Archive(proxy)
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        for answer, cause in ((refusal(403, "QuotaExceeded"), "bucket: it is full"),
+                              (refusal(404, "NoSuchBucket"), "bucket: it does not exist"),
+                              (refusal(400, "ExpiredToken"), "credentials: the session token has expired")):
+            proxy.fault = Request.forward
+            flush(node)
+            proxy.fault = lambda _: answer
+            wait_for_error(node, cause)
+        wait_for(lambda: cause in node.ask("POST", "/archive/flush").json()["detail"])
+        assert metric(node, "lag_seconds") > 0 and metric(node, "failing") == 1
+        expect(dkvctl(node, "status"), 0, "Archive at revision", "Warning: The archive is failing")
+        check_shows_no_secret(node)
+        proxy.fault = Request.forward
+        flush(node)
+        wait_for(lambda: (status(node)["lag_ms"], status(node)["error"]) == (0, None))
+    check_restores(archive, "written during", cause.encode())
+
+
+def test_new_credentials_and_keys_need_no_restart(server):
+    archive = Archive(server, credentials_file=new_file(credentials(secret="old")))
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        wait_for_error(node, "credentials: ")
+        replace_file(archive["credentials_file"], credentials())
+        flush(node)
+        replace_file(archive["key_file"], f"{OTHER_KEY} # new\r\n\n{KEY}\n")
+        node.put("key", "new")
+        flush(node)
+    for key in KEY, OTHER_KEY:
+        expect(archive.dkvd("--archive-check", key_file=new_file(key)), DAMAGE, "key: no key")
+    check_restores(archive, "key", b"new")
+
+
+def stop_in_time(node):
+    began = time.monotonic()
+    node.stop()
+    assert not IS_FULL or time.monotonic() - began < 10
+
+
+def test_a_hanging_bucket_shows_as_lag_and_holds_no_stop(server):
+    proxy = Proxy(server)
+    with Cluster(1, conf=Archive(proxy).conf(interval="100ms") + '[archive "s3"]\ntimeout = 5m') as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        proxy.fault = Request.hang
+        node.put("key", "1")
+        wait_for(lambda: proxy.is_hanging and status(node)["lag_ms"] > 500)
+        node.put("key", "2")
+        stop_in_time(node)
+
+
+def test_a_hanging_disk_holds_no_stop(_):
+    """Opening a FIFO blocks as a dead network disk does."""
+    archive = Archive()
+    with one_node(archive) as cluster:
+        flush(cluster.nodes[0])
+    for path in list(archive.directory.glob("*/base/*/*")):
+        path.unlink()
+        os.mkfifo(path)
+    node = one_node(archive, restore="required").nodes[0]
+    try:
+        node.start()
+        threads = Path(f"/proc/{node.process.pid}/task")
+        wait_for(lambda: "wait_for_partner" in run("cat", *threads.glob("*/wchan"))[1], "a blocked thread")
+        stop_in_time(node)
+    finally:
+        node.kill()
+
+
+def founding_error(node):
+    try:
+        return node.ask("GET", "/node").json()["restore"]["error"] or ""
+    except OSError:
+        return ""
+
+
+def test_an_error_is_no_empty_bucket(server):
+    proxy = Proxy(server)
+    archive = Archive(proxy)
+    with one_node(archive, restore="if-present") as cluster:
+        cluster.nodes[0].put("key", "kept")
+        flush(cluster.nodes[0])
+    replace_file(archive["key_file"], OTHER_KEY)
+    faults = [((200, {}, b"<ListBucketResult><IsTruncated>false</IsTruncated>"), "address: "), (None, "key: ")]
+    if IS_FULL:
+        faults += [(refusal(403, "AccessDenied"), "credentials: "), (refusal(404, "NoSuchBucket"), "bucket: ")]
+    node = one_node(archive, restore="if-present").nodes[0]
+    try:
+        for answer, cause in faults:
+            proxy.fault = lambda _: answer
+            node.start()
+            wait_for(lambda: cause in founding_error(node), cause)
+            equal(node.ask("GET", "/kv/key").status, 503)
+            node.kill()
+        proxy.fault = Request.forward
+        replace_file(archive["key_file"], KEY)
+        node.cluster.start()
+        equal(node.get("key"), b"kept")
+    finally:
+        node.kill()
+
+
+def test_damage_fails_an_extraction_with_name_and_last_good_revision(_):
+    archive, output, revisions = Archive(), new_directory() / "backup", []
+    with one_node(archive, interval="1h") as cluster:
+        for i in range(5):
+            cluster.nodes[0].put("key", f"a confidential value {i}")
+            revisions.append(flush(cluster.nodes[0]))
+    segment, last = sorted(archive.directory.glob("*/log/*"))[-2:]
+    whole, good = segment.read_bytes(), revisions[-3]
+    assert b"confidential" not in whole
+
+    def fails(*texts, code=DAMAGE, **keys):
+        expect(archive.dkvd("--archive-extract", output, **keys), code, *texts)
+        equal(os.listdir(output.parent), [])
+
+    fails("/base/", "key: no key", key_file=new_file(OTHER_KEY))
+    for content, cause in ((whole[:-1], "truncated"), (last.read_bytes(), "swapped"),
+                           (whole[:80] + bytes([whole[80] ^ 1]) + whole[81:], "altered")):
+        segment.write_bytes(content)
+        fails(segment.name, cause, f"last good revision is {good}")
+    segment.unlink()
+    fails(segment.name[:33], "missing", f"last good revision is {good}", code=DATA)
+    expect(archive.dkvd("--archive-extract", output, "--revision", str(good)), 0)
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        equal((status(node), node.ask("POST", "/archive/flush").json()["code"]), (None, "no_archive"))
+        expect(dkvctl(node, "snapshot", "restore", "--yes", output), 0)
+        equal(node.get("key"), b"a confidential value 2")
+
+
+tap = Tap()
+with Server() as s3:
+    for test in tests_of(globals()):
+        tap.run(test, s3)
+tap.finish()

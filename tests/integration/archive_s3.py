@@ -1,0 +1,117 @@
+"""The S3 plugin against a real server, and the causes that dkvd --archive-check names."""
+import email.utils
+import os
+import time
+
+from buckets import (BUCKET, KEY, KEY_ID, SECRET, Archive, Proxy, Request, Server, credentials, expect, new_directory,
+                     new_file, refusal, run, unused_port)
+from nodes import BUILDDIR, SRCDIR, Tap, equal, quote, tests_of
+
+USAGE, UNAVAILABLE, IO, PERMISSION, CONFIG = 64, 69, 74, 77, 78
+
+
+def check(server, *arguments, **keys):
+    return Archive(server).dkvd("--archive-check", *arguments, **keys)
+
+
+def test_conformance_with_pages_of_four_names(server):
+    archive = Archive(server, page_size=4)
+    amount = ["--long"] if os.environ.get("TEST_FULL") else ["--skip", "1,6,8"]
+    output = expect(run(BUILDDIR + "/dkv-plugin-check", *amount, "s3", "stranger.url=s3://no-such-bucket",
+                        *(f"{key}={value}" for key, value in archive.items())), 0)
+    assert "SKIP" not in output, output
+
+
+def test_the_check_passes_beside_foreign_names(server):
+    for name in "a b", "a&<b>", "a+b=c", "~~~???>>>", "100%", "\u00e9":
+        server.put_empty("/foreign/check/" + quote(name))
+    proxy = Proxy(server)
+    expect(check(proxy, "--set", "archive.s3.page_size=1", url=f"s3://{BUCKET}/foreign/"), 0, "the archive works")
+    assert sum("continuation-token=" in path for _, path, _ in proxy.requests) >= 6
+
+
+def test_the_server_names_bucket_region_and_credentials(server):
+    expect(check(server, url="s3://no-such-bucket"), UNAVAILABLE, "bucket: it does not exist", "NoSuchBucket")
+    expect(check(server, region="eu-west-3"), CONFIG, "region: ")
+    for wrong in credentials(secret="wrong"), credentials(key_id="dkv:nobody"):
+        expect(check(server, credentials_file=new_file(wrong)), PERMISSION, "credentials: ")
+
+
+def test_wrong_addresses(server):
+    expect(check(server, endpoint=f"http://127.0.0.1:{unused_port()}"), UNAVAILABLE, "address: ")
+    expect(check(Proxy(server, Request.hang), "--set", "archive.s3.timeout=1s"), UNAVAILABLE, "does not answer in time")
+    for status in 200, 404:
+        expect(check(Proxy(server, lambda _: (status, {}, b"<html>Sign in</html>"))), CONFIG, "FAILED: address: ")
+
+
+def test_certificates(server):
+    certs = new_directory() / "certs"
+    expect(run(SRCDIR + "/scripts/make-certs", certs, "s3=127.0.0.1"), 0)
+    proxy = Proxy(server, certificate=certs / "s3")
+    expect(check(proxy), CONFIG, "certificate: ")
+    equal(proxy.requests, [])
+    expect(check(proxy, ca_file=certs / "ca.pem"), 0)
+
+
+def test_refusals_of_aws_are_named_and_not_repeated(server):
+    elsewhere = Proxy(server)
+    for answer, code, text in (
+        (refusal(301, "PermanentRedirect", x_amz_bucket_region="eu-north-1"), CONFIG, "archive.region = eu-north-1"),
+        (refusal(307, "TemporaryRedirect", x_amz_bucket_region="sa-east-1", Location=elsewhere.endpoint), CONFIG,
+         "archive.region = sa-east-1"),
+        (refusal(400, "ExpiredToken"), PERMISSION, "credentials: the session token has expired"),
+        (refusal(403, "RequestTimeTooSkewed", Date=email.utils.formatdate(time.time() + 3600)), PERMISSION,
+         "s behind the server's"),
+        (refusal(507, "InsufficientStorage"), IO, "bucket: it is full"),
+    ):
+        proxy = Proxy(server, lambda _: answer)
+        expect(check(proxy), code, text)
+        equal([method for method, _, _ in proxy.requests].count("PUT"), 1)
+    equal(elsewhere.requests, [])
+
+
+def test_slow_down_and_lost_answers_are_retried(server):
+    faults = [lambda _: refusal(503, "SlowDown"), lambda request: request.forward() and request.drop()]
+    expect(check(Proxy(server, lambda request: faults and faults.pop()(request))), 0)
+    proxy = Proxy(server, lambda _: refusal(503, "SlowDown"))
+    expect(check(proxy), UNAVAILABLE, "SlowDown")
+    equal(len(proxy.requests), 4)
+
+
+def test_each_missing_permission_is_found(server):
+    proxy = Proxy(server, lambda r: (r.command == "DELETE" or "list-type" in r.path) and refusal(403, "AccessDenied"))
+    expect(check(proxy), PERMISSION, "put     ok", "get     ok", "list    FAILED: cred", "delete  FAILED: cred")
+
+
+def test_credentials_from_the_environment_and_from_a_profile(server):
+    environment = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET + "\n"}
+    expect(check(server, credentials_file="", environment=environment), 0)
+    proxy = Proxy(server)
+    text = "\ufeff" + credentials().replace("default", "dkv") + "aws_session_token=t0/k==\n" + credentials(secret="no")
+    expect(check(proxy, "--set", "archive.s3.profile=dkv", credentials_file=new_file(text.replace("\n", "\r\n"))), 0)
+    headers = proxy.requests[0][2]
+    assert headers["x-amz-security-token"] == "t0/k==" and "x-amz-security-token" in headers["authorization"]
+
+
+def test_mistakes_in_the_configuration_show_no_secret(server):
+    for keys, *texts in (
+        ({"credentials_file": ""}, "AWS_ACCESS_KEY_ID"),
+        ({"credentials_file": new_file(SECRET), "key_file": new_file(f"{KEY}\n{KEY}0")}, "under [default]", "line 2"),
+        ({"key_file": KEY, "credentials_file": SECRET}, "key_file must be", "credentials_file must be"),
+        ({"url": f"s3://id:{SECRET}@bucket", "key_file": ""}, "has a user", "archive.encrypt = no"),
+        ({"url": server.endpoint, "endpoint": "127.0.0.1"}, "belongs in archive.endpoint", "has no scheme"),
+        ({"url": "ftp://x"}, 'no plugin "ftp"'),
+        ({"url": "file://relative"}, "absolute path"),
+        ({"url": "", "restore": "required"}, "needs archive.url"),
+        ({"secret_key": SECRET}, "unknown key"),
+    ):
+        expect(Archive(server).dkvd("--check-config", **keys), CONFIG, *texts)
+    expect(check(server, url=""), CONFIG, "archive.url is not set")
+    expect(check(server, "--revision", "1"), USAGE, "--archive-extract")
+
+
+tap = Tap()
+with Server() as s3:
+    for test in tests_of(globals()):
+        tap.run(test, s3)
+tap.finish()
