@@ -3,7 +3,7 @@ LABEL dkv.stage=build
 RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends build-essential autoconf automake \
         libzstd-dev libexpat1-dev \
-        pkg-config libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev \
+        pkg-config libevent-dev libcrypt-dev libjansson-dev liblmdb-dev libxxhash-dev libhiredis-dev libssl-dev \
         libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev && \
     rm -rf /var/lib/apt/lists/*
 COPY . /src

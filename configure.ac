@@ -28,6 +28,9 @@ DKV_DEPENDENCY([XXHASH], [libxxhash >= 0.8], [libxxhash-dev], [xxhash-devel])
 DKV_XXHASH_DISPATCH
 DKV_DEPENDENCY([CRYPTO], [libcrypto >= 1.1.1], [libssl-dev], [openssl-devel])
 DKV_DEPENDENCY([ZSTD], [libzstd >= 1.4], [libzstd-dev], [libzstd-devel])
+dnl musl has crypt_r in its libc, and an empty libcrypt without a file for pkg-config.
+AC_CHECK_HEADER([crypt.h], [CRYPTO_LIBS="$CRYPTO_LIBS -lcrypt"],
+    [AC_MSG_ERROR([crypt.h is missing: install libcrypt-dev (Debian) or libxcrypt-devel (Fedora)])])
 DKV_DEPENDENCY([CURL], [libcurl >= 7.68], [libcurl4-openssl-dev], [libcurl-devel])
 
 DKV_PLUGIN([storage], [memory])

@@ -19,6 +19,7 @@ libdkvctl_a_SOURCES = \
     cli/commands/archive.c \
     cli/etcd/changes.c cli/etcd/changes.h cli/etcd/copy.c cli/etcd/copy.h cli/etcd/gateway.c \
     cli/etcd/gateway.h \
+    cli/client/login.c cli/client/login.h cli/commands/users.c cli/etcd/users.c cli/etcd/users.h \
     cli/exit.h cli/fields.c cli/fields.h cli/import/batch.c cli/import/batch.h cli/import/csv.c \
     cli/import/json.c cli/import/json_record.c cli/import/json_record.h cli/import/reader.c \
     cli/import/reader.h cli/import/source.c cli/import/source.h cli/import/spool.c cli/import/spool.h \

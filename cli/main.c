@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cli/args/complete.h"
 #include "cli/args/help.h"
+#include "cli/client/login.h"
 #include "cli/commands/commands.h"
 
 static int print_text(FILE *stream, struct buf *text, int exit)
@@ -68,6 +69,8 @@ static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
     if (args->command == NULL || args->has[FLAG_HELP])
         return show_help(args);
     exit = args->command->is_offline ? CTL_OK : client_open(&ctl->client, args);
+    if (exit == CTL_OK && !args->command->is_offline && args->command->run != run_health)
+        exit = client_login(&ctl->client);
     return exit == CTL_OK ? args->command->run(ctl) : exit;
 }
 

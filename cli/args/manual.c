@@ -115,7 +115,7 @@ static void add_environment(struct buf *to)
 {
     static const char *const variables[][2] = {
         {"DKVCTL_TOKEN", "The access token itself, if no file is named."},
-        {"DKVCTL_PASSWORD", "The password of etcd's --user, if no file is named."},
+        {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},
         {"TMPDIR", "Where import keeps the checked keys. Default: /var/tmp."},
         {"http_proxy, https_proxy, no_proxy", "As for curl. Loopback never goes through a proxy."}};

@@ -83,6 +83,7 @@ struct client {
 int client_open(struct client *client, const struct args *args);
 /* The same for etcd at `url`, which never gets dkv's token. */
 int client_open_etcd(struct client *client, const struct args *args, const char *url);
+int client_set_token(struct client *client, const char *token);
 /* NULL removes it.  False if the text is no token. */
 bool client_set_etcd_token(struct client *client, const char *token);
 /* A token or a certificate. */

@@ -39,10 +39,13 @@ static int add_endpoints(struct client *client)
 static int check_files(const struct args *args)
 {
     for (int id = 0; id < FLAG_FIRST_LOCAL; id++) {
-        if (flags[id].type == TYPE_FILE && args->has[id] && access(args->text[id], R_OK) != 0)
+        if (flags[id].type == TYPE_FILE && id != FLAG_PASSWORD_FILE && args->has[id] &&
+            access(args->text[id], R_OK) != 0)
             return say_error(CTL_USAGE, "--%s: cannot read %s: %s", flags[id].name, args->text[id],
                              strerror(errno));
     }
+    if (args->has[FLAG_PASSWORD_FILE] && !args->has[FLAG_USER])
+        return say_error(CTL_USAGE, "--password-file needs --user");
     if (args->has[FLAG_KEY] && !args->has[FLAG_CERT])
         return say_error(CTL_USAGE, "--key is the private key of --cert, which is missing");
     return CTL_OK;
@@ -78,6 +81,12 @@ static int set_token(struct client *client, struct dkv_slice text, const char *o
     }
     mem_free_secret(room.data, room.cap);
     return is_good ? CTL_OK : say_error(CTL_USAGE, "%s must hold a token and nothing else", origin);
+}
+
+int client_set_token(struct client *client, const char *token)
+{
+    forget_token(client);
+    return set_token(client, slice_of_text(token), "the answer to the login");
 }
 
 /* etcd 3.4 takes "Bearer " for a part of the token. */
@@ -127,7 +136,7 @@ int client_open(struct client *client, const struct args *args)
     exit = add_endpoints(client);
     if (exit == CTL_OK)
         exit = check_files(args);
-    if (exit == CTL_OK)
+    if (exit == CTL_OK && !args->has[FLAG_USER])
         exit = read_token(client);
     return exit == CTL_OK ? start_curl(client) : exit;
 }

@@ -152,7 +152,8 @@ static void judge_problem(const struct evidence *evidence, struct verdict *verdi
     verdict->is_transient = (status == 429 || status == 500 || status == 503 || status == 504) &&
                             strcmp(code, "cluster_conflict") != 0;
     if (status == 401 && !evidence->has_token)
-        explain(verdict, "the node needs a token; name one with --token-file or DKVCTL_TOKEN");
+        explain(verdict, "the node needs a token; name one with --token-file or DKVCTL_TOKEN, "
+                         "or log in with --user");
     else if (status == 401)
         explain(verdict, "the token is refused: %s", detail);
     else if (strcmp(code, "https_needed") == 0)

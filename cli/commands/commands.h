@@ -33,6 +33,14 @@ int run_snapshot_to_etcd(struct ctl *ctl);
 int run_archive_flush(struct ctl *ctl);
 int run_token_create(struct ctl *ctl), run_token_list(struct ctl *ctl);
 int run_token_revoke(struct ctl *ctl);
+int run_user_add(struct ctl *ctl), run_user_passwd(struct ctl *ctl);
+int run_user_list(struct ctl *ctl), run_user_grant(struct ctl *ctl);
+int run_user_revoke(struct ctl *ctl), run_user_delete(struct ctl *ctl);
+int run_role_add(struct ctl *ctl), run_role_list(struct ctl *ctl);
+int run_role_grant(struct ctl *ctl), run_role_revoke(struct ctl *ctl);
+int run_role_delete(struct ctl *ctl), run_auth_enable(struct ctl *ctl);
+int run_auth_disable(struct ctl *ctl), run_auth_status(struct ctl *ctl);
+int run_auth_login(struct ctl *ctl);
 int run_bench(struct ctl *ctl), run_debug_bundle(struct ctl *ctl);
 int run_completion(struct ctl *ctl), run_version(struct ctl *ctl);
 

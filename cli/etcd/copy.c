@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "cli/etcd/changes.h"
+#include "cli/etcd/users.h"
 #include "cli/fields.h"
 #include "cli/term/human.h"
 #include "cli/term/term.h"
@@ -364,11 +365,16 @@ static int check_fit(struct copy *copy)
         copy->misfits == 1 ? "it" : "them");
 }
 
-static bool has_users(struct gateway *gateway)
+static int copy_users(struct copy *copy)
 {
-    int exit = gateway_try(gateway, "/v3/auth/user/list", json_object());
+    struct buf document = {0};
+    int exit = users_read_from_etcd(copy->gateway, &document);
 
-    return exit == CTL_DENIED || json_array_size(json_object_get(gateway->call.json, "users")) > 0;
+    if (document.len > 0)
+        add_own_record(copy, (struct dkv_slice){KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
+                       slice_of_buf(&document));
+    buf_fini(&document);
+    return exit;
 }
 
 static void warn_of_losses(const struct copy *copy)
@@ -377,9 +383,6 @@ static void warn_of_losses(const struct copy *copy)
         say_warning("leases have ended meanwhile, so %" PRIu64
                     " key%s will go right after the restore",
                     copy->expired_keys, human_plural(copy->expired_keys));
-    if (has_users(copy->gateway))
-        say_warning(
-            "etcd's users and roles are not copied; replace them with \"dkvctl token create\"");
 }
 
 static int run(struct copy *copy)
@@ -392,6 +395,8 @@ static int run(struct copy *copy)
         exit = check_fit(copy);
     if (exit == CTL_OK)
         exit = copy_leases(copy);
+    if (exit == CTL_OK)
+        exit = copy_users(copy);
     if (exit == CTL_OK)
         exit = changes_check(copy->gateway, copy->revision);
     if (exit != CTL_OK)

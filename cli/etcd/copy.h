@@ -1,4 +1,4 @@
-/* Makes a backup (kv/files/backup.h) of all keys and leases of a running etcd.
+/* Makes a backup (kv/files/backup.h) of all keys, leases, users and roles of a running etcd.
  *
  * It keeps one page of keys in memory, and a few bytes for each lease. */
 #ifndef CLI_ETCD_COPY_H

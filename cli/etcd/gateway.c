@@ -8,10 +8,11 @@
 #include "base/text.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "cli/client/login.h"
 #include "cli/commands/commands.h"
 #include "cli/term/escape.h"
 
-enum { PASSWORD_MAX = 4096, KEY_SHOWN_MAX = 80 };
+enum { KEY_SHOWN_MAX = 80 };
 
 /* --- fields --- */
 
@@ -139,53 +140,13 @@ int gateway_do(struct gateway *gateway, const char *path, json_t *request)
 
 /* --- opening --- */
 
-static int read_password(const struct args *args, struct buf *password_out)
-{
-    const char *variable = getenv("DKVCTL_PASSWORD");
-    int exit;
-
-    if (!args->has[FLAG_PASSWORD_FILE] && variable == NULL)
-        return say_error(CTL_USAGE, "--user needs --password-file or DKVCTL_PASSWORD");
-    if (!args->has[FLAG_PASSWORD_FILE]) {
-        buf_add_text(password_out, variable);
-        return CTL_OK;
-    }
-    exit = input_read_all(args->text[FLAG_PASSWORD_FILE], PASSWORD_MAX, password_out);
-    while (password_out->len > 0 && (password_out->data[password_out->len - 1] == '\n' ||
-                                     password_out->data[password_out->len - 1] == '\r'))
-        password_out->len--;
-    return exit;
-}
-
-static int prepare_login(struct gateway *gateway, const struct args *args)
-{
-    struct buf password = {0};
-    json_t *login;
-    int exit;
-
-    if (strchr(args->text[FLAG_USER], ':') != NULL)
-        return say_error(CTL_USAGE, "--user takes only a name, because other users can read "
-                                    "command lines; use --password-file or DKVCTL_PASSWORD");
-    exit = read_password(args, &password);
-    login = json_pack("{ss ss}", "name", args->text[FLAG_USER], "password", text_of_buf(&password));
-    mem_free_secret(password.data, password.cap);
-    gateway->login = login == NULL ? NULL : json_dumps(login, JSON_COMPACT);
-    json_decref(login);
-    if (exit == CTL_OK && gateway->login == NULL)
-        exit = say_error(CTL_USAGE, "the user or the password is not UTF-8");
-    return exit;
-}
-
 int gateway_open(struct gateway *gateway, const struct args *args, const char *url)
 {
     int exit = client_open_etcd(&gateway->client, args, url);
 
-    if (exit != CTL_OK)
+    if (exit != CTL_OK || !args->has[FLAG_USER])
         return exit;
-    if (!args->has[FLAG_USER])
-        return args->has[FLAG_PASSWORD_FILE] ? say_error(CTL_USAGE, "--password-file needs --user")
-                                             : CTL_OK;
-    exit = prepare_login(gateway, args);
+    exit = login_prepare(args, &gateway->login);
     return exit == CTL_OK ? authenticate(gateway) : exit;
 }
 

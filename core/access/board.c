@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "access/users.h"
 #include "base/mem.h"
 
 struct access_board {
@@ -11,6 +12,7 @@ struct access_board {
     struct access_state state;
     _Atomic uint64_t version;  /* grows with every change, under the lock */
     _Atomic uint64_t revision; /* of state.table, for those who need no lock */
+    atomic_bool has_users, is_enabled;
 };
 
 struct access_board *access_board_new(void)
@@ -48,6 +50,8 @@ void access_board_put_table(struct access_board *board, struct access_table *tab
     if (access_table_revision(table) >= access_table_revision(board->state.table)) {
         other = board->state.table;
         board->state.table = table;
+        atomic_store(&board->has_users, access_table_users(table)->users_count > 0);
+        atomic_store(&board->is_enabled, access_table_users(table)->is_enabled);
         atomic_store(&board->revision, access_table_revision(table));
     }
     unlock_changed(board);
@@ -68,7 +72,25 @@ void access_board_set_whole(struct access_board *board, bool is_whole)
 {
     (void)pthread_mutex_lock(&board->lock);
     board->state.is_whole = is_whole;
+    board->state.was_enabled &= !is_whole;
     unlock_changed(board);
+}
+
+void access_board_presume_enabled(struct access_board *board)
+{
+    (void)pthread_mutex_lock(&board->lock);
+    board->state.was_enabled = true;
+    unlock_changed(board);
+}
+
+bool access_board_has_users(const struct access_board *board)
+{
+    return atomic_load(&board->has_users);
+}
+
+bool access_board_is_enabled(const struct access_board *board)
+{
+    return atomic_load(&board->is_enabled);
 }
 
 uint64_t access_board_revision(const struct access_board *board)

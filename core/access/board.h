@@ -13,6 +13,7 @@ struct access_state {
     /* The node has been as far as the cluster, and has not fallen behind a change of tokens since.  Else only the
      * first token counts. */
     bool is_whole;
+    bool was_enabled; /* by `auth enable`, before the start; it holds until the node is whole */
     bool has_first;
     struct access_hash first;   /* of access.token_file: all rights, on this node */
     struct access_table *table; /* NULL: no tokens */
@@ -26,6 +27,10 @@ void access_board_free(struct access_board **board); /* when nobody looks any mo
 void access_board_put_table(struct access_board *board, struct access_table *table);
 void access_board_set_mode(struct access_board *board, bool is_on, const struct access_hash *first);
 void access_board_set_whole(struct access_board *board, bool is_whole);
+void access_board_presume_enabled(struct access_board *board);
+/* Both are about the table alone. */
+bool access_board_has_users(const struct access_board *board);
+bool access_board_is_enabled(const struct access_board *board);
 uint64_t
 access_board_revision(const struct access_board *board); /* of the table; 0: there is none */
 

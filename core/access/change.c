@@ -192,11 +192,7 @@ void access_wish_fini(struct access_wish *wish)
 
 void access_wish_set_hash(struct access_wish *wish, const struct access_hash *hash)
 {
-    char text[2 * sizeof(hash->bytes) + 1];
-
-    for (size_t i = 0; i < sizeof(hash->bytes); i++)
-        (void)snprintf(text + 2 * i, 3, "%02x", hash->bytes[i]);
-    json_object_set_new(wish->token, "hash", json_string(text));
+    json_object_set_new(wish->token, "hash", access_hash_json(hash));
 }
 
 /* --- the document --- */
@@ -209,17 +205,21 @@ static bool stays(const json_t *token, const char *left_out, int64_t now_s)
            (expires_s == 0 || expires_s > now_s - GONE_AFTER_S);
 }
 
-static int add_text(const char *text, size_t len, void *to)
+static bool allows_backups(const json_t *token)
 {
-    buf_add(to, text, len);
-    return 0;
+    const json_t *rules = json_object_get(token, "rules");
+
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        if (strcmp(json_string_value(json_array_get(rules, i)), "allow backup *") == 0)
+            return true;
+    }
+    return false;
 }
 
 static void write_document(const struct access_table *table, const char *left_out, json_t *added,
                            int64_t now_s, struct buf *text_out)
 {
     json_t *document = access_table_copy(table), *tokens = json_object_get(document, "tokens");
-    int failed;
 
     for (size_t i = json_array_size(tokens); i-- > 0;) {
         if (!stays(json_array_get(tokens, i), left_out, now_s))
@@ -227,8 +227,9 @@ static void write_document(const struct access_table *table, const char *left_ou
     }
     if (added != NULL)
         json_array_append(tokens, added);
-    failed = json_dump_callback(document, add_text, text_out, JSON_COMPACT);
-    dkv_assert(failed == 0);
+    if (allows_backups(added))
+        access_document_upgrade(document);
+    access_document_write(document, text_out);
     json_decref(document);
 }
 

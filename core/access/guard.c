@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "access/users.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/siphash.h"
@@ -26,14 +27,10 @@ struct access_guard {
     struct slot slots[SLOTS];
 };
 
-static const struct access_rule all_rules[] = {{.allows = true, .right = ACCESS_READ},
-                                               {.allows = true, .right = ACCESS_WRITE},
-                                               {.allows = true, .right = ACCESS_LIST},
-                                               {.allows = true, .right = ACCESS_ADMIN}};
+/* Stored leases and receipts have this name. */
 static const struct access_token first_token = {.name = "access.token_file",
-                                                .rules = all_rules,
-                                                .rules_count =
-                                                    sizeof(all_rules) / sizeof(all_rules[0]),
+                                                .rules = access_root_rules,
+                                                .rules_count = ACCESS_ROOT_RULES,
                                                 .rights = ACCESS_ALL};
 
 struct access_guard *access_guard_new(struct access_board *board)
@@ -73,6 +70,17 @@ uint64_t access_guard_version(const struct access_guard *guard)
 }
 
 bool access_guard_is_on(const struct access_guard *guard)
+{
+    return guard->state.is_on || guard->state.was_enabled ||
+           access_table_users(guard->state.table)->is_enabled;
+}
+
+bool access_guard_has_first(const struct access_guard *guard)
+{
+    return guard->state.has_first;
+}
+
+bool access_guard_is_on_by_mode(const struct access_guard *guard)
 {
     return guard->state.is_on;
 }
@@ -140,6 +148,21 @@ const struct access_token *access_guard_by_certificate(struct access_guard *guar
     return name[0] == '\0'
                ? NULL
                : look_up(guard, (struct dkv_slice){name, strlen(name)}, now_s, find_certificate);
+}
+
+const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name)
+{
+    const struct access_user *user =
+        access_users_find(access_table_users(guard->state.table), name);
+
+    return user != NULL && guard->state.is_whole ? &user->token : NULL;
+}
+
+const char *access_guard_name_of(const struct access_token *token)
+{
+    if (token->user != NULL)
+        return token->user->name;
+    return token == &first_token ? ACCESS_ROOT : token->name;
 }
 
 uint64_t access_guard_revision_of(const struct access_guard *guard,

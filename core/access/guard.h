@@ -17,7 +17,10 @@ void access_guard_free(struct access_guard **guard);
  * guard gave before are gone then. */
 uint64_t access_guard_refresh(struct access_guard *guard);
 uint64_t access_guard_version(const struct access_guard *guard); /* of the last refresh */
+/* By access.mode = token, or by `auth enable`. */
 bool access_guard_is_on(const struct access_guard *guard);
+bool access_guard_is_on_by_mode(const struct access_guard *guard);
+bool access_guard_has_first(const struct access_guard *guard);
 /* Whether a token that the guard does not know may exist all the same: this node has just started, or is behind. */
 bool access_guard_may_lack(const struct access_guard *guard);
 const struct access_table *access_guard_table(const struct access_guard *guard);
@@ -27,6 +30,9 @@ const struct access_token *access_guard_by_secret(struct access_guard *guard, st
                                                   int64_t now_s);
 const struct access_token *access_guard_by_certificate(struct access_guard *guard, const char *name,
                                                        int64_t now_s);
+const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name);
+/* What people call it: the name of its user, "root" for the first token, or its own. */
+const char *access_guard_name_of(const struct access_token *token);
 bool access_guard_is_first(const struct access_token *token); /* that of access.token_file */
 /* The revision of the table that has this token; 0 for the first token, which is in none. */
 uint64_t access_guard_revision_of(const struct access_guard *guard,

@@ -5,8 +5,16 @@
 static const struct {
     const char *text;
     enum access_right right;
-} rights[] = {
-    {"read", ACCESS_READ}, {"write", ACCESS_WRITE}, {"list", ACCESS_LIST}, {"admin", ACCESS_ADMIN}};
+} rights[] = {{"read", ACCESS_READ},
+              {"write", ACCESS_WRITE},
+              {"list", ACCESS_LIST},
+              {"admin", ACCESS_ADMIN},
+              {"backup", ACCESS_BACKUP}};
+
+const struct access_rule access_root_rules[] = {{.allows = true, .right = ACCESS_READ},
+                                                {.allows = true, .right = ACCESS_WRITE},
+                                                {.allows = true, .right = ACCESS_LIST},
+                                                {.allows = true, .right = ACCESS_ADMIN}};
 
 enum { RIGHTS = sizeof(rights) / sizeof(rights[0]), PREFIX_MAX = 1024 };
 
@@ -73,7 +81,10 @@ const char *access_rule_parse(struct dkv_slice text, struct access_rule *rule_ou
     while (i < RIGHTS && !is_word(right, rights[i].text))
         i++;
     if (i == RIGHTS)
-        return "has an unknown right; there are read, write, list and admin, one in each rule";
+        return "has an unknown right; there are read, write, list, admin and backup, one in each "
+               "rule";
+    if (rights[i].right == ACCESS_BACKUP && !is_word(text, "allow backup *"))
+        return "is about backups, which have all keys; the only such rule is \"allow backup *\"";
     rule_out->allows = is_word(verb, "allow");
     rule_out->right = rights[i].right;
     return take_prefix(rest, &rule_out->prefix);

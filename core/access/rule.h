@@ -12,10 +12,11 @@
 #define ACCESS_RULES_MAX 64u /* of one token */
 
 enum access_right {
-    ACCESS_READ = 1,  /* the values of keys */
-    ACCESS_WRITE = 2, /* them, and to delete keys */
-    ACCESS_LIST = 4,  /* which keys there are */
-    ACCESS_ADMIN = 8  /* the tokens whose rules are about these keys */
+    ACCESS_READ = 1,   /* the values of keys */
+    ACCESS_WRITE = 2,  /* them, and to delete keys */
+    ACCESS_LIST = 4,   /* which keys there are */
+    ACCESS_ADMIN = 8,  /* the tokens whose rules are about these keys */
+    ACCESS_BACKUP = 16 /* to save backups, which admin on all keys allows too */
 };
 #define ACCESS_ALL ((unsigned)(ACCESS_READ | ACCESS_WRITE | ACCESS_LIST | ACCESS_ADMIN))
 
@@ -24,6 +25,9 @@ struct access_rule {
     enum access_right right;
     struct dkv_slice prefix; /* empty: all keys */
 };
+
+enum { ACCESS_ROOT_RULES = 4 };
+extern const struct access_rule access_root_rules[ACCESS_ROOT_RULES]; /* ACCESS_ALL on all keys */
 
 const char *access_right_text(enum access_right right);
 

@@ -14,13 +14,12 @@ enum { RANDOM_BYTES = 32 };
 static const char prefix[] = "dkv_";
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1])
+void access_secret_encode(const struct access_hash *bits, char text_out[ACCESS_SECRET_LEN + 1])
 {
     uint8_t random[RANDOM_BYTES + 1] = {0}; /* one zero byte more: whole groups of three */
     char *at = text_out + sizeof(prefix) - 1;
 
-    if (getrandom(random, RANDOM_BYTES, 0) != RANDOM_BYTES)
-        return false;
+    memcpy(random, bits->bytes, RANDOM_BYTES);
     memcpy(text_out, prefix, sizeof(prefix) - 1);
     for (size_t i = 0; i < sizeof(random); i += 3) {
         uint32_t group = (uint32_t)random[i] << 16 | (uint32_t)random[i + 1] << 8 | random[i + 2];
@@ -30,6 +29,16 @@ bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1])
     }
     text_out[ACCESS_SECRET_LEN] = '\0'; /* in place of the last digit, which is of the zero byte */
     OPENSSL_cleanse(random, sizeof(random));
+}
+
+bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1])
+{
+    struct access_hash bits;
+
+    if (getrandom(bits.bytes, RANDOM_BYTES, 0) != RANDOM_BYTES)
+        return false;
+    access_secret_encode(&bits, text_out);
+    OPENSSL_cleanse(&bits, sizeof(bits));
     return true;
 }
 

@@ -18,6 +18,7 @@ struct access_hash {
 
 /* With a NUL behind it.  False if the system gives no random numbers. */
 bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1]);
+void access_secret_encode(const struct access_hash *bits, char text_out[ACCESS_SECRET_LEN + 1]);
 /* Whether it looks like one that was made here. */
 bool access_secret_is(struct dkv_slice text);
 /* Leaves dkv_*** of each: what a client has put into a wrong place must not come back in a message. */

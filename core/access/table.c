@@ -1,6 +1,7 @@
 #include "access/table.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +10,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 
-enum { DOCUMENT_VERSION = 1 };
+enum { DOCUMENT_VERSION = 1, DOCUMENT_VERSION_USERS = 2 };
 
 struct access_table {
     _Atomic uint32_t refs;
@@ -20,6 +21,7 @@ struct access_table {
     size_t count;
     const struct access_token **by_hash; /* those with a secret */
     size_t secrets_count;
+    struct access_users users;
 };
 
 /* --- one token --- */
@@ -29,7 +31,16 @@ static int digit_of(char c)
     return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-static bool read_hash(const char *text, struct access_hash *hash_out)
+json_t *access_hash_json(const struct access_hash *hash)
+{
+    char text[2 * sizeof(hash->bytes) + 1];
+
+    for (size_t i = 0; i < sizeof(hash->bytes); i++)
+        (void)snprintf(text + 2 * i, 3, "%02x", hash->bytes[i]);
+    return json_string(text);
+}
+
+bool access_hash_read(const char *text, struct access_hash *hash_out)
 {
     if (text == NULL || strlen(text) != 2 * sizeof(hash_out->bytes))
         return false;
@@ -102,7 +113,7 @@ int access_token_read(const json_t *json, struct access_rule *rules, struct acce
     if (token_out->name == NULL)
         return dkv_error_set(err, DKV_EINVAL, "a token has no name");
     if (token_out->certificate == NULL &&
-        !read_hash(json_string_value(json_object_get(json, "hash")), &token_out->hash))
+        !access_hash_read(json_string_value(json_object_get(json, "hash")), &token_out->hash))
         return dkv_error_set(err, DKV_EINVAL, "token %s has neither a hash nor a certificate",
                              token_out->name);
     return read_rules(json_object_get(json, "rules"), rules, token_out, err);
@@ -123,6 +134,10 @@ static void sort(struct access_table *t)
         if (t->tokens[i].certificate == NULL)
             t->by_hash[t->secrets_count++] = &t->tokens[i];
     }
+    for (size_t i = 0; i < t->users.users_count; i++) {
+        if (t->users.users[i].salt != NULL)
+            t->by_hash[t->secrets_count++] = &t->users.users[i].token;
+    }
     if (t->secrets_count > 0)
         qsort(t->by_hash, t->secrets_count, sizeof(t->by_hash[0]), by_hash);
 }
@@ -140,12 +155,14 @@ static int read_tokens(struct access_table *t, struct dkv_error *err)
 {
     const json_t *list = json_object_get(t->root, "tokens");
     size_t count = json_array_size(list), rules = 0;
+    json_int_t version = json_integer_value(json_object_get(t->root, "version"));
 
-    if (json_integer_value(json_object_get(t->root, "version")) != DOCUMENT_VERSION ||
-        !json_is_array(list))
+    if (version < DOCUMENT_VERSION || version > DOCUMENT_VERSION_USERS || !json_is_array(list))
         return dkv_error_set(err, DKV_EINVAL, "it is no table of tokens that this version knows");
+    if (access_users_read(json_object_get(t->root, "auth"), &t->users, err) != DKV_OK)
+        return DKV_EINVAL;
     t->tokens = xcalloc(count + 1, sizeof(t->tokens[0]));
-    t->by_hash = xcalloc(count + 1, sizeof(t->by_hash[0]));
+    t->by_hash = xcalloc(count + t->users.users_count + 1, sizeof(t->by_hash[0]));
     t->rules = xcalloc(count_rules(list) + 1, sizeof(t->rules[0]));
     for (size_t i = 0; i < count; i++) {
         int status =
@@ -189,6 +206,7 @@ void access_table_unref(struct access_table *table)
 {
     if (table == NULL || atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) != 1)
         return;
+    access_users_fini(&table->users);
     json_decref(table->root);
     free(table->tokens);
     free(table->rules);
@@ -245,4 +263,29 @@ json_t *access_table_copy(const struct access_table *table)
 {
     return table == NULL ? json_pack("{s:i,s:[]}", "version", DOCUMENT_VERSION, "tokens")
                          : json_deep_copy(table->root);
+}
+
+const struct access_users *access_table_users(const struct access_table *table)
+{
+    static const struct access_users none;
+
+    return table == NULL ? &none : &table->users;
+}
+
+void access_document_upgrade(json_t *document)
+{
+    json_object_set_new(document, "version", json_integer(DOCUMENT_VERSION_USERS));
+}
+
+static int add_text(const char *text, size_t len, void *to)
+{
+    buf_add(to, text, len);
+    return 0;
+}
+
+void access_document_write(const json_t *document, struct buf *text_out)
+{
+    int failed = json_dump_callback(document, add_text, text_out, JSON_COMPACT);
+
+    dkv_assert(failed == 0);
 }

@@ -6,6 +6,7 @@
  * hash is the SHA-256 of the secret in hexadecimal digits; in its place there may be "certificate", the name that a
  * client has to prove with its certificate.  Times are seconds since 1970; without "expires" it is valid for ever.
  * "literal" lists the indexes of the rules whose author has confirmed an unusual prefix.
+ * Version 2 adds the right backup, and users and roles under "auth" (access/users.h).
  *
  * A table never changes once it is made, so any thread may read it. */
 #ifndef ACCESS_TABLE_H
@@ -16,6 +17,8 @@
 #include "access/typo.h"
 
 #define ACCESS_NAME_MAX 64u
+/* The document is parsed on the thread that applies writes. */
+#define ACCESS_DOCUMENT_MAX (512u << 10)
 
 struct access_token {
     const char *name;
@@ -26,6 +29,7 @@ struct access_token {
     size_t rules_count;
     uint64_t literal; /* a bit for each rule that is exempt from the checks for typos */
     unsigned rights;  /* those that some rule allows */
+    const struct access_user *user; /* whom it stands for; NULL for an ordinary token */
 };
 
 struct access_table;

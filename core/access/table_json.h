@@ -5,10 +5,19 @@
 
 #include <jansson.h>
 
-#include "access/table.h"
+#include "access/users.h"
 
 /* Gives a copy of the document, to be changed. */
 json_t *access_table_copy(const struct access_table *table);
+void access_document_upgrade(json_t *document); /* to version 2 */
+void access_document_write(const json_t *document, struct buf *text_out);
+
+json_t *access_hash_json(const struct access_hash *hash);
+bool access_hash_read(const char *text, struct access_hash *hash_out);
+
+/* Borrows from `auth`, which may be NULL.  `all` starts zeroed, and needs its fini in any case. */
+int access_users_read(const json_t *auth, struct access_users *all, struct dkv_error *err);
+void access_users_fini(struct access_users *all);
 
 /* Reads one token of the document, and borrows from json.  The rules go into `rules`, which has
  * room for ACCESS_RULES_MAX. */

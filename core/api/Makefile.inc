@@ -27,7 +27,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/restore.c \
     core/api/native/snapshot.h core/api/native/snapshot.c \
     core/api/native/stats.h core/api/native/stats.c \
-    core/api/native/tokens.c \
+    core/api/native/tokens.c core/api/native/users.c \
     core/api/native/txn.c \
     core/api/native/txn_body.h core/api/native/txn_body.c \
     core/api/native/watch.c
@@ -48,6 +48,7 @@ libdkvcore_a_SOURCES += \
 EXTRA_DIST += core/api/embed.sh
 
 openapi_parts = core/api/openapi/common.json core/api/openapi/keys.json core/api/openapi/leases.json \
+    core/api/openapi/users.json \
     core/api/openapi/cluster.json core/api/openapi/access.json core/api/openapi/monitoring.json \
     core/api/openapi/static.json core/api/openapi/schemas.json core/api/openapi/status_schemas.json
 EXTRA_DIST += $(openapi_parts)

@@ -73,6 +73,28 @@ enum status_reach {
     X(SERVICE_ETOKENS_BEHIND, TO_ALL)   /* The same, but this node may lack some tokens. */        \
     X(SERVICE_EFORBIDDEN, TO_ALL)       /* The token lacks a right: see op->denial. */             \
                                                                                                    \
+    /* A login, or a change of users and roles, is refused; api/rest/auth.c has the texts. */      \
+    X(ACCESS_EUSER_EMPTY, TO_NATIVE | TO_ETCD)                                                     \
+    X(ACCESS_EROLE_EMPTY, TO_NATIVE | TO_ETCD)                                                     \
+    X(ACCESS_ENAME, TO_NATIVE | TO_ETCD)                                                           \
+    X(ACCESS_EPASSWORD_TOO_LONG, TO_NATIVE | TO_ETCD)                                              \
+    X(ACCESS_ERANGE, TO_NATIVE | TO_ETCD)                                                          \
+    X(ACCESS_EUSER_EXISTS, TO_NATIVE | TO_ETCD)                                                    \
+    X(ACCESS_EROLE_EXISTS, TO_NATIVE | TO_ETCD)                                                    \
+    X(ACCESS_ENO_USER, TO_NATIVE | TO_ETCD)                                                        \
+    X(ACCESS_ENO_ROLE, TO_NATIVE | TO_ETCD)                                                        \
+    X(ACCESS_EROLE_NOT_GRANTED, TO_NATIVE | TO_ETCD)                                               \
+    X(ACCESS_ENO_PERMISSION, TO_NATIVE | TO_ETCD)                                                  \
+    X(ACCESS_ENO_ROOT_USER, TO_NATIVE | TO_ETCD)                                                   \
+    X(ACCESS_ENO_ROOT_ROLE, TO_NATIVE | TO_ETCD)                                                   \
+    X(ACCESS_EROOT_NEEDED, TO_NATIVE | TO_ETCD)                                                    \
+    X(SERVICE_EUSERS_GUARDED, TO_NATIVE | TO_ETCD)                                                 \
+    X(SERVICE_EAUTH_OFF, TO_NATIVE | TO_ETCD)                                                      \
+    X(SERVICE_ELOGIN, TO_NATIVE | TO_ETCD)                                                         \
+    X(SERVICE_ECERTIFICATE_ONLY, TO_NATIVE | TO_ETCD)                                              \
+    X(SERVICE_EPASSWORDS_BUSY, TO_NATIVE | TO_ETCD)                                                \
+    X(SERVICE_ENO_BCRYPT, TO_NATIVE | TO_ETCD)                                                     \
+                                                                                                   \
     /* The revision cannot be read. */                                                             \
     X(HISTORY_ECOMPACTED, TO_ALL)           /* It is below the floor. */                           \
     X(HISTORY_EREPLACED, TO_ALL)          /* A snapshot replaces the content, or did meanwhile. */ \
@@ -90,7 +112,7 @@ enum status_reach {
     X(SERVICE_ETOO_DEEP, TO_NATIVE | TO_ETCD)     /* See KV_TXN_DEPTH_MAX. */                      \
     X(SERVICE_EVALUE_GIVEN, TO_ETCD)              /* It conflicts with KV_PUT_IGNORE_VALUE. */     \
     X(SERVICE_ELEASE_GIVEN, TO_ETCD)              /* It conflicts with KV_PUT_IGNORE_LEASE. */     \
-    X(SERVICE_ETOKENS_TOO_LARGE, TO_NATIVE)       /* See service_tokens_max. */                    \
+    X(SERVICE_ETOKENS_TOO_LARGE, TO_NATIVE | TO_ETCD) /* See service_tokens_max. */                \
     X(SERVICE_EANSWER_TOO_LARGE, TO_NATIVE)       /* See service_txn.on_progress. */               \
                                                                                                    \
     /* The state does not allow it: these are the refusals of enum kv_txn_outcome. */              \
@@ -123,8 +145,7 @@ enum status_reach {
     X(ETCD_EPAST_IN_WRITE, TO_ETCD)                                                                \
     X(ETCD_ESTREAM_ORDER, TO_ETCD)                                                                 \
     X(ETCD_ESTREAM_FILTER, TO_ETCD)                                                                \
-    X(ETCD_EAUTH_OFF, TO_ETCD)                                                                     \
-    X(ETCD_EAUTH_FAILED, TO_ETCD)                                                                  \
+    X(ETCD_ENO_PERMISSION, TO_ETCD)                                                                \
     X(ETCD_ENO_USER, TO_ETCD)                                                                      \
     X(ETCD_EBAD_TRANSFEREE, TO_ETCD)                                                               \
     X(ETCD_ESLOW_REQUEST, TO_ETCD)                                                                 \

@@ -546,5 +546,6 @@ void http__conn_free(struct http_conn *conn)
     evbuffer_drain(out, evbuffer_get_length(out));
     bufferevent_free(conn->bev);
     free(conn->identity);
+    free(conn->common_name);
     free(conn);
 }

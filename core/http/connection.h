@@ -120,6 +120,7 @@ struct http_conn {
     struct http_source *source; /* NULL: not counted per address */
     char peer[ADDRESS_TEXT_SIZE];
     char *identity; /* whom the client's certificate names; NULL: nobody */
+    char *common_name;
 };
 
 /* connection.c */

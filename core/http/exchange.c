@@ -250,6 +250,11 @@ const char *http_request_peer(const struct http_request *req)
     return ex->conn == NULL ? "" : ex->conn->peer;
 }
 
+const char *http_request_common_name(const struct http_request *req)
+{
+    return exchange_of(req)->conn == NULL ? NULL : exchange_of(req)->conn->common_name;
+}
+
 const char *http_request_identity(const struct http_request *req)
 {
     const struct exchange *ex = exchange_of(req);

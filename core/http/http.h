@@ -112,6 +112,8 @@ bool http_request_is_half_closed(const struct http_request *req);
 const char *http_request_peer(const struct http_request *req);
 /* The name in the client's certificate, which the client has proved; "" without one. */
 const char *http_request_identity(const struct http_request *req);
+/* The CN of that certificate; NULL if the transport has given none. */
+const char *http_request_common_name(const struct http_request *req);
 const char *http_method_text(enum http_method method);
 
 /* Percent-decodes a part of a path once, bytes as they come.  out has room for part.len bytes and
@@ -224,6 +226,7 @@ void http_tunnel_bind(struct http_tunnel *tunnel, const struct http_tunnel_ops *
 /* As http_request_peer and http_request_identity. */
 const char *http_tunnel_peer(const struct http_tunnel *tunnel);
 const char *http_tunnel_identity(const struct http_tunnel *tunnel);
+const char *http_tunnel_common_name(const struct http_tunnel *tunnel);
 /* From the read callback: ends the turn of the loop after it, if turn_max_us has passed. */
 void http_tunnel_pace(struct http_tunnel *tunnel);
 /* Writes the output as far as the socket takes it, and never calls back.  If some is left, the loop
@@ -250,7 +253,8 @@ struct http_transport {
     int (*end)(void *ctx, struct bufferevent *bev);
     /* Whom the client's certificate names, as it is judged now; "" if there is none, or it has no name.  False
      * if it is not good any more.  NULL: there never is one. */
-    bool (*identify)(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX]);
+    bool (*identify)(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
+                     char common_name_out[HTTP_IDENTITY_MAX]);
     /* Why a connection has failed, for the log; first thing after that.  NULL: nobody can say. */
     void (*explain)(void *ctx, struct bufferevent *bev, struct dkv_error *why_out);
     bool is_encrypted; /* only who speaks plain HTTP gets an answer in the clear: a refusal */

@@ -10,16 +10,18 @@
 void http__conn_identify(struct http_conn *conn)
 {
     const struct http_transport *transport = conn->transport;
-    char name[HTTP_IDENTITY_MAX] = "";
+    char name[HTTP_IDENTITY_MAX] = "", common_name[HTTP_IDENTITY_MAX] = "";
     bool is_lost;
 
     conn->proved_us = conn->server->now_us;
     if (transport->identify == NULL)
         return;
-    is_lost = !transport->identify(transport->ctx, conn->bev, name) ||
+    is_lost = !transport->identify(transport->ctx, conn->bev, name, common_name) ||
               (conn->identity != NULL && strcmp(conn->identity, name) != 0);
     if (conn->identity == NULL && name[0] != '\0')
         conn->identity = xstrdup(name);
+    if (conn->common_name == NULL && common_name[0] != '\0')
+        conn->common_name = xstrdup(common_name);
     if (is_lost) {
         http__conn_tell_failed(conn);
         http__conn_kill(conn);

@@ -74,6 +74,11 @@ const char *http_tunnel_peer(const struct http_tunnel *tunnel)
     return conn_of(tunnel)->peer;
 }
 
+const char *http_tunnel_common_name(const struct http_tunnel *tunnel)
+{
+    return conn_of(tunnel)->common_name;
+}
+
 const char *http_tunnel_identity(const struct http_tunnel *tunnel)
 {
     const char *identity = conn_of(tunnel)->identity;

@@ -73,6 +73,14 @@ void kv_command_require_version_4(struct blob *command)
     command->bytes[0] = KV_COMMAND_VERSION_4;
 }
 
+/* core/access writes the version first, and without spaces. */
+bool kv_tokens_need_version_4(struct dkv_slice document)
+{
+    static const char start[] = "{\"version\":2,";
+
+    return document.len >= strlen(start) && memcmp(document.data, start, strlen(start)) == 0;
+}
+
 unsigned kv_command_version(const void *data, size_t len)
 {
     return len == 0 ? 0 : *(const uint8_t *)data;

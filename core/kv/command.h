@@ -92,6 +92,8 @@ struct blob *kv_command_encode_compact(uint64_t revision);
 /* Makes an encoded command one of version 4.  A leader refuses it with DKV_ENOTSUP until all members
  * read that.  Once it is applied, release 0.3 can neither join nor open the data. */
 void kv_command_require_version_4(struct blob *command);
+/* Whether this value of KV_KEY_TOKENS is a document that release 0.3 cannot read. */
+bool kv_tokens_need_version_4(struct dkv_slice document);
 
 /* The op of a command with a payload, without validation; 0 for all others. */
 static inline unsigned kv_command_peek_op(const void *data, size_t len)

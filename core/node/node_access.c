@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "datadir/auth_mark.h"
 #include "node/first_token.h"
 #include "node/node_private.h"
 
@@ -17,6 +18,7 @@ struct node_access {
     uint64_t ask_us;
     uint64_t lacks, lacks_us; /* a revision of another node's tokens, and since when */
     bool is_asking, is_whole;
+    struct auth_mark mark;
 };
 
 static struct conf *conf_in_force(const struct node *n)
@@ -45,7 +47,8 @@ static const char *find_open(const struct node *n, const struct conf_address_lis
 
     while (i < listen->count && address_is_local_text(listen->items[i].host))
         i++;
-    if (i == listen->count || asks_for_tokens(n) || asks_for_certificates(n, transport))
+    if (i == listen->count || asks_for_tokens(n) || n->access->mark.is_set ||
+        asks_for_certificates(n, transport))
         return NULL;
     return listen->items[i].text;
 }
@@ -93,8 +96,11 @@ int node__open_access(struct node *n, struct dkv_error *err)
 
     n->access = xcalloc(1, sizeof(*n->access));
     n->access->node = n;
+    auth_mark_read(&n->access->mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
     if (!n->life->is_first)
         return DKV_OK;
+    if (n->access->mark.is_set)
+        access_board_presume_enabled(n->life->access);
     has_first = first_token_read(n->conf, &hash);
     if (conf_failed(n->conf))
         return dkv_error_set(err, DKV_EINVAL,
@@ -198,6 +204,9 @@ static void compare_with_others(struct node *n)
 void node__watch_access(struct node *n)
 {
     compare_with_others(n);
+    if (n->access->is_whole)
+        auth_mark_store(&n->access->mark, daemon_env_base(n->env),
+                        access_board_is_enabled(n->life->access));
     if (n->access->is_whole || n->access->is_asking || n->stop != NODE_RUNNING ||
         clock_now_us() < n->access->ask_us)
         return;

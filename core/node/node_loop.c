@@ -214,6 +214,8 @@ static void arm_timer(struct node *n, uint64_t deadline_us)
 static void turn_replica(struct node *n)
 {
     replica_set_tokens_revision(n->replica, access_board_revision(n->life->access));
+    replica_set_auth(n->replica, access_board_has_users(n->life->access),
+                     access_board_is_enabled(n->life->access));
     replica_turn(n->replica);
 }
 

@@ -221,6 +221,8 @@ bool replica_admits_version(const struct replica *replica, unsigned entry_versio
  * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other.
  * At each turn the table must be at least as new as the entries that are applied. */
 void replica_set_tokens_revision(struct replica *replica, uint64_t revision);
+/* What that table says.  After `auth enable` a leader refuses REQUEST_ANONYMOUS. */
+void replica_set_auth(struct replica *replica, bool has_users, bool is_enabled);
 /* The highest that another member has said; 0: none has. */
 uint64_t replica_newest_tokens_revision(const struct replica *replica);
 

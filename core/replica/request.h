@@ -24,6 +24,9 @@ struct blob;
 #define MEMBER_VERSION_MAX 32
 #define BACKUP_PATH_MAX    512
 
+/* In place of a tokens_revision: an open node has let the request in without authentication. */
+#define REQUEST_ANONYMOUS UINT64_MAX
+
 enum request_kind {
     REQUEST_WRITE,
     REQUEST_BARRIER,

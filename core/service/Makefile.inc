@@ -21,6 +21,10 @@ libdkvcore_a_SOURCES += \
     core/service/read_key.c core/service/read_range.c \
     core/service/revisions.h core/service/revisions.c \
     core/service/reads.h core/service/reads.c \
+    core/service/lease_share.h core/service/lease_share.c \
+    core/service/passwords.h core/service/passwords.c \
+    core/service/users.h core/service/users.c \
+    core/service/login.c \
     core/service/rights.h core/service/rights.c \
     core/service/service.h core/service/service.c
 libdkvcore_a_SOURCES += core/service/archive.h core/service/archive.c

@@ -7,12 +7,23 @@
 #define SERVICE_BACKEND_H
 
 #include "access/guard.h"
+#include "access/password.h"
 #include "kv/reader.h"
 #include "replica/request.h"
 
 struct node_stats;
 struct history;
 struct service_backend;
+
+/* One call of access_password_derive. */
+struct service_hash {
+    struct {
+        char password[ACCESS_PASSWORD_MAX + 1], salt[ACCESS_SALT_LEN + 1];
+    } input;
+    bool is_derived;
+    char secret[ACCESS_SECRET_LEN + 1];
+    void (*done)(struct service_hash *hash);
+};
 
 struct service_backend_ops {
     void (*ask)(struct service_backend *backend, struct request *request);
@@ -38,6 +49,8 @@ struct service_backend {
     void (*sweep_wanted)(struct service_backend *backend);
     /* When the certificate that clients see expires, in seconds since 1970; 0: there is none. */
     int64_t (*certificate_expires)(struct service_backend *backend);
+    /* Runs it on another thread, one at a time.  False: there is no such thread.  May be NULL. */
+    bool (*hash)(struct service_backend *backend, struct service_hash *hash);
     struct access_guard *guard; /* of this thread */
     uint32_t key_max;           /* bytes; the cluster's limits */
     uint32_t value_max;

@@ -25,7 +25,8 @@ static bool is_stopping(const struct service *service)
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
     struct service_backend *backend = op->service->backend;
-    int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, NEEDS_ADMIN_OF_ALL);
+    enum needs needs = step == BACKUP_READ ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
+    int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
 
     backup->request.why[0] = '\0';
     /* A replica that stops may not answer any more, and ends its sessions by itself. */

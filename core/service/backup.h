@@ -1,7 +1,8 @@
 /* Backup and restore of the whole content, piece by piece (replica/request_backup.h).
  *
  * The operations follow the contract of op.h, on the thread of the service. The op was admitted with
- * NEEDS_ADMIN_OF_ALL, and is admitted again for each piece, so a revoked token ends a transfer. */
+ * NEEDS_BACKUP to save or NEEDS_ADMIN_OF_ALL to restore.
+ * It is admitted again for each piece, so a revoked token ends a transfer. */
 #ifndef SERVICE_BACKUP_H
 #define SERVICE_BACKUP_H
 

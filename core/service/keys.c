@@ -111,6 +111,9 @@ static void propose(struct service_op *op, const struct kv_command *command)
                                                 .tokens_revision = op->tokens_revision,
                                                 .done = on_written}};
     op->write.command = kv_command_encode(command);
+    if (op->write.command != NULL && kv_key_is_own(command->key) &&
+        kv_tokens_need_version_4(command->value))
+        kv_command_require_version_4(op->write.command);
     if (op->write.command == NULL)
         service__finish(op, DKV_ENOMEM);
     else
@@ -134,10 +137,8 @@ void service_write(struct service_op *op, const struct kv_command *command, serv
 
 size_t service_tokens_max(const struct service *service)
 {
-    /* The table is parsed on the thread that applies writes. */
-    const size_t parsed_max = 512 << 10;
-
-    return service_value_max(service) < parsed_max ? service_value_max(service) : parsed_max;
+    return service_value_max(service) < ACCESS_DOCUMENT_MAX ? service_value_max(service)
+                                                            : ACCESS_DOCUMENT_MAX;
 }
 
 void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
@@ -150,7 +151,7 @@ void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_
                                        .key = {KV_KEY_TOKENS, sizeof(KV_KEY_TOKENS) - 1},
                                        .value = text};
 
-    dkv_assert(op->is_write && (op->rights & ACCESS_ADMIN) != 0);
+    dkv_assert(op->is_write && (op->is_free || (op->rights & ACCESS_ADMIN) != 0));
     service__begin(op, done);
     if (is_revocation || text.len <= service_tokens_max(op->service))
         propose(op, &command);

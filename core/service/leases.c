@@ -1,5 +1,6 @@
 #include "service/leases.h"
 
+#include "service/lease_share.h"
 #include "service/lock_lease.h"
 #include "service/private.h"
 #include "service/rights.h"
@@ -74,8 +75,9 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
         return DKV_ECORRUPT;
     if (lock_lease_is_internal(&stored))
         return SERVICE_ENOT_OWNER;
-    lease->is_foreign =
-        !kv_lease_allows(stored.owner, service_caller_name(op), service_is_admin_of_all(op));
+    lease->is_shared = lease_share_covers(op, stored.owner);
+    lease->is_foreign = lease->is_shared || !kv_lease_allows(stored.owner, service_caller_name(op),
+                                                             service_is_admin_of_all(op));
     if (lease->is_foreign && !lease->is_public)
         return SERVICE_ENOT_OWNER;
     lease->id = stored.id;
@@ -177,13 +179,30 @@ static void on_owners_readable(struct service_op *op, int status)
     check_owners(lease);
 }
 
+static void on_keys_checked(struct service_op *op, int status)
+{
+    struct service_lease *lease = op->compound;
+
+    if (status == DKV_OK || status == SERVICE_ENOT_OWNER)
+        lease->renewals[lease->checked++].status = status;
+    else
+        lease->status = status;
+    if (!lease->is_checking)
+        check_owners(lease);
+}
+
 /* An owner never changes, so the local record may allow a renewal.  To refuse one takes a barrier,
  * because this node may not have applied the grant yet.  DKV_PENDING asks for it. */
 static void on_owner_read(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
 
+    lease->is_shared = false;
     status = take_read(lease, status);
+    if (lease->is_shared && lease->has_barrier) {
+        lease_share_check_keys(op, &lease->txn.share, lease->id, ACCESS_WRITE, on_keys_checked);
+        return;
+    }
     if (status != DKV_OK && status != SERVICE_ENO_LEASE && status != SERVICE_ENOT_OWNER)
         lease->status = status;
     else if (status != DKV_OK && !lease->has_barrier)
@@ -262,7 +281,8 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
     lease->status = kv_attachment_decode(key, record->value, &attachment) == DKV_OK
                         ? service_refresh_caller(lease->op)
                         : DKV_ECORRUPT;
-    if (lease->status == DKV_OK && lease->is_foreign &&
+    if (lease->status == DKV_OK &&
+        (lease->is_foreign || (lease->is_public && lease_share_applies(lease->op))) &&
         !service_allows_range(lease->op, ACCESS_READ,
                               &(struct kv_range){.kind = KV_RANGE_KEY, .key = attachment.key}))
         lease->status = SERVICE_ENOT_OWNER;
@@ -325,12 +345,22 @@ static bool on_listed(struct service_range *range, struct dkv_slice key,
     return true;
 }
 
-static void on_list_readable(struct service_op *op, int status)
+static void on_list_allowed(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
 
     if (pass_barrier(lease, status))
         service_read_range(op, &lease->range, on_range);
+}
+
+static void on_list_readable(struct service_op *op, int status)
+{
+    struct service_lease *lease = op->compound;
+
+    if (status == DKV_OK && lease->is_public && lease_share_applies(op))
+        lease_share_check_keys(op, &lease->txn.share, 0, ACCESS_READ, on_list_allowed);
+    else
+        on_list_allowed(op, status);
 }
 
 void service_lease_list(struct service_op *op, struct service_lease *lease, service_done_fn *done)

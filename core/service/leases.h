@@ -33,7 +33,7 @@ struct service_lease {
      * The key is borrowed.  Keys count only if the status is DKV_OK. */
     void (*key)(struct service_lease *lease, struct dkv_slice key);
     /* Read: any token may ask.  One that does not own the lease needs read on each attached key, if
-     * the keys are wanted. */
+     * the keys are wanted.  List: the caller gets all leases, and needs read on all their keys. */
     bool is_public;
 
     /* List: begins after `id`, and calls item() with the first four fields set. */
@@ -54,6 +54,7 @@ struct service_lease {
     uint8_t own_key[KV_LEASE_KEY_BYTES];
     uint64_t clock_ms; /* of the barrier */
     uint64_t count;
+    bool is_shared;  /* See lease_share_covers. */
     bool is_foreign; /* The caller neither owns the lease nor has admin on all keys. */
     int status;      /* that has ended the range, or the reads of owners */
 };

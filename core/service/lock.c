@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/codec.h"
+#include "service/lease_share.h"
 #include "service/rights.h"
 
 enum attempt {
@@ -220,6 +221,9 @@ static int check_owner(const struct service_lock *lock)
         status = kv_lease_decode(key, op->record->value, &lease);
     if (status != DKV_OK)
         return status;
+    /* The transaction has checked the keys of such a lease. */
+    if (lease_share_covers(op, lease.owner))
+        return DKV_OK;
     return kv_lease_allows(lease.owner, service_caller_name(op), service_is_admin_of_all(op))
                ? DKV_OK
                : SERVICE_ENOT_OWNER;

@@ -35,6 +35,7 @@ struct service_credentials {
     enum service_credentials_kind kind;
     struct dkv_slice secret; /* for TOKEN; empty for MALFORMED */
     const char *certificate; /* the verified name for CERTIFICATE; "" for NONE */
+    const char *common_name; /* of that certificate; NULL if the transport does not say */
 };
 
 /* What the service asks a front end about a request.  It asks again each time, because the
@@ -61,6 +62,7 @@ struct service_denial {
     enum service_denial_reason reason;
     enum access_right right;
     struct dkv_slice subject; /* borrowed from the arguments of the check */
+    bool is_for_user;
 };
 
 /* The service's own, for the operations of revisions.h. */

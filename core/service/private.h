@@ -28,6 +28,9 @@ struct service {
     struct service_listener awaiting_listener;
     struct watchers *watchers;       /* NULL until the first watch */
     struct lock_queues *lock_queues; /* NULL until a request waits for a lock */
+    struct passwords *passwords;     /* NULL until the first is hashed */
+    struct list edits;               /* of users and roles, which wait while is_editing */
+    bool is_editing;
     bool is_draining;
     size_t probes_waiting;
     int probe_status; /* of the newest probe, which ended at probe_us */
@@ -76,6 +79,9 @@ void service__cancel_waits(struct service *service);
 /* Repeats the checks after a wait, if the tokens have changed.  That refuses a revoked token even
  * if this node had not heard of the revocation when the request came. */
 int service__reauthorize(struct service_op *op);
+
+/* Starts the next change of users, or cancels all if the node is stopping. */
+void users__run_edits(struct service *service);
 
 /* watch.c, lock_queue.c */
 void watch__turn(struct service *service);

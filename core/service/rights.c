@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "access/users.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/refusals.h"
@@ -24,10 +25,15 @@ static struct access_guard *guard_of(const struct service_op *op)
 static const struct access_token *find_caller_at(const struct service_op *op, int64_t now_s)
 {
     struct service_credentials shown = op->front_end->credentials(op);
+    const struct access_token *token;
 
-    return shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_MALFORMED
-               ? access_guard_by_secret(guard_of(op), shown.secret, now_s)
-               : access_guard_by_certificate(guard_of(op), shown.certificate, now_s);
+    if (shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_MALFORMED)
+        return access_guard_by_secret(guard_of(op), shown.secret, now_s);
+    token = access_guard_by_certificate(guard_of(op), shown.certificate, now_s);
+    if (token != NULL)
+        return token;
+    return access_guard_by_user(guard_of(op),
+                                shown.common_name != NULL ? shown.common_name : shown.certificate);
 }
 
 static void find_caller(struct service_op *op)
@@ -42,10 +48,45 @@ static bool is_open(const struct access_guard *guard, enum needs needs)
            (needs != NEEDS_ADMIN && needs != NEEDS_UNSAID && !access_guard_is_on(guard));
 }
 
+static bool is_closed_by_table(const struct access_guard *guard)
+{
+    return access_guard_is_on(guard) && !access_guard_is_on_by_mode(guard);
+}
+
 static bool suffices(const struct access_token *caller, enum needs needs)
 {
     return caller != NULL && needs != NEEDS_UNSAID &&
            (needs == NEEDS_TOKEN || (caller->rights & rights_of[needs]) != 0);
+}
+
+/* --- what --- */
+
+/* One rule allows what all keys of the range begin with, and no rule denies any of them.  A rule
+ * that denies the first key is either about that beginning or a longer part of the key. */
+static bool allows_between(const struct access_token *token, enum access_right right,
+                           const struct kv_range *range)
+{
+    for (size_t i = 0; i < token->rules_count; i++) {
+        const struct access_rule *rule = &token->rules[i];
+
+        if (rule->right == right && !rule->allows && kv_range_contains(range, rule->prefix))
+            return false;
+    }
+    return access_rules_allow(token->rules, token->rules_count, right, range->key) &&
+           access_rules_allow(token->rules, token->rules_count, right, kv_range_prefix(range));
+}
+
+static bool allows(const struct access_token *token, enum access_right right,
+                   const struct kv_range *range)
+{
+    /* Of the users, only those with the role root have rules. */
+    if (token->user != NULL && token->rules_count == 0)
+        return access_roles_allow(token->user->roles, token->user->roles_count, right, range);
+    if (range->kind == KV_RANGE_KEY)
+        return access_rules_allow(token->rules, token->rules_count, right, range->key);
+    if (range->kind == KV_RANGE_PREFIX)
+        return access_rules_allow_all(token->rules, token->rules_count, right, range->key);
+    return allows_between(token, right, range);
 }
 
 /* --- refusals --- */
@@ -78,6 +119,9 @@ static int refuse_caller(const struct service_op *op)
     if ((shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_CERTIFICATE) &&
         access_guard_may_lack(guard_of(op)))
         return SERVICE_ETOKENS_BEHIND;
+    /* It may also have missed `auth disable`. */
+    if (access_guard_may_lack(guard_of(op)) && is_closed_by_table(guard_of(op)))
+        return SERVICE_ETOKENS_BEHIND;
     tell_unknown(op, &shown);
     return SERVICE_EUNAUTHENTICATED;
 }
@@ -91,7 +135,7 @@ static int refuse_right(struct service_op *op, enum service_denial_reason reason
     snprintf(why, sizeof(why), "its token %s lacks the right %s", op->caller->name,
              access_right_text(right));
     refusals_tell(REFUSED_RIGHT, op->front_end->peer(op), why);
-    op->denial = (struct service_denial){reason, right, subject};
+    op->denial = (struct service_denial){reason, right, subject, op->caller->user != NULL};
     return SERVICE_EFORBIDDEN;
 }
 
@@ -115,11 +159,16 @@ int service_admit(struct service_op *op, enum needs needs)
     op->is_free = is_open(guard_of(op), needs);
     if (op->is_free) {
         op->rights = needs == NEEDS_NOTHING ? 0 : ACCESS_ALL & ~(unsigned)ACCESS_ADMIN;
+        op->tokens_revision = REQUEST_ANONYMOUS;
         return DKV_OK;
     }
     find_caller(op);
-    if (op->caller == NULL)
+    /* On an open node anybody may have added the user. */
+    if (op->caller == NULL || (op->caller->user != NULL && !access_guard_is_on(guard_of(op))))
         return refuse_caller(op);
+    if (needs == NEEDS_BACKUP)
+        return service_authorize_prefix(
+            op, (op->caller->rights & ACCESS_BACKUP) != 0 ? ACCESS_BACKUP : ACCESS_ADMIN, all_keys);
     if (needs == NEEDS_ADMIN_OF_ALL)
         return service_authorize_prefix(op, ACCESS_ADMIN, all_keys);
     if (needs == NEEDS_LEASES)
@@ -131,31 +180,6 @@ int service_admit(struct service_op *op, enum needs needs)
     if (needs == NEEDS_UNSAID)
         return refuse_unlogged(op, DENIED_TO_ALL);
     return refuse_right(op, DENIED_ANY_KEY, rights_of[needs], all_keys);
-}
-
-static bool has_name(const struct access_token *token, struct dkv_slice name)
-{
-    const char *own = access_guard_is_first(token) ? "root" : token->name;
-
-    return name.len > 0 && name.len == strlen(own) && memcmp(name.data, own, name.len) == 0;
-}
-
-int service_authenticate(struct service_op *op, struct dkv_slice name)
-{
-    const struct access_token *token = NULL;
-    char why[200];
-
-    (void)access_guard_refresh(guard_of(op));
-    if (op->front_end->credentials(op).kind != CREDENTIALS_CERTIFICATE)
-        token = find_caller_at(op, clock_wall_s());
-    if (token == NULL)
-        return refuse_caller(op);
-    if (has_name(token, name))
-        return DKV_OK;
-    /* The name stays out of the log, because it may be a password in the wrong field. */
-    (void)snprintf(why, sizeof(why), "its user name is not that of its token %s", token->name);
-    refusals_tell(REFUSED_TOKEN, op->front_end->peer(op), why);
-    return SERVICE_EUNAUTHENTICATED;
 }
 
 /* What the guard gave is gone once it has looked at the board again, which another request may have asked for. */
@@ -171,6 +195,19 @@ static bool has_caller(struct service_op *op)
     return op->caller != NULL;
 }
 
+/* A node may hear of `auth enable` long after the others, so a request whose keys it has not checked
+ * must be sent again. */
+static int check_late_caller(const struct service_op *op)
+{
+    const struct access_token *caller = find_caller_at(op, clock_wall_s());
+
+    if (caller == NULL)
+        return refuse_caller(op);
+    return is_closed_by_table(guard_of(op)) && caller->rules != access_root_rules
+               ? SERVICE_ETOKENS_BEHIND
+               : DKV_OK;
+}
+
 /* For a request that has waited: its token may have expired or changed, or access.mode may have
  * been turned on.  The last case lets the holder of any valid token finish this one request. */
 int service_refresh_caller(struct service_op *op)
@@ -179,8 +216,7 @@ int service_refresh_caller(struct service_op *op)
     if (op->is_free) {
         bool needs_token = op->rights != 0 && access_guard_is_on(guard_of(op));
 
-        return needs_token && find_caller_at(op, clock_wall_s()) == NULL ? refuse_caller(op)
-                                                                         : DKV_OK;
+        return needs_token ? check_late_caller(op) : DKV_OK;
     }
     if (has_caller(op) && op->caller->expires_s != 0 && op->caller->expires_s <= clock_wall_s()) {
         op->caller = NULL;
@@ -203,7 +239,7 @@ int service_authorize(struct service_op *op, enum access_right right, struct dkv
         return DKV_OK;
     if (!has_caller(op))
         return refuse_caller(op);
-    if (!access_rules_allow(op->caller->rules, op->caller->rules_count, right, key))
+    if (!allows(op->caller, right, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key}))
         return refuse_right(op, DENIED_KEY, right, key);
     return grant(op, right, key);
 }
@@ -215,7 +251,7 @@ int service_authorize_prefix(struct service_op *op, enum access_right right,
         return DKV_OK;
     if (!has_caller(op))
         return refuse_caller(op);
-    if (!access_rules_allow_all(op->caller->rules, op->caller->rules_count, right, prefix))
+    if (!allows(op->caller, right, &(struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix}))
         return refuse_right(op, DENIED_PREFIX, right, prefix);
     return grant(op, right, prefix);
 }
@@ -247,7 +283,7 @@ bool service_may_write_now(struct service_op *op, struct dkv_slice key)
     op->caller_version = access_guard_refresh(guard_of(op));
     find_caller(op);
     return op->caller != NULL &&
-           access_rules_allow(op->caller->rules, op->caller->rules_count, ACCESS_WRITE, key);
+           allows(op->caller, ACCESS_WRITE, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key});
 }
 
 /* --- transactions and leases --- */
@@ -258,34 +294,15 @@ static const struct access_token *current_caller(const struct service_op *op)
     return op->caller;
 }
 
-/* One rule allows what all keys of the range begin with, and no rule denies any of them.  A rule
- * that denies the first key is either about that beginning or a longer part of the key. */
-static bool allows_between(const struct access_token *token, enum access_right right,
-                           const struct kv_range *range)
-{
-    for (size_t i = 0; i < token->rules_count; i++) {
-        const struct access_rule *rule = &token->rules[i];
-
-        if (rule->right == right && !rule->allows && kv_range_contains(range, rule->prefix))
-            return false;
-    }
-    return access_rules_allow(token->rules, token->rules_count, right, range->key) &&
-           access_rules_allow(token->rules, token->rules_count, right, kv_range_prefix(range));
-}
-
 bool service_allows_range(const struct service_op *op, enum access_right right,
                           const struct kv_range *range)
 {
-    const struct access_token *caller;
+    return op->is_free || allows(current_caller(op), right, range);
+}
 
-    if (op->is_free)
-        return true;
-    caller = current_caller(op);
-    if (range->kind == KV_RANGE_KEY)
-        return access_rules_allow(caller->rules, caller->rules_count, right, range->key);
-    if (range->kind == KV_RANGE_PREFIX)
-        return access_rules_allow_all(caller->rules, caller->rules_count, right, range->key);
-    return allows_between(caller, right, range);
+const struct access_user *service_caller_user(const struct service_op *op)
+{
+    return op->is_free ? NULL : current_caller(op)->user;
 }
 
 int service_check_range(struct service_op *op, unsigned rights, const struct kv_range *range)
@@ -293,6 +310,9 @@ int service_check_range(struct service_op *op, unsigned rights, const struct kv_
     static const enum access_right each[] = {ACCESS_WRITE, ACCESS_READ, ACCESS_LIST};
 
     dkv_assert((rights & ACCESS_ADMIN) == 0);
+    /* As in etcd, a permission to write a range is enough to delete it. */
+    if ((rights & ACCESS_WRITE) != 0 && service_caller_user(op) != NULL)
+        rights &= ~(unsigned)ACCESS_LIST;
     for (size_t i = 0; i < sizeof(each) / sizeof(each[0]); i++) {
         if ((rights & each[i]) != 0 && !service_allows_range(op, each[i], range))
             return refuse_right(op, range->kind == KV_RANGE_KEY ? DENIED_KEY : DENIED_PREFIX,
@@ -303,7 +323,7 @@ int service_check_range(struct service_op *op, unsigned rights, const struct kv_
 
 int service_check_writer(struct service_op *op)
 {
-    if (op->is_free || suffices(current_caller(op), NEEDS_WRITE))
+    if (op->is_free || service_caller_user(op) != NULL || suffices(current_caller(op), NEEDS_WRITE))
         return DKV_OK;
     return refuse_right(op, DENIED_ANY_KEY, ACCESS_WRITE, (struct dkv_slice){"", 0});
 }
@@ -389,4 +409,9 @@ void service_refresh_tokens(struct service *service)
 bool service_requires_tokens(const struct service *service)
 {
     return access_guard_is_on(service->backend->guard);
+}
+
+bool service_requires_tokens_by_mode(const struct service *service)
+{
+    return access_guard_is_on_by_mode(service->backend->guard);
 }

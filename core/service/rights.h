@@ -20,17 +20,14 @@ enum needs {
     NEEDS_READ,  /* and so on: a token that has this right on some keys */
     NEEDS_WRITE,
     NEEDS_LIST,
-    NEEDS_LEASES,      /* write on some keys, or admin on all */
+    NEEDS_LEASES,      /* write on some keys, admin on all, or any user */
+    NEEDS_BACKUP,      /* that right, or admin on all keys */
     NEEDS_ADMIN,       /* also with access.mode = off */
     NEEDS_ADMIN_OF_ALL /* admin on all keys: it is about the whole cluster */
 };
 
 /* Authenticates the caller, and checks that they may make this kind of request at all. */
 int service_admit(struct service_op *op, enum needs needs);
-
-/* Checks a name and a password, which the op's credentials hold as a token's secret: that token must
- * have this name.  "root" names the token of access.token_file.  It grants the op nothing. */
-int service_authenticate(struct service_op *op, struct dkv_slice name);
 
 /* On one key, or on all that begin with a prefix.  For read and list the bytes are borrowed as long
  * as the op lives, because the check is repeated after a barrier. */
@@ -51,10 +48,12 @@ bool service_allows_range(const struct service_op *op, enum access_right right,
                           const struct kv_range *range);
 /* The same for each of a set of rights, with a refusal. */
 int service_check_range(struct service_op *op, unsigned rights, const struct kv_range *range);
-/* The right write on some key. */
+/* The right write on some key, which a user does not need. */
 int service_check_writer(struct service_op *op);
 /* That, or admin on all keys: what it takes to use a lease, besides owning it. */
 int service_check_lease_user(struct service_op *op);
+/* NULL for a token, and if no authentication is needed. */
+const struct access_user *service_caller_user(const struct service_op *op);
 /* True with access.mode = off too. */
 bool service_is_admin_of_all(const struct service_op *op);
 
@@ -76,6 +75,7 @@ void service_audit(const struct service_op *op, const char *action, const char *
 /* The tokens as of the last check or refresh on this thread, and valid until the next one. */
 const struct access_table *service_tokens(const struct service *service);
 void service_refresh_tokens(struct service *service);
-bool service_requires_tokens(const struct service *service); /* access.mode = token */
+bool service_requires_tokens(const struct service *service);         /* see access_guard_is_on */
+bool service_requires_tokens_by_mode(const struct service *service); /* access.mode = token */
 
 #endif

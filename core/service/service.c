@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "replica/stats.h"
+#include "service/passwords.h"
 #include "service/private.h"
 #include "service/watch.h"
 
@@ -19,6 +20,7 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->lists.ops);
     list_init(&service->listeners);
     list_init(&service->awaiting);
+    list_init(&service->edits);
     return service;
 }
 
@@ -28,6 +30,7 @@ void service_free(struct service **service)
         return;
     watch__free(*service);
     lock__free(*service);
+    passwords__free(*service);
     free(*service);
     *service = NULL;
 }
@@ -133,6 +136,8 @@ void service_cancel(struct service *service)
     do
         service_drain(service);
     while (service_watch_count(service) > 0);
+    passwords__cancel(service);
+    users__run_edits(service);
     service__cancel_waits(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);

@@ -1,6 +1,7 @@
 /* The course of a transaction: checks, the proposal or a read barrier, and the results.
  *
  * It runs several operations on the op in turn, and keeps the front end's done() meanwhile. */
+#include "service/lease_share.h"
 #include "service/rights.h"
 #include "service/txn_private.h"
 
@@ -152,6 +153,8 @@ static void begin_write(struct service_txn *t)
     t->txn.flags &= KV_TXN_PLAIN;
     if (service_is_admin_of_all(t->op))
         t->txn.flags |= KV_TXN_ADMIN;
+    if (lease_share_overrides_owner(t->share))
+        t->txn.flags |= KV_TXN_ADMIN;
     if (status == DKV_OK && t->idempotency_key.len > 0)
         status = txn__add_receipt(t);
     /* The name lives only until the tokens change. */
@@ -164,6 +167,19 @@ static void begin_write(struct service_txn *t)
         propose(t->op, command, on_written);
     else
         finish(t, status == DKV_ETOOBIG ? SERVICE_ETXN_TOO_LARGE : status);
+}
+
+/* The rights may have changed while leases were read. */
+static void on_leases_checked(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (status == DKV_OK && t->share != NULL)
+        status = txn__authorize(t);
+    if (status == DKV_OK)
+        begin_write(t);
+    else
+        finish(t, status);
 }
 
 /* --- a transaction that only reads --- */
@@ -201,6 +217,8 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
     }
     if (status != DKV_OK)
         finish(txn, status);
+    else if (op->is_write && lease_share_applies(op))
+        lease_share_check_txn(op, &txn->share, &txn->txn, on_leases_checked);
     else if (op->is_write)
         begin_write(txn);
     else
@@ -210,6 +228,7 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
 void service_txn_fini(struct service_txn *txn)
 {
     txn__free_reader(txn);
+    lease_share_free(&txn->share);
 }
 
 /* --- a range in steps --- */
@@ -269,6 +288,8 @@ void service_compact(struct service_op *op, uint64_t revision, service_done_fn *
     op->is_write = true;
     if (status == DKV_OK)
         status = service_check_range(op, ACCESS_WRITE, &all_keys);
+    if (status == DKV_OK && service_caller_user(op) != NULL)
+        status = service_authorize_prefix(op, ACCESS_ADMIN, all_keys.key);
     if (status == DKV_OK)
         propose(op, kv_command_encode_compact(revision), done);
     else

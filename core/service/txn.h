@@ -46,6 +46,7 @@ struct service_txn {
     struct service_op *op;
     service_done_fn *done;
     struct txn_reader *reader;
+    struct lease_share *share;
     uint32_t new_leases;
     bool has_receipt_name;
 };

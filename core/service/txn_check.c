@@ -116,6 +116,10 @@ static int authorize_condition(void *ctx, const struct kv_condition *condition)
     int status =
         service_check_range(t->op, listing(range) | (write_suffices ? 0 : ACCESS_READ), range);
 
+    /* etcd's users always need to read what they compare. */
+    if (status == DKV_OK && service_caller_user(t->op) != NULL &&
+        (t->txn.flags & KV_TXN_PLAIN) == 0)
+        status = service_check_range(t->op, ACCESS_READ, range);
     if (status != DKV_OK)
         t->bad_condition = condition;
     return status;

@@ -37,6 +37,9 @@ struct dkv_peer {
     char name[256];   /* peers: the node's name, as in cluster.peers; clients: whom the certificate
                          names; "" if none */
     char detail[124]; /* for the log: protocol and cipher; without DKV_PEER_VERIFIED, why */
+    /* Since ABI 1.2: the CN of a client's certificate, which names a user as in etcd.  If it is left
+     * empty, `name` does. */
+    char common_name[256];
 };
 
 /* Base of every instance: the first member of the plugin's own struct.  The plugin allocates it

@@ -112,7 +112,7 @@ need_package_lists() {
     fi
 }
 
-BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libzstd-dev libexpat1-dev libhiredis-dev libssl-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev"
+BUILD_PACKAGES="build-essential autoconf automake pkg-config|pkgconf libcrypt-dev libevent-dev libjansson-dev liblmdb-dev libxxhash-dev libzstd-dev libexpat1-dev libhiredis-dev libssl-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev"
 # shellcheck disable=SC2034
 DEMO_PACKAGES="$BUILD_PACKAGES curl"
 

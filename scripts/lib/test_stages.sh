@@ -150,7 +150,7 @@ stage_tidy() {
 # The tree has no autotools, so their output comes from here and must look up to date.
 build_on_trixie() {
     local tree=$work/trixie
-    debian_tree trixie "$tree" gcc libc6-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
+    debian_tree trixie "$tree" gcc libc6-dev libcrypt-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
         libxxhash-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev make pkgconf &&
         rm -rf "$tree/src" "$tree/build" && mkdir "$tree/src" "$tree/build" &&
         tar -c --exclude=./.git --exclude=./build --exclude=./build-demo --exclude="./${work##*/}" . |

@@ -80,6 +80,7 @@ EXTRA_DIST += tests/bench/steps.sh tests/bench/steps/main.py tests/bench/steps/m
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh tests/bench/dkvctl.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh tests/bench/growth.sh
+EXTRA_DIST += tests/bench/users.sh tests/bench/users.py
 EXTRA_DIST += tests/bench/backup.sh tests/bench/page.sh tests/bench/page.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh

@@ -106,8 +106,6 @@ def unimplemented(cluster):
     """other methods get status 12, with dkv's way where there is one"""
     for path, way in (("etcdserverpb.Cluster/MemberAdd", "dkvctl"), ("etcdserverpb.Cluster/MemberRemove", "dkvctl"),
                       ("etcdserverpb.Cluster/MemberUpdate", "dkv"), ("etcdserverpb.Cluster/MemberPromote", "dkvctl"),
-                      ("etcdserverpb.Auth/AuthEnable", "access.mode"), ("etcdserverpb.Auth/UserAdd", "token"),
-                      ("etcdserverpb.Auth/RoleAdd", "token"),
                       ("etcdserverpb.Maintenance/Downgrade", "dkv"),
                       ("no.Such/Thing", "")):
         try:

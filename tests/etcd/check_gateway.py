@@ -108,7 +108,7 @@ def bad_json(node):
 @check("gateway")
 def unknown_routes(node):
     """other methods of etcd get 501, other paths 404, and GET 405"""
-    for path in "/v3/cluster/member/add", "/v3/auth/user/add", "/v3/maintenance/downgrade":
+    for path in "/v3/cluster/member/add", "/v3/maintenance/downgrade":
         status, answer = post(node, path, {})
         equal((status, answer["code"]), (501, 12), path)
     with Gateway(node.address) as gateway:

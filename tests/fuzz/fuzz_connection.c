@@ -160,10 +160,12 @@ static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
     return DKV_PENDING;
 }
 
-static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX])
+static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
+                     char common_name_out[HTTP_IDENTITY_MAX])
 {
     const struct world *w = ctx;
 
+    common_name_out[0] = '\0';
     (void)bev;
     strcpy(name_out, w->mode & 16 ? "other" : "client");
     return (w->mode & 32) == 0;

@@ -26,7 +26,7 @@ static const char *const paths[CALL_METHODS] = {[CALL_RANGE] = "/etcdserverpb.KV
                                                 "/etcdserverpb.Auth/Authenticate",
                                                 "/etcdserverpb.Auth/AuthStatus",
                                                 "/grpc.health.v1.Health/Check",
-                                                "/etcdserverpb.Auth/UserAdd",
+                                                "/etcdserverpb.Cluster/MemberAdd",
                                                 "/unknown"};
 
 /* --- sending --- */

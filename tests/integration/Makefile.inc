@@ -75,10 +75,12 @@ EXTRA_DIST += tests/integration/etcd_restarts.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
+    tests/integration/users.sh \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
 endif
 EXTRA_DIST += tests/integration/to_etcd.py tests/etcd/way_back.sh
 EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
+    tests/integration/users.py tests/integration/users_lib.py tests/integration/users_0.4.backup \
     tests/integration/etcd_members.py
 
 if PLUGIN_ARCHIVE_S3

@@ -98,13 +98,20 @@ expect 2 'start an etcd on it' snapshot from-etcd etcd.db b
 ctl user add 'root:pass "word"'
 ctl user grant-role root root
 ctl user add guest:guest
+ctl role add shop
+ctl role grant-permission shop write shop/ --prefix
+ctl user grant-role guest shop
 ctl auth enable || give_up "etcd has users"
 echo 'pass "word"' >password
 expect 8 'name a user with --user' "${from[@]}" b
 DKVCTL_PASSWORD=wrong expect 8 'invalid user ID or password' "${from[@]}" b --user root
 DKVCTL_PASSWORD=guest expect 8 'must be able to read all keys' "${from[@]}" b --user guest
 expect 0 'Saved' "${from[@]}" b --user root --password-file password
-check "a warning says that users are dropped" grep -q 'users and roles are not copied' err
+is "a warning names the users that need a password" '  guest' "$(grep '^  ' err)"
+expect 0 '' snapshot restore --yes b
+expect 8 'log in with --user' count
+expect 0 '"has_password":false,"roles":["shop"' user list guest -o json --user root --password-file password
+expect 0 '"type":"write","prefix":"shop/"' role list -o json --user root --password-file password
 
 # --- certificates ---
 

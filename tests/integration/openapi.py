@@ -14,7 +14,8 @@ METHODS = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"}
 NOT_NATIVE = {"*", "/key", "/join", "/status"}
 COMMON_HEADERS = {"date", "cache-control", "x-content-type-options", "content-type", "content-length", "connection",
                   "transfer-encoding", "content-security-policy", "x-frame-options", "referrer-policy"}
-EXAMPLES = {"key": "absent", "id": "00000000000000ff", "name": "absent", "check": "raft_loop", "file": "index.html"}
+EXAMPLES = {"key": "absent", "id": "00000000000000ff", "name": "absent", "check": "raft_loop", "file": "index.html",
+            "user": "absent", "role": "absent"}
 
 
 def walk(value):
@@ -132,8 +133,9 @@ def test_paths_and_security_are_those_of_the_router(api):
         route = next(route for route in routes
                      if template == route[0] or (route[1] == "prefix" and template.startswith(route[0])))
         described.add(route)
-        equal((template, operation.get("security") == []), (template, route[2] == "open"))
-        if route[2] != "open":
+        is_open = route[2] == "open" or template == "/access/login"
+        equal((template, operation.get("security") == []), (template, is_open))
+        if not is_open:
             api.ask(200 if template == "/access/self" else 401, method, example_of(template), token=None)
             api.ask(401, method, example_of(template), token="wrong")
     equal({route[0] for route in set(routes) - described}, NOT_NATIVE)
@@ -229,6 +231,30 @@ def test_tokens(api):
     api.ask(200, "GET", "/access/tokens/shop")
     api.ask((204, 404), "DELETE", "/access/tokens/shop")
     api.ask(404, "GET", "/access/tokens/shop")
+
+
+def test_users_and_roles(api):
+    api.ask(204, "POST", "/access/users", {"name": "a/b"})
+    api.ask(204, "PUT", "/access/users/a%2Fb/password", {"password": "secret"})
+    api.ask(204, "POST", "/access/roles", {"name": "r"})
+    api.ask(204, "PUT", "/access/users/a%2Fb/roles/r")
+    permissions = [{"type": "write", "prefix": "a/"}, {"type": "read", "key": "b", "range_end_b64": "/w=="}]
+    for permission in permissions:
+        api.ask(204, "POST", "/access/roles/r/grant", permission)
+    for wrong in {"type": "all", "key": "a"}, {"type": "read"}, {"type": "read", "key": "b", "range_end": "a"}:
+        api.ask(400, "POST", "/access/roles/r/grant", wrong)
+    api.ask(401, "POST", "/access/login", {"name": "a/b", "password": "wrong"}, token=None)
+    token = api.ask(200, "POST", "/access/login", {"name": "a/b", "password": "secret"}, token=None).json()["token"]
+    equal(api.ask(200, "GET", "/access/roles/r", token=token).json()["permissions"], permissions)
+    equal(api.ask(200, "GET", "/access/self", token=token).json()["rules"], ["allow write a/"])
+    for path in "users", "users/a%2Fb", "roles?consistency=stale", "auth":
+        api.ask(200, "GET", "/access/" + path)
+    api.ask(409, "PUT", "/access/auth", {"enabled": True})
+    api.ask(204, "PUT", "/access/auth", {"enabled": False})
+    api.ask(204, "POST", "/access/roles/r/revoke", permissions[0])
+    for path in "users/a%2Fb/roles/r", "roles/r", "users/a%2Fb":
+        api.ask(204, "DELETE", "/access/" + path)
+        api.ask(404, "DELETE", "/access/" + path)
 
 
 def test_status_and_static_files(api):

@@ -56,5 +56,20 @@ void etcd_snapshot(struct rpc *rpc);
 /* auth.c */
 void etcd_authenticate(struct rpc *rpc);
 void etcd_auth_status(struct rpc *rpc);
+void etcd_auth_enable(struct rpc *rpc);
+void etcd_auth_disable(struct rpc *rpc);
+void etcd_user_add(struct rpc *rpc);
+void etcd_user_get(struct rpc *rpc);
+void etcd_user_list(struct rpc *rpc);
+void etcd_user_delete(struct rpc *rpc);
+void etcd_user_change_password(struct rpc *rpc);
+void etcd_user_grant_role(struct rpc *rpc);
+void etcd_user_revoke_role(struct rpc *rpc);
+void etcd_role_add(struct rpc *rpc);
+void etcd_role_get(struct rpc *rpc);
+void etcd_role_list(struct rpc *rpc);
+void etcd_role_delete(struct rpc *rpc);
+void etcd_role_grant_permission(struct rpc *rpc);
+void etcd_role_revoke_permission(struct rpc *rpc);
 
 #endif

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "access/change.h"
+#include "access/guard.h"
 #include "api/rest/body.h"
 #include "api/rest/reply.h"
 #include "base/clock.h"
@@ -85,10 +86,39 @@ static json_t *token_json(const struct access_token *token)
     return object;
 }
 
+static void add_rule(json_t *rules, enum access_right right, struct dkv_slice prefix)
+{
+    json_array_append_new(rules, rule_text(&(struct access_rule){true, right, prefix}));
+}
+
+/* Only the permissions on prefixes can be written as rules. */
+static void add_roles(json_t *self, const struct access_user *user)
+{
+    json_t *names = json_array(), *rules = json_object_get(self, "rules");
+
+    for (size_t i = 0; i < user->roles_count; i++) {
+        json_array_append_new(names, json_string(user->roles[i]->name));
+        for (size_t k = 0; k < user->roles[i]->permissions_count; k++) {
+            const struct access_permission *permission = &user->roles[i]->permissions[k];
+            struct dkv_slice prefix;
+
+            if (!access_permission_get_prefix(permission, &prefix))
+                continue;
+            if (permission->type != ACCESS_TYPE_WRITE) {
+                add_rule(rules, ACCESS_READ, prefix);
+                add_rule(rules, ACCESS_LIST, prefix);
+            }
+            if (permission->type != ACCESS_TYPE_READ)
+                add_rule(rules, ACCESS_WRITE, prefix);
+        }
+    }
+    json_object_set_new(self, "roles", names);
+}
+
 static json_t *self_json(const struct service_op *op)
 {
     const struct access_token *caller = op->caller;
-    json_t *rules;
+    json_t *rules, *self;
 
     if (!service_requires_tokens(op->service))
         return json_pack("{s:s,s:n,s:[ssss],s:n}", "access", "off", "name", "rules", "allow read *",
@@ -98,9 +128,12 @@ static json_t *self_json(const struct service_op *op)
     rules = json_array();
     for (size_t i = 0; i < caller->rules_count; i++)
         json_array_append_new(rules, rule_text(&caller->rules[i]));
-    return json_pack("{s:s,s:s,s:o,s:o}", "access", "token", "name", caller->name, "rules", rules,
-                     "expires",
+    self = json_pack("{s:s,s:s,s:o,s:o}", "access", "token", "name", access_guard_name_of(caller),
+                     "rules", rules, "expires",
                      caller->expires_s == 0 ? json_null() : time_text(caller->expires_s));
+    if (caller->user != NULL)
+        add_roles(self, caller->user);
+    return self;
 }
 
 static void show_all(struct call *call)

@@ -3,6 +3,8 @@
 #include <strings.h>
 
 #include "api/rest/reply.h"
+#include "base/assert.h"
+#include "service/keys.h"
 
 /* Returns what follows "Bearer", which is empty if the header has another form. */
 static struct dkv_slice secret_of(struct dkv_slice field)
@@ -28,6 +30,7 @@ struct service_credentials auth_credentials(const struct http_request *request)
         shown.kind = shown.secret.len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
     } else {
         shown.certificate = http_request_identity(request);
+        shown.common_name = http_request_common_name(request);
         shown.kind = shown.certificate[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE;
     }
     return shown;
@@ -50,6 +53,27 @@ void auth_reply_unauthenticated(struct call *call)
     reply_unauthorized(call, details[auth_credentials(call->request).kind]);
 }
 
+static void reply_login_failed(struct call *call)
+{
+    reply_unauthorized(call, "the name or the password is wrong");
+}
+
+static void refuse_user(struct call *call)
+{
+    const struct service_denial *denial = &call->op.denial;
+    size_t len = denial->subject.len < 100 ? denial->subject.len : 100;
+
+    if (denial->right == ACCESS_ADMIN)
+        reply_problem(call, &problem_right, "this user lacks the role root");
+    else
+        reply_problem(call, &problem_right, "no role of this user permits it to %s %s%.*s",
+                      denial->right == ACCESS_WRITE ? "write" : "read",
+                      len == 0                          ? "these keys"
+                      : denial->reason == DENIED_PREFIX ? "all keys that begin with "
+                                                        : "",
+                      (int)len, len == 0 ? "" : (const char *)denial->subject.data);
+}
+
 static void refuse_keys(struct call *call, const char *which)
 {
     const char *right = access_right_text(call->op.denial.right);
@@ -67,6 +91,10 @@ void auth_reply_forbidden(struct call *call)
 {
     const struct service_denial *denial = &call->op.denial;
 
+    if (denial->is_for_user) {
+        refuse_user(call);
+        return;
+    }
     switch (denial->reason) {
     case DENIED_TO_ALL:
         reply_problem(call, &problem_right, "nobody may use this path");
@@ -93,4 +121,75 @@ void auth_reply_forbidden(struct call *call)
                       (int)denial->subject.len, (const char *)denial->subject.data);
         break;
     }
+}
+
+static void reply_tokens_too_large(struct call *call)
+{
+    reply_problem(
+        call, &problem_too_long,
+        "all tokens, users and roles together have room for %zu bytes (cluster.value_max, at most "
+        "512 KiB): revoke some that nobody uses",
+        service_tokens_max(call->op.service));
+}
+
+static const struct refusal {
+    int status;
+    const struct problem *problem;
+    const char *detail;
+    void (*reply)(struct call *call);
+} refusals[] = {
+    {ACCESS_EUSER_EMPTY, &problem_bad_body, .detail = "the user's name is empty"},
+    {ACCESS_EROLE_EMPTY, &problem_bad_body, .detail = "the role's name is empty"},
+    {ACCESS_ENAME, &problem_bad_body, .detail = "a name has at most 250 bytes of UTF-8"},
+    {ACCESS_EPASSWORD_TOO_LONG, &problem_bad_body, .detail = "a password has at most 72 bytes"},
+    {ACCESS_ERANGE, &problem_bad_body,
+     .detail = "the key is empty, or range_end does not come after it"},
+    {ACCESS_EUSER_EXISTS, &problem_not_possible, .detail = "this user exists already"},
+    {ACCESS_EROLE_EXISTS, &problem_not_possible, .detail = "this role exists already"},
+    {ACCESS_ENO_USER, &problem_not_found, .detail = "there is no such user"},
+    {ACCESS_ENO_ROLE, &problem_not_found, .detail = "there is no such role"},
+    {ACCESS_EROLE_NOT_GRANTED, &problem_not_found, .detail = "the user does not have this role"},
+    {ACCESS_ENO_PERMISSION, &problem_not_found,
+     .detail = "the role has no permission for exactly this key, prefix or range"},
+    {ACCESS_ENO_ROOT_USER, &problem_not_possible,
+     .detail = "add the user root first, and grant it the role root"},
+    {ACCESS_ENO_ROOT_ROLE, &problem_not_possible,
+     .detail = "grant the role root to the user root first"},
+    {ACCESS_EROOT_NEEDED, &problem_not_possible,
+     .detail = "the user root and its role root must stay while authentication is enabled"},
+    {SERVICE_EUSERS_GUARDED, &problem_right,
+     .detail = "this node has access.token_file, so send an admin's token to change users"},
+    {SERVICE_EAUTH_OFF, &problem_not_possible,
+     .detail = "authentication is not enabled, so no login is needed"},
+    {SERVICE_ELOGIN, .reply = reply_login_failed},
+    {SERVICE_ECERTIFICATE_ONLY, .reply = reply_login_failed},
+    {SERVICE_EPASSWORDS_BUSY, &problem_overload,
+     .detail = "too many requests wait for a password check; try again"},
+    {SERVICE_ENO_BCRYPT, &problem_not_supported, .detail = "this node's libcrypt has no bcrypt"},
+    {SERVICE_ETOKENS_TOO_LARGE, .reply = reply_tokens_too_large},
+};
+
+static const struct refusal *find_refusal(int status)
+{
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        if (refusals[i].status == status)
+            return &refusals[i];
+    }
+    return NULL;
+}
+
+bool auth_knows_status(int status)
+{
+    return find_refusal(status) != NULL;
+}
+
+void auth_reply_status(struct call *call, int status)
+{
+    const struct refusal *refusal = find_refusal(status);
+
+    dkv_assert(refusal != NULL);
+    if (refusal->reply != NULL)
+        refusal->reply(call);
+    else
+        reply_problem(call, refusal->problem, "%s", refusal->detail);
 }

@@ -12,4 +12,8 @@ struct service_credentials auth_credentials(const struct http_request *request);
 void auth_reply_unauthenticated(struct call *call);
 void auth_reply_forbidden(struct call *call);
 
+/* The statuses of logins, and of changes of tokens, users and roles. */
+bool auth_knows_status(int status);
+void auth_reply_status(struct call *call, int status);
+
 #endif

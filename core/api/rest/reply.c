@@ -393,14 +393,6 @@ static void reply_value_too_long(struct call *call)
                   service_value_max(call->op.service));
 }
 
-static void reply_tokens_too_large(struct call *call)
-{
-    reply_problem(call, &problem_too_long,
-                  "all tokens together have room for %zu bytes (cluster.value_max, at most "
-                  "512 KiB): revoke some that nobody uses",
-                  service_tokens_max(call->op.service));
-}
-
 /* The first row that fits counts.  It has a problem with a fixed text, has a function, or blames
  * the storage. */
 static const struct answer {
@@ -458,7 +450,6 @@ static const struct answer {
     {SERVICE_EKEY_RESERVED, &problem_bad_key, .detail = "the key begins with a zero byte"},
     {SERVICE_EKEY_TOO_LONG, .reply = reply_key_too_long},
     {SERVICE_EVALUE_TOO_LONG, .reply = reply_value_too_long},
-    {SERVICE_ETOKENS_TOO_LARGE, .reply = reply_tokens_too_large},
     {DKV_ETOOBIG, &problem_too_long, .is_for_writes = true,
      .detail = "the leader has a lower cluster.key_max or cluster.value_max than this node"},
     {SERVICE_ETXN_TOO_LARGE, &problem_too_large,
@@ -512,7 +503,7 @@ static const struct answer *find_answer(int status, bool is_write)
 
 bool reply_knows_status(int status)
 {
-    return find_answer(status, false) != NULL;
+    return find_answer(status, false) != NULL || auth_knows_status(status);
 }
 
 void reply_status(struct call *call, int status)
@@ -520,7 +511,9 @@ void reply_status(struct call *call, int status)
     bool is_write = call->op.is_write;
     const struct answer *answer = find_answer(status, is_write);
 
-    if (answer == NULL || answer->is_storage_failure)
+    if (auth_knows_status(status))
+        auth_reply_status(call, status);
+    else if (answer == NULL || answer->is_storage_failure)
         reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
                       "status %d; see the node's log", status);
     else if (answer->reply != NULL)

@@ -16,6 +16,7 @@
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */
     TXN_BODY_ROOM = 512 << 10,   /* the same for three full lists */
+    USER_BODY_MAX = 4 << 10,
     LEASE_BODY_MAX = 4 << 10,
     TOKEN_BODY_MAX = 128 << 10, /* 64 rules with the longest keys */
     MEMBER_BODY_MAX = 4 << 10   /* two names and an address */
@@ -88,11 +89,19 @@ static const struct route routes[] = {
      .writes = UNSAFE_METHODS},
     {"/access/tokens", ROUTE_PARTS, route_tokens, NEEDS_ADMIN, NEEDS_ADMIN,
      .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/access/users", ROUTE_PARTS, route_users, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = USER_BODY_MAX},
+    {"/access/roles", ROUTE_PARTS, route_roles, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = TOKEN_BODY_MAX},
+    {"/access/auth", ROUTE_EXACT, route_auth, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
+     .writes = UNSAFE_METHODS, .body_max = USER_BODY_MAX},
+    {"/access/login", ROUTE_EXACT, route_login, NEEDS_TOKEN, NEEDS_NOTHING,
+     .writes = UNSAFE_METHODS, .body_max = USER_BODY_MAX},
     {"/access/self", ROUTE_EXACT, route_self, .reading = NEEDS_TOKEN, .takes_anonymous = true},
     {"/metrics", ROUTE_EXACT, route_metrics, .reading = NEEDS_TOKEN},
     {"/slowlog", ROUTE_EXACT, route_slowlog, .reading = NEEDS_ADMIN_OF_ALL},
     {"/config", ROUTE_EXACT, route_config, .reading = NEEDS_ADMIN_OF_ALL},
-    {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_ADMIN_OF_ALL, NEEDS_ADMIN_OF_ALL,
+    {"/snapshot", ROUTE_EXACT, route_snapshot, NEEDS_BACKUP, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS, .streams_put = true},
     {"/archive/flush", ROUTE_EXACT, route_archive_flush, NEEDS_TOKEN, NEEDS_ADMIN_OF_ALL,
      .writes = UNSAFE_METHODS},

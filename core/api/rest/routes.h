@@ -62,6 +62,10 @@ void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
 void route_archive_flush(struct call *call, struct dkv_slice rest);
+void route_users(struct call *call, struct dkv_slice rest); /* /access/users… */
+void route_roles(struct call *call, struct dkv_slice rest); /* /access/roles… */
+void route_auth(struct call *call, struct dkv_slice rest);  /* /access/auth */
+void route_login(struct call *call, struct dkv_slice rest); /* /access/login */
 
 void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
 void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */

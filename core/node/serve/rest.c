@@ -15,6 +15,7 @@
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/etcd_listener.h"
+#include "node/serve/hasher.h"
 
 struct rest {
     struct rest_config config;
@@ -25,6 +26,7 @@ struct rest {
     struct http_server *server;
     struct http_server *metrics_server; /* NULL: there is none on this thread */
     struct etcd_listener etcd;
+    struct hasher *hasher; /* NULL until the first password */
     unsigned servers_draining;
     void (*drained)(void *ctx);
     void *drained_ctx;
@@ -101,6 +103,17 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
         arm_sweep(rest);
 }
 
+static bool hash_password(struct service_backend *backend, struct service_hash *hash)
+{
+    struct rest *rest = container_of(backend, struct rest, backend);
+
+    if (rest->hasher == NULL)
+        rest->hasher = hasher_open(rest->config.base);
+    if (rest->hasher != NULL)
+        hasher_submit(rest->hasher, hash);
+    return rest->hasher != NULL;
+}
+
 void *rest_ctx(struct service_backend *backend)
 {
     return container_of(backend, struct rest, backend)->config.ctx;
@@ -136,15 +149,18 @@ static int end(void *ctx, struct bufferevent *bev)
     return transport->ops->end(transport, bev);
 }
 
-static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX])
+static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
+                     char common_name_out[HTTP_IDENTITY_MAX])
 {
     struct dkv_transport *transport = ctx;
     struct dkv_peer peer = {.flags = 0};
 
     if (transport->ops->peer(transport, bev, &peer) != DKV_OK)
         return false;
-    if ((peer.flags & DKV_PEER_VERIFIED) != 0)
+    if ((peer.flags & DKV_PEER_VERIFIED) != 0) {
         snprintf(name_out, HTTP_IDENTITY_MAX, "%s", peer.name);
+        snprintf(common_name_out, HTTP_IDENTITY_MAX, "%s", peer.common_name);
+    }
     return true;
 }
 
@@ -314,6 +330,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .header = config->header,
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
+                                          .hash = hash_password,
                                           .certificate_expires = certificate_expires,
                                           .key_max = config->limits.key_max,
                                           .value_max = config->limits.value_max,
@@ -455,6 +472,8 @@ void rest_close(struct rest **rest)
     /* The answers to what the replica has cancelled still leave. */
     if (r->etcd.http != NULL)
         (void)etcd_listener_flush(&r->etcd);
+    r->backend.hash = NULL;
+    hasher_close(&r->hasher);
     service_cancel(r->service);
     /* What the storage has under way ends here, and is answered. */
     kv_reader_close(&r->backend.reader);

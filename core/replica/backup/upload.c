@@ -125,6 +125,11 @@ void upload__on_stored(struct replica *r)
         backup__answer(request, DKV_OK, "");
     } else if (request->tokens == BACKUP_TOKENS_TAKE && !stage->info.has_tokens) {
         upload__end(r, BACKUP_EREFUSED, "the backup has no tokens; restore it with tokens=keep");
+    } else if (request->tokens != BACKUP_TOKENS_KEEP && stage->info.has_tokens &&
+               stage->has_new_tokens && replica_common_version(r) < KV_COMMAND_VERSION_4) {
+        upload__end(r, BACKUP_EREFUSED,
+                    "the backup has users or rights that need dkv 0.4 on all members; "
+                    "upgrade them, or restore it with tokens=keep");
     } else {
         c->info = request->info = stage->info;
         c->phase = RESTORE_SPREAD;

@@ -59,6 +59,8 @@ uint64_t replica__tokens_revision_to_tell(const struct replica *r);
 void replica__begin_judging(struct replica *r); /* it has become the leader */
 void replica__watch_tokens(struct replica *r);
 bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request);
+/* The tokens_revision with which a request goes to the leader. */
+uint64_t replica__tokens_revision_to_forward(struct replica *r, const struct request *request);
 bool replica__is_outdated(const struct replica *r, const struct request *request);
 
 /* slow.c */

@@ -170,9 +170,9 @@ static void relay(struct replica *r)
         list_remove(&write->head.link);
         write->ticket = r->client->next_ticket++;
         write->relayed_to = r->leader;
-        relay_write_encode(&r->frame,
-                           &(struct relay_write){write->ticket, write->command->bytes,
-                                                 write->command->len, write->head.tokens_revision});
+        relay_write_encode(&r->frame, &(struct relay_write){
+                                          write->ticket, write->command->bytes, write->command->len,
+                                          replica__tokens_revision_to_forward(r, &write->head)});
         list_push(&sent, &write->head.link);
     }
     if (replica__send(r, r->leader, FRAME_FORWARD, &r->frame)) {

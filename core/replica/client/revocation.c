@@ -21,6 +21,21 @@ void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
     replica->needs_turn = true;
 }
 
+void replica_set_auth(struct replica *replica, bool has_users, bool is_enabled)
+{
+    replica->client->has_users = has_users;
+    replica->client->is_auth_enabled = is_enabled;
+}
+
+/* Leaders before 0.4 know no users. */
+uint64_t replica__tokens_revision_to_forward(struct replica *r, const struct request *request)
+{
+    const struct replica_peer *leader = replica__peer(r, r->leader);
+    bool is_old = leader == NULL || leader->entry_version < KV_COMMAND_VERSION_4;
+
+    return request->tokens_revision == REQUEST_ANONYMOUS && is_old ? 0 : request->tokens_revision;
+}
+
 uint64_t replica_newest_tokens_revision(const struct replica *replica)
 {
     uint64_t newest = 0;
@@ -86,6 +101,8 @@ void replica__watch_tokens(struct replica *r)
 
 bool replica__must_wait_for_tokens(const struct replica *r, const struct request *request)
 {
+    if (request->tokens_revision == REQUEST_ANONYMOUS && !r->client->has_users)
+        return false;
     return request->tokens_revision != 0 && r->client->tokens_unknown_index != 0;
 }
 
@@ -102,6 +119,10 @@ bool replica__writes_wait_for_tokens(const struct replica *r)
 
 bool replica__is_outdated(const struct replica *r, const struct request *request)
 {
+    /* A table that this leader has not applied may enable authentication. */
+    if (request->tokens_revision == REQUEST_ANONYMOUS)
+        return r->client->is_auth_enabled ||
+               (r->client->has_users && r->client->tokens_revision < r->client->tokens_floor);
     return request->tokens_revision != 0 && request->tokens_revision < r->client->tokens_floor;
 }
 
@@ -109,7 +130,8 @@ void replica__refuse_outdated(struct replica *r)
 {
     struct list *at = r->client->writes_new.next;
 
-    while (r->client->tokens_floor != 0 && at != &r->client->writes_new) {
+    while ((r->client->tokens_floor != 0 || r->client->is_auth_enabled) &&
+           at != &r->client->writes_new) {
         struct request_write *write = container_of(at, struct request_write, head.link);
 
         at = at->next;

@@ -54,7 +54,8 @@ struct client_state {
 
     /* The token table. */
     uint64_t tokens_revision;
-    uint64_t tokens_floor;           /* what an older table has let in is refused */
+    uint64_t tokens_floor; /* what an older table has let in is refused */
+    bool has_users, is_auth_enabled;
     raft_index tokens_unknown_index; /* a new leader waits until this is applied; 0: it is */
     struct tokens_news tokens_newest, tokens_next;
 };

@@ -73,7 +73,7 @@ static void ask(struct replica *r, struct request_members *q)
     buf_add_string(&r->frame, q->name);
     buf_add_string(&r->frame, q->peer);
     buf_add_string(&r->frame, q->old);
-    if (q->head.tokens_revision != 0)
+    if (replica__tokens_revision_to_forward(r, &q->head) != 0)
         buf_add_u64(&r->frame, q->head.tokens_revision);
     if (replica__send(r, r->leader, FRAME_MEMBERS, &r->frame)) {
         q->asked = r->leader;

@@ -178,5 +178,8 @@ bool identity_of_client(const X509 *cert, const char *cluster, struct identity *
                    names.uris == 1 && strcmp(names.kind, "client") == 0 ? names.name
                    : names.first_dns[0] != '\0'                         ? names.first_dns
                                                                         : names.common);
+    if (names.uris == 0)
+        (void)snprintf(identity_out->common_name, sizeof(identity_out->common_name), "%s",
+                       names.common);
     return true;
 }

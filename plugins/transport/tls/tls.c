@@ -343,6 +343,7 @@ static int tls_peer(struct dkv_transport *base, struct bufferevent *bev, struct 
     if (verify_peer(keyring, conn->role, cert, SSL_get_peer_cert_chain(conn->ssl), wanted,
                     &identity)) {
         peer_out->flags = cert == NULL ? 0 : DKV_PEER_VERIFIED;
+        memcpy(peer_out->common_name, identity.common_name, sizeof(peer_out->common_name));
     } else {
         (void)snprintf(conn->why, sizeof(conn->why), "%s", identity.why);
         (void)snprintf(peer_out->detail, sizeof(peer_out->detail), "%.120s", identity.why);

@@ -35,7 +35,13 @@ is "endpoint health needs no rights" true "$(ctl 1 "${shop[@]}" endpoint health 
 
 is "a certificate selects its token" 'bank/gold 7' "$(ctl 2 "${app[@]}" get bank/gold)"
 check "which is no admin" ctl_fails 'permission denied' 2 "${app[@]}" defrag
-check "user add names dkv's way" ctl_fails 'dkvctl token' 1 "${root[@]}" user add anna:secret
+for command in 'user add anna:secret' 'role add teller' 'role grant-permission teller read bank/ --prefix' \
+    'user grant-role anna teller'; do
+    read -r -a words <<<"$command"
+    ctl 1 "${root[@]}" "${words[@]}" >/dev/null || give_up "etcdctl $command"
+done
+is "a user reads by its role" 'bank/gold 7' "$(ctl 2 --user anna:secret get bank/gold)"
+check "and cannot write" ctl_fails 'permission denied' 3 --user anna:secret put bank/gold 0
 
 admin token revoke shop --yes >/dev/null || give_up "the token is revoked"
 check "a revoked token is refused" ctl_fails 'invalid user ID or password' 1 "${shop[@]}" get shop/a

@@ -238,7 +238,7 @@ static void test_a_document_of_another_version_is_refused(void **state)
     static const char *const wrong[] = {
         "x",
         "{}",
-        "{\"version\":2,\"tokens\":[]}",
+        "{\"version\":3,\"tokens\":[]}",
         "{\"version\":1}",
         "{\"version\":1,\"tokens\":[{\"name\":\"a\",\"rules\":[]}]}",
         "{\"version\":1,\"tokens\":[{\"rules\":[]}]}"};

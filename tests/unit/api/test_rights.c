@@ -39,6 +39,9 @@ static void check_route(struct world *w, const struct route *route, const char *
         fail_msg("%s without a token: %d", what, status);
     assert_says(w, "WWW-Authenticate: Bearer\r\n");
     status = ask(w, what, nobody, body);
+    /* A user may read itself and its roles, so these handlers check for the lists. */
+    if (route->handle == route_users || route->handle == route_roles)
+        needs = strcmp(method, "OPTIONS") == 0 ? needs : NEEDS_ADMIN_OF_ALL;
     if ((status == 403) != (needs != NEEDS_TOKEN))
         fail_msg("%s with a token without rules: %d", what, status);
     status = ask(w, what, FIRST, body);

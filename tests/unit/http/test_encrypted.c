@@ -32,8 +32,10 @@ static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
     return DKV_PENDING;
 }
 
-static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX])
+static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
+                     char common_name_out[HTTP_IDENTITY_MAX])
 {
+    common_name_out[0] = '\0';
     (void)ctx;
     (void)bev;
     tls.identified++;

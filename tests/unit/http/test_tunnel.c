@@ -282,8 +282,10 @@ static void test_it_is_lost_when_the_server_is_freed(void **state)
     close(fd);
 }
 
-static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX])
+static bool identify(void *ctx, struct bufferevent *bev, char name_out[HTTP_IDENTITY_MAX],
+                     char common_name_out[HTTP_IDENTITY_MAX])
 {
+    common_name_out[0] = '\0';
     (void)ctx;
     (void)bev;
     (void)snprintf(name_out, HTTP_IDENTITY_MAX, "kube");

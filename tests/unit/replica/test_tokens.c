@@ -49,6 +49,21 @@ static void test_the_leader_refuses_what_old_tokens_have_let_in(void **state)
     expect_write(all, follower, 0, DKV_OK);
 }
 
+static void test_a_node_that_has_missed_auth_enable_cannot_write_for_anybody(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), follower = (leader + 1) % 3;
+
+    replica_peer_reads(all->nodes[follower].replica, leader + 1, KV_COMMAND_VERSION);
+    set_revision(all, leader, 7);
+    replica_set_auth(all->nodes[leader].replica, true, false);
+    expect_write(all, follower, REQUEST_ANONYMOUS, DKV_OK);
+    replica_set_auth(all->nodes[leader].replica, true, true);
+    expect_write(all, follower, REQUEST_ANONYMOUS, REQUEST_EOUTDATED);
+    expect_write(all, follower, 7, DKV_OK);
+    expect_write(all, follower, 0, DKV_OK);
+}
+
 static void test_changes_without_a_pause_keep_no_old_table_alive(void **state)
 {
     struct replicas *all = *state;
@@ -276,6 +291,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_the_leader_refuses_what_old_tokens_have_let_in),
+        WITH(test_a_node_that_has_missed_auth_enable_cannot_write_for_anybody),
         WITH(test_changes_without_a_pause_keep_no_old_table_alive),
         WITH(test_a_change_of_members_is_judged_too),
         WITH(test_a_leader_passes_on_what_it_cannot_apply_itself),

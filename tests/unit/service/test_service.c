@@ -19,6 +19,7 @@
 #include "service/keys.h"
 #include "service/members.h"
 #include "service/rights.h"
+#include "service/users.h"
 
 #define SECRET      "the-secret-of-app"
 #define APP_RULES   "\"allow read app/\",\"allow write app/\",\"allow list app/\""
@@ -253,7 +254,8 @@ static int admit_with(struct service_credentials shown, enum needs needs)
 
 static int admit(const char *secret, enum needs needs)
 {
-    return admit_with((struct service_credentials){CREDENTIALS_TOKEN, text(secret), NULL}, needs);
+    return admit_with((struct service_credentials){CREDENTIALS_TOKEN, text(secret), NULL, NULL},
+                      needs);
 }
 
 static void put(const char *key, const char *value)
@@ -296,8 +298,9 @@ static void assert_ended(int status, const char *seen)
 
 static void test_authentication(void **state)
 {
-    const struct service_credentials none = {CREDENTIALS_NONE, {NULL, 0}, ""};
-    struct service_credentials certificate = {CREDENTIALS_CERTIFICATE, {NULL, 0}, "web.example"};
+    const struct service_credentials none = {.certificate = ""};
+    struct service_credentials certificate = {.kind = CREDENTIALS_CERTIFICATE,
+                                              .certificate = "web.example"};
 
     (void)state;
     assert_int_equal(admit(SECRET, NEEDS_TOKEN), DKV_OK);
@@ -514,13 +517,13 @@ static void test_an_op_outlives_its_timeout_while_the_storage_holds_it(void **st
 
 static int authenticate(const char *name, const char *password)
 {
-    struct service_credentials shown = {.kind = CREDENTIALS_TOKEN, .secret = text(password)};
-    int status;
+    static struct service_password login;
 
-    assert_int_equal(admit_with(shown, NEEDS_NOTHING), DKV_OK);
-    status = service_authenticate(&client.op, text(name));
-    service_op_close(&client.op);
-    return status;
+    login = (struct service_password){.user = name, .password = password};
+    assert_int_equal(admit_with((struct service_credentials){.certificate = ""}, NEEDS_NOTHING),
+                     DKV_OK);
+    service_login(&client.op, &login, done);
+    return client.status;
 }
 
 static void test_a_password_is_the_secret_of_the_token_of_that_name(void **state)
@@ -532,13 +535,13 @@ static void test_a_password_is_the_secret_of_the_token_of_that_name(void **state
     access_board_set_mode(world.board, true, &first);
     assert_int_equal(authenticate("app", SECRET), DKV_OK);
     assert_int_equal(authenticate("root", "first"), DKV_OK);
-    assert_int_equal(authenticate("root", SECRET), SERVICE_EUNAUTHENTICATED);
-    assert_int_equal(authenticate("ap", SECRET), SERVICE_EUNAUTHENTICATED);
-    assert_int_equal(authenticate("", SECRET), SERVICE_EUNAUTHENTICATED);
-    assert_int_equal(authenticate("app", "first"), SERVICE_EUNAUTHENTICATED);
-    assert_int_equal(authenticate("web", ""), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("root", SECRET), SERVICE_ELOGIN);
+    assert_int_equal(authenticate("ap", SECRET), SERVICE_ELOGIN);
+    assert_int_equal(authenticate("", SECRET), SERVICE_ELOGIN);
+    assert_int_equal(authenticate("app", "first"), SERVICE_ELOGIN);
+    assert_int_equal(authenticate("web", ""), SERVICE_ELOGIN);
     publish_tokens(NULL);
-    assert_int_equal(authenticate("app", SECRET), SERVICE_EUNAUTHENTICATED);
+    assert_int_equal(authenticate("app", SECRET), SERVICE_ELOGIN);
     access_board_set_whole(world.board, false);
     assert_int_equal(authenticate("app", SECRET), SERVICE_ETOKENS_BEHIND);
 }

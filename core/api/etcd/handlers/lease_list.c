@@ -114,5 +114,8 @@ void etcd_lease_list(struct rpc *rpc)
 
     listing->packed = message_buffer_new();
     listing->lease.item = add_lease;
+    if (!rpc_goes_on(rpc, service_refresh_caller(&rpc->op)))
+        return;
+    listing->lease.is_public = service_caller_user(&rpc->op) != NULL;
     service_lease_list(&rpc->op, &listing->lease, on_listed);
 }

@@ -274,6 +274,11 @@ static const char *peer(const struct rpc *rpc)
     return http_request_peer(request_of(rpc));
 }
 
+static const char *common_name(const struct rpc *rpc)
+{
+    return http_request_common_name(request_of(rpc));
+}
+
 static const char *identity(const struct rpc *rpc)
 {
     return http_request_identity(request_of(rpc));
@@ -286,7 +291,8 @@ static const struct rpc_transport transport = {.wake = rpc_schedule,
                                                .park = park,
                                                .reset = reset,
                                                .peer = peer,
-                                               .identity = identity};
+                                               .identity = identity,
+                                               .common_name = common_name};
 
 /* --- requests --- */
 

@@ -35,9 +35,12 @@ static struct service_credentials credentials(const struct service_op *op)
     const char *name = rpc->transport != NULL ? rpc->transport->identity(rpc) : "";
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
-        return (struct service_credentials){rpc->secret_kind, {rpc->secret, rpc->secret_len}, ""};
+        return (struct service_credentials){
+            rpc->secret_kind, {rpc->secret, rpc->secret_len}, "", NULL};
     return (struct service_credentials){
-        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE, .certificate = name};
+        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
+        .certificate = name,
+        .common_name = name[0] != '\0' ? rpc->transport->common_name(rpc) : NULL};
 }
 
 static const char *peer(const struct service_op *op)

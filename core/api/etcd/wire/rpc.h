@@ -68,6 +68,7 @@ struct rpc_transport {
     void (*reset)(struct rpc *rpc);
     const char *(*peer)(const struct rpc *rpc);
     const char *(*identity)(const struct rpc *rpc);
+    const char *(*common_name)(const struct rpc *rpc);
 };
 
 /* What a handler that has state does on events.  Each may be NULL. */

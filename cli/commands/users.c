@@ -1,0 +1,311 @@
+/* The commands user, role and auth. */
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/client/login.h"
+#include "cli/commands/commands.h"
+
+/* In the pattern, each * stands for the next operand, whose slashes must not separate segments. */
+static int set_path(const struct ctl *ctl, struct call *call, const char *pattern)
+{
+    size_t index = 0;
+
+    for (const char *at = pattern; *at != '\0'; at++) {
+        char *escaped;
+
+        if (*at != '*') {
+            buf_add_u8(&call->target, (uint8_t)*at);
+            continue;
+        }
+        if (ctl_operand(ctl, index).len == 0)
+            return say_error(CTL_USAGE, "the name is empty");
+        escaped = curl_easy_escape(NULL, ctl->args.operands[index++], 0);
+        if (escaped == NULL)
+            return say_error(CTL_FAILED, "out of memory");
+        buf_add_text(&call->target, escaped);
+        curl_free(escaped);
+    }
+    return CTL_OK;
+}
+
+/* Takes the body, which is json_null() if there is none. */
+static int change(struct ctl *ctl, const char *method, const char *pattern, json_t *body,
+                  const char *done)
+{
+    struct call call = {.method = method,
+                        .repeat = REPEAT_NEVER,
+                        .has_secret_body = field_exists(body, "password")};
+    const char *name = ctl->args.count > 0 ? ctl->args.operands[0] : NULL;
+    int exit = set_path(ctl, &call, pattern);
+
+    if (exit != CTL_OK)
+        json_decref(body);
+    else
+        exit =
+            json_is_null(body) ? client_do(&ctl->client, &call) : ctl_send_json(ctl, &call, body);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        ctl_print_new(json_pack("{s:s*}", "name", name));
+    else if (exit == CTL_OK)
+        say("%s %s.", done, name != NULL ? name : "authentication");
+    call_fini(&call);
+    return exit;
+}
+
+static int list(struct ctl *ctl, const char *collection, const char *const *titles,
+                void (*add_rows)(struct grid *grid, const json_t *item))
+{
+    struct call call = {0};
+    struct grid grid;
+    json_t *items;
+    int exit;
+
+    call_path(&call, "/access/", slice_of_text(collection));
+    exit = set_path(ctl, &call, ctl->args.count > 0 ? "/*" : "");
+    if (exit == CTL_OK)
+        exit = client_do(&ctl->client, &call);
+    items = ctl->args.count > 0 ? json_pack("[O]", call.json)
+                                : json_incref(json_object_get(call.json, collection));
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
+        print_json(items != NULL ? items : json_null());
+    } else if (exit == CTL_OK) {
+        grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
+        for (size_t i = 0; i < json_array_size(items); i++)
+            add_rows(&grid, json_array_get(items, i));
+        grid_finish(&grid);
+    }
+    json_decref(items);
+    call_fini(&call);
+    return exit;
+}
+
+/* --- users --- */
+
+int run_user_add(struct ctl *ctl)
+{
+    bool has_password = !ctl->args.has[FLAG_NO_PASSWORD];
+    struct buf password = {0};
+    int exit = has_password ? login_read_new_password(&password) : CTL_OK;
+
+    if (exit == CTL_OK)
+        exit = change(ctl, "POST", "/access/users",
+                      json_pack("{s:s,s:o}", "name", ctl->args.operands[0], "password",
+                                has_password ? json_string(text_of_buf(&password)) : json_null()),
+                      "Added the user");
+    mem_free_secret(password.data, password.cap);
+    return exit;
+}
+
+int run_user_passwd(struct ctl *ctl)
+{
+    struct buf password = {0};
+    int exit = login_read_new_password(&password);
+
+    if (exit == CTL_OK)
+        exit =
+            change(ctl, "PUT", "/access/users/*/password",
+                   json_pack("{s:s}", "password", text_of_buf(&password)), "Set the password of");
+    mem_free_secret(password.data, password.cap);
+    return exit;
+}
+
+static void add_user(struct grid *grid, const json_t *user)
+{
+    const json_t *roles = json_object_get(user, "roles");
+    struct buf text = {0};
+
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *name = json_string_value(json_array_get(roles, i));
+
+        buf_addf(&text, "%s%s", i == 0 ? "" : ", ", name != NULL ? name : "");
+    }
+    grid_add_text(grid, field_text(user, "name"));
+    grid_add_text(grid, field_is_true(user, "has_password") ? "yes" : "no");
+    grid_add_text(grid, text_of_buf(&text));
+    buf_fini(&text);
+}
+
+int run_user_list(struct ctl *ctl)
+{
+    static const char *const titles[] = {"NAME", "PASSWORD", "ROLES", NULL};
+
+    return list(ctl, "users", titles, add_user);
+}
+
+int run_user_grant(struct ctl *ctl)
+{
+    return change(ctl, "PUT", "/access/users/*/roles/*", json_null(), "Granted the role to");
+}
+
+int run_user_revoke(struct ctl *ctl)
+{
+    return change(ctl, "DELETE", "/access/users/*/roles/*", json_null(), "Revoked the role from");
+}
+
+int run_user_delete(struct ctl *ctl)
+{
+    int exit = confirm(ctl->args.has[FLAG_YES], "This deletes the user %s, and ends its logins.",
+                       ctl->args.operands[0]);
+
+    if (exit != CTL_OK)
+        return exit;
+    return change(ctl, "DELETE", "/access/users/*", json_null(), "Deleted the user");
+}
+
+/* --- roles --- */
+
+int run_role_add(struct ctl *ctl)
+{
+    return change(ctl, "POST", "/access/roles", json_pack("{s:s}", "name", ctl->args.operands[0]),
+                  "Added the role");
+}
+
+static void add_keys(struct grid *grid, const json_t *permission)
+{
+    struct buf key = {0}, end = {0}, text = {0};
+    bool is_prefix = field_bytes(permission, "prefix", &key);
+    bool is_range = field_bytes(permission, "range_end", &end);
+
+    if (is_prefix)
+        buf_add_text(&text, key.len == 0 ? "all" : "prefix ");
+    else if (field_bytes(permission, "key", &key))
+        buf_add_text(&text, is_range ? "from " : "key ");
+    buf_add(&text, key.data, key.len);
+    if (is_range && (end.len != 1 || end.data[0] != 0)) {
+        buf_add_text(&text, " up to ");
+        buf_add(&text, end.data, end.len);
+    }
+    grid_add_bytes(grid, slice_of_buf(&text));
+    buf_fini(&key);
+    buf_fini(&end);
+    buf_fini(&text);
+}
+
+static void add_role(struct grid *grid, const json_t *role)
+{
+    const json_t *permissions = json_object_get(role, "permissions");
+    bool is_root = field_is(role, "name", "root");
+
+    if (is_root || json_array_size(permissions) == 0) {
+        grid_add_text(grid, field_text(role, "name"));
+        grid_add_text(grid, is_root ? "admin" : "");
+        grid_add_text(grid, is_root ? "all" : "");
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(permissions); i++) {
+        grid_add_text(grid, field_text(role, "name"));
+        grid_add_text(grid, field_text(json_array_get(permissions, i), "type"));
+        add_keys(grid, json_array_get(permissions, i));
+    }
+}
+
+int run_role_list(struct ctl *ctl)
+{
+    static const char *const titles[] = {"NAME", "TYPE", "KEYS", NULL};
+
+    return list(ctl, "roles", titles, add_role);
+}
+
+/* KEY is the operand at `index`.  NULL after it has said what is wrong. */
+static json_t *describe_keys(const struct ctl *ctl, size_t index)
+{
+    bool has_end = ctl->args.count > index + 1, is_open = ctl->args.has[FLAG_FROM_KEY];
+    struct dkv_slice key = ctl_operand(ctl, index);
+    json_t *body;
+
+    if (has_end + is_open + ctl->args.has[FLAG_PREFIX] > 1) {
+        say_error(CTL_USAGE, "give only one of END, --prefix and --from-key");
+        return NULL;
+    }
+    body = json_object();
+    if (ctl->args.has[FLAG_PREFIX] || (is_open && key.len == 0)) {
+        field_set_bytes(body, "prefix", key);
+        return body;
+    }
+    field_set_bytes(body, "key", key);
+    if (has_end || is_open)
+        field_set_bytes(body, "range_end",
+                        has_end ? ctl_operand(ctl, index + 1) : (struct dkv_slice){"", 1});
+    return body;
+}
+
+int run_role_grant(struct ctl *ctl)
+{
+    json_t *body = describe_keys(ctl, 2);
+
+    if (body == NULL)
+        return CTL_USAGE;
+    json_object_set_new(body, "type", json_string(ctl->args.operands[1]));
+    return change(ctl, "POST", "/access/roles/*/grant", body, "Granted the permission to");
+}
+
+int run_role_revoke(struct ctl *ctl)
+{
+    json_t *body = describe_keys(ctl, 1);
+
+    if (body == NULL)
+        return CTL_USAGE;
+    return change(ctl, "POST", "/access/roles/*/revoke", body, "Revoked the permission from");
+}
+
+int run_role_delete(struct ctl *ctl)
+{
+    int exit =
+        confirm(ctl->args.has[FLAG_YES], "This deletes the role %s, and takes it from its users.",
+                ctl->args.operands[0]);
+
+    if (exit != CTL_OK)
+        return exit;
+    return change(ctl, "DELETE", "/access/roles/*", json_null(), "Deleted the role");
+}
+
+/* --- authentication --- */
+
+int run_auth_enable(struct ctl *ctl)
+{
+    return change(ctl, "PUT", "/access/auth", json_pack("{s:b}", "enabled", true), "Enabled");
+}
+
+int run_auth_disable(struct ctl *ctl)
+{
+    int exit =
+        confirm(ctl->args.has[FLAG_YES],
+                "This opens all keys to everybody who reaches a node with access.mode = off.");
+
+    if (exit != CTL_OK)
+        return exit;
+    return change(ctl, "PUT", "/access/auth", json_pack("{s:b}", "enabled", false), "Disabled");
+}
+
+int run_auth_status(struct ctl *ctl)
+{
+    struct call call = {0};
+    int exit;
+
+    call_path(&call, "/access/auth", slice_of_text(""));
+    exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON) {
+        print_json(call.json);
+    } else if (exit == CTL_OK) {
+        print_line(slice_of_text(field_is_true(call.json, "enabled") ? "enabled" : "disabled"));
+        if (!field_is_true(call.json, "enabled") && field_is_true(call.json, "required"))
+            say("This node requires authentication all the same, by access.mode = token.");
+    }
+    call_fini(&call);
+    return exit;
+}
+
+int run_auth_login(struct ctl *ctl)
+{
+    const char *token;
+
+    if (!ctl->args.has[FLAG_USER])
+        return say_error(CTL_USAGE, "name the user with --user");
+    if (ctl->client.authorization == NULL)
+        return say_error(CTL_FAILED, "authentication is not enabled, so no token is needed");
+    token = strrchr(ctl->client.authorization, ' ') + 1;
+    if (ctl->output == OUTPUT_JSON)
+        ctl_print_new(json_pack("{s:s}", "token", token));
+    else
+        print_line(slice_of_text(token));
+    return CTL_OK;
+}

@@ -1,0 +1,294 @@
+#include "access/edit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "access/table_json.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/status.h"
+#include "base/text.h"
+
+struct access_draft {
+    json_t *document;
+    json_t *auth, *users, *roles; /* parts of it */
+    bool has_changed;
+};
+
+static int changed(struct access_draft *d)
+{
+    uint64_t changes = (uint64_t)json_integer_value(json_object_get(d->auth, "changes")) + 1;
+
+    json_object_set_new(d->auth, "changes", json_integer((json_int_t)changes));
+    d->has_changed = true;
+    return DKV_OK;
+}
+
+static bool is_enabled(const struct access_draft *d)
+{
+    return json_is_true(json_object_get(d->auth, "enabled"));
+}
+
+static bool is_root(const char *name)
+{
+    return strcmp(name, ACCESS_ROOT) == 0;
+}
+
+/* NULL if there is no such user. */
+static json_t *roles_of(const struct access_draft *d, const char *user)
+{
+    return json_object_get(json_object_get(d->users, user), "roles");
+}
+
+/* SIZE_MAX if the list lacks the name. */
+static size_t index_of(const json_t *names, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        if (strcmp(json_string_value(json_array_get(names, i)), name) == 0)
+            return i;
+    }
+    return SIZE_MAX;
+}
+
+static bool remove_name(json_t *names, const char *name)
+{
+    return json_array_remove(names, index_of(names, name)) == 0;
+}
+
+/* --- the switch --- */
+
+static int enable(struct access_draft *d, const struct access_edit *edit)
+{
+    (void)edit;
+    if (is_enabled(d))
+        return DKV_OK;
+    if (roles_of(d, ACCESS_ROOT) == NULL)
+        return ACCESS_ENO_ROOT_USER;
+    if (index_of(roles_of(d, ACCESS_ROOT), ACCESS_ROOT) == SIZE_MAX)
+        return ACCESS_ENO_ROOT_ROLE;
+    json_object_set_new(d->auth, "enabled", json_true());
+    /* etcd's authRevision does not count this change. */
+    d->has_changed = true;
+    return DKV_OK;
+}
+
+static int disable(struct access_draft *d, const struct access_edit *edit)
+{
+    (void)edit;
+    if (!is_enabled(d))
+        return DKV_OK;
+    json_object_set_new(d->auth, "enabled", json_false());
+    return changed(d);
+}
+
+/* --- users --- */
+
+static void set_verifier(json_t *user, const struct access_verifier *verifier)
+{
+    json_object_del(user, "salt");
+    json_object_del(user, "hash");
+    if (verifier == NULL)
+        return;
+    json_object_del(user, "no_password");
+    json_object_set_new(user, "salt", json_string(verifier->salt));
+    json_object_set_new(user, "hash", access_hash_json(&verifier->hash));
+}
+
+static int add_user(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *user;
+
+    if (!access_user_name_is_valid(edit->user))
+        return edit->user[0] == '\0' ? ACCESS_EUSER_EMPTY : ACCESS_ENAME;
+    if (json_object_get(d->users, edit->user) != NULL)
+        return ACCESS_EUSER_EXISTS;
+    user = json_pack("{s:[]}", "roles");
+    if (edit->is_certificate_only)
+        json_object_set_new(user, "no_password", json_true());
+    else
+        set_verifier(user, edit->verifier);
+    json_object_set_new(d->users, edit->user, user);
+    return changed(d);
+}
+
+static int delete_user(struct access_draft *d, const struct access_edit *edit)
+{
+    if (is_enabled(d) && is_root(edit->user))
+        return ACCESS_EROOT_NEEDED;
+    return json_object_del(d->users, edit->user) == 0 ? changed(d) : ACCESS_ENO_USER;
+}
+
+static int set_password(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *user = json_object_get(d->users, edit->user);
+
+    if (user == NULL)
+        return ACCESS_ENO_USER;
+    if (!edit->is_certificate_only || !json_is_true(json_object_get(user, "no_password")))
+        set_verifier(user, edit->verifier);
+    return changed(d);
+}
+
+static int grant_role(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *roles = roles_of(d, edit->user);
+
+    if (roles == NULL)
+        return ACCESS_ENO_USER;
+    if (!is_root(edit->role) && json_object_get(d->roles, edit->role) == NULL)
+        return ACCESS_ENO_ROLE;
+    if (index_of(roles, edit->role) != SIZE_MAX)
+        return DKV_OK;
+    json_array_append_new(roles, json_string(edit->role));
+    return changed(d);
+}
+
+static int revoke_role(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *roles = roles_of(d, edit->user);
+
+    if (is_enabled(d) && is_root(edit->user) && is_root(edit->role))
+        return ACCESS_EROOT_NEEDED;
+    if (roles == NULL)
+        return ACCESS_ENO_USER;
+    return remove_name(roles, edit->role) ? changed(d) : ACCESS_EROLE_NOT_GRANTED;
+}
+
+/* --- roles --- */
+
+static int add_role(struct access_draft *d, const struct access_edit *edit)
+{
+    if (!access_user_name_is_valid(edit->role))
+        return edit->role[0] == '\0' ? ACCESS_EROLE_EMPTY : ACCESS_ENAME;
+    if (json_object_get(d->roles, edit->role) != NULL)
+        return ACCESS_EROLE_EXISTS;
+    json_object_set_new(d->roles, edit->role, json_array());
+    return changed(d);
+}
+
+static int delete_role(struct access_draft *d, const struct access_edit *edit)
+{
+    if (is_enabled(d) && is_root(edit->role))
+        return ACCESS_EROOT_NEEDED;
+    if (json_object_del(d->roles, edit->role) != 0)
+        return ACCESS_ENO_ROLE;
+    for (void *at = json_object_iter(d->users); at != NULL;
+         at = json_object_iter_next(d->users, at))
+        (void)remove_name(json_object_get(json_object_iter_value(at), "roles"), edit->role);
+    return changed(d);
+}
+
+static json_t *base64_json(struct dkv_slice bytes)
+{
+    struct buf text = {0};
+    json_t *json;
+
+    text_add_base64(&text, bytes.data, bytes.len);
+    json = json_stringn(text.len == 0 ? "" : (const char *)text.data, text.len);
+    buf_fini(&text);
+    return json;
+}
+
+static bool remove_permission(json_t *list, const struct access_permission *permission)
+{
+    json_t *key = base64_json(permission->key), *end = base64_json(permission->end);
+    size_t count = json_array_size(list);
+
+    for (size_t i = count; i-- > 0;) {
+        const json_t *item = json_array_get(list, i);
+
+        if (json_equal(json_object_get(item, "key"), key) &&
+            json_equal(json_object_get(item, "end"), end))
+            json_array_remove(list, i);
+    }
+    json_decref(key);
+    json_decref(end);
+    return json_array_size(list) < count;
+}
+
+static int grant_permission(struct access_draft *d, const struct access_edit *edit)
+{
+    const struct access_permission *p = &edit->permission;
+    json_t *list = json_object_get(d->roles, edit->role);
+
+    if (!access_permission_is_valid(p))
+        return ACCESS_ERANGE;
+    if (list == NULL)
+        return ACCESS_ENO_ROLE;
+    (void)remove_permission(list, p);
+    json_array_append_new(list, json_pack("{s:s,s:o,s:o}", "type", access_type_text(p->type), "key",
+                                          base64_json(p->key), "end", base64_json(p->end)));
+    return changed(d);
+}
+
+static int revoke_permission(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *list = json_object_get(d->roles, edit->role);
+
+    if (list == NULL)
+        return ACCESS_ENO_ROLE;
+    return remove_permission(list, &edit->permission) ? changed(d) : ACCESS_ENO_PERMISSION;
+}
+
+/* --- drafts --- */
+
+static const struct {
+    const char *text;
+    int (*apply)(struct access_draft *d, const struct access_edit *edit);
+    bool grows;
+} kinds[] = {
+    [ACCESS_ENABLE] = {"auth.enable", enable, false},
+    [ACCESS_DISABLE] = {"auth.disable", disable, false},
+    [ACCESS_USER_ADD] = {"user.add", add_user, true},
+    [ACCESS_USER_DELETE] = {"user.delete", delete_user, false},
+    [ACCESS_USER_PASSWORD] = {"user.password", set_password, false},
+    [ACCESS_USER_GRANT] = {"user.grant", grant_role, true},
+    [ACCESS_USER_REVOKE] = {"user.revoke", revoke_role, false},
+    [ACCESS_ROLE_ADD] = {"role.add", add_role, true},
+    [ACCESS_ROLE_DELETE] = {"role.delete", delete_role, false},
+    [ACCESS_ROLE_GRANT] = {"role.grant", grant_permission, true},
+    [ACCESS_ROLE_REVOKE] = {"role.revoke", revoke_permission, false},
+};
+
+const char *access_edit_text(enum access_edit_kind kind)
+{
+    return kinds[kind].text;
+}
+
+bool access_edit_grows(enum access_edit_kind kind)
+{
+    return kinds[kind].grows;
+}
+
+struct access_draft *access_draft_new(const struct access_table *table)
+{
+    struct access_draft *d = xcalloc(1, sizeof(*d));
+
+    d->document = access_table_copy(table);
+    access_document_upgrade(d->document);
+    if (json_object_get(d->document, "auth") == NULL)
+        json_object_set_new(d->document, "auth", json_pack("{s:{},s:{}}", "users", "roles"));
+    d->auth = json_object_get(d->document, "auth");
+    d->users = json_object_get(d->auth, "users");
+    d->roles = json_object_get(d->auth, "roles");
+    dkv_assert(d->users != NULL && d->roles != NULL);
+    return d;
+}
+
+void access_draft_free(struct access_draft **draft)
+{
+    json_decref((*draft)->document);
+    free(*draft);
+    *draft = NULL;
+}
+
+int access_draft_edit(struct access_draft *draft, const struct access_edit *edit)
+{
+    return kinds[edit->kind].apply(draft, edit);
+}
+
+void access_draft_write(const struct access_draft *draft, struct buf *text_out)
+{
+    if (draft->has_changed)
+        access_document_write(draft->document, text_out);
+}

@@ -1,0 +1,47 @@
+/* Changes of users and roles, with the rules of etcd's Auth service.  They are made on a draft, which
+ * is a copy of a table's document.  Pure functions. */
+#ifndef ACCESS_EDIT_H
+#define ACCESS_EDIT_H
+
+#include "access/users.h"
+#include "base/buf.h"
+
+enum access_edit_kind {
+    ACCESS_ENABLE,
+    ACCESS_DISABLE,
+    ACCESS_USER_ADD,
+    ACCESS_USER_DELETE,
+    ACCESS_USER_PASSWORD,
+    ACCESS_USER_GRANT,
+    ACCESS_USER_REVOKE,
+    ACCESS_ROLE_ADD,
+    ACCESS_ROLE_DELETE,
+    ACCESS_ROLE_GRANT,
+    ACCESS_ROLE_REVOKE
+};
+
+/* All is borrowed.  A name that the kind does not need is NULL. */
+struct access_edit {
+    enum access_edit_kind kind;
+    const char *user, *role;
+    const struct access_verifier *verifier; /* USER_ADD, USER_PASSWORD; NULL: no password */
+    /* USER_ADD: etcd's no_password.  USER_PASSWORD: such a user stays so, as in etcd. */
+    bool is_certificate_only;
+    struct access_permission permission; /* ROLE_GRANT; ROLE_REVOKE ignores its type */
+};
+
+struct access_draft;
+
+struct access_draft *access_draft_new(const struct access_table *table);
+void access_draft_free(struct access_draft **draft);
+/* DKV_OK, or one of the statuses ACCESS_E*, which leaves the draft as it was. */
+int access_draft_edit(struct access_draft *draft, const struct access_edit *edit);
+/* Appends the document, unless no edit has changed it. */
+void access_draft_write(const struct access_draft *draft, struct buf *text_out);
+
+/* For the log, such as "user.add". */
+const char *access_edit_text(enum access_edit_kind kind);
+/* Whether it adds a user, a role or a grant, so that it must fit into the table's limit. */
+bool access_edit_grows(enum access_edit_kind kind);
+
+#endif

@@ -1,0 +1,175 @@
+#include "access/role.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+static const char *const type_texts[ACCESS_TYPES] = {"read", "write", "readwrite"};
+
+const char *access_type_text(enum access_type type)
+{
+    dkv_assert(type < ACCESS_TYPES);
+    return type_texts[type];
+}
+
+enum access_type access_type_parse(const char *text)
+{
+    for (unsigned i = 0; text != NULL && i < ACCESS_TYPES; i++) {
+        if (strcmp(text, type_texts[i]) == 0)
+            return (enum access_type)i;
+    }
+    return ACCESS_TYPES;
+}
+
+static bool is_unbounded(struct dkv_slice end)
+{
+    return end.len == 1 && *(const uint8_t *)end.data == 0;
+}
+
+bool access_permission_is_valid(const struct access_permission *permission)
+{
+    return permission->type < ACCESS_TYPES && permission->key.len > 0 &&
+           (permission->end.len == 0 || is_unbounded(permission->end) ||
+            kv_key_compare(permission->key, permission->end) < 0);
+}
+
+void access_permission_set_prefix(struct access_permission *permission, struct dkv_slice prefix,
+                                  struct buf *room)
+{
+    const struct dkv_slice zero = {"", 1};
+    size_t len = prefix.len;
+
+    permission->key = prefix.len > 0 ? prefix : zero;
+    permission->end = zero;
+    while (len > 0 && ((const uint8_t *)prefix.data)[len - 1] == UINT8_MAX)
+        len--;
+    if (len == 0)
+        return;
+    buf_add(room, prefix.data, len);
+    room->data[len - 1]++;
+    permission->end = (struct dkv_slice){room->data, len};
+}
+
+bool access_permission_get_prefix(const struct access_permission *permission,
+                                  struct dkv_slice *prefix_out)
+{
+    struct access_permission same;
+    struct buf room = {0};
+    bool is_prefix;
+
+    *prefix_out = permission->key;
+    if (is_unbounded(permission->key))
+        prefix_out->len = 0;
+    access_permission_set_prefix(&same, *prefix_out, &room);
+    is_prefix = kv_key_compare(same.end, permission->end) == 0;
+    buf_fini(&room);
+    return is_prefix;
+}
+
+/* --- the index --- */
+
+static int by_key(const void *a, const void *b)
+{
+    const struct access_permission *one = a, *other = b;
+    int order = kv_key_compare(one->key, other->key);
+
+    return order != 0 ? order : kv_key_compare(one->end, other->end);
+}
+
+static struct kv_range range_of(const struct access_permission *permission)
+{
+    struct kv_range range = {KV_RANGE_BETWEEN, permission->key, permission->end};
+
+    if (is_unbounded(permission->end))
+        range.end.len = 0;
+    else if (permission->end.len == 0)
+        range.end = (struct dkv_slice){permission->key.data, permission->key.len + 1};
+    return range;
+}
+
+static void add_range(struct access_ranges *ranges, struct kv_range range)
+{
+    struct kv_range *last = ranges->count == 0 ? NULL : &ranges->items[ranges->count - 1];
+
+    if (last != NULL && last->end.len == 0)
+        return;
+    if (last == NULL || kv_key_compare(last->end, range.key) < 0)
+        ranges->items[ranges->count++] = range;
+    else if (range.end.len == 0 || kv_key_compare(last->end, range.end) < 0)
+        last->end = range.end;
+}
+
+void access_role_index(struct access_role *role)
+{
+    size_t count = role->permissions_count;
+
+    if (count == 0)
+        return;
+    qsort(role->permissions, count, sizeof(role->permissions[0]), by_key);
+    role->readable.items = xcalloc(count, sizeof(struct kv_range));
+    role->writable.items = xcalloc(count, sizeof(struct kv_range));
+    for (size_t i = 0; i < count; i++) {
+        const struct access_permission *permission = &role->permissions[i];
+
+        if (permission->type != ACCESS_TYPE_WRITE)
+            add_range(&role->readable, range_of(permission));
+        if (permission->type != ACCESS_TYPE_READ)
+            add_range(&role->writable, range_of(permission));
+    }
+}
+
+void access_role_fini(struct access_role *role)
+{
+    free(role->permissions);
+    free(role->readable.items);
+    free(role->writable.items);
+}
+
+/* --- the check --- */
+
+static int locate(const void *wanted, const void *item)
+{
+    const struct dkv_slice *key = wanted;
+    const struct kv_range *range = item;
+
+    if (kv_key_compare(*key, range->key) < 0)
+        return -1;
+    return range->end.len != 0 && kv_key_compare(*key, range->end) >= 0;
+}
+
+static const struct kv_range *find_range(const struct access_role *const *roles, size_t count,
+                                         enum access_right right, struct dkv_slice key)
+{
+    const struct kv_range *found = NULL;
+
+    for (size_t i = 0; i < count && found == NULL; i++) {
+        const struct access_ranges *ranges =
+            right == ACCESS_WRITE ? &roles[i]->writable : &roles[i]->readable;
+
+        if (ranges->count > 0)
+            found = bsearch(&key, ranges->items, ranges->count, sizeof(*found), locate);
+    }
+    return found;
+}
+
+bool access_roles_allow(const struct access_role *const *roles, size_t count,
+                        enum access_right right, const struct kv_range *range)
+{
+    /* No user's key begins with a zero byte, so this is the least one. */
+    const struct dkv_slice least = {"\1", 1};
+    struct dkv_slice at = kv_key_compare(range->key, least) < 0 ? least : range->key;
+
+    if (right != ACCESS_READ && right != ACCESS_WRITE && right != ACCESS_LIST)
+        return false;
+    /* One role may go on where another ends. */
+    do {
+        const struct kv_range *allowed = find_range(roles, count, right, at);
+
+        if (allowed == NULL)
+            return false;
+        at = allowed->end;
+    } while (at.len != 0 && kv_range_contains(range, at));
+    return true;
+}

@@ -1,0 +1,24 @@
+/* The empty file AUTH, which exists while authentication is enabled.  That is replicated state, which
+ * a starting node may have to replay or fetch first, and it must not be open meanwhile.
+ *
+ * On the Raft thread.  The struct must outlive the env's jobs. */
+#ifndef DATADIR_AUTH_MARK_H
+#define DATADIR_AUTH_MARK_H
+
+#include "base/env.h"
+
+struct auth_mark {
+    bool is_set;
+    struct env *env;
+    struct env_job job;
+    bool is_busy;
+    int status;
+    uint64_t retry_us;
+};
+
+/* Blocks.  `fs` is NULL for a node without a data directory. */
+void auth_mark_read(struct auth_mark *mark, struct fs *fs);
+/* Creates or removes the file in the background, if it differs.  Later calls retry a failure. */
+void auth_mark_store(struct auth_mark *mark, struct env *env, bool is_set);
+
+#endif
