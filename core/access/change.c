@@ -205,12 +205,18 @@ static bool stays(const json_t *token, const char *left_out, int64_t now_s)
            (expires_s == 0 || expires_s > now_s - GONE_AFTER_S);
 }
 
-static bool allows_backups(const json_t *token)
+static bool needs_version_2(const json_t *token)
 {
+    enum { OLD_PREFIX_MAX = 1024 };
     const json_t *rules = json_object_get(token, "rules");
 
     for (size_t i = 0; i < json_array_size(rules); i++) {
-        if (strcmp(json_string_value(json_array_get(rules, i)), "allow backup *") == 0)
+        const json_t *item = json_array_get(rules, i);
+        struct dkv_slice text = {json_string_value(item), json_string_length(item)};
+        struct access_rule rule = {0};
+
+        if (access_rule_parse(text, &rule) == NULL &&
+            (rule.right == ACCESS_BACKUP || rule.prefix.len > OLD_PREFIX_MAX))
             return true;
     }
     return false;
@@ -227,7 +233,7 @@ static void write_document(const struct access_table *table, const char *left_ou
     }
     if (added != NULL)
         json_array_append(tokens, added);
-    if (allows_backups(added))
+    if (needs_version_2(added))
         access_document_upgrade(document);
     access_document_write(document, text_out);
     json_decref(document);

@@ -16,7 +16,7 @@ const struct access_rule access_root_rules[] = {{.allows = true, .right = ACCESS
                                                 {.allows = true, .right = ACCESS_LIST},
                                                 {.allows = true, .right = ACCESS_ADMIN}};
 
-enum { RIGHTS = sizeof(rights) / sizeof(rights[0]), PREFIX_MAX = 1024 };
+enum { RIGHTS = sizeof(rights) / sizeof(rights[0]), PREFIX_MAX = 4096 };
 
 const char *access_right_text(enum access_right right)
 {

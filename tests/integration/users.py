@@ -111,7 +111,9 @@ def test_changes_hold_on_all_nodes_and_across_a_restart():
                 return None
         cluster.nodes[0].start()
         equal(wait_for(ask_config), 503)
+        early = [api.send("kv/put", key=b"k") for api in (root, cluster.gateway())]
         cluster.start()
+        equal([connection.getresponse().status for connection in early], [200, 400])
         cluster.gateway(2).login("app", "new")
         root.must("auth/disable")
         wait_for(lambda: all(node.get("k") == b"" and not os.path.exists(node.path + "/AUTH") for node in cluster.nodes))

@@ -18,7 +18,7 @@ enum {
     TXN_BODY_ROOM = 512 << 10,   /* the same for three full lists */
     USER_BODY_MAX = 4 << 10,
     LEASE_BODY_MAX = 4 << 10,
-    TOKEN_BODY_MAX = 128 << 10, /* 64 rules with the longest keys */
+    TOKEN_BODY_MAX = 128 << 10, /* 30 rules with the longest keys */
     MEMBER_BODY_MAX = 4 << 10   /* two names and an address */
 };
 

@@ -27,6 +27,11 @@ void replica_set_auth(struct replica *replica, bool has_users, bool is_enabled)
     replica->client->is_auth_enabled = is_enabled;
 }
 
+bool client__is_auth_enabled(const struct replica *r)
+{
+    return r->client->is_auth_enabled;
+}
+
 /* Leaders before 0.4 know no users. */
 uint64_t replica__tokens_revision_to_forward(struct replica *r, const struct request *request)
 {

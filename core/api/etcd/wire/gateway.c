@@ -296,6 +296,16 @@ static const struct rpc_transport transport = {.wake = rpc_schedule,
 
 /* --- requests --- */
 
+/* As in etcd, `auth enable` does not stop scrapes. */
+static void serve_metrics(const struct etcd_server *server, struct http_request *request)
+{
+    service_refresh_tokens(server->service);
+    if (service_requires_tokens_by_mode(server->service))
+        api_handle(server->api, request);
+    else
+        api_handle_metrics(server->api, request);
+}
+
 static bool is_page(struct dkv_slice path)
 {
     return page_url(path).len > 0;
@@ -348,7 +358,7 @@ static const struct rpc_method *route(const struct etcd_server *server,
         server->routes, wants_page ? page_url(request->path) : url_of(request->path));
 
     if (slice_is(request->path, "/metrics"))
-        api_handle(server->api, request);
+        serve_metrics(server, request);
     else if (!wants_page && !api_allows_request(server->api, request))
         refuse(request, 0,
                (struct etcd_error){

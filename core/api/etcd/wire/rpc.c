@@ -146,6 +146,8 @@ void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
 
 bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
 {
+    int status;
+
     dkv_assert(rpc->method == NULL);
     rpc->method = method;
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
@@ -153,7 +155,11 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
     /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
     if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
         rpc->share->is_authenticated = service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
-    if (!rpc_goes_on(rpc, service_admit(&rpc->op, method->needs)))
+    status = service_admit(&rpc->op, method->needs);
+    rpc->awaits_users = rpc__may_await_users(rpc, status);
+    if (rpc->awaits_users)
+        return true;
+    if (!rpc_goes_on(rpc, status))
         return false;
     if (rpc->share != NULL && method->needs != NEEDS_NOTHING)
         rpc->share->is_authenticated = true;

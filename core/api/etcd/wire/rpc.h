@@ -110,6 +110,7 @@ struct rpc {
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
     bool must_restart;
     bool is_parked; /* It is never in flight again. */
+    bool awaits_users; /* It is not admitted yet: see rpc__may_await_users. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
     struct buf input; /* that waits, from input_offset on */
@@ -243,6 +244,8 @@ void rpc__leave_queue(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 
 void rpc__take_input(struct rpc *rpc);
+/* Whether a call that has got this status at its admission waits, and is admitted again. */
+bool rpc__may_await_users(const struct rpc *rpc, int status);
 void rpc__handle_when_settled(struct rpc *rpc);
 void rpc__restart(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);

@@ -90,8 +90,9 @@ static int readmit(struct rpc *rpc)
         return DKV_OK;
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
         return DKV_EUNAVAIL;
-    return rpc->method->needs == NEEDS_NOTHING ? DKV_OK
-                                               : service_admit(&rpc->op, rpc->method->needs);
+    return rpc->method->needs == NEEDS_NOTHING || rpc->awaits_users
+               ? DKV_OK
+               : service_admit(&rpc->op, rpc->method->needs);
 }
 
 static void dispatch(struct rpc *rpc)

@@ -1,4 +1,5 @@
-/* Requests wait here while the node has no revision that it may put into a header. */
+/* Requests wait here while the node has no revision that it may put into a header, or lacks the
+ * newest users. */
 #include <stdlib.h>
 
 #include "api/etcd/wire/rpc.h"
@@ -38,10 +39,35 @@ static void on_settled(struct service_op *op, int status)
         rpc->method->handle(rpc);
 }
 
+/* etcd's clients do not repeat a write that a node refuses just after its start. */
+bool rpc__may_await_users(const struct rpc *rpc, int status)
+{
+    return status == SERVICE_ETOKENS_BEHIND && rpc->method->kind == RPC_UNARY &&
+           !service_requires_tokens_by_mode(rpc->op.service) && rpc->server->draining_us == 0 &&
+           !service_op_is_overdue(&rpc->op);
+}
+
+/* The node's own barrier may end after this one. */
+static void on_caught_up(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+
+    if (!rpc_goes_on(rpc, status))
+        return;
+    status = service_admit(op, rpc->method->needs);
+    rpc->awaits_users = rpc__may_await_users(rpc, status);
+    if (rpc__is_past_deadline(rpc))
+        rpc__end_for_deadline(rpc);
+    else if (rpc->awaits_users || rpc_goes_on(rpc, status))
+        rpc__handle_when_settled(rpc);
+}
+
 void rpc__handle_when_settled(struct rpc *rpc)
 {
-    if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method) ||
-        (may_omit_revision(rpc->method) && etcd_server_is_leaderless(rpc->server)))
+    if (rpc->awaits_users)
+        service_barrier(&rpc->op, on_caught_up);
+    else if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method) ||
+             (may_omit_revision(rpc->method) && etcd_server_is_leaderless(rpc->server)))
         rpc->method->handle(rpc);
     else
         service_await_settled(&rpc->op, on_settled);
