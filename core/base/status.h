@@ -142,7 +142,6 @@ enum status_reach {
     X(ETCD_ENO_LEADER_KEY, TO_ETCD)                                                                \
     X(ETCD_EDUPLICATE_KEY, TO_ETCD)                                                                \
     X(ETCD_ESORT, TO_ETCD)                                                                         \
-    X(ETCD_EPAST_IN_WRITE, TO_ETCD)                                                                \
     X(ETCD_ESTREAM_ORDER, TO_ETCD)                                                                 \
     X(ETCD_ESTREAM_FILTER, TO_ETCD)                                                                \
     X(ETCD_ENO_PERMISSION, TO_ETCD)                                                                \

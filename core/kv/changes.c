@@ -56,6 +56,17 @@ bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_chang
     return true;
 }
 
+void kv_changes_peek(const struct blob *changes, size_t offset, struct kv_change *change_out)
+{
+    const uint8_t *at = changes->bytes + HEADER_BYTES + offset;
+
+    dkv_assert(HEADER_BYTES + offset < changes->len);
+    change_out->revision = get_u64(at);
+    change_out->key = (struct dkv_slice){at + CHANGE_HEADER_BYTES, get_u32(at + 8)};
+    change_out->has_old = get_u32(at + 12) > 0;
+    change_out->has_new = get_u32(at + 16) > 0;
+}
+
 static size_t old_size(const struct kv_change *change)
 {
     return change->has_old ? kv_record_size(&change->old_record) : 0;

@@ -30,6 +30,8 @@ size_t kv_changes_count(const struct blob *changes);
 /* Reads the change at *offset, which begins as 0, and moves it on; false at the end.  An offset may
  * be kept to read the same change again. */
 bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_change *change_out);
+/* The change at such an offset, without its records. */
+void kv_changes_peek(const struct blob *changes, size_t offset, struct kv_change *change_out);
 
 struct kv_changes_encoder {
     struct blob *blob; /* with one reference, which is the caller's */

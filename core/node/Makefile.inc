@@ -29,6 +29,7 @@ libdkvcore_a_SOURCES += \
     core/tools/recover_alone.h core/tools/recover_alone.c \
     core/node/serve/etcd_listener.h core/node/serve/etcd_listener.c \
     core/node/serve/hasher.h core/node/serve/hasher.c \
+    core/node/serve/offload.h core/node/serve/offload.c \
     core/node/serve/rest.h core/node/serve/rest.c \
     core/node/serve/status_board.h core/node/serve/status_board.c \
     core/node/serve/worker.h core/node/serve/worker.c

@@ -10,6 +10,7 @@ enum {
     OWN = 64,        /* log, storage, snapshots, event loops, listeners, standard streams */
     PER_MEMBER = 12, /* connections each way, old ones that are about to close, transfers */
     PER_WORKER = 10, /* its loop, its mailboxes, its listeners, two of its transport */
+    PER_READER = 18, /* the history's files and two mailboxes, for each serving thread */
     CLIENTS_MIN = 16,
     TABLE_PLACES_MAX = 1 << 17 /* at the start; that is a megabyte of the kernel */
 };
@@ -33,6 +34,7 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
                         uint64_t *connections_out, struct dkv_error *err)
 {
     uint64_t own = OWN + PER_MEMBER * members + PER_WORKER * workers;
+    uint64_t readers = PER_READER * (workers > 0 ? workers : 1), spare;
     struct rlimit limit;
 
     *connections_out = wanted;
@@ -44,8 +46,8 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
         if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
             limit = raised;
     }
-    if (limit.rlim_cur == RLIM_INFINITY || limit.rlim_cur >= own + wanted) {
-        grow_table(own + wanted);
+    if (limit.rlim_cur == RLIM_INFINITY || limit.rlim_cur >= own + readers + wanted) {
+        grow_table(own + readers + wanted);
         return DKV_OK;
     }
     if (limit.rlim_cur < own + CLIENTS_MIN)
@@ -54,7 +56,10 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
                              "the limit (ulimit -n, or LimitNOFILE= in the unit file)",
                              (unsigned long long)limit.rlim_cur,
                              (unsigned long long)(own + CLIENTS_MIN));
-    *connections_out = limit.rlim_cur - own;
+    /* Readers hold their files only while they work, so a very low limit does not cover them all. */
+    spare = limit.rlim_cur - own;
+    spare -= readers < spare / 4 ? readers : spare / 4;
+    *connections_out = spare < wanted ? spare : wanted;
     grow_table(limit.rlim_cur);
     return DKV_OK;
 }

@@ -55,6 +55,8 @@ libdkvcore_a_SOURCES += \
     core/replica/history/history.h \
     core/replica/history/past.c \
     core/replica/history/past.h \
+    core/replica/history/query.h core/replica/history/pass.c \
+    core/replica/history/timeline.h core/replica/history/timeline.c \
     core/replica/history/segment.c \
     core/replica/history/segment.h \
     core/replica/identity/api.h \

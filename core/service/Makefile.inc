@@ -2,8 +2,10 @@ libdkvcore_a_SOURCES += \
     core/service/backup.h core/service/backup.c \
     core/service/backend.h core/service/op.h core/service/private.h \
     core/service/barrier.h core/service/barrier.c \
+    core/service/changelog.h core/service/changelog.c \
     core/service/count.c \
     core/service/election.h core/service/election_campaign.c core/service/election_observe.c \
+    core/service/history_jobs.h core/service/history_jobs.c core/service/read_changes.c \
     core/service/health.h core/service/health.c \
     core/service/keys.h core/service/keys.c \
     core/service/leases.h core/service/leases.c \
@@ -16,7 +18,7 @@ libdkvcore_a_SOURCES += \
     core/service/lock_queue.h core/service/lock_queue.c \
     core/service/watch.h core/service/watch_private.h core/service/watch.c \
     core/service/watch_deliver.c core/service/watch_index.h core/service/watch_index.c \
-    core/service/watch_match.c core/service/watch_sweep.c \
+    core/service/watch_match.c core/service/watch_replay.c core/service/watch_sweep.c \
     core/service/members.h core/service/members.c \
     core/service/read_key.c core/service/read_range.c \
     core/service/revisions.h core/service/revisions.c \

@@ -11,6 +11,7 @@
 #include "kv/reader.h"
 #include "replica/request.h"
 
+struct env_job;
 struct node_stats;
 struct history;
 struct service_backend;
@@ -39,6 +40,9 @@ struct service_backend {
     const struct service_backend_ops *ops;
     struct kv_reader *reader; /* of this thread */
     struct history *history;
+    /* Runs the job's work() on one other thread, and then done() or drop() on this one.  After an
+     * error nothing runs.  If this is NULL, the service does such work itself. */
+    int (*offload)(struct service_backend *backend, struct env_job *job);
     const struct node_header *header; /* may be NULL */
     /* Set by the service, and read by any thread: when the history window moves, this thread's loop
      * must run and call service_follow_history. */

@@ -90,7 +90,8 @@ static void read_despite_loss(struct service_list *list)
 static void on_range_done(struct service_op *op, int status)
 {
     struct service_list *list = container_of(op->query, struct service_list, range);
-    bool is_lost = status == SERVICE_ECOMPACTED || status == SERVICE_EREPLACED;
+    bool is_lost =
+        status == SERVICE_ECOMPACTED || status == SERVICE_EREPLACED || status == HISTORY_EFETCHING;
 
     if (status == DKV_OK && list->skipped.len > 0) {
         seek_past(list, reads_slice(&list->skipped));

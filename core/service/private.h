@@ -16,11 +16,21 @@ struct service_reads {
     size_t count;
 };
 
+/* history_jobs.c */
+struct service_history_jobs {
+    struct service_reads running, waiting;
+    size_t weight;                 /* of the running ones */
+    struct service_op *admitted;   /* It has just left `waiting`. */
+    atomic_size_t unfinished;      /* whose work() has not ended */
+    struct history_reader *reader; /* NULL until the first job */
+};
+
 struct service {
     struct service_backend *backend;
     struct list deferred; /* operations whose proceed() is due in a later turn */
     size_t turn_bytes;    /* of values read since the last service_turn */
     struct service_reads gets, lists;
+    struct service_history_jobs history_jobs;
     struct list listeners;
     size_t listener_count;
     uint64_t history_version; /* that the listeners have heard of */
@@ -82,6 +92,11 @@ int service__reauthorize(struct service_op *op);
 
 /* Starts the next change of users, or cancels all if the node is stopping. */
 void users__run_edits(struct service *service);
+
+/* history_jobs.c */
+void history_jobs__turn(struct service *service);
+void history_jobs__cancel(struct service *service);
+void history_jobs__free(struct service *service);
 
 /* watch.c, lock_queue.c */
 void watch__turn(struct service *service);

@@ -1,5 +1,5 @@
-/* One key at a revision: what the storage has, unless the history window knows a later change. */
-#include "replica/history/past.h"
+/* One key at a revision: what the storage has, unless the history knows a later change. */
+#include "service/history_jobs.h"
 #include "service/keys.h"
 #include "service/reads.h"
 
@@ -17,6 +17,28 @@ static void keep(struct service_op *op, const struct kv_record *record)
     op->service->turn_bytes += record->value.len;
 }
 
+static void undo(struct service_op *op, const struct kv_change *change)
+{
+    op->record = NULL;
+    if (change->has_old)
+        keep(op, &change->old_record);
+}
+
+static void finish_get(struct service_op *op, int status)
+{
+    if (status == DKV_OK && op->record == NULL)
+        status = DKV_ENOENT;
+    service__finish(op, status == DKV_EUNAVAIL ? SERVICE_EAWAY : status);
+}
+
+static void on_files_read(struct history_job *job, int status)
+{
+    if (status == DKV_OK && job->undo.changes.len > 0)
+        undo(job->op, (const void *)job->undo.changes.data);
+    finish_get(job->op, status);
+}
+
+/* DKV_PENDING: a job ends the operation. */
 static int undo_later_changes(struct service_op *op)
 {
     struct history *history = service_history(op->service);
@@ -24,21 +46,23 @@ static int undo_later_changes(struct service_op *op)
     struct history_past *past;
     struct kv_change change;
     uint64_t epoch;
+    bool is_on_disk;
     int status;
 
     /* A record that is old enough needs no search, if it is from the same content. */
     if (op->record != NULL && op->record->revision <= op->past.revision) {
-        status = history_prepare(history, op->past.revision, &epoch);
+        status = reads_check_past(op, &epoch, &is_on_disk);
         return status == DKV_OK && epoch != op->past.epoch ? SERVICE_EREPLACED : status;
     }
     status = history_past_open(history, op->past.revision, op->past.epoch, &keys, &past);
+    if (status == HISTORY_ECOMPACTED) {
+        history_jobs_undo(op, &keys, 1, HISTORY_VALUES, on_files_read);
+        return DKV_PENDING;
+    }
     if (status != DKV_OK)
         return status;
-    if (history_past_next(past, &change)) {
-        op->record = NULL;
-        if (change.has_old)
-            keep(op, &change.old_record);
-    }
+    if (history_past_next(past, &change))
+        undo(op, &change);
     service_spend(op->service, history_past_work(past));
     history_past_close(&past);
     return DKV_OK;
@@ -51,9 +75,8 @@ static void end_get(struct service_op *op, int status)
         status = DKV_EIO;
     if (status == DKV_OK || status == DKV_ENOENT)
         status = op->past.revision == 0 ? DKV_OK : undo_later_changes(op);
-    if (status == DKV_OK && op->record == NULL)
-        status = DKV_ENOENT;
-    service__finish(op, status == DKV_EUNAVAIL ? SERVICE_EAWAY : status);
+    if (status != DKV_PENDING)
+        finish_get(op, status);
 }
 
 static void on_found(struct kv_get *get, const struct kv_record *record)

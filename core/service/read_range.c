@@ -1,14 +1,13 @@
 /* A range of keys at a revision, in pieces.
  *
  * Each piece is one short scan, because a long one holds up the thread, and fails beside writes on
- * a storage that is a server.  The piece is copied, and then merged with the history window's changes
+ * a storage that is a server.  The piece is copied, and then merged with the history's changes
  * of the same keys.  So it does not matter that each piece shows another moment. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "replica/history/past.h"
-#include "service/reads.h"
+#include "service/history_jobs.h"
 
 enum {
     PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
@@ -92,7 +91,7 @@ static void set_bounds(struct range_state *s)
         pad_key(&s->last, range);
 }
 
-/* --- merging a piece with the window --- */
+/* --- merging a piece with the history --- */
 
 /* False at the end of the piece. */
 static bool read_item(const struct range_state *s, size_t *offset, struct piece_item *item_out)
@@ -152,15 +151,40 @@ static bool offer_old(struct service_range *range, const struct kv_change *chang
     return offer(range, change->key, change->old_record);
 }
 
-/* `past` is NULL for a read of the present.  True: the range goes on after s->position. */
-static bool merge(struct range_state *s, struct history_past *past)
+/* What must be undone comes from the window or from a job.  A read of the present has neither. */
+struct later_changes {
+    struct history_past *past;
+    const struct history_undo *undo;
+    size_t offset;
+};
+
+static bool next_change(struct later_changes *later, struct kv_change *change_out)
+{
+    if (later->past != NULL)
+        return history_past_next(later->past, change_out);
+    if (later->undo == NULL || later->offset == later->undo->changes.len)
+        return false;
+    memcpy(change_out, later->undo->changes.data + later->offset, sizeof(*change_out));
+    later->offset += sizeof(*change_out);
+    return true;
+}
+
+static bool ends_piece(const struct later_changes *later, size_t work, size_t work_max)
+{
+    if (later->undo != NULL)
+        return later->undo->is_cut && later->offset == later->undo->changes.len;
+    return work + history_past_work(later->past) >= work_max;
+}
+
+/* True: the range goes on after s->position. */
+static bool merge(struct range_state *s, struct later_changes later)
 {
     struct piece_item item;
     struct kv_change change;
     size_t offset = 0, work = 0;
-    size_t work_max = BUDGET_STEP + (past != NULL ? history_past_work(past) : 0);
+    size_t work_max = BUDGET_STEP + (later.past != NULL ? history_past_work(later.past) : 0);
     bool has_item = read_item(s, &offset, &item);
-    bool has_change = past != NULL && history_past_next(past, &change);
+    bool has_change = next_change(&later, &change);
 
     while (has_item || has_change) {
         int order =
@@ -170,14 +194,14 @@ static bool merge(struct range_state *s, struct history_past *past)
             return false;
         if (order >= 0)
             work += BUDGET_KEY + (s->range->keys_only ? 0 : change.old_record.value.len);
-        if (order >= 0 && work + history_past_work(past) >= work_max) {
+        if (order >= 0 && ends_piece(&later, work, work_max)) {
             set_key(&s->position, change.key);
             return true;
         }
         if (order <= 0)
             has_item = read_item(s, &offset, &item);
         if (order >= 0)
-            has_change = history_past_next(past, &change);
+            has_change = next_change(&later, &change);
     }
     if (s->is_cut)
         set_key(&s->position, last_key_of_piece(s));
@@ -198,6 +222,34 @@ static bool may_mix_contents(const struct range_state *s)
     return !s->window.is_open || now.epoch != s->window.epoch;
 }
 
+static void leave_piece(struct range_state *s, int status, bool goes_on)
+{
+    /* A thousand reads may wait for their next turn, and no limit counts their pieces. */
+    buf_fini(&s->piece);
+    if (!goes_on) {
+        reads_finish_list(s->op, status);
+        return;
+    }
+    /* Many of the storage's keys may be newer than the revision. */
+    s->piece_limit = s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
+    service__defer(s->op, scan_piece);
+}
+
+static void on_files_read(struct history_job *job, int status)
+{
+    struct range_state *s = ((struct service_range *)job->op->query)->state;
+    bool goes_on = status == DKV_OK && merge(s, (struct later_changes){.undo = &job->undo});
+
+    leave_piece(s, status, goes_on);
+}
+
+static enum history_detail detail_of(const struct service_range *range)
+{
+    if (range->ignores_records)
+        return HISTORY_EXISTENCE;
+    return range->keys_only ? HISTORY_HEADERS : HISTORY_VALUES;
+}
+
 static void end_piece(struct range_state *s, int status)
 {
     struct service_op *op = s->op;
@@ -209,20 +261,16 @@ static void end_piece(struct range_state *s, int status)
 
         status = history_past_open(service_history(op->service), op->past.revision, op->past.epoch,
                                    &keys, &past);
+        if (status == HISTORY_ECOMPACTED) {
+            history_jobs_undo(op, &keys, s->piece_limit, detail_of(s->range), on_files_read);
+            return;
+        }
     } else if (status == DKV_OK && may_mix_contents(s)) {
         status = SERVICE_EREPLACED;
     }
-    goes_on = status == DKV_OK && merge(s, past);
+    goes_on = status == DKV_OK && merge(s, (struct later_changes){.past = past});
     history_past_close(&past);
-    /* A thousand reads may wait for their next turn, and no limit counts their pieces. */
-    buf_fini(&s->piece);
-    if (!goes_on) {
-        reads_finish_list(op, status);
-        return;
-    }
-    /* Many of the storage's keys may be newer than the revision. */
-    s->piece_limit = s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
-    service__defer(op, scan_piece);
+    leave_piece(s, status, goes_on);
 }
 
 /* --- scanning a piece --- */

@@ -1,7 +1,7 @@
 #include "service/reads.h"
 
 #include "base/clock.h"
-#include "replica/history/past.h"
+#include "service/history_jobs.h"
 
 enum {
     GRACE_US = 1000 * 1000, /* a storage ends what is over within a second */
@@ -93,12 +93,14 @@ bool service_sweep(struct service *service)
 {
     uint64_t now_us = clock_now_us(), most_us = service->backend->request_timeout_us + GRACE_US;
     bool has_lock_waiters = lock__sweep(service);
+    bool has_jobs = history_jobs_sweep(service);
 
     if (now_us > most_us) {
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);
+        refuse_older(&service->history_jobs.running, now_us - most_us);
     }
-    return service__sweep_waits(service) || has_lock_waiters ||
+    return service__sweep_waits(service) || has_lock_waiters || has_jobs ||
            service->gets.count + service->lists.count > 0;
 }
 
@@ -108,21 +110,39 @@ void reads_begin_past(struct service_op *op, uint64_t revision)
     op->past.index_until = revision == 0 ? 0 : service_newest_revision(op->service);
 }
 
+int reads_check_past(const struct service_op *op, uint64_t *epoch_out, bool *is_on_disk_out)
+{
+    struct history *history = service_history(op->service);
+    int status = history_prepare(history, op->past.revision, epoch_out);
+    struct history_status window;
+
+    *is_on_disk_out = status == HISTORY_ECOMPACTED;
+    if (!*is_on_disk_out)
+        return status;
+    status = service_check_reach(op->service, op->past.revision);
+    history_get_status(history, &window);
+    return status == DKV_OK && (!window.is_open || window.epoch != *epoch_out) ? SERVICE_EREPLACED
+                                                                               : status;
+}
+
 /* Indexes of changes that came after the read began are left to history_past_open, or heavy writes
  * could put the read off for ever. */
 bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op))
 {
     struct history *history = service_history(op->service);
     struct service_past *past = &op->past;
+    bool is_on_disk;
     int status;
 
     if (past->revision == 0)
         return true;
-    status = history_prepare(history, past->revision, &past->epoch);
+    status = reads_check_past(op, &past->epoch, &is_on_disk);
     if (status != DKV_OK) {
         service__finish(op, status);
         return false;
     }
+    if (is_on_disk)
+        return history_jobs_admit(op, retry);
     if (past->index_until <= past->revision ||
         !history_build_indexes(history, past->revision, past->index_until))
         return true;

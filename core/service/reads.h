@@ -31,6 +31,8 @@ bool reads_unhold(struct service_op *op);
 
 /* Sets the revision of a read; 0 reads the storage as it is. */
 void reads_begin_past(struct service_op *op, uint64_t revision);
+/* Whether window or files reach the revision: DKV_OK with the window's epoch, or the read's error. */
+int reads_check_past(const struct service_op *op, uint64_t *epoch_out, bool *is_on_disk_out);
 /* Before each call of the storage by such a read.  False: the operation has failed, or retry() runs
  * in a later turn. */
 bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op));

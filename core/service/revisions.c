@@ -1,6 +1,7 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/revisions.h"
 
+#include "replica/history/files.h"
 #include "service/private.h"
 
 struct history *service_history(const struct service *service)
@@ -15,10 +16,15 @@ uint64_t service_newest_revision(const struct service *service)
 
 uint64_t service_oldest_revision(const struct service *service)
 {
-    struct history_status status;
+    struct history_reach reach;
 
-    history_get_status(service_history(service), &status);
-    return status.floor;
+    history_get_reach(service_history(service), &reach);
+    return reach.floor;
+}
+
+int service_check_reach(const struct service *service, uint64_t revision)
+{
+    return history_files_check(service_history(service), revision);
 }
 
 uint64_t service_compacted_revision(const struct service *service)
@@ -34,7 +40,8 @@ bool service_may_show(const struct service *service, uint64_t revision)
         return true;
     if (header->is_behind)
         return false;
-    return !header->leaves_floor || revision > history_reset_floor(service_history(service));
+    return !header->leaves_floor || revision > history_reset_floor(service_history(service)) ||
+           (revision > 0 && service_check_reach(service, revision - 1) == DKV_OK);
 }
 
 bool service_is_settled(const struct service *service)

@@ -1,7 +1,7 @@
 /* Reads at a revision, and waiting for revisions.
  *
  * The operations follow the contract of op.h, on the thread of the service.  Those that read may fail
- * as the ones of keys.h do, and with SERVICE_ECOMPACTED or SERVICE_EREPLACED. */
+ * as the ones of keys.h do, and with SERVICE_ECOMPACTED, SERVICE_EREPLACED or HISTORY_EFETCHING. */
 #ifndef SERVICE_REVISIONS_H
 #define SERVICE_REVISIONS_H
 
@@ -15,11 +15,13 @@ enum {
     SERVICE_EREPLACED = HISTORY_EREPLACED /* A snapshot replaces the content; ask another node. */
 };
 
-/* --- the window; none of these waits --- */
+/* --- the history; none of these waits --- */
 
 struct history *service_history(const struct service *service);
 uint64_t service_newest_revision(const struct service *service); /* `visible` */
-uint64_t service_oldest_revision(const struct service *service); /* `floor` */
+uint64_t service_oldest_revision(const struct service *service); /* in files or window */
+/* Whether the node has all changes after it: DKV_OK, SERVICE_ECOMPACTED or HISTORY_EFETCHING. */
+int service_check_reach(const struct service *service, uint64_t revision);
 /* What the newest COMPACT stored, or 0.  It is never behind service_newest_revision. */
 uint64_t service_compacted_revision(const struct service *service);
 /* Whether etcd's clients may be given the newest revision: the node has shown no later one, and a
@@ -76,6 +78,7 @@ struct service_range {
     bool is_own;          /* `keys` are own keys; otherwise they are users' keys only */
     uint64_t revision;    /* 0: each piece shows the storage as it is then */
     bool keys_only;       /* item() gets records with empty values */
+    bool ignores_records; /* item() looks only at the keys, so it may get zeroed records. */
     uint64_t expected;    /* how many items the caller will look at; 0 if it does not know */
     /* Key and record are borrowed until it returns.  False declines this item and ends the
      * operation.  It never runs inside the storage's call, and what it was given stays true if the

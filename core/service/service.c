@@ -18,6 +18,8 @@ struct service *service_new(struct service_backend *backend)
     list_init(&service->deferred);
     list_init(&service->gets.ops);
     list_init(&service->lists.ops);
+    list_init(&service->history_jobs.running.ops);
+    list_init(&service->history_jobs.waiting.ops);
     list_init(&service->listeners);
     list_init(&service->awaiting);
     list_init(&service->edits);
@@ -31,6 +33,7 @@ void service_free(struct service **service)
     watch__free(*service);
     lock__free(*service);
     passwords__free(*service);
+    history_jobs__free(*service);
     free(*service);
     *service = NULL;
 }
@@ -116,6 +119,8 @@ void service_turn(struct service *service)
     lock__turn(service);
     watch__turn(service);
     service->turn_bytes = 0;
+    history_jobs__turn(service);
+    service->turn_bytes = 0;
     while (service->turn_bytes < SERVICE_TURN_BYTES_MAX &&
            (node = list_pop(&service->deferred)) != NULL) {
         struct service_op *op = container_of(node, struct service_op, link);
@@ -139,6 +144,7 @@ void service_cancel(struct service *service)
     passwords__cancel(service);
     users__run_edits(service);
     service__cancel_waits(service);
+    history_jobs__cancel(service);
     while ((node = list_pop(&service->deferred)) != NULL)
         service__finish(container_of(node, struct service_op, link), DKV_ECANCELED);
 }

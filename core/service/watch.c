@@ -90,6 +90,9 @@ static struct watchers *watchers_new(struct service *service)
     list_init(&w->pending);
     list_init(&w->catching_up);
     list_init(&w->stalled);
+    list_init(&w->far);
+    list_init(&w->far_due);
+    list_init(&w->replaying);
     list_init(&w->timed);
     list_init(&w->timers_due);
     return w;
@@ -102,6 +105,7 @@ void watch__free(struct service *service)
     if (w == NULL)
         return;
     dkv_assert(w->count == 0);
+    watch__close_replay(w);
     watch__release_changes(w);
     dkv_assert(w->index.root == NULL);
     free(w);
@@ -119,6 +123,8 @@ void watch__turn(struct service *service)
     watch__follow(w);
     w->spent = SERVICE_TURN_BYTES_MAX / 2;
     watch__catch_up(w);
+    w->spent = SERVICE_TURN_BYTES_MAX / 2;
+    watch__replay(w);
     w->spent = SERVICE_TURN_BYTES_MAX / 2;
     watch__visit(w);
 }
@@ -185,6 +191,7 @@ int service_watch_start(struct service_watch *watch, const struct service_watch_
         begin_to_listen(w);
     watch->group = watch__group_join(&w->index, &scope->keys);
     watch->position = after;
+    watch->is_far = after < w->position && w->position - after > WATCH_NEAR_REVISIONS;
     watch->failed_probes = w->failed_probes;
     watch->progress_ms = (uint32_t)(clock_now_us() / 1000);
     list_init(&watch->link);

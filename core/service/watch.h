@@ -1,6 +1,6 @@
 /* Watches: the changes of a range of keys, in order, one whole revision at a time.
  *
- * A watch has a position in the history window and no queue.  The front end owns the struct, which
+ * A watch has a position in the history and no queue.  The front end owns the struct, which
  * starts zeroed, and keeps it and its op until it has ended or was cancelled.  A watch is
  * no operation in the sense of op.h: many may share one op, which only says who asks.  All calls
  * happen on the thread of the service.  A callback may start and cancel any watch, and none comes
@@ -55,6 +55,9 @@ struct service_watch_ops {
     /* The watch is no longer synced, although it took all that it was offered.  May be NULL. */
     void (*fell_behind)(struct service_watch *watch);
     bool outlives_leader; /* The lack of a leader does not end the watch. */
+    /* Its owner can read the key again, so SERVICE_ECOMPACTED serves it better than waiting for a
+     * gap in the history to be filled. */
+    bool skips_gaps;
 };
 
 /* It decides which rights the watch needs. */
@@ -78,7 +81,8 @@ struct service_watch {
     uint8_t options; /* the front end's own */
 
     /* The service's own. */
-    uint8_t state;
+    unsigned state : 7;
+    bool is_far : 1;          /* It catches up through the indexes. */
     uint8_t failed_probes;    /* the low byte of the thread's count when it started */
     uint32_t progress_ms;     /* the low half of the clock at its last notice */
     uint32_t checked_version; /* the low half of that of the tokens that have allowed it */

@@ -2,7 +2,8 @@
  *
  * The thread follows the window once for all synced watches: it finds the groups that a revision
  * touches, and delivers to their members, over several turns if they are many.  A watch that was
- * paused, or starts in the past, reads the window by itself until it has caught up. */
+ * paused, or starts in the past, reads the window by itself until it has caught up.  If it is far
+ * behind, watch_replay.c serves it first. */
 #include "base/blob.h"
 #include "service/watch_private.h"
 
@@ -26,7 +27,7 @@ bool service_changes_next(const struct service_changes *changes, size_t *cursor,
     return false;
 }
 
-static void forget_encodings(struct watchers *w)
+void watch__forget_encodings(struct watchers *w)
 {
     w->has_match_changes = false;
     for (size_t i = 0; i < SERVICE_ENCODINGS_MAX; i++) {
@@ -54,7 +55,7 @@ void watch__release_changes(struct watchers *w)
         buf_fini(&w->changes.encodings[i]);
 }
 
-static void stall(struct watchers *w, struct service_watch *watch)
+void watch__stall(struct watchers *w, struct service_watch *watch)
 {
     watch->state = WATCH_STALLED;
     list_push(&w->stalled, &watch->link);
@@ -64,6 +65,13 @@ static void stall(struct watchers *w, struct service_watch *watch)
 static size_t cost_of(const struct service_changes *changes)
 {
     return changes->end - changes->begin;
+}
+
+static struct list *queue_of(struct watchers *w, const struct service_watch *watch)
+{
+    if (watch->state == WATCH_REPLAYING)
+        return &w->replaying;
+    return watch->state == WATCH_SYNCED ? &w->pending : &w->catching_up;
 }
 
 /* Offers w->changes.  False: the watch is unfinished, paused, stalled or gone. */
@@ -84,7 +92,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
     w->current = NULL;
     if (delivery == SERVICE_UNFINISHED) {
         list_remove(&watch->link);
-        list_push_front(watch->state == WATCH_SYNCED ? &w->pending : &w->catching_up, &watch->link);
+        list_push_front(queue_of(w, watch), &watch->link);
         w->spent += SERVICE_TURN_BYTES_MAX;
         return false;
     }
@@ -94,7 +102,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
         return true;
     list_remove(&watch->link);
     if (delivery == SERVICE_NOT_TAKEN)
-        stall(w, watch);
+        watch__stall(w, watch);
     else
         watch->state = WATCH_PAUSED;
     return false;
@@ -104,7 +112,7 @@ static bool offer(struct watchers *w, struct service_watch *watch)
 
 static void set_up_changes(struct watchers *w)
 {
-    forget_encodings(w);
+    watch__forget_encodings(w);
     w->has_match_changes = true;
     w->changes.revision = w->position;
     w->changes.blob = w->blob;
@@ -214,7 +222,7 @@ void watch__follow(struct watchers *w)
     if (!finish_pass(w) || (w->count > 0 && !follow_run(w)))
         watch__want_turn(w);
     else
-        forget_encodings(w);
+        watch__forget_encodings(w);
 }
 
 /* --- the watches that are behind --- */
@@ -228,7 +236,7 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
     struct kv_change change;
     size_t next = *offset;
 
-    forget_encodings(w);
+    watch__forget_encodings(w);
     found->blob = blob;
     found->revision = 0;
     found->begin = found->end = found->bytes = 0;
@@ -248,9 +256,8 @@ static bool find_changes(struct watchers *w, const struct service_watch *watch,
     return found->revision != 0;
 }
 
-/* False: the watch is unfinished, paused, stalled or gone. */
-static bool catch_up_run(struct watchers *w, struct service_watch *watch,
-                         const struct history_run *run)
+bool watch__deliver_run(struct watchers *w, struct service_watch *watch,
+                        const struct history_run *run)
 {
     for (size_t i = 0; i < run->count; i++) {
         uint64_t last = kv_changes_last(run->blobs[i]);
@@ -277,7 +284,23 @@ static void go_on(struct watchers *w, struct service_watch *watch, const struct 
     if (run->has_more || watch->position != run->through || watch->position >= w->position)
         watch__place(w, watch);
     else
-        stall(w, watch);
+        watch__stall(w, watch);
+}
+
+static void leave_to_replay(struct watchers *w, struct service_watch *watch)
+{
+    int status = service_check_reach(w->service, watch->position);
+    bool skips_gaps = watch->ops->skips_gaps || watch->kind == SERVICE_WATCH_LOCK;
+
+    watch->is_far = true;
+    if (status == DKV_OK) {
+        watch->state = WATCH_REPLAYING;
+        list_push(&w->far, &watch->link);
+    } else if (status == HISTORY_EFETCHING && !skips_gaps) {
+        watch__stall(w, watch);
+    } else {
+        watch__end(w, watch, SERVICE_ECOMPACTED);
+    }
 }
 
 void watch__catch_up(struct watchers *w)
@@ -291,16 +314,17 @@ void watch__catch_up(struct watchers *w)
 
         watch->state = WATCH_CATCHING_UP;
         w->spent += WATCH_CALLBACK_COST;
-        if (history_read(service_history(w->service), watch->position, &run) != DKV_OK) {
-            watch__end(w, watch, SERVICE_ECOMPACTED);
+        if (watch->is_far ||
+            history_read(service_history(w->service), watch->position, &run) != DKV_OK) {
+            leave_to_replay(w, watch);
             continue;
         }
         watch__refresh_rights(w);
-        if (catch_up_run(w, watch, &run))
+        if (watch__deliver_run(w, watch, &run))
             go_on(w, watch, &run);
         history_run_release(&run);
     }
-    forget_encodings(w);
+    watch__forget_encodings(w);
     if (!list_is_empty(&w->catching_up))
         watch__want_turn(w);
 }

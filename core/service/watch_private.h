@@ -16,10 +16,14 @@ enum {
     WATCH_ENCODING_FACTOR = 4
 };
 
+/* So many revisions are walked faster than the indexes are asked. */
+enum { WATCH_NEAR_REVISIONS = 256 };
+
 enum watch_state {
     WATCH_INACTIVE,
     WATCH_SYNCED,      /* in its group or in `pending`; it shares the thread's position */
     WATCH_CATCHING_UP, /* in `catching_up`; it reads the window by itself */
+    WATCH_REPLAYING,   /* in `far`, `far_due`, `replaying` or a list of `replay` */
     WATCH_PAUSED,      /* in no list */
     WATCH_STALLED      /* in `stalled` until the next sweep, and then in `catching_up` */
 };
@@ -60,6 +64,11 @@ struct watchers {
     size_t spent;                  /* of the budget of this turn */
     int64_t now_s;
 
+    /* watch_replay.c */
+    struct list far_due, far;    /* wait for a pass in this round, and in the next */
+    struct watch_replay *replay; /* the pass under way, or NULL */
+    struct list replaying;       /* get the changes of one of its ranges */
+
     /* watch_sweep.c */
     struct list timed, timers_due;
     size_t visits_due;
@@ -94,8 +103,17 @@ bool watch__keeps_rights(struct watchers *w, struct service_watch *watch);
 /* watch_deliver.c; each stops when the budget is spent, and then asks for a turn. */
 void watch__follow(struct watchers *w);
 void watch__catch_up(struct watchers *w);
+/* False: the watch is unfinished, paused, stalled or gone.  Otherwise it is still in no list. */
+bool watch__deliver_run(struct watchers *w, struct service_watch *watch,
+                        const struct history_run *run);
+void watch__stall(struct watchers *w, struct service_watch *watch);
+void watch__forget_encodings(struct watchers *w);
 /* Gives back what an unfinished delivery holds. */
 void watch__release_changes(struct watchers *w);
+
+/* watch_replay.c */
+void watch__replay(struct watchers *w);
+void watch__close_replay(struct watchers *w);
 
 /* watch_sweep.c */
 void watch__visit(struct watchers *w);

@@ -105,12 +105,19 @@ def long_sort(node):
 
 @check("keys")
 def past_in_txn(node):
-    """a transaction that writes and reads the past gets status 12, and writes nothing"""
-    old = node.grpc.call("Put", key=b"past").header.revision
+    """a transaction that writes reads the past, and writes nothing if its branch has a future revision"""
+    def get(revision):
+        return {"request_range": {"key": b"past", "revision": revision}}
+
+    old = node.grpc.call("Put", key=b"past", value=b"old").header.revision
     node.grpc.call("Put", key=b"past")
-    status = node.grpc.outcome("Txn", success=[{"request_put": {"key": b"past/new"}},
-                                               {"request_range": {"key": b"past", "revision": old}}])
-    equal((status.code, node.grpc.call("Range", key=b"past/new").count), (12, 0))
+    put, future = {"request_put": {"key": b"past/new"}}, get(old + 10**6)
+    equal(node.grpc.outcome("Txn", success=[put, future]),
+          etcd_error(11, "mvcc: required revision is a future revision"))
+    equal(node.grpc.call("Range", key=b"past/new").count, 0)
+    answer = node.grpc.call("Txn", success=[put, get(old)], failure=[future])
+    equal((answer.responses[1].response_range.kvs[0].value, node.grpc.call("Range", key=b"past/new").count),
+          (b"old", 1))
 
 
 @check("keys")

@@ -138,7 +138,7 @@ def before_window(node):
 
 @check("stop")
 def stop(node):
-    """a node that stops sends a progress notice and GOAWAY, and ends streams with status 14"""
+    """a node that stops sends GOAWAY and no notice unasked, and ends streams with status 14"""
     with Connection(node.address) as connection:
         watch = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"idle"})), end=False)
         renewals = connection.open("LeaseKeepAlive", framed(pb.LeaseKeepAliveRequest(ID=1)), end=False)
@@ -148,10 +148,8 @@ def stop(node):
         revision = node.grpc.call("Put", key=b"kept").header.revision
         node.signal(signal.SIGTERM)
         connection.read_until(lambda: False)
-    notice = watch.messages()[-1]
-    assert not notice.created and not notice.canceled and notice.header.revision >= revision, notice
-    # clientv3 3.4 would get the event again after a notice with its revision.
-    assert busy.messages()[-1].events or busy.messages()[-1].header.revision > revision
+    equal(len(watch.messages()), 1)
+    equal(busy.messages()[-1].events[0].kv.mod_revision, revision)
     equal([watch.status(), renewals.status()], [etcd_error(14, "server stopped")] * 2)
     equal(connection.goaway, 0)
 

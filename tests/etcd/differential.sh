@@ -14,6 +14,8 @@ read -r -d '' -a seeds <<<"${SEEDS:-1 2 3 4}"
 
 # No request may fail here, so a stall of the machine must not cause an election.
 lines=('[raft]' 'election_timeout = 5s' '[cluster]' 'value_max = 1MiB')
+# Most reads and watches of the past then come from the files.
+lines+=('[history]' 'max_size = 64KiB' 'disk_size = 256MiB')
 if [ "$storage" = redis ]; then
     trap '[ "$BASHPID" != "$lib_shell" ] || redis_stop; lib_cleanup' EXIT
     # shellcheck disable=SC2119

@@ -143,11 +143,9 @@ class Generator:
         txn = self.any_txn(0, self.chance(0.2))
         ops = list(operations(txn))
         deletes = [request for name, request in ops if name == "request_delete_range"]
-        writes = any(name != "request_range" for name, _ in ops)
         for name, request in ops:
-            # dkv does not read the past in a transaction that writes. A negative revision means the
-            # present, but in a transaction etcd calls it compacted.
-            if name == "request_range" and (writes or request.revision < 0):
+            # A negative revision means the present, but in a transaction etcd calls it compacted.
+            if name == "request_range" and request.revision < 0:
                 request.revision = 0
             # etcd misses some duplicate keys, and then crashes if the record to keep is gone.
             if name == "request_put" and any(covers(delete, request.key) for delete in deletes):

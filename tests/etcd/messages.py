@@ -20,6 +20,7 @@ LATER_FIELDS = [
     ("Member", "isLearner", 5, "bool"),
     ("MemberListRequest", "linearizable", 1, "bool"),
     ("StatusResponse", "raftAppliedIndex", 7, "uint64"),
+    ("StatusResponse", "errors", 8, "string"),
     ("StatusResponse", "dbSizeInUse", 9, "int64"),
     ("StatusResponse", "isLearner", 10, "bool"),
     ("StatusResponse", "storageVersion", 11, "string"),
@@ -43,6 +44,8 @@ def add_later_fields(file):
             field.type, field.type_name = FIELD.TYPE_MESSAGE, ".etcdserverpb." + kind
         else:
             field.type = FIELD.Type.Value("TYPE_" + kind.upper())
+        if name == "errors":
+            field.label = FIELD.LABEL_REPEATED
         if message == "WatchRequest":
             field.oneof_index = 0
 

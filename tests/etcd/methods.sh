@@ -14,7 +14,7 @@ node_checks check_watches.py watches
 node_checks check_gateway.py gateway
 
 # The node takes snapshots often, so that it starts with little history.
-nodes_begin 1 memory '[history]' 'max_size = 512KiB' '[snapshot]' 'log_size = 4KiB' 'keep_size = 0' \
+nodes_begin 1 memory '[history]' 'max_size = 512KiB' 'disk_size = 0' '[snapshot]' 'log_size = 4KiB' 'keep_size = 0' \
     '[threads]' 'workers = 2'
 node_checks check_watches.py window
 node_checks check_watches.py stop

@@ -86,8 +86,8 @@ def test_revisions_after_a_stop_and_a_crash_on_lmdb():
     restart_all("lmdb", "")
 
 
-def test_revisions_after_a_stop_and_a_crash_in_memory_with_threads():
-    restart_all("trie", THREADS)
+def test_revisions_after_a_stop_and_a_crash_in_memory_with_threads_and_no_files():
+    restart_all("trie", THREADS + "[history]\ndisk_size = 0\n")
 
 
 def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
@@ -123,12 +123,13 @@ def test_a_node_that_starts_without_a_quorum():
             node.put("k", "back")
             equal(stream.receive().events[0].kv.value, b"back")
 
-        # After an orderly stop it has all that it has shown.  This revision has no events to lose.
-        shown = revision_of(node, "DeleteRange", key=b"absent")
+        # After an orderly stop it has all that it has shown.
+        shown = revision_of(node, "Put", key=b"k")
         other.kill()
         node.stop()
         node.start()
-        assert revision_of(node, "Range", **GET) >= shown
+        assert outcome(node, "Range", **GET).header.revision >= shown
+        equal(watch(node, start_revision=shown).receive().events[0].kv.mod_revision, shown)
 
 
 def catch_up_by_snapshot(cluster):
@@ -150,7 +151,8 @@ def catch_up_by_snapshot(cluster):
 
 
 def test_reads_that_a_snapshot_overtakes():
-    with Cluster(3, "trie", "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\ncatch_up_size = 0\n") as cluster:
+    conf = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\ncatch_up_size = 0\n[history]\ndisk_size = 0\n"
+    with Cluster(3, "trie", conf) as cluster:
         wait_for(lambda: catch_up_by_snapshot(cluster), "a snapshot")
 
 

@@ -24,7 +24,9 @@ redis_start
 cluster_new 5 memory '[storage "redis"]' "server = $redis_socket" '[storage "cache"]' 'wraps = redis' \
     '[http]' 'request_timeout = 25s' '[history]' 'max_size = 1GiB'
 for i in 2 3 4 5; do sed -i "s/^plugin = .*/plugin = ${storages[i]}/" "$work/n$i.conf"; done
-printf '[threads]\nworkers = 2\n' >>"$work/n2.conf"
+printf '[threads]\nworkers = 2\n[history]\ndisk_size = 0\n' >>"$work/n2.conf"
+# These two read the past from the history's files.
+sed -i 's/^max_size = .*/max_size = 64KiB\ndisk_size = 64MiB/' "$work/n3.conf" "$work/n4.conf"
 printf '[threads]\napply = on\n' >>"$work/n3.conf"
 printf '[threads]\nworkers = 1\napply = on\n' >>"$work/n5.conf"
 cluster_start

@@ -6,7 +6,7 @@
 need_tool curl jq
 ask_plainly=1
 
-cluster_new 3 memory '[history]' 'max_size = 1MiB' '[cluster]' 'value_max = 1MiB'
+cluster_new 3 memory '[history]' 'max_size = 1MiB' 'disk_size = 0' '[cluster]' 'value_max = 1MiB'
 printf '[threads]\nworkers = 2\n' >>"$work/n2.conf"
 printf '[http]\nmax_waiting = 2\n' >>"$work/n3.conf"
 cluster_start

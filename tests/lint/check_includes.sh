@@ -16,10 +16,10 @@ core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h
 core/replica base/ replica/undo/api.h replica/backup/host.h replica/stats.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h replica/archive_view.h
-core/replica/client base/ replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
+core/replica/client base/ replica/history/files.h replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
 core/replica/archive base/ replica/archive/ kv/ raft/types.h replica/internal.h replica/backup/api.h replica/archive_view.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/repair/api.h replica/status/api.h dkv/storage.h xxhash.h
 core/replica/backup base/ kv/files/footprint.h replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
-core/replica/history base/ replica/history/ kv/changes.h kv/machine/machine.h kv/txn.h
+core/replica/history base/ kv/machine/arena.h replica/history/ kv/changes.h kv/machine/machine.h kv/txn.h
 core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
 core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/status/api.h
 core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
@@ -33,7 +33,7 @@ core/bucket  base/ bucket/ common/archive.h conf/conf.h plugin/archive.h replica
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
+core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h replica/history/query.h replica/history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch.h event2/buffer.h
 core/api/rest base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h

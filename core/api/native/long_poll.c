@@ -92,7 +92,8 @@ static void on_ended(struct service_watch *watch, int status)
     service_get(&call->op, call_key(call), poll->consistency, on_read);
 }
 
-static const struct service_watch_ops poll_ops = {.changes = on_changes, .ended = on_ended};
+static const struct service_watch_ops poll_ops = {
+    .changes = on_changes, .ended = on_ended, .skips_gaps = true};
 
 static void on_abort(struct http_request *request, enum http_abort why)
 {

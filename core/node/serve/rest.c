@@ -16,6 +16,7 @@
 #include "http/http.h"
 #include "node/serve/etcd_listener.h"
 #include "node/serve/hasher.h"
+#include "node/serve/offload.h"
 
 struct rest {
     struct rest_config config;
@@ -30,6 +31,8 @@ struct rest {
     unsigned servers_draining;
     void (*drained)(void *ctx);
     void *drained_ctx;
+    struct offload *offload; /* NULL until it is needed */
+    bool is_closing;
     struct event *turn, *sweep;
     uint64_t turn_us; /* not before */
 };
@@ -112,6 +115,20 @@ static bool hash_password(struct service_backend *backend, struct service_hash *
     if (rest->hasher != NULL)
         hasher_submit(rest->hasher, hash);
     return rest->hasher != NULL;
+}
+
+static int offload(struct service_backend *backend, struct env_job *job)
+{
+    struct rest *rest = container_of(backend, struct rest, backend);
+    struct dkv_error err = {0};
+
+    if (rest->is_closing)
+        return DKV_ECANCELED;
+    /* It fails for lack of descriptors or threads, which clients hear of as an overload. */
+    if (rest->offload == NULL && offload_open(rest->config.base, &rest->offload, &err) != DKV_OK)
+        return DKV_ENOMEM;
+    offload_submit(rest->offload, job);
+    return DKV_OK;
 }
 
 void *rest_ctx(struct service_backend *backend)
@@ -327,6 +344,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
     r->config = *config;
     r->backend = (struct service_backend){.ops = config->ops,
                                           .history = config->history,
+                                          .offload = offload,
                                           .header = config->header,
                                           .turn_wanted = turn_wanted,
                                           .sweep_wanted = sweep_wanted,
@@ -474,6 +492,8 @@ void rest_close(struct rest **rest)
         (void)etcd_listener_flush(&r->etcd);
     r->backend.hash = NULL;
     hasher_close(&r->hasher);
+    r->is_closing = true;
+    offload_close(&r->offload);
     service_cancel(r->service);
     /* What the storage has under way ends here, and is answered. */
     kv_reader_close(&r->backend.reader);

@@ -1,15 +1,16 @@
 /* A node that serves etcd's API proposes an empty transaction, which only moves the revision.
  *
  * etcd's clients watch from the revision of a header, not from the one after it.  The history
- * window cannot serve that while the revision is its floor, as it may be after a start, a snapshot
- * or a restore.  The entry also records that all members read version 3, which that API needs even
- * when a member is down later.
+ * cannot serve that while the revision is its oldest: in a new cluster, after a snapshot or a
+ * restore, and without files also after a start.  The entry also records that all members read
+ * version 3, which that API needs even when a member is down later.
  *
  * The node header tells the serving threads whether a better revision is worth waiting for. */
 #include "replica/client/state.h"
 
 #include "base/assert.h"
 #include "kv/txn.h"
+#include "replica/history/files.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"
@@ -65,15 +66,25 @@ static void propose(struct replica *r)
     replica__ask_write(r, &e->write);
 }
 
+static bool is_at_oldest(const struct replica *r)
+{
+    uint64_t revision = r->state.base + r->state.index;
+
+    if (!apply__is_at_floor(r))
+        return false;
+    return r->config.history_disk == NULL || revision == 0 ||
+           history_files_check(r->config.history, revision - 1) != DKV_OK;
+}
+
 static void leave_floor(struct replica *r)
 {
     struct empty_txn *e = &r->client->empty_txn;
 
-    if (r->state.is_v2 && !apply__is_at_floor(r))
+    if (r->state.is_v2 && !is_at_oldest(r))
         e->retry_us = 0;
     else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r))
         propose(r);
-    if (!apply__is_at_floor(r))
+    if (!is_at_oldest(r))
         e->was_refused = false;
 }
 
@@ -82,6 +93,9 @@ void client__note_start(struct replica *r, bool was_sealed)
     /* A node that is alone commits only what its own log has. */
     r->client->empty_txn.may_lack_entries =
         serves_etcd(r) && !was_sealed && !replica__is_alone(&r->config);
+    /* After an orderly stop a durable storage has all that was shown, and needs no leader. */
+    if (was_sealed && r->config.storage_is_durable && r->config.state.index != 0)
+        r->client->empty_txn.first_barrier_state = FIRST_BARRIER_OVER;
 }
 
 bool client__may_lack_entries(const struct replica *r)

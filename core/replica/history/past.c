@@ -1,149 +1,135 @@
-/* Merges the indexes of the segments after a revision. */
+/* Merges the indexes of the spans after a revision. */
 #include "replica/history/past.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/txn.h"
-#include "replica/history/segment.h"
+#include "replica/history/query.h"
+#include "replica/history/timeline.h"
 
-enum { SEEK_WORK = 16 * BUDGET_VISIT, MERGE_WORK = 4 * BUDGET_VISIT };
-
-struct cursor {
-    const struct segment *segment;
-    const struct segment_index *index;
-    size_t position;
-    struct kv_change change; /* at the position */
-};
+enum { MERGE_WORK = 4 * BUDGET_VISIT, UNDO_WORK_MAX = 16 * BUDGET_STEP };
 
 struct history_past {
     struct history_keys keys;
-    struct segment_view *views;
-    size_t view_count;
-    /* Only the oldest and the newest segment can lack a shared index. */
-    struct segment_index *own_indexes[2];
-    size_t own_count;
-    size_t work;
+    uint64_t revision;
+    struct timeline timeline;
+    struct buf key;     /* that was given last */
+    struct span **heap; /* by the key of their entry, and then by its revision */
     size_t heap_count;
-    struct cursor heap[]; /* by key, and then by revision */
 };
 
-static bool precedes(const struct cursor *a, const struct cursor *b)
+static bool precedes(const struct span *a, const struct span *b)
 {
-    int order = kv_key_compare(a->change.key, b->change.key);
+    int order = kv_key_compare(a->entry.key, b->entry.key);
 
-    return order < 0 || (order == 0 && a->change.revision < b->change.revision);
+    return order < 0 || (order == 0 && a->entry.revision < b->entry.revision);
 }
 
 static void sift_down(struct history_past *past, size_t at)
 {
     for (size_t child = 2 * at + 1; child < past->heap_count; at = child, child = 2 * at + 1) {
-        struct cursor parent = past->heap[at];
+        struct span *parent = past->heap[at];
 
-        if (child + 1 < past->heap_count && precedes(&past->heap[child + 1], &past->heap[child]))
+        if (child + 1 < past->heap_count && precedes(past->heap[child + 1], past->heap[child]))
             child++;
-        if (!precedes(&past->heap[child], &parent))
+        if (!precedes(past->heap[child], parent))
             return;
         past->heap[at] = past->heap[child];
         past->heap[child] = parent;
     }
 }
 
-/* False: the cursor has passed the last of the keys. */
-static bool load(struct cursor *cursor, const struct history_keys *keys)
+/* Moves on to a change after the revision.  False: the span has passed the last of the keys. */
+static bool skip_older(const struct history_past *past, struct span *span)
 {
-    if (cursor->position == cursor->index->count)
-        return false;
-    segment_change_at(cursor->segment, cursor->index->places[cursor->position], &cursor->change);
-    return kv_key_compare(cursor->change.key, keys->last) <= 0;
-}
-
-static void seek(struct cursor *cursor, const struct history_keys *keys)
-{
-    size_t high = cursor->index->count;
-
-    while (cursor->position < high) {
-        size_t middle = cursor->position + (high - cursor->position) / 2;
-
-        segment_change_at(cursor->segment, cursor->index->places[middle], &cursor->change);
-        if (history_keys_begin_after(keys, cursor->change.key))
-            cursor->position = middle + 1;
-        else
-            high = middle;
+    while (kv_key_compare(span->entry.key, past->keys.last) <= 0) {
+        if (span->entry.revision > past->revision)
+            return true;
+        if (!span_skip(span, past->revision))
+            break;
     }
+    return false;
 }
 
-static size_t changes_after(const struct segment_view *view, uint64_t revision)
+static bool is_one_key(const struct history_keys *keys)
 {
-    size_t count = 0;
-
-    for (uint32_t i = segment_find(view->segment, view->count, revision); i < view->count; i++)
-        count += kv_changes_count(view->segment->blobs[i]);
-    return count;
+    return kv_key_compare(keys->first, keys->last) == 0;
 }
 
-static void add_cursor(struct history_past *past, const struct segment_view *view,
-                       uint64_t revision)
+static struct history_past *past_new(struct history *history, struct history_reader *reader,
+                                     uint64_t revision, uint64_t epoch,
+                                     const struct history_keys *keys)
 {
-    struct cursor cursor = {.segment = view->segment};
+    struct history_past *past = xmalloc(sizeof(*past));
+    struct timeline *t = &past->timeline;
 
-    if (view->is_whole) {
-        cursor.index = segment_shared_index(view->segment);
-    } else {
-        dkv_assert(past->own_count < 2);
-        past->own_indexes[past->own_count] = segment_build_index(view, revision, &past->keys);
-        cursor.index = past->own_indexes[past->own_count++];
-        past->work += changes_after(view, revision) * BUDGET_VISIT;
+    *past = (struct history_past){.keys = *keys, .revision = revision};
+    timeline_open(t, history, reader, revision, epoch, &past->keys);
+    if (t->count > 0)
+        past->heap = (struct span **)xreallocarray(NULL, t->count, sizeof(struct span *));
+    for (size_t i = 0; i < t->count && !(past->heap_count > 0 && is_one_key(keys)); i++) {
+        struct span *span = &t->spans[i];
+
+        if (span_seek(span, keys->first, keys->skips_first ? UINT64_MAX : revision) &&
+            skip_older(past, span))
+            past->heap[past->heap_count++] = span;
     }
-    past->work += SEEK_WORK;
-    seek(&cursor, &past->keys);
-    if (load(&cursor, &past->keys))
-        past->heap[past->heap_count++] = cursor;
+    for (size_t i = past->heap_count / 2; i-- > 0;)
+        sift_down(past, i);
+    return past;
 }
+
+/* Leaves the key on top of the heap behind, in all spans. */
+static void pass_key(struct history_past *past)
+{
+    struct dkv_slice key = past->heap[0]->entry.key;
+
+    if (is_one_key(&past->keys)) {
+        past->heap_count = 0;
+        return;
+    }
+    buf_reset(&past->key);
+    buf_add(&past->key, key.data, key.len);
+    key.data = past->key.data;
+    do {
+        past->timeline.work += MERGE_WORK;
+        if (!span_skip(past->heap[0], UINT64_MAX) || !skip_older(past, past->heap[0]))
+            past->heap[0] = past->heap[--past->heap_count];
+        sift_down(past, 0);
+    } while (past->heap_count > 0 && kv_key_compare(past->heap[0]->entry.key, key) == 0);
+}
+
+/* --- within the window --- */
 
 int history_past_open(struct history *history, uint64_t revision, uint64_t epoch,
                       const struct history_keys *keys, struct history_past **past_out)
 {
-    bool is_one_key = kv_key_compare(keys->first, keys->last) == 0;
-    struct history_past *past;
-    struct segment_view *views;
-    size_t count;
-    int status = history__view(history, revision, epoch, &views, &count);
+    struct history_past *past = past_new(history, NULL, revision, epoch, keys);
+    int status = past->timeline.status;
 
-    if (status != DKV_OK)
-        return status;
-    past = xmalloc(sizeof(*past) + count * sizeof(past->heap[0]));
-    *past = (struct history_past){.keys = *keys, .views = views, .view_count = count};
-    for (size_t i = 0; i < count && !(is_one_key && past->heap_count > 0); i++)
-        add_cursor(past, &views[i], revision);
-    for (size_t i = past->heap_count / 2; i-- > 0;)
-        sift_down(past, i);
-    *past_out = past;
-    return DKV_OK;
+    if (status == DKV_OK)
+        *past_out = past;
+    else
+        history_past_close(&past);
+    return status;
 }
 
 bool history_past_next(struct history_past *past, struct kv_change *change_out)
 {
-    struct cursor *top = &past->heap[0];
+    bool is_read;
 
     if (past->heap_count == 0)
         return false;
-    *change_out = top->change;
-    do {
-        dkv_assert(top->change.revision >= change_out->revision);
-        past->work += MERGE_WORK;
-        top->position++;
-        if (!load(top, &past->keys))
-            *top = past->heap[--past->heap_count];
-        sift_down(past, 0);
-    } while (past->heap_count > 0 && kv_key_compare(top->change.key, change_out->key) == 0);
+    is_read = span_read(past->heap[0], past->heap[0]->entry.place, change_out);
+    dkv_assert(is_read);
+    pass_key(past);
     return true;
 }
 
 size_t history_past_work(const struct history_past *past)
 {
-    return past->work;
+    return past->timeline.work;
 }
 
 void history_past_close(struct history_past **past)
@@ -153,10 +139,53 @@ void history_past_close(struct history_past **past)
     if (p == NULL)
         return;
     *past = NULL;
-    for (size_t i = 0; i < p->own_count; i++)
-        free(p->own_indexes[i]);
-    for (size_t i = 0; i < p->view_count; i++)
-        segment_unref(p->views[i].segment);
-    free(p->views);
+    (void)timeline_close(&p->timeline);
+    buf_fini(&p->key);
+    free((void *)p->heap);
     free(p);
+}
+
+/* --- with the files --- */
+
+static void add_change(struct history_undo *undo, struct span *span)
+{
+    const struct history_entry *entry = &span->entry;
+    struct kv_change stored, change = {.revision = entry->revision,
+                                       .key = kv_arena_copy(&undo->arena, entry->key),
+                                       .has_old = entry->has_old};
+    struct dkv_slice *value = &change.old_record.value;
+
+    if (change.has_old && undo->detail != HISTORY_EXISTENCE &&
+        span_read(span, entry->place, &stored))
+        change.old_record = stored.old_record;
+    *value = undo->detail == HISTORY_VALUES && value->len > 0 ? kv_arena_copy(&undo->arena, *value)
+                                                              : (struct dkv_slice){"", 0};
+    buf_add(&undo->changes, &change, sizeof(change));
+}
+
+int history_undo_run(struct history *history, struct history_reader *reader,
+                     struct history_undo *undo)
+{
+    struct history_past *past = past_new(history, reader, undo->revision, undo->epoch, &undo->keys);
+    size_t existing = 0, work_max = past->timeline.work + UNDO_WORK_MAX;
+    int status;
+
+    dkv_assert(undo->limit > 0);
+    history_undo_fini(undo);
+    while (past->timeline.status == DKV_OK && past->heap_count > 0 && existing < undo->limit &&
+           undo->arena.bytes + undo->changes.len < BUDGET_STEP && past->timeline.work < work_max) {
+        existing += past->heap[0]->entry.has_old;
+        add_change(undo, past->heap[0]);
+        pass_key(past);
+    }
+    undo->is_cut = past->heap_count > 0;
+    status = past->timeline.status;
+    history_past_close(&past);
+    return status;
+}
+
+void history_undo_fini(struct history_undo *undo)
+{
+    buf_fini(&undo->changes);
+    kv_arena_fini(&undo->arena);
 }

@@ -93,13 +93,6 @@ void segment_change_at(const struct segment *segment, struct segment_place place
 
 /* --- indexes --- */
 
-bool history_keys_begin_after(const struct history_keys *keys, struct dkv_slice key)
-{
-    int order = kv_key_compare(key, keys->first);
-
-    return order < 0 || (order == 0 && keys->skips_first);
-}
-
 struct sort_item {
     struct dkv_slice key;
     struct segment_place place;
@@ -123,7 +116,7 @@ static int by_key_then_age(const void *left, const void *right)
 static bool is_among(const struct history_keys *keys, struct dkv_slice key)
 {
     return keys == NULL ||
-           (!history_keys_begin_after(keys, key) && kv_key_compare(key, keys->last) <= 0);
+           (kv_key_compare(key, keys->first) >= 0 && kv_key_compare(key, keys->last) <= 0);
 }
 
 static void collect(const struct segment_view *view, uint64_t revision,
@@ -156,11 +149,9 @@ struct segment_index *segment_build_index(const struct segment_view *view, uint6
     if (count > 1)
         qsort(items, count, sizeof(*items), by_key_then_age);
     index = xmalloc(sizeof(*index) + count * sizeof(index->places[0]));
-    index->count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (i == 0 || kv_key_compare(items[i - 1].key, items[i].key) != 0)
-            index->places[index->count++] = items[i].place;
-    }
+    index->count = count;
+    for (size_t i = 0; i < count; i++)
+        index->places[i] = items[i].place;
     buf_fini(&bytes);
     return index;
 }

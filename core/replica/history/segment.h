@@ -9,7 +9,7 @@
 
 #include "replica/history/past.h"
 
-/* The first change of each key, in the order of the keys. */
+/* The changes, by key and then by revision. */
 struct segment_index {
     size_t count;
     struct segment_place {
@@ -53,8 +53,6 @@ struct segment_index *segment_build_index(const struct segment_view *view, uint6
                                           const struct history_keys *keys);
 void segment_change_at(const struct segment *segment, struct segment_place place,
                        struct kv_change *change_out);
-
-bool history_keys_begin_after(const struct history_keys *keys, struct dkv_slice key);
 
 /* From history.c: gives views of the segments that have changes after the revision, the oldest
  * first, and fails as history_past_open does.  The caller releases them, and frees the array. */

@@ -15,6 +15,11 @@ tests_unit_service_test_watch_SOURCES = tests/unit/service/test_watch.c $(watch_
 tests_unit_service_test_watch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_service_test_watch_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/service/test_history_jobs
+tests_unit_service_test_history_jobs_SOURCES = tests/unit/service/test_history_jobs.c $(watch_world)
+tests_unit_service_test_history_jobs_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_history_jobs_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/service/test_lock
 tests_unit_service_test_lock_SOURCES = tests/unit/service/test_lock.c $(watch_world)
 tests_unit_service_test_lock_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib

@@ -56,14 +56,14 @@ static void send_fragments(struct rpc *rpc, Pb__WatchResponse *response, struct 
     evbuffer_free(one);
 }
 
-bool events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
+void events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
                  bool may_fragment)
 {
     Pb__WatchResponse response = PB__WATCH_RESPONSE__INIT;
     Pb__Header header;
 
     if (events.shared.len == 0 && events.fragments == NULL)
-        return false;
+        return;
     response.header = rpc_header(rpc, revision, &header);
     response.watch_id = watch_id;
     if (events.fragments == NULL)
@@ -72,5 +72,4 @@ bool events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct ev
         send_fragments(rpc, &response, events.fragments);
     else
         rpc_send(rpc, &response, events.fragments);
-    return true;
 }

@@ -22,8 +22,8 @@ struct events {
 /* False: as for watch_encoder_run. */
 bool events_pack(struct watch_encoder *encoder, struct service_changes *changes, unsigned form,
                  struct events *events_out);
-/* Sends them in one response, or in fragments.  The call may end here.  False: the filters left none. */
-bool events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
+/* Sends them in one response, or in fragments.  The call may end here. */
+void events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
                  bool may_fragment);
 
 #endif

@@ -242,6 +242,12 @@ int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena, size_t 
     plan_out->is_serializable &= request->n_success + request->n_failure > 0;
     if (status == DKV_OK)
         status = plan_check_overlap(plan_out);
-    return status == DKV_OK && plan_out->writes && plan_out->reads_past ? ETCD_EPAST_IN_WRITE
-                                                                        : status;
+    return status;
+}
+
+void plan_refuse(struct kv_txn_op *op, struct kv_condition *condition)
+{
+    *condition = (struct kv_condition){.range = op->range, .value = {"", 0}};
+    set_constant(condition, false);
+    *op = (struct kv_txn_op){.kind = KV_TXN_REQUIRE, .condition = condition};
 }

@@ -17,6 +17,7 @@ struct plan_step {
     /* For the caller: the packed response, and which branch of an inner transaction ran. */
     struct evbuffer *response;
     bool succeeded;
+    bool follows_change;        /* An earlier step has written a key. */
     struct range_result *range; /* of a Range, until its response is packed */
 };
 
@@ -43,6 +44,9 @@ struct plan {
 int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena, size_t key_max,
              struct plan *plan_out);
 int plan_put(const Pb__PutRequest *request, struct kv_txn_op *op_out);
+/* Replaces a get by an operation that ends the transaction with KV_OUTCOME_REQUIRE.  It fills in and
+ * borrows the condition. */
+void plan_refuse(struct kv_txn_op *op, struct kv_condition *condition);
 
 /* overlap.c.  ETCD_EDUPLICATE_KEY if a put and another write of its key can both run. */
 int plan_check_overlap(const struct plan *plan);

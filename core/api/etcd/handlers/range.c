@@ -4,6 +4,7 @@
 #include <event2/buffer.h>
 
 #include "api/etcd/handlers/counts.h"
+#include "api/etcd/handlers/write.h"
 #include "api/etcd/methods.h"
 #include "kv/txn.h"
 #include "service/keys.h"
@@ -46,17 +47,25 @@ static int authorize(const struct range_read *read)
     return status == DKV_OK ? service_check_range(op, rights, &read->keys) : status;
 }
 
+/* After the writes of a transaction, no error may suggest that the call had no effect. */
+static bool read_goes_on(const struct range_read *read, int status)
+{
+    if (status != DKV_OK && read->rpc->op.is_write)
+        status = etcd_results_error(status);
+    return rpc_goes_on(read->rpc, status);
+}
+
 static void on_selected(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
 
-    if (!rpc_goes_on(read->rpc, status))
+    if (!read_goes_on(read, status))
         return;
     if (!selection_pack(&read->selection, &(struct budget){0})) {
         rpc_note_progress(read->rpc);
         service_fill_turn(op->service);
         service_defer(op, on_selected);
-    } else if (rpc_goes_on(read->rpc, authorize(read))) {
+    } else if (read_goes_on(read, authorize(read))) {
         read->count = read->selection.taken + read->rest;
         read->done(read);
     }
@@ -94,7 +103,7 @@ static void on_counted(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
 
-    if (!rpc_goes_on(read->rpc, status))
+    if (!read_goes_on(read, status))
         return;
     read->rest = is_known_before_page_end(read) ? read->known_rest - read->rest
                                                 : read->known_rest + read->rest;
@@ -128,7 +137,7 @@ static void count_rest(struct range_read *read)
         range->keys = etcd_keys(&first, range_end, KV_KEY_BYTES_MAX);
         set_bytes(&range->after, slice_of(&read->known_key));
     }
-    range->keys_only = true;
+    range->keys_only = range->ignores_records = true;
     range->item = count_key;
     service_read_range(&read->rpc->op, range, on_counted);
 }
@@ -143,7 +152,8 @@ static bool is_stream(const struct range_read *read)
 /* A record beyond the limit belongs to no message, and must end the stream with this one. */
 static bool is_message_full(const struct range_read *read)
 {
-    return is_stream(read) && selection_bytes(&read->selection) >= STREAM_MESSAGE_BYTES &&
+    return is_stream(read) && !selection_is_sorted(read->request) &&
+           selection_bytes(&read->selection) >= STREAM_MESSAGE_BYTES &&
            read->selection.selected != (uint64_t)read->request->limit;
 }
 
@@ -178,13 +188,13 @@ static void on_records(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
 
-    if (!rpc_goes_on(read->rpc, status == DKV_OK ? read->status : status))
+    if (!read_goes_on(read, status == DKV_OK ? read->status : status))
         return;
     if (!read->range.has_more) {
         on_selected(op, DKV_OK);
     } else if (!is_message_full(read)) {
         count_rest(read);
-    } else if (rpc_goes_on(read->rpc, authorize(read))) {
+    } else if (read_goes_on(read, authorize(read))) {
         send_in_stream(read->rpc, read->selection.kvs);
         rpc_await_room(read->rpc);
     }
@@ -211,10 +221,11 @@ static void on_readable(struct service_op *op, int status)
     struct range_read *read = read_of(op);
     const Pb__RangeRequest *request = read->request;
 
-    if (status == DKV_OK && request->revision > 0 &&
+    if (status == DKV_OK && !op->is_write && request->revision > 0 &&
         (uint64_t)request->revision < service_compacted_revision(op->service))
         status = SERVICE_ECOMPACTED;
-    if (!rpc_goes_on(read->rpc, status) || !rpc_read_goes_on(read->rpc, op->revision))
+    if (!read_goes_on(read, status) ||
+        (!op->is_write && !rpc_read_goes_on(read->rpc, op->revision)))
         return;
     read->newest = op->revision;
     read->revision = request->revision > 0 ? (uint64_t)request->revision : op->revision;
@@ -245,7 +256,7 @@ void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consist
     read->done = done;
     read->keys = etcd_keys(&request->key, &request->range_end, service_key_max(rpc->op.service));
     selection_init(&read->selection, request);
-    if (rpc_goes_on(rpc, authorize(read)))
+    if (read_goes_on(read, authorize(read)))
         service_await_revision(&rpc->op, request->revision > 0 ? (uint64_t)request->revision : 0,
                                consistency, on_readable);
 }
@@ -352,7 +363,8 @@ void etcd_range_stream(struct rpc *rpc)
     const Pb__RangeRequest *request = rpc->request;
     int status = selection_check(request);
 
-    if (status == DKV_OK && selection_is_sorted(request))
+    if (status == DKV_OK && selection_is_sorted(request) &&
+        request->sort_order != PB__SORT_ORDER__NONE)
         status = ETCD_ESTREAM_ORDER;
     if (status == DKV_OK && selection_has_filters(request))
         status = ETCD_ESTREAM_FILTER;

@@ -27,6 +27,7 @@ struct txn {
     struct buf ran;   /* pointers to the steps that have a response, in their order */
     size_t completed; /* of `ran` */
     size_t bytes;     /* of the responses */
+    int past_error;   /* of the first range whose revision is out of reach */
 
     /* The visitor's place. */
     const struct plan_branch *branches[KV_TXN_DEPTH_MAX];
@@ -103,6 +104,7 @@ static void begin_step(void *ctx, const struct kv_txn_op *op, bool succeeded)
     struct plan_step *step = step_of(t, op);
 
     t->step = step;
+    step->follows_change = t->has_changed;
     step->response = message_buffer_new();
     buf_add(&t->ran, (const void *)&step, sizeof(void *));
     if (op->kind == KV_TXN_INNER) {
@@ -221,9 +223,11 @@ static void on_turn(struct service_op *op, int status)
 static void on_past(struct range_read *read)
 {
     struct txn *t = read->rpc->state;
-    struct evbuffer *response = ran_step(t, t->completed++)->response;
+    const struct plan_step *step = ran_step(t, t->completed++);
+    struct evbuffer *response = step->response;
     Pb__Header header;
 
+    t->has_changed = step->follows_change;
     selection_finish(&read->selection, step_header(t, &header), read->count, response);
     t->bytes += evbuffer_get_length(response);
     service_defer(&read->rpc->op, on_turn);
@@ -260,6 +264,8 @@ static void on_done(struct service_op *op, int status)
     struct rpc *rpc = rpc_of(op);
     const struct txn *t = rpc->state;
 
+    if (status == DKV_OK && kv_result_outcome(&t->request.result) == KV_OUTCOME_REQUIRE)
+        status = t->past_error;
     if (status == DKV_OK && !t->request.has_results)
         status = etcd_results_error(t->request.results_error);
     if (!rpc_goes_on(rpc, etcd_check_applied(op, t->request.result.revision, status)))
@@ -283,6 +289,59 @@ static void fini(struct rpc *rpc)
     service_txn_fini(&t->request);
 }
 
+/* A range at a revision is read after the writes, when it is too late to fail.  So one that is out of
+ * reach is replaced, and the transaction writes nothing if it takes that branch. */
+static int check_past_range(struct rpc *rpc, uint64_t revision, struct kv_txn_op *op)
+{
+    const struct service *service = rpc->op.service;
+    struct txn *t = rpc->state;
+    struct kv_condition *condition;
+    int status = service_check_reach(service, revision);
+
+    if (revision > service_newest_revision(service))
+        status = SERVICE_EFUTURE;
+    else if (revision < service_compacted_revision(service))
+        status = SERVICE_ECOMPACTED;
+    if (status == DKV_OK || status == HISTORY_EFETCHING)
+        return status;
+    condition = message_arena_alloc(&rpc->arena, 1, sizeof(*condition));
+    if (condition == NULL)
+        return DKV_ETOOBIG;
+    plan_refuse(op, condition);
+    if (t->past_error == DKV_OK)
+        t->past_error = status;
+    return DKV_OK;
+}
+
+static int check_past_ranges(struct rpc *rpc, const struct plan_block *block)
+{
+    int status = DKV_OK;
+
+    for (int succeeded = 1; succeeded >= 0; succeeded--) {
+        const struct plan_branch *branch = &block->branches[succeeded];
+
+        for (size_t i = 0; i < branch->count && status == DKV_OK; i++) {
+            const struct plan_step *step = &branch->steps[i];
+
+            if (step->inner != NULL)
+                status = check_past_ranges(rpc, step->inner);
+            else if (step->is_past)
+                status = check_past_range(rpc, (uint64_t)step->request->request_range->revision,
+                                          &branch->ops[i]);
+        }
+    }
+    return status;
+}
+
+static void on_barrier(struct service_op *op, int status)
+{
+    struct rpc *rpc = rpc_of(op);
+    struct txn *t = rpc->state;
+
+    if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, check_past_ranges(rpc, &t->plan.root)))
+        service_txn(op, &t->request, on_done);
+}
+
 static void begin(struct rpc *rpc)
 {
     static const struct rpc_hooks hooks = {.fini = fini};
@@ -297,7 +356,10 @@ static void begin(struct rpc *rpc)
     t->request.awaits_apply = true;
     t->request.visitor = &t->visitor;
     t->request.on_progress = on_progress;
-    service_txn(&rpc->op, &t->request, on_done);
+    if (t->plan.writes && t->plan.reads_past)
+        service_barrier(&rpc->op, on_barrier);
+    else
+        service_txn(&rpc->op, &t->request, on_done);
 }
 
 static void begin_deferred(struct service_op *op, int status)

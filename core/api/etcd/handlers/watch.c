@@ -40,7 +40,6 @@ struct watch {
     struct list in_stream;
     struct watch_encoder encoder;
     int64_t id;
-    uint64_t resumes_after; /* where its client would resume without a notice */
 };
 
 struct stream {
@@ -255,9 +254,7 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
     }
     if (!events_pack(&watch->encoder, changes, base->options % EVENTS_FORMS, &events))
         return SERVICE_UNFINISHED;
-    if (events_send(s->rpc, watch->id, changes->revision, events,
-                    (base->options & MAY_FRAGMENT) != 0))
-        watch->resumes_after = changes->revision;
+    events_send(s->rpc, watch->id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
     watch_encoder_reset(&watch->encoder);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
@@ -324,16 +321,13 @@ static void end_stream(struct rpc *rpc, int status)
     rpc_end(rpc, status);
 }
 
-/* A stopping node ends one watch after the other.  The stream ends after the last notice. */
+/* A stopping node ends one watch after the other.  The stream ends after the last. */
 static void on_ended(struct service_watch *base, int status)
 {
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
     int64_t id = watch->id;
 
-    /* clientv3 3.4 resumes at the revision of a notice, and would get its events again. */
-    if (status == DKV_ECANCELED && service_watch_position(base) > watch->resumes_after)
-        tell_progress(watch);
     remove_watch(s, watch);
     if (s->rpc->has_ended)
         return;
@@ -392,10 +386,9 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     Pb__Header header;
     Pb__WatchResponse response = response_for(s->rpc, watch->id, newest, &header);
 
-    watch->resumes_after = after;
     if (status != DKV_OK)
         remove_watch(s, watch);
-    /* The node stops, and the stream ends after the notices of its other watches. */
+    /* The node stops, and the stream ends with the last of its other watches. */
     if (status == DKV_ECANCELED && s->watches.count > 0)
         return;
     if (status != DKV_OK && status != SERVICE_ECOMPACTED) {

@@ -1,0 +1,261 @@
+/* Resumed watches and pages of changes, whose jobs run only when the test lets them. */
+#include "watch_world.h"
+
+#include "base/env.h"
+#include "base/mem.h"
+#include "base/rng.h"
+#include "service/changelog.h"
+
+enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
+
+static struct list jobs;
+static unsigned jobs_submitted;
+static struct rng rng;
+static uint16_t changed[REVISIONS + 1]; /* one bit for each key */
+static const char names[] = "k0k1k2k3k4k5k6k7k8k9";
+
+static int offload(struct service_backend *backend, struct env_job *job)
+{
+    (void)backend;
+    list_push(&jobs, &job->link);
+    jobs_submitted++;
+    return DKV_OK;
+}
+
+static bool run_job(void)
+{
+    struct env_job *job;
+
+    settle();
+    if (list_is_empty(&jobs))
+        return false;
+    job = container_of(list_pop(&jobs), struct env_job, link);
+    job->work(job);
+    job->done(job);
+    return true;
+}
+
+static void run_jobs(void)
+{
+    while (run_job())
+        continue;
+}
+
+/* KEYS stands for all of them. */
+static struct kv_range range_of(size_t key)
+{
+    return key == KEYS ? (struct kv_range){.kind = KV_RANGE_PREFIX, .key = {names, 1}}
+                       : (struct kv_range){.kind = KV_RANGE_KEY, .key = {names + 2 * key, 2}};
+}
+
+static unsigned bit_of(const struct kv_change *change)
+{
+    assert_int_equal(change->new_record.revision, change->revision);
+    return 1U << (((const char *)change->key.data)[1] - '0');
+}
+
+static int begin_test(void **state)
+{
+    (void)setup(state);
+    world.backend.offload = offload;
+    history_set_max_bytes(world.backend.history, 32 << 20);
+    list_init(&jobs);
+    jobs_submitted = 0;
+    rng_init(&rng, 1);
+    for (uint64_t revision = 2; revision <= REVISIONS; revision++) {
+        struct kv_txn_op ops[KEYS];
+        size_t count = 0;
+
+        changed[revision] = (uint16_t)(1 + rng_next(&rng) % ((1U << KEYS) - 1));
+        for (size_t key = 0; key < KEYS; key++) {
+            if ((changed[revision] >> key & 1) != 0)
+                ops[count++] = (struct kv_txn_op){
+                    .kind = KV_TXN_PUT, .range = range_of(key), .value = text("v")};
+        }
+        assert_int_equal(apply_ops(ops, count, "app"), revision);
+    }
+    return 0;
+}
+
+/* --- watches --- */
+
+static struct watcher {
+    struct service_watch watch;
+    unsigned bits;
+    uint64_t seen;
+} watchers[WATCHES];
+static bool is_erratic;
+
+static void check_quiet_until(const struct watcher *w, uint64_t revision)
+{
+    assert_true(revision > w->seen);
+    for (uint64_t skipped = w->seen + 1; skipped < revision; skipped++)
+        assert_int_equal(changed[skipped] & w->bits, 0);
+}
+
+static enum service_delivery on_changes(struct service_watch *watch,
+                                        struct service_changes *changes)
+{
+    struct watcher *w = container_of(watch, struct watcher, watch);
+    enum service_delivery answer = SERVICE_TAKEN;
+    struct kv_change change;
+    unsigned bits = 0;
+
+    check_quiet_until(w, changes->revision);
+    for (size_t cursor = 0; service_changes_next(changes, &cursor, &change);)
+        bits |= bit_of(&change);
+    assert_int_equal(bits, changed[changes->revision] & w->bits);
+    if (is_erratic && rng_next(&rng) % 200 == 0)
+        answer = (enum service_delivery)(rng_next(&rng) % 4);
+    if (answer == SERVICE_TAKEN || answer == SERVICE_TAKEN_PAUSE)
+        w->seen = changes->revision;
+    return answer;
+}
+
+static void on_ended(struct service_watch *watch, int status)
+{
+    (void)watch;
+    assert_int_equal(status, DKV_ECANCELED);
+}
+
+static void start(struct watcher *w, size_t key, uint64_t after)
+{
+    static const struct service_watch_ops ops = {.changes = on_changes, .ended = on_ended};
+    static struct caller app;
+
+    if (service_watch_count(world.service) == 0)
+        caller_init(&app, "app");
+    *w = (struct watcher){{.op = &app.op, .ops = &ops}, key == KEYS ? ~0U : 1U << key, after};
+    assert_int_equal(
+        service_watch_start(&w->watch, &(struct service_watch_scope){.keys = range_of(key)}, after),
+        DKV_OK);
+}
+
+static void check_caught_up(size_t count)
+{
+    run_jobs();
+    for (size_t i = 0; i < count; i++) {
+        assert_true(service_watch_is_synced(&watchers[i].watch));
+        check_quiet_until(&watchers[i], REVISIONS + 1);
+    }
+}
+
+static void test_resumed_watches_share_one_pass(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < WATCHES; i++)
+        start(&watchers[i], i % KEYS, 1000 + i);
+    check_caught_up(WATCHES);
+    assert_int_equal(jobs_submitted, 2);
+}
+
+static void test_watches_pause_and_leave_during_passes(void **state)
+{
+    enum { COUNT = 20 };
+
+    (void)state;
+    for (size_t step = 0; step < 100; step++) {
+        struct watcher *w = &watchers[step < COUNT ? step : rng_next(&rng) % COUNT];
+
+        is_erratic = step < 99;
+        service_watch_cancel(&w->watch);
+        start(w, step % 3 == 0 ? KEYS : step % KEYS, 1 + rng_next(&rng) % 1300);
+        for (size_t i = 0; i < COUNT; i++)
+            service_watch_resume(&watchers[i].watch);
+        (void)service_sweep_watches(world.service);
+        (void)run_job();
+    }
+    check_caught_up(COUNT);
+}
+
+/* --- pages of changes --- */
+
+struct reader {
+    struct caller caller;
+    struct service_changelog log;
+    int status;
+    uint64_t revision;
+    unsigned bits; /* of that revision, which have not come yet */
+};
+
+static void on_item(struct service_changelog *log, const struct kv_change *change)
+{
+    struct reader *r = container_of(log, struct reader, log);
+
+    if (r->bits == 0)
+        r->bits = changed[--r->revision];
+    assert_int_equal(change->revision, r->revision);
+    assert_int_equal(bit_of(change), r->bits & -r->bits);
+    r->bits &= r->bits - 1;
+}
+
+static void on_page(struct service_op *op, int status)
+{
+    container_of(op, struct reader, caller.op)->status = status;
+}
+
+static void read_page(struct reader *r, uint64_t limit)
+{
+    if (r->revision == 0) {
+        r->log = (struct service_changelog){.keys = range_of(KEYS), .item = on_item};
+        r->revision = REVISIONS + 1;
+        caller_init(&r->caller, "app");
+    }
+    r->log.limit = limit;
+    r->status = DKV_PENDING;
+    service_changelog(&r->caller.op, &r->log, SERVICE_STALE, on_page);
+}
+
+static void test_pages_have_each_change_once_the_newest_first(void **state)
+{
+    static struct reader r;
+
+    (void)state;
+    do {
+        read_page(&r, 1 + rng_next(&rng) % 300);
+        run_jobs();
+        assert_int_equal(r.status, DKV_OK);
+    } while (r.log.has_more);
+    assert_true(r.revision == 2 && r.bits == 0);
+    service_changelog_fini(&r.log);
+}
+
+static void test_the_queue_is_bounded_and_ends_with_the_node(void **state)
+{
+    struct reader *readers = xcalloc(READERS, sizeof(*readers));
+
+    (void)state;
+    for (size_t i = 0; i < READERS; i++)
+        read_page(&readers[i], 1);
+    assert_int_equal(jobs_submitted, 4);
+    assert_int_equal(readers[READERS - 1].status, DKV_ENOMEM);
+    while (readers[10].status == DKV_PENDING)
+        assert_true(run_job());
+    while (!list_is_empty(&jobs)) {
+        struct env_job *job = container_of(list_pop(&jobs), struct env_job, link);
+
+        job->drop(job);
+    }
+    service_cancel(world.service);
+    for (size_t i = 0; i < READERS; i++) {
+        assert_int_equal(readers[i].status, i <= 10    ? DKV_OK
+                                            : i < 4100 ? DKV_ECANCELED
+                                                       : DKV_ENOMEM);
+        service_changelog_fini(&readers[i].log);
+    }
+    free(readers);
+}
+
+#define RUN(name) cmocka_unit_test_setup_teardown(name, begin_test, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(test_resumed_watches_share_one_pass),
+        RUN(test_watches_pause_and_leave_during_passes),
+        RUN(test_pages_have_each_change_once_the_newest_first),
+        RUN(test_the_queue_is_bounded_and_ends_with_the_node),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
