@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Judges a history of txn_clients.py.
 
-usage: txn_check.py [--plant] HISTORY
+usage: txn_check.py [--plant | --complete] HISTORY
 
 The revisions in the answers order all transactions, so no search is needed. A model runs them in
 that order, which gives the log of changes. Every answer, read of the past and watch must agree with
 it, and the order must agree with real time. With --plant, each of some faults is put into a copy of
-the history, and must be noticed.
+the history, and must be noticed. With --complete, no node may have answered `compacted`.
 """
 import bisect
 import collections
@@ -98,11 +98,19 @@ def check_real_time(txns, log):
                 "the order contradicts real time", newest, txn)
 
 
-def check_past(reads, log):
+def state_at(revision, changes, log):
+    at = bisect.bisect(changes, revision)
+    return log[changes[at - 1]][1] if at > 0 else {}
+
+
+def check_past(reads, lists, log):
     changes = sorted(log)
+    for page in lists:
+        state = state_at(page["revision"], changes, log)
+        wanted = [(key, record.value, record.revision) for key, record in sorted(state.items())]
+        require(shown(page) == wanted, "a list of the past is wrong", page, wanted)
     for read in reads:
-        at = bisect.bisect(changes, read["revision"])
-        record = log[changes[at - 1]][1].get(read["key"]) if at > 0 else None
+        record = state_at(read["revision"], changes, log).get(read["key"])
         require(read["value"] == (record.value if record else None), "a read of the past is wrong", read, record)
 
 
@@ -118,6 +126,10 @@ def check_watch(lines, log):
         events = [(e["key"], e.get("value")) for e in line["events"] if e["key"] != LOCK]
         wanted = log[high][0] if high > low and high in log else []
         require(sorted(events, key=operator.itemgetter(0)) == wanted, "a watch has wrong events", line, wanted)
+        for event in line["events"]:
+            old = state_at(high - 1, changes, log).get(event["key"])
+            previous = old and {"value": old.value, "revision": old.revision}
+            require(event["key"] == LOCK or event.get("previous") == previous, "a previous value is wrong", line, old)
 
 
 def check_fences(locks, guarded):
@@ -154,7 +166,7 @@ def check_guards(lines, locks, guarded):
             require(txn["answer"]["succeeded"] == is_held, "a condition on a fencing token is wrong", txn)
 
 
-def check(history):
+def check(history, is_complete=False):
     kinds = collections.defaultdict(list)
     sessions = collections.defaultdict(list)
     for entry in history:
@@ -162,19 +174,22 @@ def check(history):
     for line in kinds["watch"]:
         sessions[line["session"]].append(line)
     require(not kinds["unexpected"], "a correct request was refused", *kinds["unexpected"][:3])
+    for refusal in kinds["compacted"]:
+        require(not is_complete, "a node has lost a part of the history", refusal)
     txns = sorted(kinds["txn"], key=lambda txn: (revision_of(txn), not txn["writes"]))
     guarded = [txn for txn in txns if txn["fence"]]
     log = replay(txns)
     check_real_time(txns, log)
-    check_past(kinds["past"], log)
+    check_past(kinds["past"], kinds["list"], log)
     check_fences(kinds["lock"], guarded)
     for lines in sessions.values():
         check_watch(lines, log)
         check_guards(lines, kinds["lock"], guarded)
     events = sum(len(line["events"]) for line in kinds["watch"])
-    require(log and events and guarded and kinds["past"], "the history lacks a kind of request")
+    require(log and events and guarded and kinds["past"] and kinds["list"], "the history lacks a kind of request")
     return (f"{len(txns)} transactions, {sum(txn['replayed'] for txn in txns)} replayed; {len(kinds['past'])} reads "
-            f"of the past; {events} events in {len(sessions)} watches; {len(kinds['lock'])} holders of the lock, "
+            f"and {len(kinds['list'])} lists of the past, {len(kinds['compacted'])} compacted; "
+            f"{events} events in {len(sessions)} watches; {len(kinds['lock'])} holders of the lock, "
             f"{sum(not txn['answer']['succeeded'] for txn in guarded)} of whose writes were fenced off")
 
 
@@ -219,9 +234,18 @@ def plant_wrong_past(history):
     middle(history, lambda entry: entry["kind"] == "past")["value"] = "never written"
 
 
+def plant_short_list(history):
+    middle(history, lambda entry: entry["kind"] == "list" and entry["items"])["items"].pop()
+
+
+def plant_wrong_previous(history):
+    for event in middle(history, has_changes)["events"]:
+        event["previous"] = {"value": "never written", "revision": 1}
+
+
 def find_planted(lines):
     plants = [plant_doubled_event, plant_lost_event, plant_wrong_branch, plant_stale_read, plant_former_holder,
-              plant_wrong_past]
+              plant_wrong_past, plant_short_list, plant_wrong_previous]
     for plant in plants:
         history = [json.loads(line) for line in lines]
         plant(history)
@@ -237,7 +261,10 @@ def main():
     with open(sys.argv[-1]) as file:
         lines = file.readlines()
     try:
-        print(find_planted(lines) if sys.argv[1] == "--plant" else check([json.loads(line) for line in lines]))
+        if sys.argv[1] == "--plant":
+            print(find_planted(lines))
+        else:
+            print(check([json.loads(line) for line in lines], sys.argv[1] == "--complete"))
     except Violation as violation:
         print(violation)
         return 1

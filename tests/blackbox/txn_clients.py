@@ -23,6 +23,7 @@ LOCK = "t/lock"
 LOCK_TTL = 1.0
 WRITERS, HOLDERS, WATCHERS = 3, 2, 3
 TIMEOUT = 7
+PAGE = 4
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 
 ending = threading.Event()
@@ -34,6 +35,11 @@ newest_revision = 0
 def record(kind, **fields):
     with output:
         print(json.dumps({"kind": kind, **fields}))
+
+
+def old_revision():
+    """Most of them have left the window."""
+    return max(1, newest_revision - random.randrange(random.choice([50, newest_revision, newest_revision])))
 
 
 class Client:
@@ -110,23 +116,44 @@ class Client:
         random.shuffle(ops)
         return ops
 
+    def ask_past(self, path, revision):
+        """Returns the status and the body; the status is 0 if there is nothing to compare."""
+        status, _, text = self.ask("GET", f"{path}revision={revision}")
+        if status == 410:
+            record("compacted", revision=revision, oldest=json.loads(text)["oldest_revision"])
+        elif status not in (0, 200, 404):
+            record("unexpected", request=f"{path} at {revision}", status=status, body=text.decode())
+        return status if status in (200, 404) else 0, text
+
     def read_past(self):
-        key, revision = random.choice(KEYS), max(1, newest_revision - random.randrange(50))
-        status, _, text = self.ask("GET", f"/kv/{key}?revision={revision}")
-        if status in (200, 404):
+        key, revision = random.choice(KEYS), old_revision()
+        status, text = self.ask_past(f"/kv/{key}?", revision)
+        if status != 0:
             record("past", key=key, revision=revision, value=text.decode() if status == 200 else None)
-        elif status not in (0, 410):
-            record("unexpected", request=f"{key} at {revision}", status=status, body=text.decode())
+
+    def list_past(self):
+        """Each page may come from another node."""
+        revision, items = old_revision(), []
+        while True:
+            after = f"after={items[-1]['key']}&" if items else ""
+            status, text = self.ask_past(f"/kv/?prefix=t/k&limit={PAGE}&{after}", revision)
+            if status == 0:
+                return
+            page = json.loads(text)["items"]
+            items += page
+            if len(page) < PAGE:
+                record("list", revision=revision, items=items)
+                return
 
     def write(self):
         conditions = [self.condition() for _ in range(random.randint(0, 2))]
         choice = random.random()
         if choice < 0.6:
             self.transact({"if": conditions, "then": self.branch() or self.gets(1), "else": self.branch()})
-        elif choice < 0.9:
+        elif choice < 0.85:
             self.transact({"if": conditions, "then": [{"get": {"prefix": "t/k"}}], "else": self.gets(2)})
         elif newest_revision > 0:
-            self.read_past()
+            random.choice([self.read_past, self.list_past])()
 
     def hold(self):
         """Some holders stall beyond their TTL, and then try to write with their old fencing token."""
@@ -149,25 +176,28 @@ class Client:
 class Watcher(Client):
     """Resumes on another node after each end. A session lasts until no node has its position."""
     session, position, refusals = 0, None, 0
+    lines_max = None
 
     def follow(self):
         since = "" if self.position is None else f"&since={self.position}"
-        response = self.send("GET", f"/watch?prefix=t/{since}")
+        response = self.send("GET", f"/watch?prefix=t/&previous=1{since}")
         until = time.monotonic() + random.uniform(1, 10)
-        for text in response:
+        lines = response if response.status != 410 else [response.read() + b"\n"]
+        for text in itertools.islice(lines, self.lines_max):
             if not text.endswith(b"\n"):
                 break
             line = json.loads(text)
             if "events" not in line:
-                self.refusals += line.get("code") == "compacted"
+                if line.get("code") == "compacted":
+                    self.refusals += 1
+                    record("compacted", revision=self.position, oldest=line["oldest_revision"])
                 break
-            if self.position is None:
+            if self.position is None or self.session is None:
                 self.session = next(serial)
             record("watch", session=self.session, time=time.monotonic(), **line)
             self.position, self.refusals = line["revision"], 0
             if ending.is_set() or time.monotonic() > until:
                 break
-        self.refusals += response.status == 410
         response.close()
 
     def watch(self):
@@ -179,6 +209,16 @@ class Watcher(Client):
         if self.refusals >= 3 * len(self.servers):
             self.position, self.refusals = None, 0
         time.sleep(0.05)
+
+
+class Replayer(Watcher):
+    """Each session begins at an old revision, and ends after some lines."""
+    lines_max = 100
+
+    def replay(self):
+        if not ending.wait(1) and newest_revision > 0:
+            self.session, self.position = None, old_revision()
+            self.watch()
 
 
 def repeat(step):
@@ -195,6 +235,7 @@ def main():
     steps = [Client(servers, pause).write for _ in range(WRITERS)]
     steps += [Client(servers, pause).hold for _ in range(HOLDERS)]
     steps += [Watcher(servers, pause).watch for _ in range(WATCHERS)]
+    steps.append(Replayer(servers, pause).replay)
     threads = [threading.Thread(target=repeat, args=(step,)) for step in steps]
     for thread in threads:
         thread.start()

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
-# A kube-apiserver on three nodes. Under a workload each node is restarted, and then the leader is
-# killed. While a node is down, kubectl uses the other two.
+# A kube-apiserver on three nodes. Under a workload each node is restarted, then the leader is
+# killed, and then all at once. While a node is down, kubectl uses the other two.
 
 workload_pid=
 watch_pid=
@@ -140,8 +140,6 @@ has_progress_notices() {
 # Writes that are in flight fail, because etcd's client never repeats one.
 kill_leader() {
     local victim name="leader killed"
-    # An idle watch resumes from its last notice, which must lie within a restarted node's history.
-    wait_for 60 has_progress_notices $(($(progress_notices) + 2)) || give_up "idle watches get progress notices"
     cache_lists >"$work/caches"
     workload_start kill
     victim=$(wait_for 60 find_leader) || give_up "there is a leader"
@@ -150,6 +148,22 @@ kill_leader() {
     use_kubectl without-leader
     node_returns "$victim"
     workload_stop "$name"
+    caches_are_kept "$name"
+}
+
+# A cache whose watch gets 410 lists again, and the workload ends if its own does.
+kill_all() {
+    local i name="all nodes killed"
+    cache_lists >"$work/caches"
+    workload_start outage
+    kill -KILL "${pids[@]:1:3}"
+    for i in 1 2 3; do node_kill "$i"; done
+    for i in 1 2 3; do node_start "$i"; done
+    for i in 1 2 3; do wait_for 60 node_serves "$i" || give_up "n$i is ready again"; done
+    workload_advances
+    use_kubectl after-outage
+    workload_stop "$name"
+    is "$name: no watch ends" 0 "$(workload_count ended_watches)"
     caches_are_kept "$name"
 }
 
@@ -186,6 +200,8 @@ test_apiserver() {
 
     rolling_restart
     kill_leader
+    kill_all
+    check "idle watches get progress notices" wait_for 60 has_progress_notices $(($(progress_notices) + 1))
 
     wait_for 60 watch_is_complete
     is "one watch of kubectl has shown each change once" "$expected_events" "$(<"$work/widgets")"
