@@ -71,7 +71,6 @@ kubernetes_mix() {
 }
 
 figure_mix() {
-    # docs/etcd.md recommends this window for Kubernetes.
     local dkv_lines=('[history]' 'max_size = 256MiB')
     with_clientv3 kubernetes_mix
 }

@@ -28,6 +28,11 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   lock     takes and releases one lock of v3lock
   leases   keeps leases of 10 s alive, and kills the process -pid meanwhile
 
+  churn      overwrites random keys in -revisions transactions of -batch keys
+  get-past   reads random keys at -revision
+  page-past  lists all keys at -revision, in pages
+  resume     starts -watches watches -revisions back, and reads all their events
+
 The exit code is 1 after an error or a wrong answer, and 3 if a list is too large for the server.
 `
 
@@ -43,6 +48,10 @@ type options struct {
 	pid      int
 	watches  int
 	leases   int
+
+	revision  int64
+	revisions int
+	batch     int
 }
 
 // A result maps the names of figures to their values.
@@ -53,6 +62,7 @@ type command func(context.Context, *clientv3.Client, options) (result, error)
 var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "list": list, "watches": idleWatches,
 	"leases": keepLeases, "lock": contend,
+	"churn": churn, "get-past": getPast, "page-past": pagePast, "resume": resume,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -70,13 +80,16 @@ func parseOptions() (command, options) {
 	flag.IntVar(&o.pid, "pid", 0, "list: the server process, whose memory is sampled; leases: the leader")
 	flag.IntVar(&o.watches, "watches", 100000, "watches: how many")
 	flag.IntVar(&o.leases, "leases", 50000, "leases: how many")
+	flag.Int64Var(&o.revision, "revision", 1, "get-past, page-past: the revision to read")
+	flag.IntVar(&o.revisions, "revisions", 100000, "churn, resume: how many")
+	flag.IntVar(&o.batch, "batch", 1, "churn: keys in a transaction")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage, "\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	run := commands[flag.Arg(0)]
-	if run == nil || flag.NArg() != 2 || min(o.keys, o.size, o.inFlight, o.watches, o.leases) < 1 ||
+	if run == nil || flag.NArg() != 2 || min(o.keys, o.size, o.inFlight, o.watches, o.leases, o.batch) < 1 ||
 		o.duration <= 0 || o.rate < 0 || o.page < 0 {
 		flag.Usage()
 		os.Exit(64)
