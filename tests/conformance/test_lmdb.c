@@ -20,7 +20,7 @@ static void test_a_new_store_is_empty_at_index_zero(void **state)
     assert_int_equal(applied_now(f), 0);
     assert_int_equal(sync_now(f), 0);
     assert_value(f, "a", NULL);
-    assert_int_equal(f->store->key_max, 511);
+    assert_int_equal(f->store->key_max, 5000);
 }
 
 static void test_a_write_is_visible_before_it_is_committed(void **state)
@@ -86,10 +86,10 @@ static void test_an_index_that_was_applied_has_no_effect(void **state)
 static void test_a_batch_with_one_bad_mutation_has_no_effect(void **state)
 {
     struct fixture *f = *state;
-    char key[600];
+    char key[ENV_KEY_MAX + 1];
     struct dkv_mutation batch[] = {
         {.kind = DKV_PUT, .key = {"a", 1}, .value = {"1", 1}},
-        {.kind = DKV_PUT, .key = {key, 512}, .value = {"1", 1}},
+        {.kind = DKV_PUT, .key = {key, sizeof(key)}, .value = {"1", 1}},
     };
 
     memset(key, 'x', sizeof(key));
@@ -99,7 +99,7 @@ static void test_a_batch_with_one_bad_mutation_has_no_effect(void **state)
     assert_int_equal(apply_many(f, 1, batch, 2), DKV_EINVAL);
     assert_value(f, "a", NULL);
     assert_int_equal(applied_now(f), 0);
-    batch[1].key.len = 511;
+    batch[1].key.len = ENV_KEY_MAX;
     assert_int_equal(apply_many(f, 1, batch, 2), DKV_OK);
     store_reopen(f);
     assert_value(f, "a", "1");
@@ -468,7 +468,8 @@ static void format_raise(const struct fixture *f)
     assert_int_equal(mdb_get(txn, meta, &key, &value), 0);
     assert_true(value.mv_size <= sizeof(record));
     memcpy(record, value.mv_data, value.mv_size);
-    record[8]++;
+    assert_int_equal(record[8], 1);
+    record[8] = ENV_FORMAT + 1;
     checksum = XXH3_64bits(record, value.mv_size - sizeof(checksum));
     memcpy(record + value.mv_size - sizeof(checksum), &checksum, sizeof(checksum));
     value.mv_data = record;
@@ -488,8 +489,8 @@ static void test_a_newer_format_is_refused_with_both_versions(void **state)
     store_shut(f);
     format_raise(f);
     assert_int_equal(store_try_open(f, &store, &err), DKV_ENOTSUP);
-    assert_non_null(strstr(err.text, "format 2"));
-    assert_non_null(strstr(err.text, "up to 1"));
+    assert_non_null(strstr(err.text, "format 3"));
+    assert_non_null(strstr(err.text, "up to 2"));
 }
 
 static void test_a_map_that_does_not_fit_gets_smaller_and_says_so(void **state)

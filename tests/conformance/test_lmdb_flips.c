@@ -13,7 +13,7 @@
 
 #include "plugins/storage/lmdb/guard.h"
 
-enum { KEYS = 160, KEY_MAX = 400, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
+enum { KEYS = 160, KEY_MAX = 1200, VALUE_MAX = 9000, ROUNDS = 8, FLIPS = 420, PAGES_MAX = 4096 };
 enum kind { META, CATALOG, BRANCH, LEAF, OVERFLOW, FREE_LIST, KINDS };
 
 static const char *const kind_names[KINDS] = {"meta", "catalog",  "branch",
@@ -66,13 +66,17 @@ static size_t dice_below(uint64_t *dice, size_t limit)
     return (size_t)(dice_roll(dice) * limit >> 31);
 }
 
-/* Long keys make a deep tree of few pages. */
+/* Long keys make a deep tree of few pages.  Some exceed the limit of LMDB. */
 static void keys_make(void)
 {
     uint64_t dice = 1;
 
     for (unsigned i = 0; i < KEYS; i++)
-        (void)snprintf(keys[i], KEY_MAX, "k%03u-%0*d", i, i % 5 == 0 ? 1 : 371, 0);
+        (void)snprintf(keys[i], KEY_MAX, "k%03u-%0*d", i,
+                       i % 5 == 0   ? 1
+                       : i % 7 == 0 ? 1100
+                                    : 371,
+                       0);
     for (size_t i = 0; i < sizeof(noise); i++)
         noise[i] = (char)dice_roll(&dice);
 }
@@ -142,7 +146,7 @@ static void tree_note(struct image *image, enum kind kind, uint64_t number, unsi
             tree_note(image, kind, node_child(&node), depth - 1);
         } else if (node_tree(&node, &tree)) {
             image->depth = tree.depth > image->depth ? tree.depth : image->depth;
-            tree_note(image, i < 2 ? LEAF : CATALOG, tree.root, tree.depth);
+            tree_note(image, i + 1 < page.count ? LEAF : CATALOG, tree.root, tree.depth);
         } else {
             assert_true(node_value(&image->map, &node, &value, &extent));
             for (uint32_t j = 0; j < extent.count; j++)

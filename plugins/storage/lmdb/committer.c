@@ -52,6 +52,7 @@ static bool leaves_room(const struct lmdb_store *store, const struct generation 
         if (entry != NULL && entry->kind == DKV_DELETE)
             return true;
         bytes += entry != NULL && entry->value_len > PAGE / 2 ? value_bytes(entry) : 0;
+        bytes += entry != NULL && entry->key_len > NODE_KEY_MAX ? entry->key_len : 0;
     }
     return env_has_room_for(&store->env, bytes);
 }

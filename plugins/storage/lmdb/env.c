@@ -27,7 +27,7 @@
 
 static const char state_key[] = "state";
 
-const char *const env_content_names[2] = {"content0", "content1"};
+const char *const env_content_names[ENV_TREES] = {"content0", "content1", "long0", "long1"};
 
 struct state_record {
     uint64_t magic;
@@ -145,7 +145,7 @@ static int mdb_open_once(struct env *env, const struct env_config *config, uint6
     if (code == 0)
         code = mdb_env_set_maxreaders(env->mdb, config->max_readers);
     if (code == 0)
-        code = mdb_env_set_maxdbs(env->mdb, 3);
+        code = mdb_env_set_maxdbs(env->mdb, ENV_TREES + 1);
     if (code == 0)
         code = mdb_env_open(env->mdb, config->path, env_flags(config), 0600);
     if (code != 0) {
@@ -197,8 +197,11 @@ static bool is_newer_format(struct state_record record)
 {
     if (record.magic != STATE_MAGIC || record.format <= ENV_FORMAT)
         return false;
-    record.format = ENV_FORMAT;
-    return record.checksum != state_checksum(&record);
+    for (record.format = 1; record.format <= ENV_FORMAT; record.format++) {
+        if (record.checksum == state_checksum(&record))
+            return false;
+    }
+    return true;
 }
 
 static int state_load(struct env *env, MDB_txn *txn, const char *path, struct env_state *state_out,
@@ -230,22 +233,53 @@ int env_written(int code)
     return code == EIO && errno != EIO ? ENOSPC : code;
 }
 
+static bool has_long_databases(const struct env *env, MDB_txn *txn)
+{
+    MDB_stat catalog;
+
+    return mdb_stat(txn, env->catalog, &catalog) != 0 || catalog.ms_entries > ENV_TREES;
+}
+
+static int state_store(const struct env *env, MDB_txn *txn, const struct env_state *state)
+{
+    struct state_record record = {.magic = STATE_MAGIC,
+                                  .format = has_long_databases(env, txn) ? ENV_FORMAT : 1,
+                                  .active = state->active,
+                                  .index = state->index};
+    MDB_val key = {sizeof(state_key) - 1, (void *)(uintptr_t)state_key};
+    MDB_val value = {sizeof(record), &record};
+
+    record.checksum = state_checksum(&record);
+    return mdb_put(txn, env->meta, &key, &value, 0);
+}
+
+/* The format changes in the same transaction, because an older plugin would overlook the keys. */
+static int long_databases_create(struct env *env, MDB_txn *txn)
+{
+    struct dkv_error err = {0};
+    struct env_state state = {0};
+    MDB_dbi dbi;
+    int code = state_load(env, txn, env->path, &state, &err) == DKV_OK ? 0 : MDB_CORRUPTED;
+
+    for (unsigned i = ENV_LONG; i < ENV_TREES && code == 0; i++)
+        code = mdb_dbi_open(txn, env_content_names[i], MDB_CREATE, &dbi);
+    return code == 0 ? state_store(env, txn, &state) : code;
+}
+
+int env_long_open(struct env *env, MDB_txn *txn, unsigned content, MDB_dbi *dbi_out)
+{
+    int code = has_long_databases(env, txn) ? 0 : long_databases_create(env, txn);
+
+    return code == 0 ? mdb_dbi_open(txn, env_content_names[ENV_LONG + content], 0, dbi_out) : code;
+}
+
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state)
 {
-    MDB_val key = {sizeof(state_key) - 1, (void *)(uintptr_t)state_key}, value;
-    struct state_record record = {.magic = STATE_MAGIC, .format = ENV_FORMAT};
-    int code;
+    int code = state != NULL ? state_store(env, txn, state) : 0;
 
-    if (state != NULL) {
-        record.index = state->index;
-        record.active = state->active;
-        record.checksum = state_checksum(&record);
-        value = (MDB_val){sizeof(record), &record};
-        code = mdb_put(txn, env->meta, &key, &value, 0);
-        if (code != 0) {
-            mdb_txn_abort(txn);
-            return code;
-        }
+    if (code != 0) {
+        mdb_txn_abort(txn);
+        return code;
     }
     fault_point("commit");
     errno = 0;
@@ -362,7 +396,9 @@ static int databases_open(struct env *env, uint64_t anchor, struct env_state *st
     if (status != DKV_OK)
         return status;
     clear.content = 1 - state_out->active;
-    code = view.content[clear.content].depth != 0 ? env_write(env, &clear) : env_audit(env);
+    code = view.content[clear.content].depth + view.content[ENV_LONG + clear.content].depth != 0
+               ? env_write(env, &clear)
+               : env_audit(env);
     return code == 0 ? DKV_OK : open_failed(env, code, err);
 }
 

@@ -2,8 +2,9 @@
  *
  * Three named databases: two that hold content, of which the state record names the active one (a
  * restore fills the other and then turns the record), and `meta` with that record.  The record
- * {format, applied index, active database} is written by env_commit() and by nothing else, in the
- * transaction that holds the data it speaks of.
+ * {format, applied index, active database} is written by env.c and by nothing else, in the
+ * transaction that holds the data it speaks of.  The first long key adds a database for each content
+ * (long_key.h), and only that raises the format from 1 to 2.
  *
  * Any thread may call what takes a transaction, as long as one transaction stays on one thread. */
 #ifndef LMDB_ENV_H
@@ -17,14 +18,17 @@
 #include "dkv/storage.h"
 #include "page.h"
 
-#define ENV_FORMAT    1u
-#define ENV_KEY_MAX   511u
+#define ENV_FORMAT    2u
+#define ENV_KEY_MAX   5000u
 #define ENV_VALUE_MAX ((uint64_t)16 * 1024 * 1024)
 
 #define ENV_META_NAME  "meta"
 #define ENV_KNOWN_KEYS ((size_t)1 << 18)
 
-extern const char *const env_content_names[2];
+/* The long keys of content i are in database ENV_LONG + i. */
+enum { ENV_LONG = 2, ENV_TREES = 4 };
+
+extern const char *const env_content_names[ENV_TREES];
 
 struct env_state {
     uint64_t index;
@@ -91,6 +95,9 @@ int env_written(int code);
  * state the record changes in the same transaction, NULL leaves it as it is.  The transaction is
  * gone afterwards either way.  Returns an LMDB code. */
 int env_commit(struct env *env, MDB_txn *txn, const struct env_state *state);
+
+/* Opens the database for the long keys of a content in a write transaction.  Returns an LMDB code. */
+int env_long_open(struct env *env, MDB_txn *txn, unsigned content, MDB_dbi *dbi_out);
 
 /* room.c */
 uint64_t env_used_bytes(const struct env *env); /* of pages in use, as after the last commit */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "guard.h"
+#include "long_key.h"
 #include "value.h"
 
 #define HEAP_LIMIT_FIRST ((size_t)16384)
@@ -130,7 +131,7 @@ static int row_load(struct merge *merge)
     const struct view *view = merge->cursor.view;
     struct row *row = &merge->row;
 
-    merge->has_row = merge->is_row_taken = false;
+    merge->has_row = false;
     if (!cursor_row(&merge->cursor, row))
         return DKV_ECORRUPT;
     if (row->key.len == 0)
@@ -145,16 +146,36 @@ static int row_load(struct merge *merge)
     return DKV_OK;
 }
 
-static int row_next(struct merge *merge)
+static void file_choose(struct merge *merge)
 {
-    cursor_leaf(&merge->cursor)->index++;
-    return row_load(merge);
+    struct long_walk *walk = merge->long_walk;
+
+    merge->is_row_taken = false;
+    merge->file_row = merge->has_row ? &merge->row : NULL;
+    merge->file_key = merge->row.key;
+    if (walk != NULL && walk->key.len != 0 &&
+        (!merge->has_row || key_compare(walk->key, merge->row.key) < 0)) {
+        merge->file_row = &walk->row;
+        merge->file_key = walk->key;
+    }
 }
 
-static int row_first(struct merge *merge, struct dkv_slice after)
+static int file_next(struct merge *merge)
 {
-    bool from_after = after.len != 0 && key_compare(after, merge->prefix) >= 0;
-    struct dkv_slice from = from_after ? after : merge->prefix;
+    if (merge->file_row == &merge->row) {
+        cursor_leaf(&merge->cursor)->index++;
+        if (row_load(merge) != DKV_OK)
+            return DKV_ECORRUPT;
+    } else if (!long_walk_next(merge->long_walk)) {
+        return DKV_ECORRUPT;
+    }
+    file_choose(merge);
+    return DKV_OK;
+}
+
+static int file_first(struct merge *merge, unsigned content, struct dkv_slice after)
+{
+    struct dkv_slice from = key_compare(after, merge->prefix) > 0 ? after : merge->prefix;
     struct cursor *cursor = &merge->cursor;
     struct row before, next;
     bool is_found;
@@ -163,7 +184,16 @@ static int row_first(struct merge *merge, struct dkv_slice after)
         (!is_found && !cursor_verify_gap(cursor, from, &before, &next)) ||
         row_load(merge) != DKV_OK)
         return DKV_ECORRUPT;
-    return is_found && from_after ? row_next(merge) : DKV_OK;
+    if (cursor->view->content[ENV_LONG + content].depth != 0) {
+        merge->long_walk = malloc(sizeof(*merge->long_walk));
+        if (merge->long_walk == NULL)
+            return DKV_ENOMEM;
+        if (!long_walk_start(merge->long_walk, cursor->view, content, merge->prefix, from))
+            return DKV_ECORRUPT;
+    }
+    file_choose(merge);
+    return merge->file_row != NULL && key_compare(merge->file_key, after) == 0 ? file_next(merge)
+                                                                               : DKV_OK;
 }
 
 static int start(struct merge *merge, struct view *view, unsigned content, struct dkv_slice prefix,
@@ -178,7 +208,7 @@ static int start(struct merge *merge, struct view *view, unsigned content, struc
     if (!view_load(view))
         return DKV_ECORRUPT;
     cursor_init(&merge->cursor, view, content);
-    return row_first(merge, after);
+    return file_first(merge, content, after);
 }
 
 int merge_start(struct merge *merge, struct view *view, unsigned content, struct dkv_slice prefix,
@@ -209,19 +239,20 @@ static int key_take(struct merge *merge, const struct entry **entry_out)
     *entry_out = entry;
     if (merge->count == 0 && merge->cut != NULL && heap_fill(merge, entry_key(entry)) != DKV_OK)
         return DKV_ENOMEM;
-    return merge->has_row && same_key(entry, merge->row.key) ? row_next(merge) : DKV_OK;
+    return merge->file_row != NULL && same_key(entry, merge->file_key) ? file_next(merge) : DKV_OK;
 }
 
 static bool overlay_is_next(const struct merge *merge)
 {
     if (merge->count == 0)
         return false;
-    return !merge->has_row || key_compare(entry_key(merge->heap[0].entry), merge->row.key) <= 0;
+    return merge->file_row == NULL ||
+           key_compare(entry_key(merge->heap[0].entry), merge->file_key) <= 0;
 }
 
 static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
 {
-    int status = merge->is_row_taken ? row_next(merge) : DKV_OK;
+    int status = merge->is_row_taken ? file_next(merge) : DKV_OK;
 
     if (status != DKV_OK)
         return status;
@@ -237,13 +268,13 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
         *value_out = entry_value(entry);
         return DKV_OK;
     }
-    if (!merge->has_row)
+    if (merge->file_row == NULL)
         return DKV_ENOENT;
-    if (!row_verify_value(merge->cursor.view, &merge->row))
+    if (!row_verify_value(merge->cursor.view, merge->file_row))
         return DKV_ECORRUPT;
     merge->is_row_taken = true;
-    *key_out = merge->row.key;
-    *value_out = value_of(merge->row.stored);
+    *key_out = merge->file_key;
+    *value_out = value_of(merge->file_row->stored);
     return DKV_OK;
 }
 
@@ -264,5 +295,6 @@ void merge_end(struct merge *merge)
     generation_unref(merge->generations[0]);
     generation_unref(merge->generations[1]);
     free(merge->heap);
+    free(merge->long_walk);
     *merge = (struct merge){0};
 }

@@ -22,7 +22,10 @@ struct merge {
     const struct entry *cut; /* Greater keys are not in the heap yet; NULL if all are. */
     struct cursor cursor;
     bool has_row;
-    struct row row;    /* the file's next one, if has_row; its key is verified */
+    struct row row;              /* of the next short key, if has_row; its key is verified */
+    struct long_walk *long_walk; /* NULL if the content has no long keys */
+    struct row *file_row;        /* the lesser of both; NULL at the end of the file */
+    struct dkv_slice file_key;
     bool is_row_taken; /* the cursor has to move before the next step */
     struct dkv_slice prefix;
 };
@@ -33,7 +36,7 @@ void merge_note(struct merge *merge, const struct lmdb_store *store);
 int merge_start(struct merge *merge, struct view *view, unsigned content, struct dkv_slice prefix,
                 struct dkv_slice after);
 
-/* DKV_ENOENT at the end.  The slices are good until merge_end(). */
+/* DKV_ENOENT at the end.  The slices are good until the next call. */
 int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out);
 
 /* Gives up the references; the view is the caller's. */

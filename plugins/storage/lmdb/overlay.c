@@ -57,6 +57,22 @@ static size_t entry_size(const struct dkv_mutation *mutation)
            ~(ENTRY_ALIGN - 1);
 }
 
+struct entry *entry_new(struct chunk **chunks, struct chunk_pool *pool,
+                        const struct dkv_mutation *mutation)
+{
+    struct entry *entry = chunks_allocate(chunks, pool, entry_size(mutation));
+
+    if (entry == NULL)
+        return NULL;
+    entry->value_len = mutation->kind == DKV_PUT ? mutation->value.len : 0;
+    entry->key_len = (uint32_t)mutation->key.len;
+    entry->kind = mutation->kind;
+    memcpy(entry->bytes, mutation->key.data, mutation->key.len);
+    if (entry->value_len != 0)
+        memcpy(entry->bytes + entry->key_len, mutation->value.data, entry->value_len);
+    return entry;
+}
+
 size_t generation_cost(const struct dkv_mutation *mutations, size_t count)
 {
     size_t cost = 0;
@@ -126,19 +142,13 @@ int generation_stage(struct generation *generation, struct chunk_pool *pool,
 
     for (size_t i = 0; i < count; i++) {
         const struct dkv_mutation *mutation = &mutations[i];
-        struct entry *entry = chunks_allocate(&generation->chunks, pool, entry_size(mutation));
+        struct entry *entry = entry_new(&generation->chunks, pool, mutation);
 
         if (entry == NULL)
             return DKV_ENOMEM;
         entry->previous = previous;
         entry->hash = key_hash(mutation->key, hash_key);
         entry->sequence = first_sequence + i;
-        entry->value_len = mutation->kind == DKV_PUT ? mutation->value.len : 0;
-        entry->key_len = (uint32_t)mutation->key.len;
-        entry->kind = mutation->kind;
-        memcpy(entry->bytes, mutation->key.data, mutation->key.len);
-        if (entry->value_len != 0)
-            memcpy(entry->bytes + entry->key_len, mutation->value.data, entry->value_len);
         previous = entry;
     }
     if (count != 0 && table_reserve(generation, count) != DKV_OK)

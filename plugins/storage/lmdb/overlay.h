@@ -56,6 +56,10 @@ struct generation {
     struct chunk *chunks;
 };
 
+/* A copy that is in no generation yet.  NULL: out of memory.  The pool may be NULL. */
+struct entry *entry_new(struct chunk **chunks, struct chunk_pool *pool,
+                        const struct dkv_mutation *mutation);
+
 struct generation *generation_new(uint64_t index); /* NULL: out of memory; one reference */
 struct generation *generation_ref(struct generation *generation);
 void generation_unref(struct generation *generation); /* NULL is allowed */

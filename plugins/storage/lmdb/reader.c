@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fault.h"
+#include "long_key.h"
 #include "value.h"
 
 int lmdb_reader_open(struct dkv_store *base, struct event_base *loop,
@@ -87,6 +88,21 @@ static int miss_verify(struct lmdb_reader *reader, struct cursor *cursor, unsign
     return DKV_ENOENT;
 }
 
+static int long_key_search(const struct view *view, unsigned content, struct dkv_slice key,
+                           struct dkv_slice *value_out)
+{
+    struct row row;
+
+    if (!long_key_find(view, content, key, &row))
+        return DKV_ECORRUPT;
+    if (row.key.len == 0)
+        return DKV_ENOENT;
+    if (!row_verify_value(view, &row))
+        return DKV_ECORRUPT;
+    *value_out = value_of(row.stored);
+    return DKV_OK;
+}
+
 static int row_search(struct lmdb_reader *reader, unsigned content, struct dkv_slice key,
                       struct dkv_slice *value_out)
 {
@@ -97,6 +113,8 @@ static int row_search(struct lmdb_reader *reader, unsigned content, struct dkv_s
 
     if (!view_load(view))
         return DKV_ECORRUPT;
+    if (key_is_long(key))
+        return long_key_search(view, content, key, value_out);
     if (gap_has(&reader->gap, view->txn_id, content, key))
         return DKV_ENOENT;
     cursor_init(&cursor, view, content);

@@ -44,7 +44,7 @@ struct gap {
     uint64_t txn_id; /* 0: none is known */
     unsigned content;
     size_t before_len, after_len;
-    char before[ENV_KEY_MAX], after[ENV_KEY_MAX];
+    char before[NODE_KEY_MAX], after[NODE_KEY_MAX];
 };
 
 struct lmdb_reader {

@@ -59,6 +59,21 @@ static bool content_load(struct view *view, const struct page *catalog, unsigned
            node_tree(&node, &view->content[which]);
 }
 
+/* The catalog is sorted by name, so `meta` comes last. */
+static bool contents_load(struct view *view, const struct page *catalog)
+{
+    unsigned count = catalog->count - 1;
+
+    if (count != ENV_LONG && count != ENV_TREES)
+        return false;
+    memset(view->content, 0, sizeof(view->content));
+    for (unsigned i = 0; i < count; i++) {
+        if (!content_load(view, catalog, i))
+            return false;
+    }
+    return true;
+}
+
 bool view_load(struct view *view)
 {
     MDB_val name = {sizeof(ENV_META_NAME) - 1, (void *)(uintptr_t)ENV_META_NAME}, record;
@@ -75,8 +90,7 @@ bool view_load(struct view *view)
         return view_damaged(view, 0, "the list of databases is not found");
     number = ((uintptr_t)record.mv_data - (uintptr_t)env->base) / env->page_size;
     if (!page_open(&view->map, number, true, &catalog) || view_page_is_free(view, number) ||
-        !page_is_sound(&catalog) || catalog.count < 2 || !content_load(view, &catalog, 0) ||
-        !content_load(view, &catalog, 1))
+        !page_is_sound(&catalog) || !contents_load(view, &catalog))
         return view_damaged(view, number, "the list of databases is invalid");
     view->txn_id = txn_id;
     return true;

@@ -13,7 +13,7 @@ struct view {
     bool is_writer;  /* holds env->write_lock, so env->free_bits are exact */
     uint64_t txn_id; /* for which the rest was loaded; 0: none */
     struct map map;
-    struct tree content[2];
+    struct tree content[ENV_TREES];
 };
 
 /* Starts the read transaction, or renews the one that was reset. */

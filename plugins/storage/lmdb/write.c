@@ -7,6 +7,7 @@
 #include "audit.h"
 #include "fault.h"
 #include "guard.h"
+#include "long_key.h"
 #include "preflight.h"
 #include "value.h"
 
@@ -14,8 +15,9 @@
 struct attempt {
     struct env *env;
     const struct write *write;
-    struct change *changes;
-    size_t count;
+    struct change *changes; /* of short keys, and then of long ones */
+    size_t count, long_count;
+    struct long_rows long_rows;
     MDB_txn *txn; /* NULL once it has ended */
 };
 
@@ -36,11 +38,17 @@ static int changes_sort(struct attempt *attempt, const struct generation *genera
         return ENOMEM;
     for (size_t i = 0; i < generation->capacity; i++) {
         const struct entry *entry = generation->slots[i].entry;
+        size_t at;
 
-        if (entry != NULL)
-            attempt->changes[attempt->count++] = (struct change){key_head(entry_key(entry)), entry};
+        if (entry == NULL)
+            continue;
+        at = key_is_long(entry_key(entry)) ? generation->used - ++attempt->long_count
+                                           : attempt->count++;
+        attempt->changes[at] = (struct change){key_head(entry_key(entry)), entry};
     }
     qsort(attempt->changes, attempt->count, sizeof(*attempt->changes), change_compare);
+    qsort(attempt->changes + attempt->count, attempt->long_count, sizeof(*attempt->changes),
+          change_compare);
     return 0;
 }
 
@@ -61,38 +69,81 @@ static int entry_write(const struct env *env, MDB_cursor *cursor, const struct e
 }
 
 /* The end of the transaction frees the cursor. */
-static int changes_write(const struct attempt *attempt, MDB_dbi content)
+static int changes_write(const struct attempt *attempt, MDB_dbi dbi, const struct change *changes,
+                         size_t count)
 {
-    MDB_cursor *cursor;
-    int code = mdb_cursor_open(attempt->txn, content, &cursor);
+    MDB_cursor *cursor = NULL;
+    int code = count > 0 ? mdb_cursor_open(attempt->txn, dbi, &cursor) : 0;
 
-    for (size_t i = 0; i < attempt->count && code == 0; i++) {
-        code = entry_write(attempt->env, cursor, attempt->changes[i].entry);
+    for (size_t i = 0; i < count && code == 0; i++) {
+        code = entry_write(attempt->env, cursor, changes[i].entry);
         fault_point("written");
     }
     return code;
+}
+
+static int long_rows_prepare(struct attempt *attempt, const struct view *view)
+{
+    struct long_rows *rows = &attempt->long_rows;
+    unsigned content = attempt->write->content;
+    int code =
+        long_rows_make(rows, view, content, attempt->changes + attempt->count, attempt->long_count);
+
+    if (code != 0)
+        return code;
+    qsort(rows->changes, rows->count, sizeof(*rows->changes), change_compare);
+    return preflight_changes(view, ENV_LONG + content, rows->changes, rows->count) ? 0
+                                                                                   : MDB_CORRUPTED;
+}
+
+static int content_change(struct attempt *attempt, const struct view *view)
+{
+    const struct long_rows *rows = &attempt->long_rows;
+    unsigned content = attempt->write->content;
+    MDB_dbi dbi = attempt->env->content[content];
+    int code = attempt->long_count > 0 ? long_rows_prepare(attempt, view) : 0;
+
+    if (code != 0)
+        return code;
+    if (!preflight_changes(view, content, attempt->changes, attempt->count))
+        return MDB_CORRUPTED;
+    errno = 0;
+    code = changes_write(attempt, dbi, attempt->changes, attempt->count);
+    if (code != 0 || rows->count == 0)
+        return code;
+    code = env_long_open(attempt->env, attempt->txn, content, &dbi);
+    return code == 0 ? changes_write(attempt, dbi, rows->changes, rows->count) : code;
+}
+
+static int content_clear(const struct attempt *attempt, const struct view *view)
+{
+    unsigned content = attempt->write->content;
+    MDB_dbi dbi = attempt->env->content[content];
+    int code;
+
+    if (!preflight_clear(view, content) || !preflight_clear(view, ENV_LONG + content))
+        return MDB_CORRUPTED;
+    errno = 0;
+    code = mdb_drop(attempt->txn, dbi, 0);
+    if (code != 0 || view->content[ENV_LONG + content].depth == 0)
+        return code;
+    code = env_long_open(attempt->env, attempt->txn, content, &dbi);
+    return code == 0 ? mdb_drop(attempt->txn, dbi, 0) : code;
 }
 
 static int transact(struct attempt *attempt)
 {
     struct env *env = attempt->env;
     const struct write *write = attempt->write;
-    MDB_dbi content = env->content[write->content];
     struct view view = {.env = env, .is_writer = true};
     int code = mdb_txn_begin(env->mdb, NULL, 0, &attempt->txn);
 
     if (code != 0)
         return code;
     view.txn = attempt->txn;
-    if (!view_load(&view) || !(write->clears ? preflight_clear(&view, write->content)
-                                             : preflight_changes(&view, write->content,
-                                                                 attempt->changes, attempt->count)))
+    if (!view_load(&view))
         return MDB_CORRUPTED;
-    errno = 0;
-    if (write->clears)
-        code = mdb_drop(attempt->txn, content, 0);
-    else if (attempt->count != 0)
-        code = changes_write(attempt, content);
+    code = write->clears ? content_clear(attempt, &view) : content_change(attempt, &view);
     if (code != 0)
         return env_written(code);
     /* Readers see the commit before it is audited, and its pages may lie anywhere in the map. */
@@ -208,5 +259,7 @@ int env_write(struct env *env, const struct write *write)
     atomic_store(&env->is_damaged, lmdb_status(code) == DKV_ECORRUPT);
     pthread_mutex_unlock(&env->write_lock);
     free(attempt.changes);
+    free(attempt.long_rows.changes);
+    chunks_free(attempt.long_rows.chunks);
     return code;
 }

@@ -12,11 +12,12 @@
 #include "suite_run.h"
 
 extern const struct suite_case basic_cases[], scan_cases[], thread_cases[], async_cases[],
-    durable_cases[], leak_cases[], snapshot_cases[], restore_cases[], summary_cases[], long_cases[];
+    durable_cases[], leak_cases[], snapshot_cases[], restore_cases[], summary_cases[], long_cases[],
+    long_key_cases[];
 
 static const struct suite_case *const groups[] = {
-    basic_cases,    scan_cases,    thread_cases,  async_cases, durable_cases, leak_cases,
-    snapshot_cases, restore_cases, summary_cases, long_cases,  NULL,
+    basic_cases,    scan_cases,    thread_cases,  async_cases, durable_cases,  leak_cases,
+    snapshot_cases, restore_cases, summary_cases, long_cases,  long_key_cases, NULL,
 };
 
 static uint64_t now_us(void)
