@@ -75,4 +75,5 @@ nobase_dist_doc_DATA += docs/decisions/0045-etcd-module.md
 nobase_dist_doc_DATA += docs/decisions/0053-gzip.md
 nobase_dist_doc_DATA += docs/decisions/0046-fewer-messages.md
 nobase_dist_doc_DATA += docs/decisions/0049-users.md
+nobase_dist_doc_DATA += docs/decisions/0050-default-sizes.md
 nobase_dist_doc_DATA += docs/decisions/0047-lock-queue.md

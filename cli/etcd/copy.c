@@ -356,13 +356,11 @@ static int check_fit(struct copy *copy)
         check_lease(copy, &leases[i]);
     if (copy->misfits == 0)
         return CTL_OK;
-    return say_error(
-        CTL_LIMIT,
-        "%" PRIu64 " %s not fit dkv. Change %s in etcd, or raise cluster.key_max or "
-        "cluster.value_max and give them as --key-max and --value-max, as in 2MiB; lmdb "
-        "holds keys of at most 510B",
-        copy->misfits, copy->misfits == 1 ? "key or lease does" : "keys or leases do",
-        copy->misfits == 1 ? "it" : "them");
+    return say_error(CTL_LIMIT,
+                     "%" PRIu64 " %s not fit dkv. Change %s in etcd, or raise cluster.key_max or "
+                     "cluster.value_max and give them as --key-max and --value-max, as in 4MiB",
+                     copy->misfits, copy->misfits == 1 ? "key or lease does" : "keys or leases do",
+                     copy->misfits == 1 ? "it" : "them");
 }
 
 static int copy_users(struct copy *copy)

@@ -6,7 +6,7 @@
 #include "cli/import/source.h"
 
 /* No cluster can be configured to take more. */
-enum { IMPORT_KEY_MAX = 1024, IMPORT_VALUE_MAX = 8 << 20 };
+enum { IMPORT_KEY_MAX = 4096, IMPORT_VALUE_MAX = 8 << 20 };
 
 /* In the order of the choices of --format. */
 enum import_format { IMPORT_AUTO, IMPORT_DKV, IMPORT_CSV, IMPORT_CONSUL, IMPORT_ETCD };

@@ -5,7 +5,7 @@ libdkvcore_a_SOURCES += \
     core/admission/identity.h core/admission/identity.c \
     core/admission/join_request.c \
     core/admission/joiner.c \
-    core/admission/known.c \
+    core/admission/known.c core/admission/limits.c \
     core/admission/peers.c \
     core/admission/private.h \
     core/admission/verdict.c

@@ -58,6 +58,7 @@ void admission_turn(struct admission *a)
         admission__ask_to_join(a);
     else if (a->config.has_network)
         admission__follow_members(a);
+    admission__follow_state(a);
     known_peers_tick(&a->known);
 }
 
@@ -80,6 +81,9 @@ void admission_complete_hello(const struct admission *a, struct net_hello *hello
     hello->members_index = a->members_index;
     hello->key_max = a->config.key_max;
     hello->value_max = a->config.value_max;
+    hello->capacity = admission__own_capacity(a);
+    hello->limits = a->limits;
+    hello->is_capacity_unsure = a->config.is_capacity_unsure;
     memcpy(hello->cluster_id, dir->cluster_id, sizeof(hello->cluster_id));
     snprintf(hello->name, sizeof(hello->name), "%s", dir->node_name);
     snprintf(hello->cluster, sizeof(hello->cluster), "%s", a->config.cluster->name);

@@ -52,7 +52,9 @@ struct admission_config {
     struct replica *replica;
     const struct identity *identity;
     const struct settings_cluster *cluster;
-    uint32_t key_max, value_max; /* the configured ones, unless the storage holds less */
+    uint32_t key_max, value_max; /* the base limits (limits.c) */
+    struct net_sizes capacity;   /* 0: the same */
+    bool is_capacity_unsure;     /* the storage is not open, and may hold only the base limits */
     const char *address;         /* peer.advertise; NULL: there is none */
     bool has_network;            /* peer.listen is set */
     bool authenticates_names;    /* the transport proves a caller's name, as TLS does */

@@ -4,7 +4,6 @@
  * returns false after it has set the verdict. */
 #include "admission/private.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -204,15 +203,15 @@ static bool check_incarnations(const struct admission *a, const struct net_hello
 static bool check_limits(const struct admission *a, const struct net_hello *hello,
                          struct net_hello_answer *answer)
 {
+    struct net_sizes own = admission__own_capacity(a), other = admission__capacity_of(hello);
+
     if (admission__limits_fit(a, hello))
         return true;
     return admission__refuse(
         answer, NET_OTHER_LIMITS,
-        "node %s has cluster.key_max = %u and cluster.value_max = %u, node %s has %" PRIu64
-        " and %" PRIu64
-        "; they must be the same on every node, and may be raised node by node, not lowered",
-        hello->name, hello->key_max, hello->value_max, a->identity->dir.node_name,
-        a->config.cluster->key_max, a->config.cluster->value_max);
+        "node %s has cluster.key_max = %u and cluster.value_max = %u, node %s has %u and %u; "
+        "they must be the same on every node, and may be raised node by node, not lowered",
+        hello->name, other.key, other.value, a->identity->dir.node_name, own.key, own.value);
 }
 
 /* --- the verdict --- */

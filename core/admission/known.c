@@ -11,42 +11,6 @@ const struct datadir_peer *admission_known_peer(const struct admission *a, raft_
     return known_peers_find(&a->known, id);
 }
 
-/* --- size limits --- */
-
-void admission__update_limits(struct admission *a)
-{
-    uint32_t key_max = a->config.key_max;
-    uint32_t value_max = a->config.value_max;
-
-    for (uint32_t i = 0; i < a->known.count; i++) {
-        const struct datadir_peer *peer = &a->known.items[i];
-
-        if (peer->key_max == 0)
-            continue;
-        if (peer->key_max < key_max)
-            key_max = peer->key_max;
-        if (peer->value_max < value_max)
-            value_max = peer->value_max;
-    }
-    if (key_max == a->key_max && value_max == a->value_max)
-        return;
-    a->key_max = key_max;
-    a->value_max = value_max;
-    a->config.ops->set_limits(a->config.ctx, key_max, value_max);
-}
-
-/* Limits must be equal at the first contact. A rolling restart may then raise them, and the old
- * ones apply until the last member has the new ones (decisions/0019). */
-bool admission__limits_fit(const struct admission *a, const struct net_hello *hello)
-{
-    const struct datadir_peer *known = known_peers_find(&a->known, hello->from);
-    const struct settings_cluster *own = a->config.cluster;
-
-    if (known == NULL || known->key_max == 0)
-        return hello->key_max == own->key_max && hello->value_max == own->value_max;
-    return hello->key_max >= a->key_max && hello->value_max >= a->value_max;
-}
-
 /* --- incarnations --- */
 
 bool admission__knows_other_incarnation(const struct admission *a, raft_id id, uint64_t incarnation)
@@ -121,16 +85,22 @@ static struct datadir_peer learn_incarnation(struct admission *a, raft_id id, ui
 static void learn_caller(struct admission *a, const struct net_hello *hello)
 {
     struct datadir_peer peer = learn_incarnation(a, hello->from, hello->incarnation);
+    struct net_sizes capacity = admission__capacity_of(hello);
 
     dkv_assert(peer.incarnation == hello->incarnation);
-    if (peer.key_max == hello->key_max && peer.value_max == hello->value_max &&
-        peer.entry_version == 1 + hello->features)
-        return;
-    peer.key_max = hello->key_max;
-    peer.value_max = hello->value_max;
-    peer.entry_version = 1 + hello->features;
-    known_peers_put(&a->known, &peer);
-    admission__update_limits(a);
+    /* The record rises only when the member's storage has confirmed that. */
+    if (hello->is_capacity_unsure && peer.key_max < capacity.key)
+        capacity.key = peer.key_max;
+    if (hello->is_capacity_unsure && peer.value_max < capacity.value)
+        capacity.value = peer.value_max;
+    if (peer.key_max != capacity.key || peer.value_max != capacity.value ||
+        peer.entry_version != 1 + hello->features) {
+        peer.key_max = capacity.key;
+        peer.value_max = capacity.value;
+        peer.entry_version = 1 + hello->features;
+        known_peers_put(&a->known, &peer);
+    }
+    admission__learn_limits(a, hello);
 }
 
 void admission__learn(struct admission *a, const struct net_hello *hello)

@@ -215,6 +215,7 @@ void admission__follow_members(struct admission *a)
     close_guests(a);
     if (!admission__forget_former_members(a))
         a->needs_review = true;
+    admission__update_limits(a);
     close_admitted_strangers(a);
     connect_members(a);
 }

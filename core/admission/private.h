@@ -21,7 +21,11 @@ struct admission {
 
     /* known.c */
     struct known_peers known;
-    uint32_t key_max, value_max;
+
+    /* limits.c */
+    struct net_sizes limits;       /* in force */
+    struct net_sizes peers_limits; /* the highest that a member has had in force */
+    bool may_exceed_base;          /* when the limits were computed */
 
     /* peers.c */
     struct admission_peer peers[ADMISSION_PEERS_MAX];
@@ -50,9 +54,18 @@ static inline bool admission__is_bootstrap_node(const struct identity *identity)
     return !identity->is_joining && identity->dir.joined_index == 0;
 }
 
-/* known.c */
+/* limits.c */
+struct net_sizes admission__own_capacity(const struct admission *a);
+struct net_sizes admission__capacity_of(const struct net_hello *hello);
+/* What a node must hold to join or return. */
+struct net_sizes admission__needed_capacity(const struct admission *a);
+bool admission__holds_enough(const struct admission *a, const struct net_hello *hello);
+void admission__learn_limits(struct admission *a, const struct net_hello *hello);
+void admission__follow_state(struct admission *a);
 void admission__update_limits(struct admission *a);
 bool admission__limits_fit(const struct admission *a, const struct net_hello *hello);
+
+/* known.c */
 bool admission__knows_other_incarnation(const struct admission *a, raft_id id,
                                         uint64_t incarnation);
 /* The first member that the caller knows with another incarnation, or NULL. */

@@ -72,11 +72,30 @@ static void check_proportion(struct conf *conf, const struct proportion *p)
                    conf__origin_text(conf, &item2->origin));
 }
 
+bool conf__holds_value_max(const struct conf *conf)
+{
+    for (size_t i = 0; i < sizeof(PROPORTIONS) / sizeof(PROPORTIONS[0]); i++) {
+        const struct proportion *p = &PROPORTIONS[i];
+
+        if (strcmp(p->name2, "value_max") == 0 &&
+            number(conf, p->section, p->name) < p->factor * conf->settings.cluster.value_max)
+            return false;
+    }
+    return true;
+}
+
 /* A spare segment must hold the largest value in its data zone, which is three quarters of it. */
+uint64_t conf__segment_min(const struct conf *conf)
+{
+    const struct settings_cluster *cluster = &conf->settings.cluster;
+
+    return (cluster->value_max + cluster->key_max) / 3 * 4 + (64 << 10);
+}
+
 static void check_segment(struct conf *conf)
 {
     const struct settings *s = &conf->settings;
-    uint64_t needed = (s->cluster.value_max + s->cluster.key_max) / 3 * 4 + (64 << 10);
+    uint64_t needed = conf__segment_min(conf);
 
     if (is_good(conf, "wal", "segment_size") && s->wal.segment_size >= 2 * s->cluster.value_max &&
         s->wal.segment_size < needed)

@@ -207,6 +207,24 @@ static void find_history(struct conf *conf)
         conf->input->find_history(s->node.data_dir, &s->peer.history);
 }
 
+static bool is_default(const struct conf *conf, const char *name)
+{
+    return conf__value(conf, "cluster", name)->origin.layer == CONF_DEFAULT;
+}
+
+/* A configuration that was valid with the defaults of release 0.3 stays so. */
+static void derive_sizes(struct conf *conf)
+{
+    struct settings_cluster *cluster = &conf->settings.cluster;
+
+    cluster->base_key_max = is_default(conf, "key_max") ? 500 : cluster->key_max;
+    cluster->base_value_max = is_default(conf, "value_max") ? 1 << 20 : cluster->value_max;
+    if (is_default(conf, "value_max") && !conf__holds_value_max(conf))
+        set(conf, "cluster", "value_max", "1MiB", "other sizes are too small for more");
+    if (is_default(conf, "key_max") && conf->settings.wal.segment_size < conf__segment_min(conf))
+        set(conf, "cluster", "key_max", "500B", "wal.segment_size is too small for more");
+}
+
 void conf__derive(struct conf *conf)
 {
     if (conf->settings.transport.plugin != NULL) {
@@ -218,4 +236,5 @@ void conf__derive(struct conf *conf)
     derive_peers(conf);
     derive_advertise(conf, "http", &conf->settings.http.listen);
     derive_etcd(conf);
+    derive_sizes(conf);
 }

@@ -142,6 +142,9 @@ const char *conf__origin_text(struct conf *conf, const struct conf_origin *origi
 void conf__derive(struct conf *conf);
 void conf__check(struct conf *conf);
 void conf__check_archive(struct conf *conf);
+/* Whether the sizes that depend on cluster.value_max are large enough. */
+bool conf__holds_value_max(const struct conf *conf);
+uint64_t conf__segment_min(const struct conf *conf);
 /* Warns of sections of plugins that nothing names. */
 void conf__check_sections(struct conf *conf);
 void conf__check_archive_section(struct conf *conf, const struct conf_section *section);

@@ -58,6 +58,8 @@ struct settings_cluster {
     bool bootstrap;
     bool auto_join;
     uint64_t key_max, value_max;
+    uint64_t base_key_max, base_value_max; /* the same if set; otherwise the defaults of 0.3 */
+    uint64_t max_txn_ops;
     uint64_t max_deadlines, idempotency_ttl_us;
 };
 

@@ -456,9 +456,10 @@ static int parse_line(struct http_head *head, const uint8_t *data, size_t at, si
 static int check_size(struct http_head *head, size_t text_len, size_t end)
 {
     if (!head->has_request_line)
-        return text_len > HTTP_LINE_MAX ? refuse_head(&head->fault, 414, "target_too_long",
-                                                      "the request line is longer than 8 KiB")
-                                        : DKV_OK;
+        return text_len > HTTP_REQUEST_LINE_MAX
+                   ? refuse_head(&head->fault, 414, "target_too_long",
+                                 "the request line is longer than 32 KiB")
+                   : DKV_OK;
     if (text_len > HTTP_LINE_MAX || end - head->fields_at > HTTP_FIELDS_MAX)
         return refuse_head(&head->fault, 431, "headers_too_large",
                            "a header is longer than 8 KiB, or the headers exceed 16 KiB");

@@ -17,10 +17,13 @@
 #include "dkv/types.h"
 #include "http/http.h"
 
-#define HTTP_LINE_MAX    8192u  /* request line, and each header line, without CRLF */
+/* Without CRLF.  It holds a prefix and a cursor of the longest keys, percent-encoded. */
+#define HTTP_REQUEST_LINE_MAX 32768u
+
+#define HTTP_LINE_MAX    8192u  /* each header line, without CRLF */
 #define HTTP_FIELDS_MAX  16384u /* all header lines together, with their CRLF */
 #define HTTP_COUNT_MAX   64u    /* header lines */
-#define HTTP_HEAD_MAX    (2u + HTTP_LINE_MAX + 2u + HTTP_FIELDS_MAX + 2u)
+#define HTTP_HEAD_MAX    (2u + HTTP_REQUEST_LINE_MAX + 2u + HTTP_FIELDS_MAX + 2u)
 #define HTTP_CONTENT_MAX (UINT64_C(1) << 50)
 
 struct http_span {

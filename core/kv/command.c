@@ -34,6 +34,8 @@ struct blob *kv_command_encode(const struct kv_command *command)
     if (command->value.len > 0)
         memcpy(at + COMMAND_HEADER_BYTES + command->key.len, command->value.data,
                command->value.len);
+    if (command->key.len > KV_V3_KEY_BYTES_MAX)
+        kv_command_require_version_4(blob);
     return blob;
 }
 

@@ -23,8 +23,9 @@
 
 struct blob;
 
-#define KV_KEY_BYTES_MAX   1024u /* what the format holds; the cluster's own limit is lower */
-#define KV_VALUE_BYTES_MAX (8u << 20)
+#define KV_KEY_BYTES_MAX    4096u /* of the format; the cluster's own limit may be lower */
+#define KV_V3_KEY_BYTES_MAX 1024u /* a longer key or bound needs version 4 */
+#define KV_VALUE_BYTES_MAX  (8u << 20)
 
 /* The newest version that this build reads.  What older ones cannot read gets a new version, and only
  * that: a leader proposes it when all members read it (core/replica/members/versions.c). */

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "kv/lease.h"
 
 struct kv_reader {
     struct dkv_store *store;
@@ -36,8 +35,10 @@ void kv_reader_close(struct kv_reader **reader)
     *reader = NULL;
 }
 
-static struct dkv_slice stored_key(uint8_t *to, uint8_t space, struct dkv_slice key)
+static struct dkv_slice stored_key(struct small_buf *buf, uint8_t space, struct dkv_slice key)
 {
+    uint8_t *to = small_buf_init(buf, 1 + key.len);
+
     dkv_assert(key.len <= KV_READER_KEY_MAX);
     to[0] = space;
     if (key.len > 0)
@@ -84,6 +85,7 @@ static void get_done(struct dkv_op *op, int status)
     if (status == DKV_OK && !get->is_found)
         dkv_panic_storage("has found a key and given no value");
     get->is_pending = false;
+    small_buf_fini(&get->key);
     get->done(get, status == DKV_OK ? get->status : judge(get->reader, status));
 }
 
@@ -98,13 +100,14 @@ static int get_in(struct kv_reader *reader, struct kv_get *get, uint8_t space, s
     get->op.read.emit = get_emit;
     get->op.read.op.done = get_done;
     get->op.read.op.deadline_ms = get->deadline_ms;
-    get->op.key = stored_key(get->key, space, key);
+    get->op.key = stored_key(&get->key, space, key);
     get->is_found = false;
     get->is_pending = true;
     status = reader->store->ops->get(reader->reader, &get->op);
     if (status == DKV_PENDING)
         return status;
     get->is_pending = false;
+    small_buf_fini(&get->key);
     return status == DKV_OK ? get->status : judge(reader, status);
 }
 
@@ -137,6 +140,8 @@ static void list_done(struct dkv_op *op, int status)
     if (!list->is_pending)
         dkv_panic_storage("has answered a list twice");
     list->is_pending = false;
+    small_buf_fini(&list->prefix);
+    small_buf_fini(&list->after);
     list->done(list, judge(list->reader, status == DKV_OK ? list->status : status));
 }
 
@@ -155,25 +160,26 @@ static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space
         return DKV_ENOTSUP;
     if (prefix.len > longest_key(reader))
         return judge(reader, DKV_OK);
-    /* No key lies between the shortened bound and the whole one.  The bound among attachments is
-     * a key that was listed, which may exceed the storage's limit (node/storage/long_keys.h). */
-    if (after.len > longest_key(reader) &&
-        !(space == KV_SPACE_OWN && kv_key_has_own_prefix(after, KV_ATTACHMENT_PREFIX)))
+    /* No key lies between the shortened bound and the whole one. */
+    if (after.len > longest_key(reader))
         after.len = longest_key(reader);
     list->status = DKV_OK;
     list->reader = reader;
     list->op.read.emit = list_emit;
     list->op.read.op.done = list_done;
     list->op.read.op.deadline_ms = list->deadline_ms;
-    list->op.prefix = stored_key(list->prefix, space, prefix);
-    list->op.after =
-        after.len == 0 ? (struct dkv_slice){NULL, 0} : stored_key(list->after, space, after);
+    list->op.prefix = stored_key(&list->prefix, space, prefix);
+    list->op.after = stored_key(&list->after, space, after);
+    if (after.len == 0)
+        list->op.after = (struct dkv_slice){NULL, 0};
     list->op.limit = limit;
     list->is_pending = true;
     status = reader->store->ops->scan(reader->reader, &list->op);
     if (status == DKV_PENDING)
         return status;
     list->is_pending = false;
+    small_buf_fini(&list->prefix);
+    small_buf_fini(&list->after);
     return judge(reader, status == DKV_OK ? list->status : status);
 }
 
@@ -196,6 +202,7 @@ static void summary_done(struct dkv_op *op, int status)
     if (!summary->is_pending)
         dkv_panic_storage("has answered a summary twice");
     summary->is_pending = false;
+    small_buf_fini(&summary->prefix);
     summary->done(summary, judge(summary->reader, status));
 }
 
@@ -208,12 +215,13 @@ int kv_reader_summary(struct kv_reader *reader, struct kv_summary *summary, stru
     summary->reader = reader;
     summary->op =
         (struct dkv_summary){.op = {.done = summary_done, .deadline_ms = summary->deadline_ms},
-                             .prefix = stored_key(summary->prefix, KV_SPACE_USER, prefix)};
+                             .prefix = stored_key(&summary->prefix, KV_SPACE_USER, prefix)};
     summary->is_pending = true;
     status = reader->store->ops->summary(reader->reader, &summary->op);
     if (status == DKV_PENDING)
         return status;
     summary->is_pending = false;
+    small_buf_fini(&summary->prefix);
     return judge(reader, status);
 }
 

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "base/small_buf.h"
 #include "dkv/storage.h"
 #include "kv/command.h"
 #include "kv/record.h"
@@ -34,7 +35,7 @@ struct kv_get {
     const struct kv_reader *reader;
     int status;
     bool is_found, is_pending;
-    uint8_t key[1 + KV_READER_KEY_MAX];
+    struct small_buf key;
 };
 
 /* DKV_OK, DKV_ENOENT, DKV_PENDING (done() follows), or an error of the storage. */
@@ -52,8 +53,8 @@ struct kv_list {
     const struct kv_reader *reader;
     int status;
     bool is_pending;
-    uint8_t prefix[1 + KV_READER_KEY_MAX];
-    uint8_t after[1 + KV_READER_KEY_MAX];
+    struct small_buf prefix;
+    struct small_buf after;
 };
 
 bool kv_reader_is_async(const struct kv_reader *reader); /* DKV_CAP_ASYNC */
@@ -65,7 +66,7 @@ struct kv_summary {
     struct dkv_summary op; /* out: count and revision */
     const struct kv_reader *reader;
     bool is_pending;
-    uint8_t prefix[1 + KV_READER_KEY_MAX];
+    struct small_buf prefix;
 };
 
 /* DKV_ENOTSUP if the storage would have to look at all of them: kv_reader_list does. */

@@ -10,10 +10,17 @@
 
 /* All of these are part of the replicated format. */
 enum {
-    KV_TXN_LIST_MAX = 128,                        /* members of one list */
-    KV_TXN_DEPTH_MAX = 16,                        /* levels; the outermost is 1 */
-    KV_TXN_MEMBERS_MAX = 16384,                   /* conditions and operations of all levels */
-    KV_TXN_BYTES_MAX = KV_VALUE_BYTES_MAX + 4096, /* of the command */
+    KV_TXN_DEPTH_MAX = 16, /* levels; the outermost is 1 */
+    /* Of the command.  It holds the longest put with two conditions on its key. */
+    KV_TXN_BYTES_MAX = KV_VALUE_BYTES_MAX + 4 * KV_KEY_BYTES_MAX,
+
+    /* Every cluster takes so much.  More needs version 4, and longer lists cluster.max_txn_ops. */
+    KV_TXN_LIST_MAX = 128,      /* members of one list */
+    KV_TXN_MEMBERS_MAX = 16384, /* conditions and operations of all levels */
+    KV_TXN_V3_BYTES_MAX = KV_VALUE_BYTES_MAX + 4096,
+
+    KV_TXN_V4_LIST_MAX = 10000,
+    KV_TXN_V4_MEMBERS_MAX = 3 * KV_TXN_V4_LIST_MAX,
 
     /* What one entry may change, and one lease may hold: keys, and their bytes with the old records. */
     KV_CHANGE_KEYS_MAX = 10000,

@@ -2,7 +2,8 @@
  * another one cannot read.
  *
  *   payload:   u8 flags | u8 caller_len | caller | [name[16] | request[16] | u64 ttl_ms] | block
- *   block:     u8 conditions | u8 then | u8 else | condition* | op* | op*
+ *   block:     count conditions | count then | count else | condition* | op* | op*
+ *   count:     u8 up to 128, or in version 4 u8 255 | u16
  *   condition: u8 target | u8 relation | range | u64 number, or value
  *   op:        u8 kind | u8 flags | the fields of its kind, in the order of enum field
  *   range:     u8 kind | u16 key_len | key | [u16 end_len | end]
@@ -13,6 +14,8 @@
 #include "kv/txn.h"
 
 /* --- the rules --- */
+
+enum { WIDE_COUNT = 255 };
 
 enum field {
     HAS_RANGE = 1 << 0,
@@ -85,11 +88,11 @@ static bool op_is_valid(const struct kv_txn_op *op)
 /* Adds the block's members to those of the transaction. */
 static bool block_fits(const struct kv_txn_block *block, unsigned depth, size_t *members)
 {
-    if (block->condition_count > KV_TXN_LIST_MAX || block->then_count > KV_TXN_LIST_MAX ||
-        block->else_count > KV_TXN_LIST_MAX)
+    if (block->condition_count > KV_TXN_V4_LIST_MAX || block->then_count > KV_TXN_V4_LIST_MAX ||
+        block->else_count > KV_TXN_V4_LIST_MAX)
         return false;
     *members += block->condition_count + block->then_count + block->else_count;
-    return depth <= KV_TXN_DEPTH_MAX && *members <= KV_TXN_MEMBERS_MAX;
+    return depth <= KV_TXN_DEPTH_MAX && *members <= KV_TXN_V4_MEMBERS_MAX;
 }
 
 /* last_op is the last one of the outermost `then`, or NULL. */
@@ -110,6 +113,7 @@ static bool head_is_valid(const struct kv_txn *txn, const struct kv_txn_op *last
 struct writer {
     uint8_t *to; /* NULL: only measure */
     size_t len, members;
+    bool needs_version_4;
 };
 
 static void write_bytes(struct writer *w, const void *data, size_t len)
@@ -133,12 +137,29 @@ static void write_slice(struct writer *w, struct dkv_slice slice, size_t len_byt
     write_bytes(w, slice.data, slice.len);
 }
 
+static void write_count(struct writer *w, size_t count)
+{
+    if (count <= KV_TXN_LIST_MAX) {
+        write_number(w, count, 1);
+        return;
+    }
+    w->needs_version_4 = true;
+    write_number(w, WIDE_COUNT, 1);
+    write_number(w, count, 2);
+}
+
+static void write_key(struct writer *w, struct dkv_slice key)
+{
+    w->needs_version_4 |= key.len > KV_V3_KEY_BYTES_MAX;
+    write_slice(w, key, 2);
+}
+
 static void write_range(struct writer *w, const struct kv_range *range)
 {
     write_number(w, range->kind, 1);
-    write_slice(w, range->key, 2);
+    write_key(w, range->key);
     if (range->kind == KV_RANGE_BETWEEN)
-        write_slice(w, range->end, 2);
+        write_key(w, range->end);
 }
 
 static bool write_condition(struct writer *w, const struct kv_condition *condition)
@@ -182,9 +203,9 @@ static bool write_block(struct writer *w, const struct kv_txn_block *block, unsi
 {
     bool is_valid = block_fits(block, depth, &w->members);
 
-    write_number(w, block->condition_count, 1);
-    write_number(w, block->then_count, 1);
-    write_number(w, block->else_count, 1);
+    write_count(w, block->condition_count);
+    write_count(w, block->then_count);
+    write_count(w, block->else_count);
     for (size_t i = 0; is_valid && i < block->condition_count; i++)
         is_valid = write_condition(w, &block->conditions[i]);
     for (size_t i = 0; is_valid && i < block->then_count; i++)
@@ -226,6 +247,8 @@ int kv_txn_encode(const struct kv_txn *txn, struct blob **command_out)
     w = (struct writer){.to = blob->bytes + KV_PAYLOAD_OFFSET};
     (void)write_txn(&w, txn);
     dkv_assert(KV_PAYLOAD_OFFSET + w.len == blob->len);
+    if (w.needs_version_4 || w.members > KV_TXN_MEMBERS_MAX || blob->len > KV_TXN_V3_BYTES_MAX)
+        kv_command_require_version_4(blob);
     *command_out = blob;
     return DKV_OK;
 }
@@ -254,6 +277,15 @@ static struct dkv_slice read_slice(struct decoder *d, size_t len)
     const uint8_t *bytes = decoder_bytes(d, len);
 
     return (struct dkv_slice){bytes, bytes != NULL ? len : 0};
+}
+
+static size_t read_count(struct decoder *d)
+{
+    size_t first = decoder_u8(d), count = first == WIDE_COUNT ? decoder_u16(d) : first;
+
+    if ((first == WIDE_COUNT) != (count > KV_TXN_LIST_MAX))
+        d->failed = true;
+    return count;
 }
 
 static void read_range(struct decoder *d, struct kv_range *range_out)
@@ -342,9 +374,9 @@ static bool read_block(struct parser *p, unsigned depth, struct kv_txn_block *bl
     struct kv_txn_block block = {.then_ops = ops};
     bool is_valid;
 
-    block.condition_count = decoder_u8(&p->d);
-    block.then_count = decoder_u8(&p->d);
-    block.else_count = decoder_u8(&p->d);
+    block.condition_count = read_count(&p->d);
+    block.then_count = read_count(&p->d);
+    block.else_count = read_count(&p->d);
     if (ops != NULL) {
         block.conditions = &p->conditions[p->condition_count];
         block.else_ops = ops + block.then_count;

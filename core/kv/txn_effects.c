@@ -1,13 +1,42 @@
 /* Looks up the writes and lease operations that a run has collected. */
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/assert.h"
+#include "base/mem.h"
 #include "kv/txn_run.h"
 
 void kv_effects_fini(struct kv_effects *effects)
 {
     free(effects->writes);
+    free(effects->order);
     free((void *)effects->lease_ops);
     *effects = (struct kv_effects){0};
+}
+
+struct kv_write *kv_effects_at(const struct kv_effects *effects, size_t position)
+{
+    dkv_assert(position < effects->write_count);
+    return &effects->writes[effects->order[position]];
+}
+
+/* Only indexes move, 20 KB at most, which takes about as long as the search for the position. */
+struct kv_write *kv_effects_insert(struct kv_effects *effects, size_t position)
+{
+    size_t count = effects->write_count++;
+
+    _Static_assert(KV_CHANGE_KEYS_MAX <= UINT16_MAX, "an index has 16 bits");
+    dkv_assert(position <= count && count < KV_CHANGE_KEYS_MAX);
+    if (count == effects->write_cap) {
+        effects->write_cap = count == 0 ? 8 : 2 * count;
+        effects->writes =
+            xreallocarray(effects->writes, effects->write_cap, sizeof(*effects->writes));
+        effects->order = xreallocarray(effects->order, effects->write_cap, sizeof(*effects->order));
+    }
+    memmove(effects->order + position + 1, effects->order + position,
+            (count - position) * sizeof(*effects->order));
+    effects->order[position] = (uint16_t)count;
+    return &effects->writes[count];
 }
 
 size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice key)
@@ -17,7 +46,7 @@ size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice ke
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 
-        if (kv_key_compare(effects->writes[middle].key, key) < 0)
+        if (kv_key_compare(kv_effects_at(effects, middle)->key, key) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -29,8 +58,8 @@ struct kv_write *kv_effects_find(const struct kv_effects *effects, struct dkv_sl
 {
     size_t at = kv_effects_position(effects, key);
 
-    return at < effects->write_count && kv_key_compare(effects->writes[at].key, key) == 0
-               ? &effects->writes[at]
+    return at < effects->write_count && kv_key_compare(kv_effects_at(effects, at)->key, key) == 0
+               ? kv_effects_at(effects, at)
                : NULL;
 }
 

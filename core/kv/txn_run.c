@@ -31,14 +31,9 @@ static struct kv_write *add_write(struct kv_txn_run *run, struct dkv_slice key,
 
     if (effects->write_count == KV_CHANGE_KEYS_MAX || run->old_bytes + size > KV_CHANGE_BYTES_MAX)
         return NULL;
-    if (effects->write_count == effects->write_cap) {
-        effects->write_cap = effects->write_cap == 0 ? 8 : 2 * effects->write_cap;
-        effects->writes = xreallocarray(effects->writes, effects->write_cap, sizeof(*write));
-    }
-    write = &effects->writes[at];
     /* These bytes are in the cache, and move much faster than those of a record. */
-    budget_spend(run->budget, (effects->write_count - at) * sizeof(*write) / 16);
-    memmove(write + 1, write, (effects->write_count++ - at) * sizeof(*write));
+    budget_spend(run->budget, (effects->write_count - at) * sizeof(*effects->order) / 16);
+    write = kv_effects_insert(effects, at);
     *write = (struct kv_write){.key = key, .existed = old != NULL};
     if (old != NULL) {
         write->old_record = write->record = *old;
@@ -134,7 +129,7 @@ static const struct kv_write *take_write(struct kv_txn_run *run)
 
     if (!pass->sees_writes || pass->next_write == run->effects->write_count)
         return NULL;
-    write = &run->effects->writes[pass->next_write];
+    write = kv_effects_at(run->effects, pass->next_write);
     order = pass->has_record ? kv_key_compare(write->key, pass->key) : -1;
     if (order > 0 || !kv_range_contains(pass->read.range, write->key))
         return NULL;
@@ -169,7 +164,7 @@ static int next_record(struct kv_txn_run *run, struct dkv_slice *key_out,
         } else {
             return DKV_ENOENT;
         }
-        budget_spend(run->budget, BUDGET_KEY);
+        budget_spend(run->budget, BUDGET_KEY + key_out->len);
     }
     pass->has_given = true;
     return DKV_OK;

@@ -69,7 +69,8 @@ struct kv_write {
  * runs may share one to reuse its memory.
  * It borrows from the transaction and the source. */
 struct kv_effects {
-    struct kv_write *writes; /* in the order of their keys */
+    struct kv_write *writes;
+    uint16_t *order; /* their indexes, in the order of their keys */
     size_t write_count, write_cap;
     const struct kv_txn_op *
         *lease_ops; /* grants and revokes in order; a lease has one of each at most */
@@ -79,6 +80,9 @@ struct kv_effects {
 void kv_effects_fini(struct kv_effects *effects);
 /* The position of the first write whose key is not less. */
 size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice key);
+struct kv_write *kv_effects_at(const struct kv_effects *effects, size_t position);
+/* Makes room for a write at its position.  Earlier pointers to writes become invalid. */
+struct kv_write *kv_effects_insert(struct kv_effects *effects, size_t position);
 /* NULL if the key is not written. */
 struct kv_write *kv_effects_find(const struct kv_effects *effects, struct dkv_slice key);
 /* Whether there is this grant or revoke. */

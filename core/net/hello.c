@@ -33,6 +33,24 @@ void net_hello_encode(struct buf *to, const struct net_hello *hello)
     buf_add_string(to, hello->to_name);
     buf_add_string(to, hello->to_address);
     buf_add_string(to, hello->etcd);
+    if (hello->capacity.key == 0)
+        return;
+    buf_add_u32(to, hello->capacity.key);
+    buf_add_u32(to, hello->capacity.value);
+    buf_add_u32(to, hello->limits.key);
+    buf_add_u32(to, hello->limits.value);
+    buf_add_u8(to, hello->is_capacity_unsure);
+}
+
+static void decode_sizes(struct decoder *d, struct net_hello *hello)
+{
+    hello->capacity.key = decoder_u32(d);
+    hello->capacity.value = decoder_u32(d);
+    hello->limits.key = decoder_u32(d);
+    hello->limits.value = decoder_u32(d);
+    hello->is_capacity_unsure = decoder_u8(d) != 0;
+    if (hello->capacity.key == 0)
+        d->failed = true;
 }
 
 /* Bytes after the known fields are a later version's and are ignored. */
@@ -80,6 +98,8 @@ int net_hello_decode(const uint8_t *data, size_t len, struct net_hello *hello_ou
     }
     if (decoder_left(&d) > 0)
         (void)decoder_string(&d, h.etcd, sizeof(h.etcd));
+    if (decoder_left(&d) > 0)
+        decode_sizes(&d, &h);
     if (d.failed)
         return DKV_EINVAL;
     *hello_out = h;

@@ -26,6 +26,11 @@ struct net_known {
     uint64_t acked_term, acked_log_term, acked_index;
 };
 
+/* Bytes of the longest key and value. */
+struct net_sizes {
+    uint32_t key, value;
+};
+
 struct net_hello {
     uint32_t features; /* how many versions of log entries beyond the first the sender reads */
     uint8_t cluster_id[16];
@@ -36,7 +41,7 @@ struct net_hello {
     char storage[NET_STORAGE_MAX];
     uint32_t known_count;
     struct net_known known[MEMBERS_MAX];
-    uint32_t key_max, value_max; /* what the sender can hold, in bytes */
+    uint32_t key_max, value_max; /* the sender's base limits (admission/limits.c) */
     /* Since 0.2; an older sender leaves them out. */
     char cluster[NET_NAME_MAX]; /* cluster.name */
     char peer[NET_ADDRESS_MAX]; /* where the other nodes reach the sender */
@@ -47,6 +52,9 @@ struct net_hello {
     char to_name[NET_NAME_MAX];       /* whom the sender expects at this address */
     char to_address[NET_ADDRESS_MAX]; /* where the sender's log has that member */
     char etcd[NET_URL_MAX];           /* where the sender serves etcd's API; "": it does not */
+    /* Since 0.4. */
+    struct net_sizes capacity, limits; /* what the sender can hold, and what it has in force */
+    bool is_capacity_unsure;           /* its storage is not open yet */
 };
 
 enum net_verdict { /* append-only: on the wire */

@@ -24,7 +24,6 @@ libdkvcore_a_SOURCES += \
     core/node/storage/opener.h core/node/storage/opener.c \
     core/node/plain_peers.h core/node/plain_peers.c \
     core/node/size_limits.h core/node/size_limits.c \
-    core/node/storage/long_keys.h core/node/storage/long_keys.c \
     core/node/plugins.h core/node/plugins.c \
     core/tools/recover_alone.h core/tools/recover_alone.c \
     core/node/serve/etcd_listener.h core/node/serve/etcd_listener.c \

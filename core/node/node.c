@@ -268,6 +268,8 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
                                  .key_max = limits.key_max,
                                  .value_max = limits.value_max,
+                                 .base_key_max = limits.key_max,
+                                 .base_value_max = limits.value_max,
                                  .deadlines_max = s->cluster.max_deadlines,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};

@@ -30,6 +30,7 @@ struct rest_limits node__rest_limits(const struct node *n)
                                 .etcd_watches_max = settings->etcd.max_watches,
                                 .etcd_response_bytes_max = settings->etcd.max_response_bytes,
                                 .election_timeout_us = n->settings->raft.election_timeout_us,
+                                .txn_ops_max = (uint32_t)settings->cluster.max_txn_ops,
                                 .key_max = n->key_max,
                                 .value_max = n->value_max};
 }
@@ -64,20 +65,29 @@ void node__adopt_limits(struct node *n)
 /* A storage that is away has not told its limits, and its node must keep taking the log. */
 struct size_limits node__size_limits(const struct node *n)
 {
-    return size_limits_derive(n->conf, n->is_storage_away ? NULL : n->store, n->state.is_v2);
+    struct size_limits limits =
+        size_limits_derive(n->conf, n->is_storage_away ? NULL : n->store, n->state.is_v2);
+
+    if (n->life->opener != NULL)
+        size_limits_fit_options(&limits, opener_storage(n->life->opener));
+    return limits;
 }
 
 void node__set_size_limits(void *ctx, uint32_t key_max, uint32_t value_max)
 {
     struct node *n = ctx;
+    bool is_first = n->key_max == 0;
 
     n->key_max = key_max;
     n->value_max = value_max;
     node__adopt_limits(n);
     if (key_max < n->settings->cluster.key_max || value_max < n->settings->cluster.value_max)
         log_info("node", "node.size_limits",
-                 "not every member holds what cluster.key_max and cluster.value_max of this node "
-                 "allow; until they do, this is accepted",
+                 "lower limits apply until every member is known to hold cluster.key_max and "
+                 "cluster.value_max of this node",
+                 LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
+    else if (!is_first)
+        log_info("node", "node.size_limits", "every member holds these limits now",
                  LOG_U64("key_max", key_max), LOG_U64("value_max", value_max), LOG_END);
 }
 

@@ -286,6 +286,8 @@ int node__open_peers(struct node *n, struct dkv_error *err)
         .cluster = &s->cluster,
         .key_max = limits.key_max,
         .value_max = limits.value_max,
+        .capacity = {limits.key_capacity, limits.value_capacity},
+        .is_capacity_unsure = n->is_storage_away,
         .address = s->peer.advertise.host == NULL ? NULL : s->peer.advertise.text,
         .has_network = s->peer.listen.host != NULL,
         .authenticates_names = (n->life->plugins.peer_transport->caps & DKV_CAP_PEER_NAME) != 0,

@@ -4,7 +4,7 @@
 #include "kv/timer.h"
 #include "kv/txn.h"
 #include "net/frame.h"
-#include "node/storage/long_keys.h"
+#include "plugin/storage.h"
 #include "wal/wal.h"
 
 enum {
@@ -66,7 +66,7 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
         limits->entry_version = KV_COMMAND_VERSION_TXN - 1;
         return;
     }
-    if (!holds(store->key_max, limits->key_max + KV_STORED_KEY_EXTRA) && !long_keys_suits(store)) {
+    if (!holds(store->key_max, limits->key_max + KV_STORED_KEY_EXTRA)) {
         limits->storage_shortfall =
             "leases need keys of 11 bytes more than cluster.key_max; choose another storage "
             "plugin, or stop all nodes and lower that setting";
@@ -84,22 +84,49 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
         limits->entry_version = KV_COMMAND_VERSION_TXN - 1;
 }
 
+static void fit_capacity(struct size_limits *limits, const struct dkv_store *store)
+{
+    bool is_short = limits->storage_shortfall != NULL;
+
+    if (is_short || !holds(store->key_max, limits->key_capacity + KV_STORED_KEY_EXTRA))
+        limits->key_capacity = limits->key_max;
+    if (is_short || !holds(store->value_max, limits->value_capacity + KV_STORED_VALUE_EXTRA))
+        limits->value_capacity = limits->value_max;
+}
+
+void size_limits_fit_options(struct size_limits *limits, const struct storage *storage)
+{
+    const struct storage_config keys = {.key_max = limits->key_capacity + 1};
+    const struct storage_config values = {.value_max =
+                                              limits->value_capacity + KV_RECORD_HEADER_BYTES};
+    struct dkv_error err = {0};
+
+    if (storage_check_limits(storage, &keys, &err) != DKV_OK)
+        limits->key_capacity = limits->key_max;
+    if (storage_check_limits(storage, &values, &err) != DKV_OK)
+        limits->value_capacity = limits->value_max;
+}
+
 struct size_limits size_limits_derive(const struct conf *conf, const struct dkv_store *store,
                                       bool has_transactions)
 {
     const struct settings_cluster *cluster = &conf_settings(conf)->cluster;
     struct size_limits limits = {
-        .key_max = (uint32_t)cluster->key_max,
-        .value_max = (uint32_t)cluster->value_max,
+        .key_max = (uint32_t)cluster->base_key_max,
+        .value_max = (uint32_t)cluster->base_value_max,
+        .key_capacity = (uint32_t)cluster->key_max,
+        .value_capacity = (uint32_t)cluster->value_max,
         .entry_version = KV_COMMAND_VERSION,
         /* A stored key has a byte for its name space, and a stored value a header. */
-        .stored_key_bytes = (uint32_t)cluster->key_max + 1,
-        .stored_value_bytes = cluster->value_max + KV_RECORD_HEADER_BYTES,
+        .stored_key_bytes = (uint32_t)cluster->base_key_max + 1,
+        .stored_value_bytes = cluster->base_value_max + KV_RECORD_HEADER_BYTES,
         .message_bytes = MESSAGE_BYTES,
     };
 
     derive_segments(&limits, conf);
-    if (store != NULL)
+    if (store != NULL) {
         fit_to_store(&limits, store, has_transactions);
+        fit_capacity(&limits, store);
+    }
     return limits;
 }

@@ -6,10 +6,12 @@
 #include "dkv/storage.h"
 
 struct conf;
+struct storage;
 
 struct size_limits {
-    /* The node announces these in its hello, and the lowest of all members apply. */
+    /* The node announces its base limits and its capacity in its hello (admission/limits.c). */
     uint32_t key_max, value_max;
+    uint32_t key_capacity, value_capacity;
     unsigned entry_version;
 
     /* A storage that holds less is refused at the start. */
@@ -26,5 +28,7 @@ struct size_limits {
 /* `store` is NULL while it is not open.  has_transactions: it has applied an entry of version 3. */
 struct size_limits size_limits_derive(const struct conf *conf, const struct dkv_store *store,
                                       bool has_transactions);
+/* Lowers the capacity to what the options of a loaded storage allow. */
+void size_limits_fit_options(struct size_limits *limits, const struct storage *storage);
 
 #endif

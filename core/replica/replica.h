@@ -129,8 +129,9 @@ struct replica_config {
     uint32_t
         file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
     uint32_t key_max, value_max;
-    uint64_t deadlines_max;   /* of leases and receipts together */
-    const char *cluster_name; /* for backups; may be NULL */
+    uint32_t base_key_max, base_value_max; /* a write beyond them gets version 4; 0: none does */
+    uint64_t deadlines_max;                /* of leases and receipts together */
+    const char *cluster_name;              /* for backups; may be NULL */
     struct archive_host archive;
     struct backup_host backup_host;
     const char *backup_dir;      /* its path, for people */

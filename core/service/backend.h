@@ -58,6 +58,7 @@ struct service_backend {
     struct access_guard *guard; /* of this thread */
     uint32_t key_max;           /* bytes; the cluster's limits */
     uint32_t value_max;
+    uint32_t txn_ops_max;        /* in one list; 0: KV_TXN_LIST_MAX */
     uint64_t request_timeout_us; /* of a request that is made of several writes, and of reads */
     uint64_t idempotency_ttl_ms;
     size_t reads_max; /* that may wait for a storage that is slow; the rest is for writes */

@@ -40,6 +40,9 @@ void service_cancel(struct service *service);
 /* The cluster's limits in bytes.  A reload may change them. */
 uint32_t service_key_max(const struct service *service);
 uint32_t service_value_max(const struct service *service);
+/* The conditions or operations in one list of a transaction, and in all of its lists. */
+uint32_t service_txn_list_max(const struct service *service);
+uint32_t service_txn_members_max(const struct service *service);
 
 /* It costs four loads, so that every answer can have it. */
 struct service_header {

@@ -5,6 +5,21 @@
 
 /* --- limits --- */
 
+uint32_t service_txn_list_max(const struct service *service)
+{
+    uint32_t configured = service->backend->txn_ops_max;
+
+    dkv_assert(configured <= KV_TXN_V4_LIST_MAX);
+    return configured != 0 ? configured : KV_TXN_LIST_MAX;
+}
+
+uint32_t service_txn_members_max(const struct service *service)
+{
+    uint32_t three_lists = 3 * service_txn_list_max(service);
+
+    return three_lists > KV_TXN_MEMBERS_MAX ? three_lists : KV_TXN_MEMBERS_MAX;
+}
+
 int service_check_key(const struct service *service, struct dkv_slice key)
 {
     if (key.len == 0)
@@ -69,22 +84,24 @@ static int validate_op(void *ctx, const struct kv_txn_op *op)
 }
 
 /* It limits its own depth, and thereby that of all later walks. */
-static int validate_shape(const struct kv_txn_block *block, unsigned depth, size_t *members)
+static int validate_shape(const struct service *service, const struct kv_txn_block *block,
+                          unsigned depth, size_t *members)
 {
+    uint32_t list_max = service_txn_list_max(service);
     int status = DKV_OK;
 
     if (depth > KV_TXN_DEPTH_MAX)
         return SERVICE_ETOO_DEEP;
     *members += block->condition_count + block->then_count + block->else_count;
-    if (block->condition_count > KV_TXN_LIST_MAX || block->then_count > KV_TXN_LIST_MAX ||
-        block->else_count > KV_TXN_LIST_MAX || *members > KV_TXN_MEMBERS_MAX)
+    if (block->condition_count > list_max || block->then_count > list_max ||
+        block->else_count > list_max || *members > service_txn_members_max(service))
         return SERVICE_ETOO_MANY_OPS;
     for (size_t i = 0; i < block->then_count + block->else_count && status == DKV_OK; i++) {
         const struct kv_txn_op *op =
             i < block->then_count ? &block->then_ops[i] : &block->else_ops[i - block->then_count];
 
         if (op->kind == KV_TXN_INNER)
-            status = validate_shape(op->inner, depth + 1, members);
+            status = validate_shape(service, op->inner, depth + 1, members);
     }
     return status;
 }
@@ -93,7 +110,7 @@ int txn__validate(struct service_txn *t)
 {
     const struct kv_txn_walker walker = {validate_condition, validate_op, t};
     size_t members = 0;
-    int status = validate_shape(&t->txn.block, 1, &members);
+    int status = validate_shape(t->op->service, &t->txn.block, 1, &members);
 
     return status == DKV_OK ? kv_txn_walk(&t->txn, &walker) : status;
 }

@@ -33,7 +33,7 @@ enum {
     FILL_BATCH = 256,
     PAGE = 1000,
     KEY_MIN = 16, /* a number, without collisions */
-    KEY_MAX = 500,
+    KEY_MAX = 4096,
     VALUE_MAX = 1 << 20
 };
 static const size_t batch_sizes[] = {1, 16, 256, 4096};
@@ -361,7 +361,7 @@ static void usage(FILE *to)
         "Measures a storage plugin; one JSON object on standard output.\n"
         "\n"
         "  --keys N        keys in the store (100000)\n"
-        "  --key-size B    16 to 500 (16)\n"
+        "  --key-size B    16 to 4096 (16)\n"
         "  --value-size B  0 to 1048576 (100)\n"
         "  --seconds S     for each figure (2)\n"
         "  --seed N        of the random choice of keys (1)\n"

@@ -122,10 +122,10 @@ def past_in_txn(node):
 
 @check("keys")
 def sizes(node):
-    """keys of 500 bytes and values of 2 MiB are stored; longer ones are too large"""
-    node.grpc.call("Put", key=b"k" * 500, value=b"v" * 2 * MIB)
-    equal(len(node.grpc.call("Range", key=b"k" * 500).kvs[0].value), 2 * MIB)
-    for put in {"key": b"k" * 501}, {"key": b"k", "value": b"v" * (2 * MIB + 1)}:
+    """keys of 4 KiB and values of 2 MiB are stored; longer ones are too large"""
+    node.grpc.call("Put", key=b"k" * 4096, value=b"v" * 2 * MIB)
+    equal(len(node.grpc.call("Range", key=b"k" * 4096).kvs[0].value), 2 * MIB)
+    for put in {"key": b"k" * 4097}, {"key": b"k", "value": b"v" * (2 * MIB + 1)}:
         equal(node.grpc.outcome("Put", **put), TOO_LARGE)
         equal(node.grpc.outcome("Txn", success=[{"request_put": put}]), TOO_LARGE)
 
@@ -133,8 +133,8 @@ def sizes(node):
 @check("keys")
 def longest_key_pages(node):
     """a list continues after a key of the greatest length"""
-    node.put_all([b"l" * 500, b"lm"])
-    answer = node.grpc.call("Range", key=b"l" * 500 + b"\0", range_end=b"ln")
+    node.put_all([b"l" * 4096, b"lm"])
+    answer = node.grpc.call("Range", key=b"l" * 4096 + b"\0", range_end=b"ln")
     equal([record.key for record in answer.kvs], [b"lm"])
 
 

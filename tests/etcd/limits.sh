@@ -7,8 +7,7 @@ need_tool prlimit
 need_python grpc etcd3 hpack
 
 nodes_begin 1 memory '[etcd]' 'max_watches = 1000' 'max_response_bytes = 16MiB' \
-    '[http]' 'max_bytes_in_flight = 32MiB' 'body_timeout = 2m' 'write_timeout = 2m' \
-    '[cluster]' 'value_max = 2MiB'
+    '[http]' 'max_bytes_in_flight = 32MiB' 'body_timeout = 2m' 'write_timeout = 2m'
 if ! is_sanitized; then
     prlimit --pid "${pids[1]}" --data=$((768 << 20)) || give_up "the node gets a cap on memory"
     export TEST_PEAK_MIB=256

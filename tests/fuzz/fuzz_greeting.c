@@ -158,7 +158,8 @@ static void check_welcome(const struct net_hello *hello, uint8_t number)
     dkv_assert(!n->identity.is_joining && hello->to == n->identity.self);
     dkv_assert(hello->from != 0 && hello->from != n->identity.self);
     dkv_assert(memcmp(hello->cluster_id, n->identity.dir.cluster_id, 16) == 0);
-    dkv_assert(hello->key_max >= n->key_max && hello->value_max >= n->value_max);
+    dkv_assert(hello->key_max >= n->settings->cluster.base_key_max &&
+               hello->value_max >= n->value_max);
     dkv_assert(links_has(n->links, hello->from));
     dkv_assert(!cluster_identity_is_set(own) ||
                (hello->claim.is_present && (!cluster_identity_is_set(&hello->claim.identity) ||

@@ -56,6 +56,8 @@ dist_check_SCRIPTS += tests/integration/volumes.sh
 dist_check_SCRIPTS += tests/integration/mixed_members.sh
 EXTRA_DIST += tests/integration/mixed_cluster.py tests/integration/mixed_members.py \
     tests/integration/write_limits.py tests/integration/data_0.3_long_key.tar.xz
+dist_check_SCRIPTS += tests/integration/sizes.sh
+EXTRA_DIST += tests/integration/sizes.py tests/integration/data_0.4_sizes.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
 EXTRA_DIST += tests/integration/backup_1.backup
 dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh

@@ -269,7 +269,7 @@ is "and has its data" kept "$(get "${http[1]}" /kv/kept)"
 
 # --- keys ---
 
-long=$(printf 'k%.0s' $(seq 501))
+long=$(printf 'k%.0s' $(seq 4097))
 for key in '' "$long" a%0ab a%00 %7f a%1fb; do
     ask 1 PUT "/kv/$key" --data-binary x
     check "PUT /kv/${key:0:8} is refused" refused 400 bad_key none
@@ -279,13 +279,13 @@ check "an empty key is told so" refused 400 bad_key none "the key is empty"
 ask 1 DELETE /kv/
 check "also for DELETE" refused 400 bad_key none "the key is empty"
 ask 1 PUT "/kv/$long" --data-binary x
-check "a long one hears the limit" refused 400 bad_key none "the key has 501 bytes; cluster.key_max is 500"
+check "a long one hears the limit" refused 400 bad_key none "the key has 4097 bytes; cluster.key_max is 4096"
 ask 1 PUT "/kv/${long:1}" --data-binary x
 check "the longest is taken" answers 201
-ask 1 GET "/kv/$(printf '%%41%.0s' $(seq 501))"
-check "bytes are counted after decoding" refused 400 bad_key none 501
-ask 1 GET "/kv/$(printf '%%41%.0s' $(seq 500))"
-check "so that 500 encoded ones fit" refused 404 not_found none
+ask 1 GET "/kv/$(printf '%%41%.0s' $(seq 4095))AA"
+check "bytes are counted after decoding" refused 400 bad_key none 4097
+ask 1 GET "/kv/$(printf '%%41%.0s' $(seq 4096))"
+check "so that 4096 encoded ones fit" refused 404 not_found none
 for key in a% a%f a%gg; do
     ask 1 GET "/kv/$key"
     check "/kv/$key: no percent-encoding" refused 400 bad_key none "write %25 for %"
@@ -315,7 +315,7 @@ closes() {
 none='"outcome":"none"'
 closes "a value too long is refused before it is sent" "${put}Content-Length: 2097153\r\n\r\n" \
     'HTTP/1.1 413 ' '"code":"value_too_long"' "$none" 'Connection: close' \
-    'longer than the 1048576 bytes allowed here; cluster.value_max is 1048576'
+    'longer than the 2097152 bytes allowed here; cluster.value_max is 2097152'
 closes "Expect: 100-continue gets 413 and no 100" \
     "${put}Expect: 100-continue\r\nContent-Length: 2097153\r\n\r\n" 'HTTP/1.1 413 ' "$none"
 raw 1 5 "${put}Expect: 100-continue\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx"
@@ -323,7 +323,7 @@ check "one that fits is taken" grep -q '^HTTP/1.1 201 ' "$work/raw"
 ask 1 DELETE /kv/body
 head -c 2097153 /dev/zero >"$work/long"
 ask 1 PUT /kv/body -H 'Transfer-Encoding: chunked' --data-binary "@$work/long"
-check "in chunks it is refused where it grows too long" refused 413 value_too_long none "cluster.value_max is 1048576"
+check "in chunks it is refused where it grows too long" refused 413 value_too_long none "cluster.value_max is 2097152"
 closes "a length that is no number" "${put}Content-Length: 1x\r\n\r\n" 'HTTP/1.1 400 ' "$none"
 closes "a negative length" "${put}Content-Length: -1\r\n\r\n" 'HTTP/1.1 400 ' "$none"
 closes "two lengths" "${put}Content-Length: 1\r\nContent-Length: 2\r\n\r\nx" 'HTTP/1.1 400 ' "$none"

@@ -30,7 +30,7 @@ def random_key(lengths):
 
 
 def random_range():
-    lengths = [0, 0, 0, 499, 500, 501, 509, 510, 511, 512, 1024]
+    lengths = [0, 0, 0, 500, 501, 502, 510, 511, 1024, 4095, 4096, 4097]
     first, end = sorted(random_key(lengths) for _ in range(2))
     return rng.choice([(first, end)] * 5 + [(b"\0", end), (first, b"\0"), (end, first)])
 
@@ -48,7 +48,7 @@ def pairs(kvs):
 
 
 def write(count):
-    puts = {random_key([0, 0, 499, 500]): b"\0" + rng.randbytes(4) for _ in range(count)}
+    puts = {random_key([0, 0, 510, 511, 4095, 4096]): b"\0" + rng.randbytes(4) for _ in range(count)}
     model.update(puts)
     answer = post(nodes[0], "txn", success=[
         {"request_put": {"key": b64(key), "value": b64(value)}} for key, value in puts.items()])
@@ -76,7 +76,7 @@ def check_delete(node):
 
 def check_watch(node, start, wanted):
     watcher = http.client.HTTPConnection(node.host, node.port, timeout=120)
-    request = {**bounds(b"\x01\0", b"\xff" * 1024), "start_revision": start}
+    request = {**bounds(b"\x01\0", b"\xff" * 4097), "start_revision": start}
     watcher.request("POST", "/v3/watch", json.dumps({"create_request": request}))
     wanted = {key: wanted[key] for key in keys_in(wanted, b"\x01\0", b"\0")}
     response, seen = watcher.getresponse(), {}

@@ -69,11 +69,11 @@ check "the keys of a lease that has ended meanwhile go after the restore" wait_f
 long=$(printf 'k%.0s' {1..501})
 ctl put "$long" x
 curl -fsS --noproxy '*' -d '{"key":"AHplcm8b"}' "http://$real_etcd/v3/kv/put" >/dev/null
-expect 9 'kkk..." has 501 bytes, and --key-max is 500' "${from[@]}" b
+expect 9 'kkk..." has 501 bytes, and --key-max is 500' "${from[@]}" b --key-max 500B
 check "all keys that do not fit are named" grep -qF '"\x00zero\x1b" begins with a zero byte' err
 curl -fsS --noproxy '*' -d '{"key":"AHplcm8b"}' "http://$real_etcd/v3/kv/deleterange" >/dev/null
-expect 0 'Saved' "${from[@]}" b --key-max 501B
-expect 9 '"small/30" has a value of 3 bytes' "${from[@]}" b --key-max 501B --value-max 2B
+expect 0 'Saved' "${from[@]}" b
+expect 9 '"small/30" has a value of 3 bytes' "${from[@]}" b --value-max 2B
 ctl del --from-key ''
 
 # --- the content ---

@@ -57,7 +57,7 @@ def hand_over_in_order(node, fence, waiters, key="job"):
 
 
 def test_the_order_holds_across_nodes_with_rights_on_one_longest_key():
-    key = "k" * 500
+    key = "k" * 4096
     with Cluster(3, "lmdb", CONF, tokens=True) as cluster:
         node = cluster.leader()
         token = dkvctl.run([node], "token", "create", "app", f"allow write {key}", token=cluster.token).stdout.strip()

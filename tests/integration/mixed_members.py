@@ -99,7 +99,8 @@ def test_a_small_map_holds_a_value_from_before_value_max_was_lowered():
 def test_a_joiner_whose_storage_cannot_hold_an_old_key_says_so():
     settings = {**SMALL, "cluster.key_max": "1KiB", "cluster.auto_join": "yes",
                 "snapshot.log_size": "64KiB", "snapshot.keep_size": 0}
-    with MixedCluster(1, settings, {"n1": {"storage.plugin": "memory"}}) as cluster:
+    limited = {"storage.plugin": "limited", 'storage "limited".wraps': "lmdb", 'storage "limited".key_max': "511B"}
+    with MixedCluster(1, settings, {"n1": {"storage.plugin": "memory"}, "n2": limited}) as cluster:
         first = cluster.nodes[0]
         puts = [{"put": {"key": f"{i:0900}", "value": "v"}} for i in range(50)]
         for _ in range(30):

@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 
-from mixed_cluster import MixedCluster
+from mixed_cluster import MixedCluster, log_of
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
 
 RELEASE = os.environ["TEST_RELEASE"]
@@ -147,9 +147,33 @@ def an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade():
         expect(200, old, "POST", "/txn", body)
 
 
+def the_new_sizes_wait_for_the_last_upgrade():
+    key, wide = "k" * 4096, {"then": [{"delete": {"key": "a"}}] * 129}
+    cluster = MixedCluster(2, own={"n1": {"cluster.max_txn_ops": 129}})
+    new, old = cluster.nodes
+    old.start(release=RELEASE)
+    with cluster:
+        for leader in cluster.nodes:
+            make_leader(leader, cluster)
+            expect(400, new, "PUT", "/kv/" + key[:501], b"v")
+            expect(501, new, "POST", "/txn", wide)
+        upgrade(cluster, old)
+        new.put(key, bytes(2 << 20))
+        expect(200, new, "POST", "/txn", wide)
+        equal(old.get(key), bytes(2 << 20))
+        old.stop()
+        old.start(release=RELEASE)
+        equal(old.process.wait(PATIENCE_S), 65)
+        assert "has format 2" in log_of(old)
+        old.kill()
+        cluster.start()
+        cluster.await_agreement()
+
+
 def main():
     tap, sessions = Tap(), []
     tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
+    tap.run(the_new_sizes_wait_for_the_last_upgrade)
     with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h") as cluster, Load(cluster) as load:
         last = cluster.nodes[-1]
         for node in cluster.nodes:

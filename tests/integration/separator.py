@@ -4,7 +4,7 @@ import random
 
 from nodes import Cluster, Tap, equal, quote, tests_of
 
-KEY_MAX = 500
+KEY_MAX = 4096
 
 
 def b64(data):

@@ -30,7 +30,7 @@ check "a storage directory needs its parent" checked parent storage.plugin=lmdb 
 check "unless the start creates that" accepted --set storage.plugin=lmdb \
     --set "node.data_dir=$work/new" --set "storage.lmdb.path=$work/new/lmdb"
 check "a file is no storage directory" checked 'Not a dir' storage.plugin=lmdb "storage.lmdb.path=$work/token"
-check "keys must fit into the storage" checked 'holds keys' storage.plugin=lmdb cluster.key_max=1K
+check "values must fit into the storage" checked 'holds values' storage.plugin=lmdb storage.lmdb.map_size=1M
 check "a directory is no log file" checked 'Is a dir' "log.file=$work"
 check "a node that may not found a cluster needs peers" checked bootstrap cluster.bootstrap=no
 

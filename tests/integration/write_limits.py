@@ -16,7 +16,7 @@ sys.path.append(SRCDIR + "/tests/etcd")
 from client import Gateway, Grpc, Status  # noqa: E402
 
 KIB, MIB = 1 << 10, 1 << 20
-ENTRY_MAX = 8 * MIB + 4 * KIB
+ENTRY_MAX = 8 * MIB + 16 * KIB
 UNAVAILABLE = 14
 SEEDS = os.environ.get("TEST_SEEDS", "2 10").split()
 
@@ -37,14 +37,14 @@ class Trial:
 
     def __init__(self, seed):
         self.rng = rng = random.Random(seed)
-        self.key_max = rng.choice([1, 8, 500, 501, 510, 510, 1024])
+        self.key_max = rng.choice([1, 8, 500, 501, 510, 1024, 4096])
         self.value_max = rng.choice([1, 300, 4 * KIB, rng.randint(1, 200 * KIB), 70 * KIB, MIB, 5 * MIB])
         self.cluster = MixedCluster(3, tokens=True, common={
             "cluster.key_max": f"{self.key_max}B", "cluster.value_max": f"{self.value_max}B",
             "cluster.auto_join": "yes", "raft.election_timeout": "2s"})
         self.redis_socket = self.cluster.directory + "/redis"
         self.model = {}
-        storages = ["memory", "trie", "redis"] + ["lmdb"] * 3 * (self.key_max <= 510)
+        storages = ["memory", "trie", "redis"] + ["lmdb"] * 3
         for name in "n1", "n2", "n3", "n4":
             storage = rng.choice(storages)
             own = self.cluster.own[name] = {"storage.plugin": storage, "etcd.listen": f"127.0.0.1:{free_port()}"}
@@ -153,11 +153,11 @@ class Trial:
         self.etcd("JSON body size", Gateway, "Put", **pair("t", "x" * body_max))
 
     def write_wide_and_deep_transactions(self):
-        key = "d" * self.key_max
+        key = "d" * min(self.key_max, 4000)  # The smallest body holds 129 of them.
         delete = {"request_delete_range": {"key": key.encode()}}
         for count in 127, 128, 129:
             self.rest("128" if count > 128 else None, "POST", "/txn", {"then": [{"delete": {"key": key}}] * count})
-            self.etcd("transaction operations" if count > 128 else None, Grpc, "Txn", success=[delete] * count)
+            self.etcd("cluster.max_txn_ops" if count > 128 else None, Grpc, "Txn", success=[delete] * count)
         for depth in range(1, 18):
             if depth >= 15:
                 self.etcd("transaction depth" if depth > 16 else None, Grpc, "Txn", success=[delete])

@@ -16,7 +16,7 @@ secure_cluster_start() {
     # The pauses that this test reports are those of the default.
     election_timeout=
     etcd_cluster_new 3 lmdb '[access]' 'mode = token' "token_file = $work/token" \
-        '[cluster]' 'value_max = 2MiB' '[transport]' 'plugin = tls'
+        '[transport]' 'plugin = tls'
     for i in 1 2 3; do
         printf '%s\n' '[transport "tls"]' "cert = $certs/n$i.pem" "key = $certs/n$i.key" \
             "ca = $certs/ca.pem" 'client_certs = required' >>"$work/n$i.conf"

@@ -92,7 +92,7 @@ go_back() {
 
 test_migration() {
     fill_etcd
-    quietly "$DKVCTL" snapshot from-etcd --value-max 2MiB "http://$real_etcd" \
+    quietly "$DKVCTL" snapshot from-etcd "http://$real_etcd" \
         "$work/etcd.backup" || give_up "dkvctl snapshot from-etcd makes a backup"
     sed 's/^/# /' "$work/output"
     kill "$real_etcd_pid"

@@ -30,7 +30,7 @@ core/replica/history/disk base/ replica/history/ kv/txn.h
 core/replica/undo base/ replica/undo/ kv/command.h replica/history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/bucket  base/ bucket/ common/archive.h conf/conf.h plugin/archive.h replica/archive/store.h dkv/archive.h openssl/
-core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
+core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h replica/history/query.h replica/history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h

@@ -25,8 +25,8 @@ void etcd_log_limit(const struct service *service, int status)
         LOG_LIMIT("transaction size", LOG_U64("bytes", KV_TXN_BYTES_MAX), LOG_END);
         break;
     case SERVICE_ETOO_MANY_OPS:
-        LOG_LIMIT("transaction operations", LOG_U64("in_list", KV_TXN_LIST_MAX),
-                  LOG_U64("in_all", KV_TXN_MEMBERS_MAX), LOG_END);
+        LOG_LIMIT("cluster.max_txn_ops", LOG_U64("in_list", service_txn_list_max(service)),
+                  LOG_U64("in_all", service_txn_members_max(service)), LOG_END);
         break;
     case SERVICE_ETOO_DEEP:
         LOG_LIMIT("transaction depth", LOG_U64("levels", KV_TXN_DEPTH_MAX), LOG_END);

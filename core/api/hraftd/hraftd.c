@@ -46,7 +46,7 @@ static void answer_get(struct call *call, unsigned status, struct dkv_slice valu
     struct http_reply_fields fields = {.content_type = sniffed, .body_owner = &text};
 
     buf_add_u8(&text, '{');
-    text_add_go_string(&text, call->key, call->key_len);
+    text_add_go_string(&text, call->key.data, call->key_len);
     buf_add_u8(&text, ':');
     text_add_go_string(&text, value.data, value.len);
     buf_add_u8(&text, '}');
@@ -237,8 +237,7 @@ static bool take_one_part(struct call *call, struct dkv_slice rest)
         memchr(key, '/', len) != NULL ||
         service_check_key(call->op.service, (struct dkv_slice){key, len}) != DKV_OK)
         return false;
-    memcpy(call->key, key, len);
-    call->key_len = len;
+    call_set_key(call, (struct dkv_slice){key, len});
     return true;
 }
 

@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* Three full lists have an eighth of this, so a list that is somewhat too long gets its count. */
-enum { VALUES_MAX = 20000 };
+/* The margin lets a list that is somewhat too long get its count. */
+enum { VALUES_MARGIN = 18000, VALUES_PER_LIST_PLACE = 16 };
 
 /* An inner transaction, so that the grant takes no place in its list. */
 struct put_with_ttl {
@@ -229,14 +229,15 @@ static bool read_op(const struct reader *r, const struct fields *f, struct kv_tx
 static bool count_list(const struct fields *top, const char *name, size_t *count_out)
 {
     const json_t *list = body_get(top->object, name);
+    uint32_t list_max = service_txn_list_max(top->call->op.service);
 
     if (list != NULL && !json_is_array(list))
         return fields_refuse_type(top, name, "a list, […]");
     *count_out = json_array_size(list);
-    return *count_out <= KV_TXN_LIST_MAX ||
-           fields_refuse(top, name, &problem_too_many_ops,
-                         "it has %zu members, and the most is %d; split the transaction",
-                         *count_out, KV_TXN_LIST_MAX);
+    return *count_out <= list_max || fields_refuse(top, name, &problem_too_many_ops,
+                                                   "it has %zu members, and the most is %u; split "
+                                                   "the transaction, or raise cluster.max_txn_ops",
+                                                   *count_out, list_max);
 }
 
 static struct fields member_at(const struct txn_body *body, struct call *call, const char *list,
@@ -275,7 +276,9 @@ bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn 
 {
     static const char *const names[] = {"if", "then", "else", NULL};
     static const char example[] = "{\"then\":[{\"put\":{\"key\":\"a\",\"value\":\"x\"}}]}";
-    const struct fields top = {.call = call, .object = fields_load(call, VALUES_MAX, example)};
+    size_t values_max =
+        VALUES_MARGIN + (size_t)VALUES_PER_LIST_PLACE * service_txn_list_max(call->op.service);
+    const struct fields top = {.call = call, .object = fields_load(call, values_max, example)};
     size_t else_count = 0;
 
     if (top.object == NULL)

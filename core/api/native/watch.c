@@ -192,9 +192,7 @@ static bool take_keys(struct call *call, struct kv_range *keys_out)
     bool has_prefix = call_query_decoded(call, "prefix", &text, &is_bad);
 
     is_bad = is_bad || text.len > KV_KEY_BYTES_MAX;
-    call->key_len = is_bad ? 0 : text.len;
-    if (call->key_len > 0)
-        memcpy(call->key, text.data, call->key_len);
+    call_set_key(call, (struct dkv_slice){text.data, is_bad ? 0 : text.len});
     buf_fini(&text);
     *keys_out = (struct kv_range){has_key ? KV_RANGE_KEY : KV_RANGE_PREFIX, .key = call_key(call)};
     if (has_key == has_prefix)

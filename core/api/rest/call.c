@@ -60,6 +60,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     }
     call->api = api;
     call->request = request;
+    (void)small_buf_init(&call->key, 0);
     call->key_len = 0;
     call->lease = 0;
     call->is_replayed = false;
@@ -84,6 +85,7 @@ static void release(struct service_op *op)
 
     if (call->cleanup != NULL)
         call->cleanup(call);
+    small_buf_fini(&call->key);
     dkv_assert(api->live_count > 0);
     api->live_count--;
     if (api->free_count == FREE_CALLS_MAX) {
@@ -96,7 +98,16 @@ static void release(struct service_op *op)
 
 struct dkv_slice call_key(const struct call *call)
 {
-    return (struct dkv_slice){call->key, call->key_len};
+    return (struct dkv_slice){call->key.data, call->key_len};
+}
+
+void call_set_key(struct call *call, struct dkv_slice key)
+{
+    dkv_assert(key.len <= KV_KEY_BYTES_MAX);
+    small_buf_fini(&call->key);
+    if (key.len > 0)
+        memcpy(small_buf_init(&call->key, key.len), key.data, key.len);
+    call->key_len = key.len;
 }
 
 bool call_has_control_bytes(struct dkv_slice key)
@@ -145,8 +156,7 @@ bool call_take_key(struct call *call, struct dkv_slice rest)
             "bytes from 0x80");
         return false;
     }
-    memcpy(call->key, key, len);
-    call->key_len = len;
+    call_set_key(call, (struct dkv_slice){key, len});
     return true;
 }
 

@@ -7,6 +7,7 @@
 
 #include "api/rest/api.h"
 #include "base/buf.h"
+#include "base/small_buf.h"
 #include "http/http.h"
 #include "service/barrier.h"
 
@@ -24,7 +25,7 @@ struct call {
     struct api *api;
     struct http_request *request;
     struct service_op op;
-    uint8_t key[KV_KEY_BYTES_MAX];
+    struct small_buf key;
     size_t key_len;
     char stale_lines[96]; /* header lines about a stale read */
     uint64_t lease;       /* for Dkv-Lease; 0: none */
@@ -45,6 +46,7 @@ struct call *call_new(struct api *api, struct http_request *request);
 /* The storage may still have a read of the call: then cleanup runs when that has ended. */
 void call_free(struct call *call);
 struct dkv_slice call_key(const struct call *call);
+void call_set_key(struct call *call, struct dkv_slice key); /* copies */
 
 /* Decodes the rest of the path after a literal prefix into call->key, exactly once.  On a bad key
  * answers 400 and returns false. */

@@ -228,7 +228,9 @@ void machine__read_ahead(struct kv_machine *m)
     if (m->is_scanning)
         return;
     size_round(m);
-    if (ask_for_entry(m, &batch->entries[m->cursor]))
+    /* Without room, a long transaction would be decoded again for each of its keys. */
+    if (m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
+        ask_for_entry(m, &batch->entries[m->cursor]))
         return;
     if (m->part.ahead <= m->cursor)
         m->part.ahead = m->cursor + 1;

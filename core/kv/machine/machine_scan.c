@@ -64,7 +64,7 @@ static void drop_last(struct machine_scan *s)
 {
     const struct found *last = &s->found[--s->found_count];
 
-    s->found_bytes -= last->stored.len;
+    s->found_bytes -= last->key.len + last->stored.len;
     free(last->memory);
 }
 
@@ -93,7 +93,7 @@ static void keep(struct machine_scan *s, struct dkv_slice key, struct dkv_slice 
     memcpy(memory + stored.len, key.data, key.len);
     s->found[s->found_count++] =
         (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory};
-    s->found_bytes += stored.len;
+    s->found_bytes += key.len + stored.len;
     budget_spend(&s->machine->budget, BUDGET_KEY + key.len + stored.len);
 }
 

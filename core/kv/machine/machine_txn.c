@@ -170,7 +170,7 @@ static int commit(struct kv_machine *m)
         grant_leases(m);
     m->progress.phase = MACHINE_TXN_COMMIT;
     for (; m->progress.committed < effects->write_count; m->progress.committed++) {
-        const struct kv_write *write = &effects->writes[m->progress.committed];
+        const struct kv_write *write = kv_effects_at(effects, m->progress.committed);
 
         if (budget_is_spent(&m->budget))
             return KV_EYIELD;

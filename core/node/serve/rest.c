@@ -352,6 +352,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .certificate_expires = certificate_expires,
                                           .key_max = config->limits.key_max,
                                           .value_max = config->limits.value_max,
+                                          .txn_ops_max = config->limits.txn_ops_max,
                                           .request_timeout_us = config->limits.request_timeout_us,
                                           .idempotency_ttl_ms =
                                               config->settings->cluster.idempotency_ttl_us / 1000,
@@ -391,6 +392,7 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
     }
     rest->backend.key_max = limits->key_max;
     rest->backend.value_max = limits->value_max;
+    rest->backend.txn_ops_max = limits->txn_ops_max;
     rest->backend.request_timeout_us = limits->request_timeout_us;
     rest->backend.reads_max = limits->requests_in_flight_max / 2;
 }

@@ -17,7 +17,7 @@ struct rest_limits {
     uint64_t request_timeout_us, slow_request_us;
     uint64_t requests_in_flight_max, bytes_in_flight_max, pipelined_max;
     uint64_t etcd_watches_max, etcd_response_bytes_max, election_timeout_us;
-    uint32_t key_max, value_max;
+    uint32_t key_max, value_max, txn_ops_max;
 };
 
 struct rest_config {

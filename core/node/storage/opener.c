@@ -16,7 +16,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "node/storage/long_keys.h"
 #include "plugin/host.h"
 
 enum { RETRY_MS = 1000, TELL_US = 60 * 1000 * 1000, CLOSE_MS = 3000 };
@@ -26,7 +25,6 @@ enum { MISCONFIGURED_US = 15 * 1000 * 1000 };
 struct opener {
     char *name;
     struct storage *storage;
-    struct dkv_store *long_keys;  /* over the storage, if that needs it */
     struct storage_config config; /* the thread's while that runs */
     struct thread thread;
     bool is_joined;
@@ -83,19 +81,10 @@ static bool note(struct opener *o, int status, const struct dkv_error *err)
     return goes_on;
 }
 
-static int open_storage(struct opener *o, struct dkv_error *err)
-{
-    int status = storage_open(o->storage, &o->config, err);
-
-    if (status == DKV_OK && long_keys_suits(storage_store(o->storage)))
-        o->long_keys = long_keys_wrap(storage_store(o->storage));
-    return status;
-}
-
 /* One that is damaged is set aside, once. */
 static int try_once(struct opener *o, struct dkv_error *err)
 {
-    int status = open_storage(o, err);
+    int status = storage_open(o->storage, &o->config, err);
 
     if (status != DKV_ECORRUPT || o->config.is_anew)
         return status;
@@ -104,7 +93,7 @@ static int try_once(struct opener *o, struct dkv_error *err)
               LOG_STR("err", err->text), LOG_END);
     o->config.is_anew = true;
     *err = (struct dkv_error){0};
-    return open_storage(o, err);
+    return storage_open(o->storage, &o->config, err);
 }
 
 /* False: the opener is closed. */
@@ -148,7 +137,6 @@ static void release(struct opener *o)
 {
     if (o->storage != NULL)
         storage_close(&o->storage);
-    free(o->long_keys);
     (void)close(o->fd);
     pthread_mutex_destroy(&o->lock);
     pthread_cond_destroy(&o->changed);
@@ -245,9 +233,14 @@ int opener_fd(const struct opener *opener)
     return opener->fd;
 }
 
+const struct storage *opener_storage(const struct opener *opener)
+{
+    return opener->storage;
+}
+
 struct dkv_store *opener_store(const struct opener *opener)
 {
-    return opener->long_keys != NULL ? opener->long_keys : storage_store(opener->storage);
+    return storage_store(opener->storage);
 }
 
 bool opener_began_anew(const struct opener *opener)

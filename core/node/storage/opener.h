@@ -31,7 +31,8 @@ int opener_wait(struct opener *opener, uint64_t timeout_us, struct dkv_error *er
 int opener_status(struct opener *opener, struct dkv_error *err);
 int opener_fd(const struct opener *opener); /* readable after each change of that */
 
-struct dkv_store *opener_store(const struct opener *opener); /* after DKV_OK; borrowed */
+const struct storage *opener_storage(const struct opener *opener); /* loaded; borrowed */
+struct dkv_store *opener_store(const struct opener *opener);       /* after DKV_OK; borrowed */
 bool opener_began_anew(const struct opener *opener); /* what was stored is damaged, and set aside */
 
 /* Takes the opener.  False: a plugin does not return from open(), although it was asked to; then nothing is

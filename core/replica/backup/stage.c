@@ -27,7 +27,7 @@ static int exceeds(struct dkv_slice key, const char *what, size_t len, uint32_t 
         shown[i] = (char)(bytes[i] >= ' ' && bytes[i] <= '~' ? bytes[i] : '?');
     return dkv_error_set(err, BACKUP_ELIMITS,
                          "the backup has a %s of %zu bytes (key \"%s%s\"), and cluster.%s_max is "
-                         "%u; raise that on all nodes",
+                         "%u; raise that on all nodes, and start them all",
                          what, len, shown, key.len > KEY_SHOWN ? "..." : "", what, limit);
 }
 

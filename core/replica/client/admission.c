@@ -182,6 +182,19 @@ static bool needs_upgrade(const struct replica *r, const struct request_write *w
     return version_of(write) > readable || !members__can_all_log(r, write->command->len);
 }
 
+/* The version puts on record that a node which holds only the base limits can no longer join. */
+static void mark_if_large(const struct replica *r, struct blob *command)
+{
+    uint32_t key_max = r->config.base_key_max, value_max = r->config.base_value_max;
+    struct kv_command_traits traits;
+
+    if (key_max == 0 || command->len <= key_max ||
+        kv_command_inspect(command->bytes, command->len, &traits) != DKV_OK || traits.is_own)
+        return;
+    if (traits.key_max > key_max || traits.value_max > value_max)
+        kv_command_require_version_4(command);
+}
+
 static void admit_each(struct replica *r, bool *sets_deadlines)
 {
     unsigned readable = members__read_by_all(r);
@@ -192,6 +205,8 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
         int status = DKV_OK;
 
         at = at->next;
+        if (readable >= KV_COMMAND_VERSION_4 && !r->state.needs_version_4)
+            mark_if_large(r, write->command);
         if (needs_upgrade(r, write, readable))
             status = DKV_ENOTSUP;
         else if (!claim_log_space(r, write, &claimed_bytes))

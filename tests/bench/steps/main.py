@@ -67,7 +67,7 @@ def scenarios(words):
 def run(options, storage, library):
     address, path = f"127.0.0.1:{nodes.free_port()}", pathlib.Path(nodes.WORK, storage + ".meter")
     path.write_bytes(bytes(8))
-    cluster = nodes.Cluster(1, storage, f"[etcd]\nlisten = {address}\n")
+    cluster = nodes.Cluster(1, storage, f"[etcd]\nlisten = {address}\n[cluster]\nmax_txn_ops = 10000\n")
     with mock.patch.dict(os.environ, LD_PRELOAD=library, STEP_METER=str(path)):
         cluster.nodes[0].start()
     with cluster, path.open("r+b") as file:

@@ -33,6 +33,27 @@ def scenario_nesting(bench):
     call(bench, "Txn: 15,625 gets", "Txn", success=ops)
 
 
+def scenario_wide(bench):
+    keys = numbered(b"w/", ENTRY_KEYS)[::-1]
+    puts = [{"request_put": {"key": key, "prev_kv": True}} for key in keys]
+    for branch in "puts", "gets":
+        call(bench, f"Txn: three lists of 10,000, {branch}", "Txn", compare=[{"key": key} for key in keys],
+             success=puts, failure=[{"request_range": {"key": key}} for key in keys])
+    inner = puts[:4500][::-1] + [{"request_delete_range": prefix(b"w/")}] * 4500
+    call(bench, "Txn: 9,000 inner ones", "Txn", failure=[{"request_txn": {"success": [op]}} for op in inner])
+    with bench.measure("POST /txn: 10,000 puts"):
+        puts = [{"put": {"key": key.decode(), "value": "v" * 400}} for key in keys]
+        equal(bench.node.ask("POST", "/txn", {"then": puts}).status, 200)
+
+
+def scenario_longest_keys(bench):
+    lease = bench.grpc.call("LeaseGrant", TTL=3600).ID
+    keys = [key.ljust(4096, b"x") for key in numbered(b"x/", 4000)] + numbered(b"x/".ljust(4080, b"x"), 3900)
+    bench.put_all(keys, b"", lease)
+    call(bench, "Range: 7,900 keys of 4 KiB", "Range", count_only=True, **prefix(b"x/"))
+    call(bench, "LeaseRevoke of them", "LeaseRevoke", ID=lease)
+
+
 def scenario_long_keys(bench):
     lease = bench.grpc.call("LeaseGrant", TTL=3600).ID
     ops = [{"request_put": {"key": key, "lease": lease}} for key in numbered(LONG_STEM, ENTRY_KEYS)[::-1]]

@@ -191,6 +191,31 @@ static void test_limits_rise_with_the_last_member(void **state)
     assert_int_equal(judge(hello_of(2)), NET_OTHER_LIMITS);
 }
 
+static void announce_capacity(unsigned number, uint32_t key_max, bool is_unsure)
+{
+    hello_of(number)->capacity = (struct net_sizes){key_max, VALUE_MAX};
+    f.hello.is_capacity_unsure = is_unsure;
+    assert_int_equal(judge(&f.hello), NET_WELCOME);
+}
+
+static void test_a_storage_that_is_away_changes_no_limit(void **state)
+{
+    (void)state;
+    f.config.capacity = (struct net_sizes){4096, VALUE_MAX};
+    restart();
+    announce_capacity(2, 4096, false);
+    announce_capacity(3, 4096, true);
+    assert_int_equal(f.key_max, KEY_MAX);
+    announce_capacity(3, KEY_MAX, false);
+    announce_capacity(3, 4096, true);
+    assert_int_equal(f.key_max, KEY_MAX);
+    announce_capacity(3, 4096, false);
+    announce_capacity(3, 4096, true);
+    turn();
+    restart();
+    assert_int_equal(f.key_max, 4096);
+}
+
 static void test_hellos_repeat_the_newest_acknowledgement(void **state)
 {
     (void)state;
@@ -302,6 +327,7 @@ int main(void)
         TEST(test_a_hello_must_name_this_cluster_and_node),
         TEST(test_incarnations_are_enforced_after_a_restart),
         TEST(test_limits_rise_with_the_last_member),
+        TEST(test_a_storage_that_is_away_changes_no_limit),
         TEST(test_hellos_repeat_the_newest_acknowledgement),
         TEST(test_strangers_are_limited_and_closed_once_there_is_a_leader),
         TEST(test_with_tls_the_members_are_asked_about_a_stranger),

@@ -275,7 +275,7 @@ static void a_bad_body_names_its_place_and_makes_no_entry(void **state)
     assert_problem(c, 400, "bad_key", "then[2].put.key: it is longer than cluster.key_max");
     sendf(c, TXN, PUT("'key':'a','value':'%01001d'"), 0);
     assert_problem(c, 413, "value_too_long", "then[2].put.value: ");
-    sendf(c, TXN, "{'then':[{'get':{'prefix':'%01025d'}}]}", 0);
+    sendf(c, TXN, "{'then':[{'get':{'prefix':'%04097d'}}]}", 0);
     assert_problem(c, 400, "bad_key", "then[0].get.prefix: ");
     assert_int_equal(last_index(c), 2);
 }

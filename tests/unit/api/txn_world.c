@@ -56,7 +56,7 @@ int send_to(struct client *c, const char *what, const char *body)
 
 int sendf(struct client *c, const char *what, const char *body_format, ...)
 {
-    char body[4096];
+    char body[8192];
     va_list ap;
 
     va_start(ap, body_format);

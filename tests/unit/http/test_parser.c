@@ -347,8 +347,9 @@ static char *repeat(const char *before, char c, size_t count, const char *after)
 static void test_a_long_request_line_is_414(void **state)
 {
     size_t around = strlen("GET / HTTP/1.1");
-    char *fits = repeat("GET /", 'a', HTTP_LINE_MAX - around, " HTTP/1.1\r\n" HOST "\r\n");
-    char *over = repeat("GET /", 'a', HTTP_LINE_MAX - around + 1, " HTTP/1.1\r\n" HOST "\r\n");
+    char *fits = repeat("GET /", 'a', HTTP_REQUEST_LINE_MAX - around, " HTTP/1.1\r\n" HOST "\r\n");
+    char *over =
+        repeat("GET /", 'a', HTTP_REQUEST_LINE_MAX - around + 1, " HTTP/1.1\r\n" HOST "\r\n");
     char *endless = repeat("GET /", 'a', 100000, "");
 
     (void)state;

@@ -126,6 +126,31 @@ static void test_what_breaks_a_rule_is_not_encoded(void **state)
     assert_int_equal(kv_txn_encode(txn, &blob), DKV_ETOOBIG);
 }
 
+static unsigned version_of_deletes(size_t count, size_t prefix_len)
+{
+    static struct kv_txn_op ops[KV_TXN_V4_LIST_MAX];
+    struct blob *blob;
+    unsigned version;
+
+    for (size_t i = 0; i < count; i++)
+        ops[i] = (struct kv_txn_op){.kind = KV_TXN_DELETE,
+                                    .range = {KV_RANGE_PREFIX, .key = {zeros, prefix_len}}};
+    blob = encode_txn(&(struct kv_txn){.block = {.then_ops = ops, .then_count = count}});
+    version = kv_command_version(blob->bytes, blob->len);
+    assert_false(traits_of(blob).adds_data);
+    return version;
+}
+
+static void test_only_long_lists_and_keys_need_version_4(void **state)
+{
+    (void)state;
+    assert_int_equal(version_of_deletes(128, 1024), 3);
+    assert_int_equal(version_of_deletes(1, 1025), 4);
+    assert_int_equal(version_of_deletes(129, 1), 4);
+    assert_int_equal(version_of_deletes(255, 1), 4);
+    assert_int_equal(version_of_deletes(10000, 1), 4);
+}
+
 static void test_nesting_has_a_limit(void **state)
 {
     struct kv_command command;
@@ -445,6 +470,7 @@ int main(void)
         WITH(test_a_leader_learns_what_a_command_needs),
         WITH(test_conditions_and_gets_cannot_fill_the_reserve_for_deletes),
         WITH(test_what_breaks_a_rule_is_not_encoded),
+        WITH(test_only_long_lists_and_keys_need_version_4),
         WITH(test_nesting_has_a_limit),
         WITH(test_lease_ids_are_ordered_with_their_sign),
         WITH(test_no_plain_write_reaches_a_lease),

@@ -222,8 +222,8 @@ void node_fixture_hello(const struct node_fixture *f, const char *name, raft_id 
                                     .incarnation = INCARNATION,
                                     .http = "h:1",
                                     .storage = "memory",
-                                    .key_max = (uint32_t)n->settings->cluster.key_max,
-                                    .value_max = (uint32_t)n->settings->cluster.value_max,
+                                    .key_max = (uint32_t)n->settings->cluster.base_key_max,
+                                    .value_max = (uint32_t)n->settings->cluster.base_value_max,
                                     .peer = "h:2"};
     memcpy(hello_out->cluster_id, n->identity.dir.cluster_id, sizeof(hello_out->cluster_id));
     hello_out->claim =

@@ -17,11 +17,11 @@ static bool step_over(ProtobufCBinaryData *prefix)
 }
 
 /* No key lies between a long bound and the result.  False: all keys are below the bound. */
-static bool shorten(ProtobufCBinaryData *bound)
+static bool shorten(ProtobufCBinaryData *bound, size_t bound_max)
 {
-    if (bound->len <= KV_KEY_BYTES_MAX)
+    if (bound->len <= bound_max)
         return true;
-    bound->len = KV_KEY_BYTES_MAX;
+    bound->len = bound_max;
     return step_over(bound);
 }
 
@@ -43,12 +43,12 @@ static bool is_prefix(ProtobufCBinaryData key, ProtobufCBinaryData end)
 }
 
 /* It stays at the key, so that the rights on that key decide. */
-static struct kv_range nothing_at(struct dkv_slice key)
+static struct kv_range nothing_at(struct dkv_slice key, size_t bound_max)
 {
     if (key.len == 0 || kv_key_is_own(key))
         key = (struct dkv_slice){"\1", 1};
-    if (key.len > KV_KEY_BYTES_MAX)
-        key.len = KV_KEY_BYTES_MAX;
+    if (key.len > bound_max)
+        key.len = bound_max;
     return (struct kv_range){KV_RANGE_BETWEEN, key, key};
 }
 
@@ -56,23 +56,25 @@ struct kv_range etcd_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *range_e
 {
     struct dkv_slice first = message_slice(*key), end = {"", 0};
     bool is_below_all = first.len == 0 || kv_key_is_own(first);
+    /* A cluster with short keys may have members that cannot read longer bounds. */
+    size_t bound_max = key_max > KV_V3_KEY_BYTES_MAX ? KV_KEY_BYTES_MAX : KV_V3_KEY_BYTES_MAX;
 
     if (range_end->len == 0)
         return is_below_all || first.len > key_max
-                   ? nothing_at(first)
+                   ? nothing_at(first, bound_max)
                    : (struct kv_range){.kind = KV_RANGE_KEY, .key = first};
-    if (!shorten(range_end)) {
+    if (!shorten(range_end, bound_max)) {
         range_end->data[0] = 0;
         range_end->len = 1;
     }
-    if (!is_below_all && !shorten(key))
-        return nothing_at(first);
+    if (!is_below_all && !shorten(key, bound_max))
+        return nothing_at(first, bound_max);
     first = is_below_all ? end : message_slice(*key);
     if (is_unbounded(*range_end))
         return (struct kv_range){is_below_all ? KV_RANGE_PREFIX : KV_RANGE_BETWEEN, first, end};
     end = message_slice(*range_end);
     if (kv_key_is_own(end) || kv_key_compare(first, end) >= 0)
-        return nothing_at(first);
+        return nothing_at(first, bound_max);
     if (!is_below_all && is_prefix(*key, *range_end))
         return (struct kv_range){.kind = KV_RANGE_PREFIX, .key = first};
     return (struct kv_range){KV_RANGE_BETWEEN, first, end};

@@ -16,7 +16,6 @@
 struct write {
     uint32_t rank, end_rank; /* A delete covers the ranks in [rank, end_rank). */
     uint32_t step;           /* of the branch that is being checked */
-    uint32_t skip_to; /* of a sorted put: the next one that may conflict where this one does not */
     bool is_inner;
 };
 
@@ -129,44 +128,52 @@ static size_t lower_bound(const struct write *puts, size_t count, uint32_t rank)
     return low;
 }
 
-static bool deletes_a_put(const struct write *removal, const struct write *puts, size_t count)
+/* A segment tree over the sorted puts, with the latest step of each range.  A put outside the inner
+ * transactions conflicts with every delete, so it counts as the latest. */
+static uint32_t *index_steps(const struct write *puts, size_t count)
 {
-    for (size_t i = lower_bound(puts, count, removal->rank);
-         i < count && puts[i].rank < removal->end_rank; i = puts[i].skip_to) {
-        if (removal->is_inner && puts[i].is_inner ? removal->step < puts[i].step
-                                                  : removal->step != puts[i].step)
+    uint32_t *tree = xcalloc(2 * count, sizeof(*tree));
+
+    for (size_t i = 0; i < count; i++)
+        tree[count + i] = puts[i].is_inner ? puts[i].step : UINT32_MAX;
+    for (size_t i = count - 1; i > 0; i--)
+        tree[i] = tree[2 * i] > tree[2 * i + 1] ? tree[2 * i] : tree[2 * i + 1];
+    return tree;
+}
+
+static bool deletes_a_put(const struct write *removal, const struct write *puts, size_t count,
+                          const uint32_t *tree)
+{
+    size_t low = count + lower_bound(puts, count, removal->rank);
+    size_t high = count + lower_bound(puts, count, removal->end_rank);
+
+    if (!removal->is_inner)
+        return low < high;
+    for (; low < high; low = (low + 1) / 2, high /= 2) {
+        if (tree[low] > removal->step || tree[high - 1] > removal->step)
             return true;
     }
     return false;
-}
-
-/* A delete passes only puts of inner transactions up to its own step.  With these links it visits
- * one put for each step at most, however many are in its range. */
-static void link_puts(struct write *puts, size_t count)
-{
-    for (size_t i = count; i-- > 0;) {
-        size_t next = i + 1;
-
-        while (next < count && puts[next].is_inner && puts[next].step <= puts[i].step)
-            next = puts[next].skip_to;
-        puts[i].skip_to = (uint32_t)next;
-    }
 }
 
 static bool has_conflict(struct write *puts, size_t put_count, const struct write *deletes,
                          size_t delete_count)
 {
+    bool is_found = false;
+    uint32_t *tree;
+
     qsort(puts, put_count, sizeof(*puts), compare_puts);
     for (size_t i = 1; i < put_count; i++) {
         if (puts[i - 1].step != puts[i].step && compare_puts(&puts[i - 1], &puts[i]) == 0)
             return true;
     }
-    link_puts(puts, put_count);
-    for (size_t i = 0; i < delete_count; i++) {
-        if (deletes_a_put(&deletes[i], puts, put_count))
-            return true;
-    }
-    return false;
+    if (put_count == 0 || delete_count == 0)
+        return false;
+    tree = index_steps(puts, put_count);
+    for (size_t i = 0; i < delete_count && !is_found; i++)
+        is_found = deletes_a_put(&deletes[i], puts, put_count, tree);
+    free(tree);
+    return is_found;
 }
 
 static bool overlaps(struct writes *w, const struct plan_branch *branch);

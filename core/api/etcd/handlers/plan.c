@@ -2,12 +2,13 @@
 
 #include "api/etcd/errors.h"
 #include "api/etcd/handlers/selection.h"
+#include "service/service.h"
 #include "service/txn.h"
 
 struct planner {
     struct plan *plan;
     struct message_arena *arena;
-    size_t key_max, members;
+    size_t key_max, members_max, members;
 };
 
 /* --- conditions --- */
@@ -212,7 +213,7 @@ static int plan_block(struct planner *p, const Pb__TxnRequest *request, struct a
     int status;
 
     p->members += request->n_compare + request->n_success + request->n_failure;
-    if (longest > left.list_max || p->members > KV_TXN_MEMBERS_MAX)
+    if (longest > left.list_max || p->members > p->members_max)
         return SERVICE_ETOO_MANY_OPS;
     left = (struct allowance){left.list_max - longest, left.levels - 1};
     *block = (struct plan_block){0};
@@ -229,14 +230,16 @@ static int plan_block(struct planner *p, const Pb__TxnRequest *request, struct a
     return status;
 }
 
-int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena, size_t key_max,
-             struct plan *plan_out)
+int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena,
+             const struct service *service, struct plan *plan_out)
 {
-    struct planner planner = {plan_out, arena, key_max, 0};
+    struct planner planner = {plan_out, arena, service_key_max(service),
+                              service_txn_members_max(service), 0};
     int status;
 
     *plan_out = (struct plan){.is_serializable = true};
-    status = plan_block(&planner, request, (struct allowance){KV_TXN_LIST_MAX, KV_TXN_DEPTH_MAX},
+    status = plan_block(&planner, request,
+                        (struct allowance){service_txn_list_max(service), KV_TXN_DEPTH_MAX},
                         &plan_out->root);
     /* Conditions alone ask for no stale read. */
     plan_out->is_serializable &= request->n_success + request->n_failure > 0;

@@ -6,6 +6,8 @@
 
 #include "api/etcd/handlers/keys.h"
 
+struct service;
+
 struct plan_block;
 struct range_result;
 
@@ -41,8 +43,8 @@ struct plan {
 };
 
 /* DKV_OK, or the status for the client. */
-int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena, size_t key_max,
-             struct plan *plan_out);
+int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena,
+             const struct service *service, struct plan *plan_out);
 int plan_put(const Pb__PutRequest *request, struct kv_txn_op *op_out);
 /* Replaces a get by an operation that ends the transaction with KV_OUTCOME_REQUIRE.  It fills in and
  * borrows the condition. */

@@ -346,7 +346,7 @@ static void begin(struct rpc *rpc)
 {
     static const struct rpc_hooks hooks = {.fini = fini};
     struct txn *t = rpc_add_state(rpc, sizeof(*t), &hooks);
-    int status = plan_txn(rpc->request, &rpc->arena, service_key_max(rpc->op.service), &t->plan);
+    int status = plan_txn(rpc->request, &rpc->arena, rpc->op.service, &t->plan);
 
     if (!rpc_goes_on(rpc, status))
         return;

@@ -12,7 +12,7 @@
 enum {
     CHUNK_BYTES = 8 << 10,
     /* The structs of the largest transaction, beside its keys and values. */
-    STRUCT_BYTES_MAX = 8 << 20,
+    STRUCT_BYTES_MAX = 12 << 20,
     STRUCT_BYTES_PER_BYTE = 128,
     /* A chunk may stay a quarter empty. */
     BYTES_PER_BYTE = 2,
