@@ -15,6 +15,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/count.c \
     core/api/native/delete.c \
     core/api/native/health.c \
+    core/api/native/history.c \
     core/api/native/keys.c \
     core/api/native/leases.c \
     core/api/native/list.c \
@@ -25,6 +26,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/openapi.c \
     core/api/native/page.c \
     core/api/native/restore.c \
+    core/api/native/revision.c \
     core/api/native/snapshot.h core/api/native/snapshot.c \
     core/api/native/stats.h core/api/native/stats.c \
     core/api/native/tokens.c core/api/native/users.c \
@@ -40,6 +42,7 @@ libdkvcore_a_SOURCES += \
     core/api/rest/embedded.h core/api/rest/embedded.c \
     core/api/rest/fields.h core/api/rest/fields.c \
     core/api/rest/json_bytes.h core/api/rest/json_bytes.c \
+    core/api/rest/moment.h core/api/rest/moment.c \
     core/api/rest/params.h core/api/rest/params.c \
     core/api/rest/reply.h core/api/rest/reply.c \
     core/api/rest/router.c \
@@ -49,6 +52,7 @@ EXTRA_DIST += core/api/embed.sh
 
 openapi_parts = core/api/openapi/common.json core/api/openapi/keys.json core/api/openapi/leases.json \
     core/api/openapi/users.json \
+    core/api/openapi/history.json \
     core/api/openapi/cluster.json core/api/openapi/access.json core/api/openapi/monitoring.json \
     core/api/openapi/static.json core/api/openapi/schemas.json core/api/openapi/status_schemas.json
 EXTRA_DIST += $(openapi_parts)

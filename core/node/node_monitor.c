@@ -61,7 +61,6 @@ void node__measure(const struct node *n, struct node_stats *stats_out)
                                      .start_time_s = start_time_s,
                                      .uptime_s = (clock_now_us() - started_us) / 1000000,
                                      .history_bytes = history.bytes,
-                                     .history_floor = history.floor,
                                      .storage_repairs = storage_repairs,
                                      .slow_request_us = node__rest_limits(n).slow_request_us};
     (void)snprintf(stats_out->cluster_name, sizeof(stats_out->cluster_name), "%s",

@@ -53,7 +53,7 @@ struct node_stats {
     struct system_stats system;
     char cluster_name[MEMBER_NAME_MAX];
     uint64_t start_time_s, uptime_s; /* of the process */
-    uint64_t history_bytes, history_floor;
+    uint64_t history_bytes;
     uint64_t storage_repairs;
     uint64_t slow_request_us;
     double reads_per_s, writes_per_s;

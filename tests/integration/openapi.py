@@ -202,6 +202,16 @@ def test_transactions(api):
     api.ask(400, "POST", "/txn", {"than": []})
 
 
+def test_history(api):
+    api.ask(200, "GET", "/history/%FF?previous=1")
+    cursor = api.ask(200, "GET", "/history/?prefix=&limit=1&keys=1&deleted=1&since=1").json()["next"]
+    api.ask(200, "GET", "/history/?prefix=&previous=1&consistency=stale&after=" + cursor)
+    api.ask(200, "GET", "/revision?time=0s")
+    api.ask(400, "GET", "/kv/a?time=noon")
+    api.ask(410, "GET", "/kv/?time=1d")
+    api.ask(200, "POST", "/compact?revision=1")
+
+
 def test_leases_and_locks(api):
     lease = api.ask(201, "POST", "/leases", {"ttl": "1h"}).json()["id"]
     api.ask(201, "POST", "/leases", {"ttl": "1h"})

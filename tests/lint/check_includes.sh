@@ -35,7 +35,7 @@ core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
 core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h replica/history/query.h replica/history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch.h event2/buffer.h
-core/api/rest base/ service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/api/rest base/ access/timestamp.h service/changelog.h service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h

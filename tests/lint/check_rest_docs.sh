@@ -10,7 +10,7 @@ done <"$scratch/paths"
 lint_result "every path is documented"
 
 {
-    sed -n 's/.*{\([45][0-9][0-9]\), "\([a-z_]*\)",.*/\1 \2/p' core/api/rest/reply.c core/api/native/snapshot.c \
+    sed -n 's/.*{\([45][0-9][0-9]\), "\([a-z_]*\)",.*/\1 \2/p' core/api/rest/*.c core/api/native/snapshot.c \
         core/api/native/archive.c
     grep -h -o '[45][0-9][0-9], "[a-z_]*"' core/http/*.c | sed 's/\([0-9]*\), "\(.*\)"/\1 \2/'
 } | sort -u >"$scratch/codes"

@@ -28,13 +28,21 @@ static void count_done(struct service_op *op, int status)
     reply_json(call, body);
 }
 
+static void count_keys(struct call *call)
+{
+    struct service_count *s = call->state;
+
+    s->revision = call->moment.revision;
+    service_count(&call->op, s, call->moment.consistency, count_done);
+}
+
 void route_count(struct call *call)
 {
-    static const char *const parameters[] = {"count", "prefix", "consistency", "revision", NULL};
+    static const char *const parameters[] = {"count",    "prefix", "consistency",
+                                             "revision", "time",   NULL};
     struct dkv_slice count = call_query(call, "count");
     struct service_count *s;
     struct dkv_slice prefix;
-    enum service_consistency consistency;
     bool is_bad = false;
 
     if (!call_check_query(call, parameters))
@@ -52,8 +60,6 @@ void route_count(struct call *call)
         return;
     }
     prefix = (struct dkv_slice){s->prefix.data, s->prefix.len};
-    if (route_take_revision(call, &s->revision) &&
-        call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
-        call_take_consistency(call, &consistency))
-        service_count(&call->op, s, consistency, count_done);
+    if (call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)))
+        moment_take(call, count_keys);
 }

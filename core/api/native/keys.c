@@ -98,17 +98,13 @@ static void get_done(struct service_op *op, int status)
 
 static void read_key(struct call *call)
 {
-    enum service_consistency consistency;
-    bool has_query = call->request->query.len > 0;
-    bool waits = has_query && call_query(call, "wait").data != NULL;
-    uint64_t revision = 0;
+    enum service_consistency consistency = call->moment.consistency;
+    uint64_t revision = call->moment.revision;
+    bool waits = call_query(call, "wait").data != NULL;
 
-    if (!call_take_consistency(call, &consistency) ||
-        (has_query && !route_take_revision(call, &revision)))
-        return;
     if (waits && revision != 0)
         reply_problem(call, &problem_bad_query,
-                      "the past does not change; give wait or revision, not both");
+                      "the past does not change; wait goes with neither revision nor time");
     else if (waits)
         route_long_poll(call, consistency);
     else if (revision != 0)
@@ -237,7 +233,7 @@ static void write_key(struct call *call, enum kv_op op)
 
 void route_key(struct call *call, struct dkv_slice rest)
 {
-    static const char *const of_read[] = {"consistency", "revision", "wait", NULL};
+    static const char *const of_read[] = {"consistency", "revision", "time", "wait", NULL};
     static const char *const of_put[] = {"lease", "ttl", NULL}, *const of_delete[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
@@ -256,6 +252,8 @@ void route_key(struct call *call, struct dkv_slice rest)
         write_key(call, KV_OP_PUT);
     else if (method == HTTP_DELETE)
         write_key(call, KV_OP_DELETE);
+    else if (call->request->query.len > 0)
+        moment_take(call, read_key);
     else
-        read_key(call);
+        service_get(&call->op, call_key(call), SERVICE_LINEARIZABLE, get_done);
 }

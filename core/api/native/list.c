@@ -13,7 +13,6 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
-#include "base/text.h"
 #include "base/mem.h"
 #include "service/keys.h"
 
@@ -116,41 +115,15 @@ static bool take_limit(struct call *call, struct list_state *s)
     return !is_bad && s->page.limit >= 1 && s->page.limit <= PAGE_ITEMS;
 }
 
-bool route_take_revision(struct call *call, uint64_t *revision_out)
-{
-    bool is_there;
-
-    if (!params_take_number(call, "revision", revision_out, &is_there))
-        return false;
-    if (!is_there || *revision_out != 0)
-        return true;
-    reply_problem(call, &problem_bad_query,
-                  "revision takes a number from 1 on; leave it out to read the present");
-    return false;
-}
-
-/* Base64 has no blanks: where one was read, the client had left the '+' as it was. */
-static void restore_plus(struct buf *text)
-{
-    for (size_t i = 0; i < text->len; i++)
-        if (text->data[i] == ' ')
-            text->data[i] = '+';
-}
-
 static bool take_after(struct call *call, struct list_state *s)
 {
-    struct buf text = {0};
     bool is_bad = false;
-    bool is_good = true;
 
-    if (call_query_decoded(call, "after_b64", &text, &is_bad)) {
-        restore_plus(&text);
-        is_good = text_decode_base64(&s->page.after, (const char *)text.data, text.len);
-    } else {
+    if (call_query(call, "after_b64").data != NULL)
+        is_bad = !params_decode_base64(call, "after_b64", &s->page.after);
+    else
         (void)call_query_decoded(call, "after", &s->page.after, &is_bad);
-    }
-    buf_fini(&text);
-    return is_good && !is_bad && s->page.after.len <= KV_KEY_BYTES_MAX;
+    return !is_bad && s->page.after.len <= KV_KEY_BYTES_MAX;
 }
 
 static bool take_separator(struct call *call, struct list_state *s)
@@ -207,14 +180,21 @@ static bool may_show(struct call *call, const struct list_state *s)
     return call_succeeded(call, status);
 }
 
+static void read_page(struct call *call)
+{
+    struct list_state *s = call->state;
+
+    s->page.revision = call->moment.revision;
+    service_list(&call->op, &s->page, call->moment.consistency, list_done);
+}
+
 void route_list(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
                                              "keys",   "consistency", "revision",  "separator",
-                                             "leases", NULL};
+                                             "leases", "time",        NULL};
     struct list_state *s;
     struct dkv_slice keys;
-    enum service_consistency consistency;
     bool is_bad = false;
 
     (void)rest;
@@ -247,8 +227,6 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;
     }
-    if (take_separator(call, s) && take_leases(call, s) &&
-        route_take_revision(call, &s->page.revision) && may_show(call, s) &&
-        call_take_consistency(call, &consistency))
-        service_list(&call->op, &s->page, consistency, list_done);
+    if (take_separator(call, s) && take_leases(call, s) && may_show(call, s))
+        moment_take(call, read_page);
 }

@@ -211,6 +211,25 @@ static void add_etcd_calls(struct exposition *to)
     }
 }
 
+static void add_history(struct exposition *to, const struct service *service)
+{
+    struct history_reach reach;
+
+    history_get_reach(service_history(service), &reach);
+    exposition_gauge(to, "dkv_history_oldest_revision", "Oldest revision that can be read.",
+                     reach.oldest);
+    exposition_gauge(to, "dkv_history_oldest_timestamp_seconds",
+                     "Oldest time that can be read; 0 if there is none.", reach.oldest_ms / 1000);
+    exposition_gauge(to, "dkv_history_disk_bytes", "Files of the change history.",
+                     reach.disk_bytes);
+    exposition_gauge(to, "dkv_history_disk_limit_bytes", "Most that those files may take.",
+                     reach.disk_bytes_max);
+    exposition_counter(to, "dkv_history_fetched_bytes_total",
+                       "History that was fetched from peers.", reach.fetched_bytes);
+    exposition_counter(to, "dkv_history_damaged_files_total",
+                       "Files of the history that were found damaged.", reach.damaged_files);
+}
+
 static void add_state(struct exposition *to, const struct node_view *view,
                       const struct node_stats *stats)
 {
@@ -218,8 +237,6 @@ static void add_state(struct exposition *to, const struct node_view *view,
                      meter_sum_totals().watchers);
     exposition_gauge(to, "dkv_history_size_bytes", "Memory of the change history.",
                      stats->history_bytes);
-    exposition_gauge(to, "dkv_history_oldest_revision", "Oldest revision that can be read.",
-                     stats->history_floor);
     exposition_gauge(to, "dkv_leases", "Leases that exist.", view->leases);
     exposition_counter(to, "dkv_leases_expired_total", "Leases that have expired.",
                        view->leases_expired);
@@ -291,6 +308,7 @@ void route_metrics(struct call *call, struct dkv_slice rest)
     add_clients(&out, &stats.replica);
     add_etcd_calls(&out);
     add_state(&out, &view, &stats);
+    add_history(&out, service);
     add_backup(&out, &view.backup);
     archive_add_metrics(&out, &view.archive);
     add_health(&out, call, &stats);

@@ -6,6 +6,7 @@
 
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/slowlog.h"
 #include "replica/stats.h"
@@ -88,6 +89,20 @@ static json_t *members(const struct service *service)
     return list;
 }
 
+static json_t *history(const struct service *service)
+{
+    uint64_t now_ms = (uint64_t)clock_wall_us() / 1000, age_ms;
+    struct history_reach reach;
+
+    history_get_reach(service_history(service), &reach);
+    age_ms = now_ms > reach.oldest_ms ? now_ms - reach.oldest_ms : 0;
+    return json_pack("{so so so sb so so}", "oldest_revision", number(reach.oldest), "oldest_time",
+                     moment_json(reach.oldest_ms), "age_s",
+                     reach.oldest_ms == 0 ? json_null() : number(age_ms / 1000), "fetching",
+                     reach.floor < reach.oldest, "disk_bytes", number(reach.disk_bytes),
+                     "disk_limit_bytes", number(reach.disk_bytes_max));
+}
+
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view)
 {
     struct storage_size size = stats_storage_size(service);
@@ -105,6 +120,7 @@ void stats_add_to_node(json_t *body, const struct service *service, const struct
     json_object_set_new(
         body, "rates",
         json_pack("{sf sf}", "reads", stats.reads_per_s, "writes", stats.writes_per_s));
+    json_object_set_new(body, "history", history(service));
     json_object_set_new(body, "members", members(service));
     json_object_set_new(body, "peers", peers(&stats.replica));
 }

@@ -6,6 +6,7 @@
 #define API_REST_CALL_H
 
 #include "api/rest/api.h"
+#include "api/rest/moment.h"
 #include "base/buf.h"
 #include "base/small_buf.h"
 #include "http/http.h"
@@ -25,6 +26,7 @@ struct call {
     struct api *api;
     struct http_request *request;
     struct service_op op;
+    struct moment moment;
     struct small_buf key;
     size_t key_len;
     char stale_lines[96]; /* header lines about a stale read */

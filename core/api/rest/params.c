@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/rest/reply.h"
+#include "base/text.h"
 #include "conf/units.h"
 #include "kv/lease.h"
 
@@ -130,6 +131,21 @@ bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_
     reply_problem(call, &problem_bad_query,
                   "lease and ttl exclude each other; ttl makes a lease of its own");
     return false;
+}
+
+bool params_decode_base64(const struct call *call, const char *name, struct buf *to)
+{
+    struct buf text = {0};
+    bool is_bad = false, is_good = call_query_decoded(call, name, &text, &is_bad);
+
+    /* Base64 has no spaces: where one was read, the client had left the '+' as it was. */
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.data[i] == ' ')
+            text.data[i] = '+';
+    }
+    is_good = is_good && text_decode_base64(to, (const char *)text.data, text.len);
+    buf_fini(&text);
+    return is_good;
 }
 
 bool params_take_idempotency_key(struct call *call, struct dkv_slice *key_out)

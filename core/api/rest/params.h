@@ -31,6 +31,9 @@ bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_o
 /* ?lease= or ?ttl=, but not both. */
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out);
 
+/* Appends the bytes of a parameter in base64.  False, without an answer, if it has none. */
+bool params_decode_base64(const struct call *call, const char *name, struct buf *to);
+
 /* Borrows from the request, and is empty without the header.  "a" and a are the same key. */
 bool params_take_idempotency_key(struct call *call, struct dkv_slice *key_out);
 

@@ -239,13 +239,11 @@ void reply_condition_failed(struct call *call, uint64_t revision)
     send_problem(call, &problem_condition, &fields, detail);
 }
 
-void reply_compacted(struct call *call, uint64_t oldest_revision)
+void reply_compacted(struct call *call, const char *detail)
 {
+    uint64_t oldest_revision = service_oldest_revision(call->op.service);
     struct http_reply_fields fields = {0};
-    json_t *body =
-        document_of(call, &problem_compacted,
-                    "this node no longer has the changes after that revision; list again, "
-                    "and go on from the revision of the list, or raise history.max_size");
+    json_t *body = document_of(call, &problem_compacted, detail);
 
     json_object_set_new(body, "oldest_revision", json_integer((json_int_t)oldest_revision));
     send_document(call, &problem_compacted, &fields, body);
@@ -376,11 +374,6 @@ static void reply_gone(struct call *call)
     reply_empty(call, 503, 0);
 }
 
-static void reply_below_floor(struct call *call)
-{
-    reply_compacted(call, service_oldest_revision(call->op.service));
-}
-
 static void reply_key_too_long(struct call *call)
 {
     reply_problem(call, &problem_bad_key, "it is longer than cluster.key_max, %u bytes",
@@ -438,7 +431,7 @@ static const struct answer {
      .detail = "too many health checks wait already; try again"},
     {DKV_ECANCELED, &problem_stopping, .detail = "ask another node"},
     {SERVICE_EGONE, .reply = reply_gone},
-    {SERVICE_ECOMPACTED, .reply = reply_below_floor},
+    {SERVICE_ECOMPACTED, .reply = moment_refuse_revision},
     {SERVICE_EFUTURE, &problem_future_revision,
      .detail = "the cluster has not reached that revision; use one that a node has given"},
     {SERVICE_EREPLACED, &problem_no_content,

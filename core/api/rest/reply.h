@@ -32,7 +32,7 @@ void reply_problem(struct call *call, const struct problem *problem, const char 
     DKV_PRINTF(3, 4);
 /* The same with an ETag of the present revision (0 = absent: none). */
 void reply_condition_failed(struct call *call, uint64_t revision);
-void reply_compacted(struct call *call, uint64_t oldest_revision);
+void reply_compacted(struct call *call, const char *detail);
 void reply_unauthorized(struct call *call, const char *detail);
 void reply_method_not_allowed(struct call *call, const char *allow);
 /* The problem that stands for a failed check or operation of the service. */

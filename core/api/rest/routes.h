@@ -37,8 +37,7 @@ bool route_key_takes_body(struct call *call);
 void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
 void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */
 void route_count(struct call *call);                       /* /kv/?count=1 */
-/* From ?revision, and 0 without it.  For a bad one it answers 400 and returns false. */
-bool route_take_revision(struct call *call, uint64_t *revision_out);
+
 void route_delete_prefix(struct call *call);                  /* DELETE /kv/ */
 void route_txn(struct call *call, struct dkv_slice rest);     /* /txn */
 void route_leases(struct call *call, struct dkv_slice rest);  /* /leases… */
@@ -66,6 +65,10 @@ void route_users(struct call *call, struct dkv_slice rest); /* /access/users… 
 void route_roles(struct call *call, struct dkv_slice rest); /* /access/roles… */
 void route_auth(struct call *call, struct dkv_slice rest);  /* /access/auth */
 void route_login(struct call *call, struct dkv_slice rest); /* /access/login */
+
+void route_history(struct call *call, struct dkv_slice rest);  /* /history/{key} */
+void route_revision(struct call *call, struct dkv_slice rest); /* /revision */
+void route_compact(struct call *call, struct dkv_slice rest);  /* /compact */
 
 void route_openapi(struct call *call, struct dkv_slice rest); /* /openapi.json */
 void route_page(struct call *call, struct dkv_slice rest);    /* /ui… */

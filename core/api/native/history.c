@@ -1,0 +1,234 @@
+/* GET /history/{key} and GET /history/?key=&prefix=: a page of changes, the newest first.
+ *
+ * The cursor is the base64 of a revision and of the last key that was shown of it. */
+#include "api/rest/routes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "access/timestamp.h"
+#include "api/rest/json_bytes.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
+#include "base/codec.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "service/keys.h"
+
+enum { PAGE_CHANGES = 1000 };
+
+struct history_state {
+    struct service_changelog log;
+    struct buf key, body;
+    bool shows_previous;
+};
+
+static void history_state_free(struct call *call)
+{
+    struct history_state *s = call->state;
+
+    service_changelog_fini(&s->log);
+    buf_fini(&s->key);
+    buf_fini(&s->body);
+    free(s);
+}
+
+/* --- the answer --- */
+
+static void add_time(struct buf *to, const char *name, uint64_t time_ms)
+{
+    char text[ACCESS_TIME_MS_SIZE];
+
+    if (time_ms != 0)
+        buf_addf(to, ",\"%s\":\"%s\"", name, access_time_format_ms((int64_t)time_ms, text));
+}
+
+static void add_content(struct history_state *s, const struct kv_record *record)
+{
+    char lease[PARAMS_LEASE_TEXT_SIZE];
+
+    if (s->log.keys_only)
+        return;
+    buf_add_u8(&s->body, ',');
+    json_bytes_add(&s->body, "value", record->value);
+    if (record->lease != 0)
+        buf_addf(&s->body, ",\"lease\":\"%s\"", params_format_lease(record->lease, lease));
+}
+
+static void add_change(struct service_changelog *log, const struct kv_change *change)
+{
+    struct history_state *s = container_of(log, struct history_state, log);
+
+    json_bytes_separate(&s->body);
+    buf_addf(&s->body, "{\"revision\":%" PRIu64, change->revision);
+    /* A read at the end of the stamp includes the change. */
+    add_time(&s->body, "time", log->stamp.until_ms);
+    if (moment_is_rough(&log->stamp))
+        buf_add_text(&s->body, ",\"late\":true");
+    buf_addf(&s->body, ",\"type\":\"%s\",", change->has_new ? "put" : "delete");
+    json_bytes_add(&s->body, "key", change->key);
+    if (change->has_new)
+        add_content(s, &change->new_record);
+    if (change->has_old && s->shows_previous) {
+        buf_addf(&s->body, ",\"previous\":{\"revision\":%" PRIu64, change->old_record.revision);
+        add_content(s, &change->old_record);
+        buf_add_u8(&s->body, '}');
+    }
+    buf_add_u8(&s->body, '}');
+}
+
+static void add_cursor(struct history_state *s)
+{
+    struct buf cursor = {0};
+
+    buf_add_u64(&cursor, s->log.revision);
+    buf_add(&cursor, s->log.after.data, s->log.after.len);
+    buf_add_text(&s->body, ",\"next\":\"");
+    text_add_base64(&s->body, cursor.data, cursor.len);
+    buf_add_u8(&s->body, '"');
+    buf_fini(&cursor);
+}
+
+static void on_page(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    struct history_state *s = call->state;
+    struct http_reply_fields fields = {.content_type = "application/json", .body_owner = &s->body};
+
+    if (!call_succeeded(call, status))
+        return;
+    buf_addf(&s->body, "],\"newest_revision\":%" PRIu64 ",\"oldest_revision\":%" PRIu64,
+             op->revision, s->log.oldest);
+    if (s->log.has_more)
+        add_cursor(s);
+    buf_add_text(&s->body, "}\n");
+    reply_with(call, 200, &fields, s->body.data, s->body.len);
+}
+
+static void read_page(struct call *call)
+{
+    struct history_state *s = call->state;
+
+    if (s->log.revision == 0)
+        s->log.revision = call->moment.revision;
+    s->log.item = add_change;
+    buf_add_text(&s->body, "{\"changes\":[");
+    service_changelog(&call->op, &s->log, call->moment.consistency, on_page);
+}
+
+/* --- the request --- */
+
+static bool take_keys_of_path(struct call *call, struct dkv_slice rest, struct history_state *s)
+{
+    if (!call_take_key(call, rest))
+        return false;
+    s->log.keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = call_key(call)};
+    return true;
+}
+
+/* Unlike a path, the query can name every key. */
+static bool take_keys_of_query(struct call *call, struct history_state *s)
+{
+    bool is_key = call_query(call, "key").data != NULL, is_bad = false;
+
+    (void)call_query_decoded(call, is_key ? "key" : "prefix", &s->key, &is_bad);
+    if (is_key == (call_query(call, "prefix").data != NULL) || is_bad ||
+        s->key.len > KV_KEY_BYTES_MAX) {
+        reply_problem(call, &problem_bad_query,
+                      "write /history/KEY, or give either key or prefix, percent-encoded");
+        return false;
+    }
+    s->log.keys.kind = is_key ? KV_RANGE_KEY : KV_RANGE_PREFIX;
+    s->log.keys.key = (struct dkv_slice){s->key.len > 0 ? (void *)s->key.data : "", s->key.len};
+    return !is_key || call_succeeded(call, service_check_key(call->op.service, s->log.keys.key));
+}
+
+static bool take_switch(struct call *call, const char *name, bool *is_on_out)
+{
+    struct dkv_slice value = call_query(call, name);
+
+    *is_on_out = http_query_is(value, "1");
+    if (value.data == NULL || *is_on_out || http_query_is(value, "0"))
+        return true;
+    reply_problem(call, &problem_bad_query, "%s takes 0 or 1", name);
+    return false;
+}
+
+static bool take_bounds(struct call *call, struct service_changelog *log)
+{
+    bool has_since, has_limit;
+
+    if (!params_take_number(call, "since", &log->since, &has_since) ||
+        !params_take_number(call, "limit", &log->limit, &has_limit))
+        return false;
+    if (!has_limit)
+        log->limit = PAGE_CHANGES;
+    if (log->limit >= 1 && log->limit <= PAGE_CHANGES)
+        return true;
+    reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_CHANGES);
+    return false;
+}
+
+static bool take_cursor(struct call *call, struct service_changelog *log)
+{
+    const size_t head = sizeof(log->revision);
+    struct buf cursor = {0};
+
+    if (call_query(call, "after").data == NULL)
+        return true;
+    if (params_decode_base64(call, "after", &cursor) && cursor.len >= head &&
+        cursor.len - head <= KV_KEY_BYTES_MAX) {
+        log->revision = get_u64(cursor.data);
+        buf_add(&log->after, cursor.data + head, cursor.len - head);
+    }
+    buf_fini(&cursor);
+    if (log->revision != 0)
+        return true;
+    reply_problem(call, &problem_bad_query, "after takes the field next of the previous page");
+    return false;
+}
+
+/* The past needs the rights of a get or a list of the present. */
+static int authorize(struct service_op *op, const struct service_changelog *log)
+{
+    int status;
+
+    if (log->keys.kind == KV_RANGE_KEY)
+        return service_authorize(op, ACCESS_READ, log->keys.key);
+    status = service_authorize_prefix(op, ACCESS_LIST, log->keys.key);
+    if (status != DKV_OK || log->keys_only)
+        return status;
+    return service_authorize_prefix(op, ACCESS_READ, log->keys.key);
+}
+
+#define PAGE_PARAMETERS                                                                            \
+    "revision", "time", "since", "after", "limit", "keys", "previous", "deleted", "consistency"
+
+void route_history(struct call *call, struct dkv_slice rest)
+{
+    static const char *const of_path[] = {PAGE_PARAMETERS, NULL};
+    static const char *const of_query[] = {"key", "prefix", PAGE_PARAMETERS, NULL};
+    struct history_state *s;
+
+    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD) {
+        reply_method_not_allowed(call, "GET, HEAD");
+        return;
+    }
+    if (!call_check_query(call, rest.len > 0 ? of_path : of_query))
+        return;
+    if (call_has_condition(call)) {
+        reply_problem(call, &problem_bad_header,
+                      "the history has no ETag; If-Match and If-None-Match are for /kv/KEY");
+        return;
+    }
+    s = xcalloc(1, sizeof(*s));
+    call->state = s;
+    call->cleanup = history_state_free;
+    if (!(rest.len > 0 ? take_keys_of_path(call, rest, s) : take_keys_of_query(call, s)))
+        return;
+    if (take_switch(call, "keys", &s->log.keys_only) &&
+        take_switch(call, "previous", &s->shows_previous) &&
+        take_switch(call, "deleted", &s->log.deletes_only) && take_bounds(call, &s->log) &&
+        take_cursor(call, &s->log) && call_succeeded(call, authorize(&call->op, &s->log)))
+        moment_take(call, read_page);
+}

@@ -1,0 +1,184 @@
+#include "api/rest/moment.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "access/timestamp.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
+#include "base/clock.h"
+
+enum {
+    TIME_TEXT_SIZE = 128,
+    REACH_SIZE = 160,
+    /* A client may send the present time of a clock that is a little ahead. */
+    CLOCK_SKEW_MS = 1000
+};
+
+static const struct problem problem_bad_time = {400, "bad_time", "The time is not acceptable",
+                                                OUTCOME_NONE};
+static const struct problem problem_ambiguous_time = {409, "ambiguous_time",
+                                                      "The time is ambiguous", OUTCOME_NONE};
+
+json_t *moment_json(uint64_t time_ms)
+{
+    char text[ACCESS_TIME_MS_SIZE];
+
+    return time_ms == 0 ? json_null() : json_string(access_time_format_ms((int64_t)time_ms, text));
+}
+
+static const char *describe_reach(const struct service *service, char text[REACH_SIZE])
+{
+    char time[ACCESS_TIME_MS_SIZE];
+    struct history_reach reach;
+    int len;
+
+    history_get_reach(service_history(service), &reach);
+    len = snprintf(text, REACH_SIZE, "this node has the revisions %" PRIu64 " to %" PRIu64,
+                   reach.oldest > 0 ? reach.oldest : 1, service_newest_revision(service));
+    if (reach.oldest_ms != 0)
+        (void)snprintf(text + len, REACH_SIZE - (size_t)len, ", and the time from %s until now",
+                       access_time_format_ms((int64_t)reach.oldest_ms, time));
+    return text;
+}
+
+static void refuse_compacted(struct call *call, const char *cause)
+{
+    char reach[REACH_SIZE], detail[2 * REACH_SIZE];
+
+    (void)snprintf(detail, sizeof(detail), "%s; %s", cause,
+                   describe_reach(call->op.service, reach));
+    reply_compacted(call, detail);
+}
+
+void moment_refuse_revision(struct call *call)
+{
+    refuse_compacted(call, "the changes after it are gone, so list again or take a later revision");
+}
+
+/* --- from a time to its revision --- */
+
+static void refuse_too_old(struct call *call)
+{
+    char time[ACCESS_TIME_MS_SIZE], cause[80];
+
+    (void)snprintf(cause, sizeof(cause), "%s is before the history begins",
+                   access_time_format_ms((int64_t)call->moment.time_ms, time));
+    refuse_compacted(call, cause);
+}
+
+static void refuse_ambiguous(struct call *call)
+{
+    const struct history_stamp *stamp = &call->moment.stamp;
+    char from[ACCESS_TIME_MS_SIZE], until[ACCESS_TIME_MS_SIZE], reach[REACH_SIZE];
+
+    reply_problem(call, &problem_ambiguous_time,
+                  "this node was down or behind then, and knows only that the revision was %" PRIu64
+                  " at %s and %" PRIu64 " at %s; give a revision, or ask another node; %s",
+                  stamp->after,
+                  stamp->from_ms == 0 ? "an unknown time"
+                                      : access_time_format_ms((int64_t)stamp->from_ms, from),
+                  stamp->through, access_time_format_ms((int64_t)stamp->until_ms, until),
+                  describe_reach(call->op.service, reach));
+}
+
+/* A time within a stamp gets the state before it, so that an undo never includes the mistake. */
+static void on_stamp(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    struct moment *moment = &call->moment;
+    uint64_t revision = op->revision;
+
+    if (status == SERVICE_ECOMPACTED) {
+        refuse_too_old(call);
+        return;
+    }
+    if (status != DKV_ENOENT && !call_succeeded(call, status))
+        return;
+    if (status == DKV_OK && moment->stamp.from_ms < moment->time_ms &&
+        moment_is_rough(&moment->stamp)) {
+        refuse_ambiguous(call);
+        return;
+    }
+    if (status == DKV_OK && moment->stamp.after < revision)
+        revision = moment->stamp.after;
+    /* 0 would mean the present, and the first entry of a log changes no key. */
+    moment->revision = revision > 0 ? revision : 1;
+    moment->then(call);
+}
+
+static void on_caught_up(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+
+    if (call_succeeded(call, status))
+        service_stamp_at(op, call->moment.time_ms, &call->moment.stamp, on_stamp);
+}
+
+/* --- the query --- */
+
+/* Returns NULL, or what is wrong, worded to follow the quoted text. */
+static const char *parse_time(char *text, int64_t now_ms, int64_t *time_out)
+{
+    char *last_space = strrchr(text, ' ');
+    const char *wrong;
+    uint64_t age_ms;
+
+    if (params_parse_duration((struct dkv_slice){text, strlen(text)}, &age_ms) == NULL) {
+        *time_out = now_ms - (int64_t)age_ms;
+        return NULL;
+    }
+    if (strpbrk(text, "-:") == NULL)
+        return "is neither a time nor an age with one unit";
+    /* The + of an offset arrives as a space unless the client has encoded it. */
+    if (last_space != NULL && last_space - text > (ptrdiff_t)strlen("YYYY-MM-DD") &&
+        last_space[1] >= '0' && last_space[1] <= '9')
+        *last_space = '+';
+    wrong = access_time_parse_ms(text, time_out);
+    if (wrong == NULL && *time_out > now_ms + CLOCK_SKEW_MS)
+        return "is in the future";
+    return wrong;
+}
+
+static bool take_time(struct call *call, struct dkv_slice raw)
+{
+    char text[TIME_TEXT_SIZE] = "", now[ACCESS_TIME_MS_SIZE], reach[REACH_SIZE];
+    int64_t now_ms = clock_wall_us() / 1000, time_ms = 0;
+    const char *wrong = "is too long, or not percent-encoded";
+    size_t len = 0;
+
+    if (raw.len < sizeof(text) && http_query_decode(raw, text, &len) == DKV_OK &&
+        strlen(text) == len)
+        wrong = parse_time(text, now_ms, &time_ms);
+    call->moment.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
+    if (wrong == NULL)
+        return true;
+    reply_problem(call, &problem_bad_time,
+                  "\"%s\" %s; write an age such as 10m, or a time such as %s, which is now; %s",
+                  text, wrong, access_time_format_ms(now_ms, now),
+                  describe_reach(call->op.service, reach));
+    return false;
+}
+
+void moment_take(struct call *call, moment_fn *then)
+{
+    struct dkv_slice time = call_query(call, "time");
+    struct moment *moment = &call->moment;
+    bool has_revision;
+
+    if (!call_take_consistency(call, &moment->consistency) ||
+        !params_take_number(call, "revision", &moment->revision, &has_revision))
+        return;
+    if (has_revision && moment->revision == 0) {
+        reply_problem(call, &problem_bad_query,
+                      "revision takes a number from 1 on; leave it out to read the present");
+    } else if (time.data == NULL) {
+        then(call);
+    } else if (has_revision) {
+        reply_problem(call, &problem_bad_query, "give revision or time, not both");
+    } else if (take_time(call, time)) {
+        moment->then = then;
+        service_await_revision(&call->op, 0, moment->consistency, on_caught_up);
+    }
+}
