@@ -6,6 +6,7 @@ a test that provokes some returns a pattern for them.
 import test_access
 import test_catching_up
 import test_cluster
+import test_history
 import test_keys
 import test_layout
 from browser import Browser
@@ -30,7 +31,7 @@ def run(test, browser, cluster):
 def main():
     tap = Tap()
     with Browser() as browser:
-        for modules, options in ((test_keys, test_layout, test_cluster, test_catching_up), {}), \
+        for modules, options in ((test_keys, test_history, test_layout, test_cluster, test_catching_up), {}), \
                 ((test_access,), {"tokens": True, "tls": True}):
             tests = [test for module in modules for test in tests_of(vars(module)) if tap.selects(test.__name__)]
             if not tests:

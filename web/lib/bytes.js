@@ -78,7 +78,7 @@ export const reveal = (text, kept = '') =>
  * @param {Key} key
  * @param {string} [kept] the control characters that stay
  */
-function escapeBytes(key, kept = '') {
+export function escapeBytes(key, kept = '') {
   const text = key.replace(/\\(?=x[0-9a-fA-F]{2})/g, '\\x5c').replace(SEQUENCE,
     found => found.length === 1 ? escapeAll(found) : decoder.decode(toBytes(found)));
   return reveal(text, kept);

@@ -12,9 +12,8 @@ export function keyOf(item) {
 /** Without a leader, what this node has is better than nothing. The banner says so. */
 const consistency = () => isLeaderless() ? 'stale' : undefined;
 
-/** @param {any} result of a `get` @returns {Entry | null} */
-function entryOf({ items: [item] }) {
-  if (!item) return null;
+/** @param {any} item @returns {Entry} */
+function entryOf(item) {
   const value = item.value === undefined ? toBytes(atob(item.value_b64)) : encode(item.value);
   return { value, revision: item.revision, lease: item.lease };
 }
@@ -44,7 +43,8 @@ export async function get(key) {
     method: 'POST', isRead: true, query: { consistency: consistency() },
     body: { then: [{ get: { key_b64: btoa(key) } }] },
   });
-  return entryOf(answer.results[0]);
+  const [item] = answer.results[0].items;
+  return item ? entryOf(item) : null;
 }
 
 /**
@@ -74,3 +74,36 @@ export const count = async prefix =>
 /** @param {Key} prefix @returns {Promise<number>} how many keys were deleted */
 export const removePrefix = async prefix =>
   (await api.json('kv/', { method: 'DELETE', query: { prefix }, timeoutMs: 600000 })).deleted;
+
+/** @param {Key} key which needs only the right to list */
+export async function exists(key) {
+  const { keys } = await api.json('kv/',
+    { query: { prefix: key, limit: 1, keys: 1, consistency: consistency() } });
+  return keys.length > 0 && keyOf(keys[0]) === key;
+}
+
+/** @param {ApiOptions['query']} query */
+const history = query =>
+  api.json('history/', { query: { ...query, previous: 1, consistency: consistency() } });
+
+/**
+ * Reads changes without their values, the newest first.
+ * @param {ApiOptions['query']} query @returns {Promise<PastPage>}
+ */
+export async function changes(query) {
+  const page = await history({ ...query, keys: 1 });
+  if (page.changes.length === 0 && page.next) return changes({ ...query, after: page.next });
+  return {
+    changes: page.changes.map((/** @type {any} */ item) =>
+      ({ ...item, key: keyOf(item), previous: item.previous ? item.previous.revision : 0 })),
+    next: page.next,
+    oldest: page.oldest_revision,
+  };
+}
+
+/** @param {PastChange} change @returns {Promise<Entry>} what its key had before */
+export async function replacedBy({ key, revision }) {
+  const [item] = (await history({ key, revision, since: revision - 1 })).changes;
+  if (!item) throw new Error('The history no longer has this value.');
+  return entryOf(item.previous);
+}

@@ -3,6 +3,7 @@ import { escapeKey, percentDecode, unescapeBytes } from '../lib/bytes.js';
 import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
 import { mayAll, scopes } from '../lib/session.js';
 import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
+import { deletedKeys } from './keys/history.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
 import { keyTree } from './keys/tree.js';
 
@@ -11,10 +12,11 @@ const TYPING_MS = 200;
 /** @param {Key} key @param {string} kind @param {AbortSignal} signal */
 function panelOf(key, kind, signal) {
   if (kind === 'new') return newKeyPanel(key);
-  if (kind === 'key') return keyPanel(key, signal);
+  if (kind === 'key' || kind === 'history') return keyPanel(key, kind === 'history', signal);
   if (key !== '') return folderPanel(key);
-  return { element: empty('Select a key',
-    'The arrow keys move in the tree, and Enter opens a key. Press / to search.') };
+  const hint = 'The arrow keys move in the tree, and Enter opens a key. Press / to search.';
+  return { element:
+    h('div', {}, empty('Select a key', hint), mayAll('list', '') && deletedKeys('')) };
 }
 
 /** @param {AbortSignal} signal @returns {View} */
@@ -77,7 +79,7 @@ export function keys(signal) {
     return true;
   }
 
-  /** @param {string} rest such as "a/b", "a/", "a/?key", "a?prefix" or "a/?new" */
+  /** @param {string} rest such as "a/b", "a/", "a/?key", "a?history", "a?prefix" or "a/?new" */
   function go(rest) {
     const [path, option] = rest.split('?');
     const key = percentDecode(path);

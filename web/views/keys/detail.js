@@ -11,6 +11,7 @@ import { may, mayAll, scopes } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { watch } from '../../lib/watch.js';
 import { editForm } from './editor.js';
+import { deletedKeys, earlierValues } from './history.js';
 import { folderLink, keyLink, newKeyLink } from './links.js';
 import { valueViewer } from './value.js';
 
@@ -49,15 +50,16 @@ function leaseClock(id) {
   };
 }
 
-/** @param {Key} key @param {AbortSignal} signal @returns {View} */
-export function keyPanel(key, signal) {
+/** @param {Key} key @param {boolean} showsHistory @param {AbortSignal} signal @returns {View} */
+export function keyPanel(key, showsHistory, signal) {
   const [actions, summary, body] =
     ['actions', 'ages', 'ages'].map(name => h('div', { class: name }));
   const news = h('div', { id: 'key-news' });
   const viewer = valueViewer('value', 'Value');
+  const history = may('read', key) && earlierValues(key, showsHistory);
   const element = h('div', { class: 'stack' }, backLink(key),
     h('div', { class: 'heading' }, h('h2', { id: 'key-title' }, keyText(key)), actions),
-    summary, news, body);
+    summary, news, body, history && history.element);
   /** @type {Entry | null | undefined} undefined until it has been read */
   let entry;
   /** @type {ReturnType<typeof editForm> | null} */
@@ -106,7 +108,9 @@ export function keyPanel(key, signal) {
       ['Expires', h('span', { id: 'key-expires' }, found.lease ? expires || 'by lease' : 'never')],
       ['Lease', found.lease && h('code', {}, found.lease)],
     ]));
+    if (history) history.element.hidden = form !== null;
     if (form || shownRevision === revision()) return;
+    if (history) history.setPresent(found);
     if (found) viewer.show(found.value);
     if (!found) {
       fill(body, empty('No such key', shownRevision > 0 ?
@@ -175,7 +179,8 @@ function deletePrefix(prefix, count) {
     title: `Delete ${plural(count, 'key')}?`, confirm: `Delete ${plural(count, 'key')}`,
     isDangerous: true,
     body: [h('p', {}, 'Every key that begins with ', keyText(prefix), ' will be deleted, also ',
-      'those written since this count. Only a backup can bring them back.')],
+      'those written since this count. While the history has them, ',
+      h('code', {}, 'dkvctl revert'), ' brings them back.')],
     action: async () => toast(`Deleted ${plural(await store.removePrefix(prefix), 'key')}.`),
   });
 }
@@ -214,5 +219,5 @@ export function folderPanel(prefix) {
         mayList && button('Count', () => count(false), { id: 'count' }),
         mayList && mayAll('write', prefix) &&
           button('Delete all…', () => count(true), { id: 'delete-prefix', class: 'danger' }))),
-    result) };
+    result, mayList && deletedKeys(prefix)) };
 }

@@ -10,3 +10,6 @@ export const folderLink = prefix =>
 
 /** @param {Key} start of the name */
 export const newKeyLink = start => `#/keys/${percentEncode(start)}?new`;
+
+/** @param {Key} key */
+export const historyLink = key => `#/keys/${percentEncode(key)}?history`;

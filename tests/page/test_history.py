@@ -1,0 +1,59 @@
+"""The earlier values of a key, and the deleted keys of a folder."""
+from nodes import equal, wait_for
+from test_keys import MARKUP, b64, stored, transact
+from test_layout import check_layout
+
+
+def test_an_earlier_value_is_compared_and_restored(browser, cluster):
+    node = cluster.nodes[0]
+    values = [b'{"image":"shop:%d","port":80,"replicas":%d}' % (n, n + 1) for n in (1, 2, 3)]
+    for value in values:
+        node.put("past/config", value)
+    browser.open_key(node, "past/config")
+    browser.click("#history summary")
+    browser.expect("#diff ins", "shop:2")
+    browser.click("#versions tr:nth-child(2) button")
+    browser.expect("#earlier-value", "shop:1")
+    equal(browser.texts("#diff del"), ['  "image": "shop:3",', '  "replicas": 4'])
+    equal(browser.texts("#diff ins"), ['  "image": "shop:1",', '  "replicas": 2'])
+    check_layout(browser, "history")
+    browser.click("#restore-value")
+    node.put("past/config", "meanwhile\n" * 100000)
+    browser.confirm("Restore this value?")
+    browser.expect("#dialog-error", "has changed meanwhile")
+    browser.click("#dialog-cancel")
+    browser.expect("#history", "Only the first differences")
+    browser.expect("#versions tr:nth-child(3)")
+    browser.click("#restore-value")
+    browser.confirm("Restore this value?")
+    browser.expect("#history", "It equals the present value")
+    equal(node.get("past/config"), values[0])
+
+
+def test_a_folder_shows_and_restores_deleted_keys(browser, cluster):
+    node = cluster.nodes[0]
+    key, value = b"gone/\x01\xff" + MARKUP, b"\xff\r\n" + MARKUP
+    transact(node, {"put": {"key_b64": b64(key), "value_b64": b64(value)}}, {"put": {"key": "gone/back", "value": ""}},
+             {"put": {"key": "gone/session", "value": "cart", "ttl": "1h"}})
+    transact(node, {"delete": {"prefix": "gone/"}})
+    node.put("gone/back", "again")
+    browser.open(node, "keys/gone/")
+    browser.click("#deleted summary")
+    browser.expect("#deleted-keys")
+    equal(browser.texts("#deleted-keys a"), ["gone/\\x01\\xff" + MARKUP.decode(), "gone/session"])
+    check_layout(browser, "deleted")
+    browser.click("#deleted-keys button")
+    browser.confirm("no expiry")
+    browser.expect("#deleted-keys", "Restored")
+    equal(stored(node, key), value)
+    browser.click("#deleted-keys tr:nth-child(2) a")
+    browser.expect("#earlier-value", "cart")
+    browser.expect("#detail", "No such key")
+    browser.click("#restore-value")
+    browser.confirm("the lease that it had")
+    browser.expect("#dialog-error", "its lease has ended")
+    equal(node.get("gone/session"), None)
+    browser.confirm("never expires")
+    wait_for(lambda: node.get("gone/session") == b"cart")
+    equal(browser.script("return window.ran"), None)
+    return "status of 404"
