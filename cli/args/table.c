@@ -51,7 +51,7 @@ const struct flag flags[FLAG_COUNT] = {
 
     [FLAG_STALE] = {"stale", TYPE_SWITCH,
         .help = "Read the node's own state, which needs no leader and may be old."},
-    [FLAG_REVISION] = {"revision", TYPE_NUMBER, "REV", "Read the state at this recent revision.",
+    [FLAG_REVISION] = {"revision", TYPE_NUMBER, "REV", "The state at this revision.",
         .min = 1},
     [FLAG_TIME] = {"time", TYPE_TEXT, "WHEN",
         .help = "The state at this time: RFC 3339, or an age such as 10m."},
@@ -62,11 +62,13 @@ const struct flag flags[FLAG_COUNT] = {
         .min = MS(100)},
     [FLAG_LEASE] = {"lease", TYPE_TEXT, "ID", .help = "Delete the key when this lease ends."},
     [FLAG_PREFIX] = {"prefix", TYPE_SWITCH, .help = "All keys that begin with KEY."},
-    [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which deletes every key."},
+    [FLAG_ALL] = {"all", TYPE_SWITCH, .help = "Allow the empty prefix, which stands for every key."},
+    [FLAG_DELETED] = {"deleted", TYPE_SWITCH, .help = "Show only deletions."},
+    [FLAG_PLAN_ONLY] = {"dry-run", TYPE_SWITCH, .help = "Only show what would change."},
     [FLAG_VALUES] = {"values", TYPE_SWITCH, .help = "Show revisions and values too."},
-    [FLAG_LIMIT] = {"limit", TYPE_NUMBER, "N", "Show at most N keys.", .min = 1},
+    [FLAG_LIMIT] = {"limit", TYPE_NUMBER, "N", "Show at most N keys or changes.", .min = 1},
     [FLAG_SINCE] = {"since", TYPE_NUMBER, "REV",
-        .help = "Begin with the changes after this recent revision."},
+        .help = "Begin with the changes after this revision."},
     [FLAG_EVENTS] = {"count", TYPE_NUMBER, "N", "End with the revision that has the Nth change.",
         .min = 1},
     [FLAG_LOCK_TTL] = {"ttl", TYPE_DURATION, "DURATION",
@@ -116,7 +118,8 @@ const struct flag flags[FLAG_COUNT] = {
 
 const struct command commands[] = {
     {.group = "Keys",
-     .name = "get", .operands = "KEY", .run = run_get, .flags = FLAG(STALE) | FLAG(REVISION),
+     .name = "get", .operands = "KEY", .run = run_get,
+     .flags = FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
      .summary = "Print the value of a key",
      .details = "A pipe or a file gets the exact bytes. On a terminal, control characters are "
                 "escaped. -o json adds the revision.",
@@ -134,12 +137,32 @@ const struct command commands[] = {
                 "or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
-     .flags = FLAG(VALUES) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION),
+     .flags = FLAG(VALUES) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
      .summary = "List keys in byte order",
      .details = "The list shows one revision, however long it is.",
      .example = "dkvctl list --values services/"},
     {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAG(STALE),
      .summary = "Count keys"},
+
+    {.group = "History",
+     .name = "history", .operands = "KEY", .run = run_history,
+     .flags = FLAG(PREFIX) | FLAG(DELETED) | FLAG(LIMIT) | FLAG(STALE) | FLAG(REVISION) |
+              FLAG(TIME),
+     .summary = "List the changes of a key, the newest first",
+     .details = "With --revision or --time it begins there. -o json prints one object for each "
+                "change, with the value that it replaced.",
+     .example = "dkvctl history --prefix --limit 20 app/"},
+    {.name = "revert", .operands = "KEY", .run = run_revert,
+     .flags = FLAG(PREFIX) | FLAG(ALL) | FLAG(REVISION) | FLAG(TIME) | FLAG(PLAN_ONLY),
+     .summary = "Take keys back to a revision or a time",
+     .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
+                "transaction, or says that it takes several. It skips keys whose lease has ended. "
+                "A key that changes meanwhile stays as it is, and the exit code is 4.",
+     .example = "dkvctl revert --prefix app/ --time 10m"},
+    {.name = "compact", .operands = "", .run = run_compact, .flags = FLAG(REVISION) | FLAG(TIME),
+     .summary = "Delete the history before a revision or a time",
+     .details = "It asks first. The present keys stay. The history is bounded without it.",
+     .example = "dkvctl compact --time 7d"},
 
     {.group = "Watches, transactions and leases",
      .name = "watch", .operands = "KEY", .run = run_watch,
@@ -176,7 +199,7 @@ const struct command commands[] = {
 
     {.group = "Import and export",
      .name = "export", .operands = "[PREFIX]", .run = run_export,
-     .flags = FLAG(STALE) | FLAG(REVISION),
+     .flags = FLAG(STALE) | FLAG(REVISION) | FLAG(TIME),
      .summary = "Write keys and values as JSON Lines",
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has.",
      .example = "dkvctl export config/ > config.jsonl"},
@@ -248,7 +271,7 @@ const struct command commands[] = {
                 "keys do not fit dkv.",
      .example = "dkvctl snapshot from-etcd http://127.0.0.1:2379 etcd.backup"},
     {.name = "snapshot to-etcd", .operands = "FILE URL", .run = run_snapshot_to_etcd,
-     .is_offline = true, .flags = FLAG(USER) | FLAG(PASSWORD_FILE),
+     .is_offline = true,
      .summary = "Write a backup into an empty running etcd",
      .details = "It copies all keys and leases, but no revisions, history, tokens or users. "
                 "--cacert, --cert and --key are those for etcd. The exit code is 4 if etcd is not "

@@ -33,6 +33,8 @@ enum flag_id {
     FLAG_LEASE,
     FLAG_PREFIX,
     FLAG_ALL,
+    FLAG_DELETED,
+    FLAG_PLAN_ONLY,
     FLAG_VALUES,
     FLAG_LIMIT,
     FLAG_SINCE,

@@ -99,15 +99,11 @@ static int exit_of(long status, const char *code)
     static const struct {
         const char *code;
         int exit;
-    } by_code[] = {{"not_found", CTL_NOT_FOUND},
-                   {"lease_not_found", CTL_NOT_FOUND},
-                   {"locked", CTL_CONDITION},
-                   {"majority_at_risk", CTL_UNHEALTHY},
-                   {"https_needed", CTL_UNREACHABLE},
-                   {"bad_key", CTL_USAGE},
-                   {"target_too_long", CTL_USAGE},
-                   {"bad_lease", CTL_USAGE},
-                   {"bad_ttl", CTL_USAGE}};
+    } by_code[] = {{"not_found", CTL_NOT_FOUND},      {"lease_not_found", CTL_NOT_FOUND},
+                   {"locked", CTL_CONDITION},         {"majority_at_risk", CTL_UNHEALTHY},
+                   {"https_needed", CTL_UNREACHABLE}, {"bad_key", CTL_USAGE},
+                   {"target_too_long", CTL_USAGE},    {"bad_lease", CTL_USAGE},
+                   {"bad_time", CTL_USAGE},           {"bad_ttl", CTL_USAGE}};
 
     for (size_t i = 0; i < sizeof(by_code) / sizeof(by_code[0]); i++) {
         if (strcmp(code, by_code[i].code) == 0)

@@ -18,6 +18,7 @@ struct ctl {
 
 int run_get(struct ctl *ctl), run_put(struct ctl *ctl), run_del(struct ctl *ctl);
 int run_list(struct ctl *ctl), run_count(struct ctl *ctl), run_export(struct ctl *ctl);
+int run_history(struct ctl *ctl), run_revert(struct ctl *ctl), run_compact(struct ctl *ctl);
 int run_watch(struct ctl *ctl), run_txn(struct ctl *ctl), run_lock(struct ctl *ctl);
 int run_lease_grant(struct ctl *ctl), run_lease_renew(struct ctl *ctl);
 int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
@@ -54,6 +55,12 @@ int ctl_check_name(const struct ctl *ctl, const char *what);
 int ctl_check_exclusive(const struct ctl *ctl, int one, int other);
 /* Adds --stale and --revision to the query. */
 void ctl_add_consistency(const struct ctl *ctl, struct call *call);
+/* Turns --time, if it is given, into --revision. */
+int ctl_resolve_time(struct ctl *ctl);
+/* The same, and one of the two must be given. */
+int ctl_require_moment(struct ctl *ctl);
+/* As client_try, but it goes on to the next endpoint while a node lacks that part of the past. */
+int ctl_read_past(struct ctl *ctl, struct call *call);
 int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out);
 /* As client_do, with a JSON body, which it takes.  NULL stands for text that was not UTF-8. */
 int ctl_send_json(struct ctl *ctl, struct call *call, json_t *body);

@@ -4,6 +4,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/import/reader.h"
+#include "cli/term/escape.h"
 
 static json_t *describe_key(const struct ctl *ctl, const struct call *call, bool has_value)
 {
@@ -22,11 +23,15 @@ static json_t *describe_key(const struct ctl *ctl, const struct call *call, bool
 static int run_on_key(struct ctl *ctl, struct call *call)
 {
     const char *key = ctl->args.operands[0];
-    int exit = client_try(&ctl->client, call);
+    bool is_past = ctl->args.has[FLAG_REVISION];
+    int exit = is_past ? ctl_read_past(ctl, call) : client_try(&ctl->client, call);
 
     if (exit == CTL_OK && call->revision == 0)
         return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
                          call->endpoint->url);
+    if (call_failed_with(call, "not_found") && is_past)
+        return say_error(exit, "there is no key \"%s\" at revision %" PRIu64, key,
+                         ctl->args.number[FLAG_REVISION]);
     if (call_failed_with(call, "not_found"))
         return say_error(exit, "there is no key \"%s\"", key);
     if (call_failed_with(call, "condition_failed") && call->revision == 0)
@@ -42,6 +47,8 @@ int run_get(struct ctl *ctl)
     struct call call = {.is_text = true};
     int exit = ctl_check_name(ctl, "key");
 
+    if (exit == CTL_OK)
+        exit = ctl_resolve_time(ctl);
     call_path(&call, "/kv/", ctl_operand(ctl, 0));
     ctl_add_consistency(ctl, &call);
     if (exit == CTL_OK)
@@ -122,15 +129,45 @@ static int confirm_prefix(struct ctl *ctl)
                    human_plural(count), prefix);
 }
 
-static int send_delete(struct ctl *ctl, struct call *call)
+/* 0 if the node does not say. */
+static uint64_t present_revision(struct ctl *ctl)
+{
+    struct call call = {0};
+    uint64_t revision;
+
+    call_path(&call, "/revision", slice_of_text(""));
+    (void)client_try(&ctl->client, &call);
+    revision = field_u64(call.json, "revision");
+    call_fini(&call);
+    return revision;
+}
+
+static void show_undo(const struct ctl *ctl, uint64_t revision)
+{
+    struct buf prefix = {0};
+
+    if (ctl->args.operands[0][0] == '\0')
+        buf_add_text(&prefix, "--all ");
+    else if (ctl->args.operands[0][0] == '-')
+        buf_add_text(&prefix, "-- ");
+    escape_shell(&prefix, ctl_operand(ctl, 0));
+    say("To undo: dkvctl revert --revision %" PRIu64 " --prefix %s", revision,
+        text_of_buf(&prefix));
+    buf_fini(&prefix);
+}
+
+/* *before_out is a revision that still has the keys, or 0. */
+static int send_delete(struct ctl *ctl, struct call *call, uint64_t *before_out)
 {
     call_path(call, "/kv/", slice_of_text(""));
     call_query(call, "prefix", ctl_operand(ctl, 0));
     if (ctl_operand(ctl, 0).len == 0)
         call_query(call, "all", slice_of_text("yes"));
-    client_try(&ctl->client, call);
+    *before_out =
+        client_try(&ctl->client, call) == CTL_OK ? field_u64(call->json, "revision") - 1 : 0;
     /* An Idempotency-Key covers one revision, and a large prefix takes several. */
     if (call_failed_with(call, "too_many_changes")) {
+        *before_out = present_revision(ctl);
         call->repeat = REPEAT_NEVER;
         client_try(&ctl->client, call);
     }
@@ -144,7 +181,7 @@ static int delete_prefix(struct ctl *ctl)
 {
     struct call call = {.method = "DELETE", .repeat = REPEAT_WITH_KEY};
     int exit = ctl_check_exclusive(ctl, FLAG_PREFIX, FLAG_IF_REVISION);
-    uint64_t deleted;
+    uint64_t deleted, before = 0;
 
     /* An unset variable in a script must not delete everything, even with --yes. */
     if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
@@ -152,7 +189,7 @@ static int delete_prefix(struct ctl *ctl)
     if (exit == CTL_OK)
         exit = confirm_prefix(ctl);
     if (exit == CTL_OK)
-        exit = send_delete(ctl, &call);
+        exit = send_delete(ctl, &call, &before);
     deleted = field_u64(call.json, "deleted");
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(call.json);
@@ -160,6 +197,8 @@ static int delete_prefix(struct ctl *ctl)
         printf("%" PRIu64 "\n", deleted);
     else if (exit == CTL_OK)
         say("Deleted %" PRIu64 " key%s.", deleted, human_plural(deleted));
+    if (ctl->output == OUTPUT_TABLE && deleted > 0 && before > 0)
+        show_undo(ctl, before);
     call_fini(&call);
     return exit;
 }

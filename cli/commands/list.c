@@ -41,7 +41,7 @@ static int fetch_page(struct walk *walk)
     ctl_add_consistency(walk->ctl, call);
     if (walk->revision != 0 && !walk->is_loose && !walk->ctl->args.has[FLAG_REVISION])
         call_query_number(call, "revision", walk->revision, "");
-    return client_try(&walk->ctl->client, call);
+    return ctl_read_past(walk->ctl, call);
 }
 
 static int next_page(struct walk *walk)
@@ -61,7 +61,7 @@ static int next_page(struct walk *walk)
     if (walk->revision != 0 && call_failed_with(&walk->call, "compacted"))
         return say_error(exit,
                          "the node no longer has revision %" PRIu64 ", so the output is "
-                         "incomplete; try again, or raise history.max_size",
+                         "incomplete; try again, or raise history.disk_size",
                          walk->revision);
     if (exit == CTL_OK && !field_exists(walk->call.json, walk->has_values ? "items" : "keys"))
         return say_error(CTL_UNREACHABLE, "%s does not answer like dkv; check the endpoint",
@@ -106,8 +106,10 @@ static void show_progress(struct walk *walk)
 
 static int walk_pages(struct walk *walk)
 {
-    int exit;
+    int exit = ctl_resolve_time(walk->ctl);
 
+    if (exit != CTL_OK)
+        return exit;
     while ((exit = next_page(walk)) == CTL_OK) {
         show_page(walk);
         if (walk->progress != NULL)

@@ -124,7 +124,7 @@ static int report_gap(struct watch *watch)
         return call_report(&watch->call);
     return say_error(CTL_FAILED,
                      "no endpoint has the changes after revision %" PRIu64 " any more, because of "
-                     "a restore, a restart or history.max_size; list the keys again",
+                     "a restore, a compaction or history.disk_size; list the keys again",
                      watch->position);
 }
 

@@ -71,6 +71,48 @@ static void print_archive(const json_t *archive)
         printf("   lag %s\n", human_duration(field_number(archive, "lag_ms") / 1e3).text);
 }
 
+static uint64_t oldest_of(const json_t *row)
+{
+    return field_u64(json_object_get(row, "history"), "oldest_revision");
+}
+
+static void print_reach(const json_t *row)
+{
+    const json_t *history = json_object_get(row, "history");
+
+    printf(" from revision %" PRIu64, oldest_of(row) > 0 ? oldest_of(row) : 1);
+    if (field_u64(history, "age_s") > 0)
+        printf(" (%s ago)", human_duration(field_number(history, "age_s")).text);
+    puts(field_is_true(history, "fetching") ? ", and fetching more" : "");
+}
+
+/* The longest history comes first, and then each member that has less. */
+static void print_history(const json_t *rows)
+{
+    const json_t *longest = NULL;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        if (field_exists(row, "history") &&
+            (longest == NULL || oldest_of(row) < oldest_of(longest)))
+            longest = row;
+    }
+    if (longest == NULL)
+        return;
+    fputs("History", stdout);
+    print_reach(longest);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        if (oldest_of(row) <= oldest_of(longest))
+            continue;
+        fputs("  on ", stdout);
+        print_escaped(COLOR_NONE, field_text(row, "name"));
+        print_reach(row);
+    }
+}
+
 static enum color color_of(const json_t *row)
 {
     static const char *const passing[] = {"syncing",  "restoring",  "starting",
@@ -135,6 +177,7 @@ void report_print(const json_t *report, bool is_raw)
         print_figures(report);
         if (field_exists(report, "archive"))
             print_archive(json_object_get(report, "archive"));
+        print_history(rows);
         putchar('\n');
     }
     grid_init(&grid, titles, is_raw);

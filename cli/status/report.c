@@ -140,6 +140,7 @@ static json_t *describe_member(const struct facts *facts, const json_t *member)
         copy(row, *field, node, *field);
     }
     add_sizes(row, node);
+    copy(row, "history", node, "history");
     copy(row, "endpoint", node, "endpoint");
     json_object_set_new(row, "note", note_on(facts, member, node, peer));
     return row;

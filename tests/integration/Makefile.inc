@@ -12,6 +12,8 @@ dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tes
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.sh tests/integration/dkvctl_writes.sh
 EXTRA_DIST += tests/integration/locks.py tests/integration/dkvctl_writes.py tests/integration/dkvctl.py
+dist_check_SCRIPTS += tests/integration/undo.sh
+EXTRA_DIST += tests/integration/undo.py
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
 

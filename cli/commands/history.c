@@ -1,0 +1,146 @@
+/* history and compact. */
+#include <inttypes.h>
+
+#include "cli/commands/commands.h"
+
+enum { PAGE_MAX = 1000 };
+
+struct listing {
+    struct ctl *ctl;
+    uint64_t count, limit;
+    struct call call;
+    struct grid grid;
+    struct buf cursor, bytes;
+};
+
+static int fetch_page(struct listing *listing)
+{
+    struct ctl *ctl = listing->ctl;
+    struct call *call = &listing->call;
+    uint64_t left = listing->limit - listing->count;
+
+    call_path(call, "/history/", slice_of_text(""));
+    call_query(call, ctl->args.has[FLAG_PREFIX] ? "prefix" : "key", ctl_operand(ctl, 0));
+    call_query_number(call, "limit", left < PAGE_MAX ? left : PAGE_MAX, "");
+    if (ctl->output == OUTPUT_JSON)
+        call_query_number(call, "previous", 1, "");
+    if (ctl->args.has[FLAG_DELETED])
+        call_query_number(call, "deleted", 1, "");
+    if (listing->cursor.len > 0)
+        call_query(call, "after", slice_of_buf(&listing->cursor));
+    ctl_add_consistency(ctl, call);
+    (void)ctl_read_past(ctl, call);
+    return call_report(call);
+}
+
+static void add_row(struct listing *listing, const json_t *change)
+{
+    struct grid *grid = &listing->grid;
+
+    grid_add(grid, "%" PRIu64, field_u64(change, "revision"));
+    if (field_is_true(change, "late"))
+        grid_add(grid, "before %s", field_text(change, "time"));
+    else
+        grid_add_text(grid, field_text(change, "time"));
+    grid_add_text(grid, field_text(change, "type"));
+    grid_color(grid, field_is(change, "type", "delete") ? COLOR_RED : COLOR_NONE);
+    field_bytes(change, "key", &listing->bytes);
+    grid_add_bytes(grid, slice_of_buf(&listing->bytes));
+    field_bytes(change, "value", &listing->bytes);
+    grid_add_bytes(grid, slice_of_buf(&listing->bytes));
+}
+
+static void show_page(struct listing *listing)
+{
+    const json_t *changes = json_object_get(listing->call.json, "changes");
+    bool is_json = listing->ctl->output == OUTPUT_JSON;
+
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        if (is_json)
+            print_json_line(json_array_get(changes, i));
+        else
+            add_row(listing, json_array_get(changes, i));
+    }
+    listing->count += json_array_size(changes);
+    if (!is_json && json_array_size(changes) > 0)
+        grid_flush(&listing->grid);
+}
+
+static void show_end(const struct listing *listing)
+{
+    uint64_t oldest = field_u64(listing->call.json, "oldest_revision");
+
+    if (listing->ctl->output != OUTPUT_TABLE || fflush(stdout) != 0)
+        return;
+    if (listing->count == 0)
+        say("The history has no such changes.");
+    if (oldest > 0)
+        say("Changes up to revision %" PRIu64 " are no longer known.", oldest);
+}
+
+static int show_pages(struct listing *listing)
+{
+    while (listing->count < listing->limit) {
+        int exit = fetch_page(listing);
+
+        if (exit != CTL_OK)
+            return exit;
+        show_page(listing);
+        if (ferror(stdout))
+            return CTL_FAILED;
+        if (!field_bytes(listing->call.json, "next", &listing->cursor)) {
+            show_end(listing);
+            break;
+        }
+    }
+    return CTL_OK;
+}
+
+int run_history(struct ctl *ctl)
+{
+    static const char *const titles[] = {">REVISION", "TIME", "TYPE", "KEY", "VALUE", NULL};
+    struct listing listing = {
+        .ctl = ctl, .limit = ctl->args.has[FLAG_LIMIT] ? ctl->args.number[FLAG_LIMIT] : UINT64_MAX};
+    int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
+
+    if (exit == CTL_OK)
+        exit = ctl_resolve_time(ctl);
+    if (exit != CTL_OK)
+        return exit;
+    grid_init(&listing.grid, titles, ctl->output == OUTPUT_RAW);
+    listing.grid.cuts_last_column = true;
+    exit = show_pages(&listing);
+    grid_discard(&listing.grid);
+    call_fini(&listing.call);
+    buf_fini(&listing.cursor);
+    buf_fini(&listing.bytes);
+    return exit;
+}
+
+int run_compact(struct ctl *ctl)
+{
+    struct call call = {.method = "POST"};
+    int exit = ctl_require_moment(ctl);
+    uint64_t revision = ctl->args.number[FLAG_REVISION];
+
+    if (exit == CTL_OK)
+        exit = confirm(ctl->args.has[FLAG_YES],
+                       "This deletes the history before revision %" PRIu64 " on all nodes.\n"
+                       "Those changes can then no longer be watched or reverted.",
+                       revision);
+    if (exit != CTL_OK)
+        return exit;
+    call_path(&call, "/compact", slice_of_text(""));
+    call_query_number(&call, "revision", revision, "");
+    exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(call.json);
+    else if (exit == CTL_OK && ctl->output == OUTPUT_RAW)
+        printf("%" PRIu64 "\n", revision);
+    else if (exit == CTL_OK)
+        say("Compacted the history before revision %" PRIu64 ". What a node has in memory stays "
+            "readable there.",
+            revision);
+    call_fini(&call);
+    return exit;
+}

@@ -1,0 +1,81 @@
+#include <inttypes.h>
+
+#include "cli/revert/apply.h"
+
+static void describe(const struct plan *plan, bool is_one_transaction)
+{
+    if (plan->detached > 0)
+        say_warning("this takes %" PRIu64 " key%s from a lease; the holder of a lock is not told",
+                    plan->detached, human_plural(plan->detached));
+    say("Back to revision %" PRIu64 ": %" PRIu64 " to create, %" PRIu64 " to change, %" PRIu64
+        " to delete.",
+        plan->past, plan->counts[PLAN_CREATE], plan->counts[PLAN_CHANGE],
+        plan->counts[PLAN_DELETE]);
+    if (!is_one_transaction)
+        say("That is too much for one transaction, so readers see the steps in between.");
+}
+
+static int carry_out(struct ctl *ctl, const struct plan *plan, bool is_one_transaction)
+{
+    struct applied done;
+    int exit = apply_plan(ctl, plan, is_one_transaction, &done);
+
+    if (done.keys > 0)
+        say("Reverted %" PRIu64 " key%s in %" PRIu64 " transaction%s, at revision %" PRIu64
+            ". Before that the revision was %" PRIu64 ".",
+            done.keys, human_plural(done.keys), done.transactions, human_plural(done.transactions),
+            done.revision, plan->present);
+    if (exit != CTL_OK && done.keys > 0)
+        say("For the rest, run the command again with --revision %" PRIu64 ".", plan->past);
+    if (exit != CTL_OK || done.missed == 0)
+        return exit;
+    return say_error(CTL_CONDITION,
+                     "concurrent changes have kept %" PRIu64 " key%s from being reverted; look at "
+                     "them, and run the command again with --revision %" PRIu64,
+                     done.missed, human_plural(done.missed), plan->past);
+}
+
+static int follow(struct ctl *ctl, const struct plan *plan)
+{
+    uint64_t skipped = plan->counts[PLAN_SKIP];
+    bool is_one_transaction;
+    int exit;
+
+    if (skipped > 0)
+        say_warning("skipping %" PRIu64
+                    " key%s whose lease cannot be used; \"dkvctl get --revision "
+                    "%" PRIu64 "\" has the value%s",
+                    skipped, human_plural(skipped), plan->past, human_plural(skipped));
+    if (plan_size(plan) == 0 && skipped > 0)
+        return say_error(CTL_NOT_FOUND, "no key can be reverted");
+    if (plan_size(plan) == 0) {
+        say("Nothing differs from revision %" PRIu64 ".%s", plan->past,
+            ctl->args.has[FLAG_PREFIX] ? "" : " For all keys that begin so, add --prefix.");
+        return CTL_OK;
+    }
+    is_one_transaction = apply_fits_one_transaction(ctl, plan);
+    describe(plan, is_one_transaction);
+    if (ctl->args.has[FLAG_PLAN_ONLY])
+        return CTL_OK;
+    exit = confirm(ctl->args.has[FLAG_YES], "Keys that change meanwhile stay as they are.");
+    return exit == CTL_OK ? carry_out(ctl, plan, is_one_transaction) : exit;
+}
+
+int run_revert(struct ctl *ctl)
+{
+    struct plan plan;
+    int exit = ctl->args.has[FLAG_PREFIX] ? CTL_OK : ctl_check_name(ctl, "key");
+
+    /* An unset variable in a script must not revert everything, even with --yes. */
+    if (exit == CTL_OK && ctl_operand(ctl, 0).len == 0 && !ctl->args.has[FLAG_ALL])
+        exit = say_error(CTL_USAGE, "the prefix is empty; add --all to revert every key");
+    if (exit == CTL_OK)
+        exit = ctl_require_moment(ctl);
+    if (exit != CTL_OK)
+        return exit;
+    exit = plan_make(ctl, &plan);
+    if (exit == CTL_OK)
+        exit = follow(ctl, &plan);
+    plan_fini(&plan);
+    return exit;
+}

@@ -1,0 +1,218 @@
+#include "cli/revert/apply.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "cli/import/spool.h"
+#include "cli/term/escape.h"
+#include "kv/txn.h"
+
+/* A cluster with the default limits takes such a batch. */
+enum { BATCH_STEPS = 128, BATCH_BYTES = 2 << 20, BODY_BYTES_MAX = 8 << 20 };
+
+struct applier {
+    struct ctl *ctl;
+    struct applied *result;
+    struct spool_record *steps; /* those that are read and not done */
+    size_t count, bytes;
+    size_t width; /* how many of them the next transaction may take */
+    struct call call;
+    struct buf body;
+};
+
+/* --- requests --- */
+
+static void add_condition(struct buf *to, struct dkv_slice key, uint64_t revision, bool is_first)
+{
+    buf_add_text(to, is_first ? "{\"if\":[{\"key_b64\":\"" : ",{\"key_b64\":\"");
+    text_add_base64(to, key.data, key.len);
+    buf_addf(to, "\",\"revision\":%" PRIu64 "}", revision);
+}
+
+static int post(struct applier *a, enum repeat repeat)
+{
+    a->call.method = "POST";
+    a->call.repeat = repeat;
+    a->call.body = slice_of_buf(&a->body);
+    call_path(&a->call, "/txn", slice_of_text(""));
+    return client_try(&a->ctl->client, &a->call);
+}
+
+static void begin_body(struct applier *a, size_t count)
+{
+    dkv_assert(count > 0 && count <= a->count);
+    buf_reset(&a->body);
+    for (size_t i = 0; i < count; i++)
+        add_condition(&a->body, slice_of_buf(&a->steps[i].key), a->steps[i].line, i == 0);
+}
+
+static int test_steps(struct applier *a, size_t count)
+{
+    begin_body(a, count);
+    buf_add_text(&a->body, "]}");
+    return post(a, REPEAT_ALWAYS);
+}
+
+static int write_steps(struct applier *a, size_t count)
+{
+    begin_body(a, count);
+    for (size_t i = 0; i < count; i++) {
+        buf_add_text(&a->body, i == 0 ? "],\"then\":[" : ",");
+        buf_add(&a->body, a->steps[i].value.data, a->steps[i].value.len);
+    }
+    buf_add_text(&a->body, "]}");
+    return post(a, REPEAT_WITH_KEY);
+}
+
+/* The limits are settings of the cluster, so a read of the same shape and length finds out. */
+bool apply_fits_one_transaction(struct ctl *ctl, const struct plan *plan)
+{
+    struct dkv_slice key = ctl_operand(ctl, 0).len > 0 ? ctl_operand(ctl, 0) : slice_of_text("a");
+    struct applier a = {.ctl = ctl};
+    bool fits;
+
+    if (plan_size(plan) <= 1)
+        return true;
+    if (plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX)
+        return false;
+    for (uint64_t i = 0; i < plan_size(plan); i++)
+        add_condition(&a.body, key, 0, i == 0);
+    buf_add_text(&a.body, "]}");
+    while (a.body.len < plan->bytes)
+        buf_add_u8(&a.body, ' ');
+    fits = post(&a, REPEAT_ALWAYS) == CTL_OK;
+    call_fini(&a.call);
+    buf_fini(&a.body);
+    return fits;
+}
+
+/* --- a batch --- */
+
+static void remove_steps(struct applier *a, size_t first, size_t count)
+{
+    dkv_assert(first + count <= a->count);
+    for (size_t i = first; i < first + count; i++)
+        spool_record_fini(&a->steps[i]);
+    a->count -= count;
+    memmove(a->steps + first, a->steps + first + count, (a->count - first) * sizeof(*a->steps));
+}
+
+static void miss_step(struct applier *a, size_t index, const char *why)
+{
+    struct buf key = {0};
+
+    escape_line(&key, slice_of_buf(&a->steps[index].key));
+    say_warning("\"%s\" stays as it is, because %s meanwhile", text_of_buf(&key), why);
+    buf_fini(&key);
+    remove_steps(a, index, 1);
+    a->result->missed++;
+}
+
+/* A transaction does not say which condition has failed, so reads search for the first.  They find
+ * none if a key was created and deleted again. */
+static int miss_changed_key(struct applier *a, size_t count)
+{
+    size_t holding = 0, failing = count + 1;
+
+    while (failing - holding > 1) {
+        size_t middle = (holding + failing) / 2;
+
+        if (test_steps(a, middle) != CTL_OK)
+            return call_report(&a->call);
+        if (field_is_true(a->call.json, "succeeded"))
+            holding = middle;
+        else
+            failing = middle;
+    }
+    if (holding < count)
+        miss_step(a, holding, "it has changed");
+    return CTL_OK;
+}
+
+static int handle_refusal(struct applier *a, size_t count)
+{
+    bool lacks_lease = call_failed_with(&a->call, "lease_not_found");
+    bool is_too_large = call_failed_with(&a->call, "too_many_operations") ||
+                        call_failed_with(&a->call, "body_too_large") ||
+                        call_failed_with(&a->call, "too_many_changes");
+
+    if (count > 1 && (lacks_lease || is_too_large)) {
+        a->width = count / 2;
+        return CTL_OK;
+    }
+    if (!lacks_lease)
+        return call_report(&a->call);
+    miss_step(a, 0, "its lease has ended");
+    a->width = SIZE_MAX;
+    return CTL_OK;
+}
+
+static int attempt(struct applier *a)
+{
+    size_t count = a->count < a->width ? a->count : a->width;
+
+    if (write_steps(a, count) != CTL_OK)
+        return handle_refusal(a, count);
+    if (!field_is_true(a->call.json, "succeeded"))
+        return miss_changed_key(a, count);
+    a->result->keys += count;
+    a->result->transactions++;
+    a->result->revision = field_u64(a->call.json, "revision");
+    remove_steps(a, 0, count);
+    return CTL_OK;
+}
+
+static int flush(struct applier *a)
+{
+    int exit = CTL_OK;
+
+    a->width = SIZE_MAX;
+    a->bytes = 0;
+    while (a->count > 0 && exit == CTL_OK)
+        exit = attempt(a);
+    return exit;
+}
+
+static int read_step(struct applier *a, FILE *steps)
+{
+    struct spool_record *step = &a->steps[a->count++];
+
+    *step = (struct spool_record){0};
+    if (!spool_read(steps, step))
+        return say_error(CTL_FAILED, "cannot read the changes back from %s: %s", spool_directory(),
+                         strerror(errno));
+    a->bytes += plan_step_bytes(step->key.len, step->value.len);
+    return CTL_OK;
+}
+
+int apply_plan(struct ctl *ctl, const struct plan *plan, bool is_one_transaction,
+               struct applied *result_out)
+{
+    size_t steps_max = is_one_transaction ? (size_t)plan_size(plan) : BATCH_STEPS;
+    size_t bytes_max = is_one_transaction ? SIZE_MAX : BATCH_BYTES;
+    struct applier a = {.ctl = ctl, .result = result_out};
+    struct progress progress;
+    int exit = CTL_OK;
+
+    dkv_assert(steps_max > 0 && steps_max <= KV_CHANGE_KEYS_MAX);
+    *result_out = (struct applied){0};
+    a.steps = xcalloc(steps_max, sizeof(*a.steps));
+    progress_start(&progress, "Reverting", "keys", plan_size(plan));
+    for (uint64_t left = plan_size(plan); left > 0 && exit == CTL_OK; left--) {
+        exit = read_step(&a, plan->steps);
+        if (exit == CTL_OK && (left == 1 || a.count == steps_max || a.bytes >= bytes_max))
+            exit = flush(&a);
+        progress_update(&progress, result_out->keys);
+    }
+    (void)progress_finish(&progress);
+    remove_steps(&a, 0, a.count);
+    free(a.steps);
+    call_fini(&a.call);
+    buf_fini(&a.body);
+    return exit;
+}
