@@ -56,7 +56,8 @@ static bool is_due(const struct replica *r)
     /* In an outage the last segment waits, and a base would be outdated before its upload. */
     if (!w->is_chain_open)
         return w->segment.phase == SEGMENT_NONE;
-    if (r->is_stopping || w->failures > 0)
+    if (r->is_stopping || r->role != RAFT_LEADER ||
+        (w->failures > 0 && w->segment.phase != SEGMENT_NONE))
         return false;
     if (w->wants_base || (chain->log_bytes > chain->base.bytes &&
                           chain->log_bytes > (uint64_t)LOG_OBJECTS_MIN * host->object_bytes))

@@ -62,6 +62,7 @@ static void on_progress(struct replica *r, raft_id from, struct decoder *d)
     d->failed |= progress.index > RAFT_NUMBER_MAX;
     if (!decoder_string(d, error, sizeof(error)) || from != r->leader || writer__is_active(r))
         return;
+    a->writer.term = 0;
     a->heard_us = r->now_us;
     memcpy(a->leader_error, error, sizeof(error));
     if (is_known)

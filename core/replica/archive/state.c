@@ -10,7 +10,7 @@
 #include "replica/identity/identity.h"
 #include "replica/status/api.h"
 
-enum { TURN_US = 20 * 1000 };
+enum { TURN_US = 20 * 1000, DISK_US = 100 * 1000, FREE_SEGMENTS_MIN = 4 };
 #define SILENCE_US SECONDS(10)
 
 void archive__open(struct replica *r)
@@ -75,6 +75,19 @@ void archive__check(const struct replica *r)
     dkv_assert(a->flushes_count > 0 || list_is_empty(&a->flushes));
 }
 
+/* A long backlog is given up before it fills the disk, which would refuse writes. */
+static void watch_disk(struct replica *r)
+{
+    const struct replica_config *c = &r->config;
+    struct archive_state *a = r->archive;
+
+    if (r->now_us < a->disk_us || c->ops->free_disk_bytes == NULL)
+        return;
+    a->disk_us = r->now_us + DISK_US;
+    a->is_short_of_space = wal_bytes_after(r->wal, a->progress.index) > c->log_bytes_max &&
+                           c->ops->free_disk_bytes(c->ctx) < FREE_SEGMENTS_MIN * c->segment_bytes;
+}
+
 void archive__turn(struct replica *r)
 {
     struct archive_state *a = r->archive;
@@ -84,6 +97,7 @@ void archive__turn(struct replica *r)
     if (r->now_us < a->turn_us && !r->is_stopping)
         return;
     a->turn_us = r->now_us + TURN_US;
+    watch_disk(r);
     archive__found(r);
     writer__turn(r);
     flush__turn(r);
@@ -141,7 +155,7 @@ raft_index archive__harmless_cut(const struct replica *r)
     const struct archive_writer *w = &r->archive->writer;
     raft_index cut = r->archive->progress.index;
 
-    if (r->config.archive.store == NULL || replica__is_full(r))
+    if (r->config.archive.store == NULL || replica__is_full(r) || r->archive->is_short_of_space)
         return UINT64_MAX;
     if (!w->is_chain_open && w->base.phase == BASE_UPLOADING)
         cut = w->base.done.index;
@@ -150,17 +164,26 @@ raft_index archive__harmless_cut(const struct replica *r)
 
 /* --- the view --- */
 
+static const char *follower_error(const struct replica *r)
+{
+    const struct archive_state *a = r->archive;
+
+    if (r->leader == 0 || r->now_us <= r->leader_since_us + SILENCE_US)
+        return a->leader_error;
+    if (r->now_us > a->heard_us + SILENCE_US)
+        return "the leader does not archive; give all nodes the same [archive]";
+    if (r->config.archive.restore != ARCHIVE_RESTORE_NO && identity__awaits_restore(r) &&
+        r->state.index == r->commit_index && !identity__has_backup(r, r->leader))
+        return "the leader lacks archive.restore; give all nodes the same [archive]";
+    return a->leader_error;
+}
+
 const char *archive__error(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
-    if (r->role != RAFT_LEADER) {
-        bool is_silent = r->leader != 0 && r->now_us > a->heard_us + SILENCE_US &&
-                         r->now_us > r->leader_since_us + SILENCE_US;
-
-        return is_silent ? "the leader does not archive; give all nodes the same [archive]"
-                         : a->leader_error;
-    }
+    if (r->role != RAFT_LEADER && !writer__is_active(r))
+        return follower_error(r);
     if (identity__awaits_restore(r))
         return a->founding.error;
     if (replica_is_fenced(r))

@@ -146,6 +146,8 @@ struct archive_founding {
 struct archive_state {
     atomic_bool is_cancelled;
     uint64_t turn_us; /* when the room has its next turn */
+    uint64_t disk_us; /* when the free space is looked at next */
+    bool is_short_of_space;
     struct archive_progress progress;
     struct archive_stamps stamps;
     struct list flushes; /* that have passed their barrier */

@@ -12,17 +12,25 @@
 
 enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5 };
 
+/* A leader that has lost its quorum may have no successor, so it uploads the rest of its log. */
+static bool has_duty(const struct replica *r)
+{
+    const struct archive_writer *w = &r->archive->writer;
+
+    return r->role == RAFT_LEADER || (r->leader == 0 && w->term != 0 && w->is_chain_open);
+}
+
 /* A stopping leader goes on after its handover, because its successor may be stopping too. */
 bool writer__is_active(const struct replica *r)
 {
-    return (r->role == RAFT_LEADER || r->archive->writer.stop_index != 0) &&
+    return (has_duty(r) || r->archive->writer.stop_index != 0) &&
            cluster_identity_is_set(replica_identity(r)) && !replica_is_fenced(r) &&
            !replica__cannot_judge(r) && !backup__awaits_restore(r);
 }
 
 void archive__stop(struct replica *r)
 {
-    if (r->role == RAFT_LEADER)
+    if (has_duty(r))
         r->archive->writer.stop_index = r->commit_index;
 }
 

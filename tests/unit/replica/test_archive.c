@@ -268,6 +268,42 @@ static void test_a_stopping_leader_flushes(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 2);
 }
 
+static void test_a_leader_without_a_quorum_uploads_the_rest(void **state)
+{
+    uint32_t leader;
+
+    (void)state;
+    new_cluster();
+    (void)write_keys(2);
+    leader = replicas_leader(all);
+    for (uint32_t i = 1; i < NODES; i++)
+        replicas_kill(all, (leader + i) % NODES);
+    replicas_run(all, INTERVAL_US + T_US);
+    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 2);
+}
+
+enum { DISK_BYTES = 3 << 20 };
+
+static uint64_t free_disk_bytes(void *host)
+{
+    return DISK_BYTES - fs_mem_used(((const struct host *)host)->fs);
+}
+
+static void test_the_backlog_does_not_fill_the_disk(void **state)
+{
+    (void)state;
+    new_cluster();
+    set_bucket_status(DKV_EUNAVAIL);
+    all->ops.free_disk_bytes = free_disk_bytes;
+    for (uint32_t n = 0; n < NODES; n++)
+        fs_mem_set_capacity(all->nodes[n].fs, DISK_BYTES);
+    (void)write_keys(700);
+    set_bucket_status(DKV_OK);
+    (void)write_and_flush(1);
+    assert_int_equal(leader_view().gaps, 1);
+    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 701);
+}
+
 static void test_ticks_are_uploaded_every_ten_minutes(void **state)
 {
     struct kv_txn_op grant = {.kind = KV_TXN_GRANT, .lease = 1, .ttl_ms = 3600000};
@@ -306,6 +342,8 @@ int main(void)
         TEST(test_retention_keeps_its_period_and_other_timelines),
         TEST(test_nothing_is_deleted_before_a_base_was_read_back),
         TEST(test_a_stopping_leader_flushes),
+        TEST(test_a_leader_without_a_quorum_uploads_the_rest),
+        TEST(test_the_backlog_does_not_fill_the_disk),
         TEST(test_ticks_are_uploaded_every_ten_minutes),
     };
 
