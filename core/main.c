@@ -11,6 +11,7 @@
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
 #include "tools/archive_check.h"
+#include "tools/archive_read.h"
 #include "tools/check_config.h"
 #include "tools/check_recovery.h"
 #include "node/core_dumps.h"
@@ -119,7 +120,12 @@ static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
         fputs("dkvd: archive.url is not set\n", stderr);
         return EXIT_CODE_CONFIG;
     }
-    return cmdline->action == CMDLINE_ARCHIVE_CHECK ? archive_check_main(conf) : EXIT_CODE_USAGE;
+    if (cmdline->action == CMDLINE_ARCHIVE_CHECK)
+        return archive_check_main(conf);
+    if (cmdline->action == CMDLINE_ARCHIVE_LIST)
+        return archive_list_main(conf, cmdline->timeline);
+    return archive_extract_main(conf, cmdline->argument, cmdline->revision, cmdline->time,
+                                cmdline->timeline);
 }
 
 /* The tools also run where the node's certificates and data are gone, so only the archive is checked. */

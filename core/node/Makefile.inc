@@ -7,6 +7,7 @@ libdkvcore_a_SOURCES += \
     core/node/archive_scratch.h core/node/archive_scratch.c \
     core/tools/check_config.h core/tools/check_config.c \
     core/tools/check_recovery.h core/tools/check_recovery.c \
+    core/tools/archive_read.h core/tools/archive_list.c core/tools/archive_extract.c \
     core/tools/archive_check.h core/tools/archive_check.c core/node/node_archive.c \
     core/node/core_dumps.h core/node/core_dumps.c \
     core/node/daemon_env.h core/node/daemon_env.c \

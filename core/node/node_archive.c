@@ -1,6 +1,7 @@
 /* The daemon's side of replica/archive/host.h. */
 #include "base/error.h"
 #include "bucket/bucket.h"
+#include "node/archive_scratch.h"
 #include "node/node_private.h"
 
 static const enum archive_restore RESTORE_MODES[] = {
@@ -24,6 +25,9 @@ int node__open_archive(struct node *n, struct dkv_error *err)
     status = bucket_open(n->conf, s->url, &n->archive.store, err);
     if (status == DKV_OK)
         status = bucket_open(n->conf, s->source_url, &n->archive.source, err);
+    if (status == DKV_OK && s->restore != SETTINGS_RESTORE_NO)
+        status = archive_scratch_new(n->conf, n->settings->node.data_dir, "restore/archive-scratch",
+                                     &n->archive.scratch, err);
     return status == DKV_OK ? DKV_OK : dkv_error_wrap(err, "archive");
 }
 
@@ -37,4 +41,5 @@ void node__close_archive(struct node *n)
 {
     bucket_close(&n->archive.store);
     bucket_close(&n->archive.source);
+    archive_scratch_free(&n->archive.scratch);
 }

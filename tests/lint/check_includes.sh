@@ -47,7 +47,7 @@ core/api/native base/ service/archive.h event2/buffer.h service/revisions.h serv
 core/node    base/ bucket/bucket.h admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/tools   base/ bucket/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ access/timestamp.h node/archive_scratch.h replica/archive/catalogue.h bucket/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/main.c  tools/ bucket/bucket.h base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE

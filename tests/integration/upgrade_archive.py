@@ -1,0 +1,93 @@
+"""A sample has two encrypted timelines.  The second continues the first, and deletes a key."""
+import os
+import re
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+from buckets import Archive, expect, flush, new_directory, run
+from nodes import SRCDIR, Cluster, Tap, equal, tests_of
+
+ONCE = {"Idempotency-Key": "once"}
+
+
+def found(archive, restore, count=1):
+    return Cluster(count, conf=archive.conf(restore=restore) + "[raft]\nelection_timeout = 1s\n")
+
+
+def make(path):
+    def anonymous(member):
+        member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
+        return member
+
+    archive = Archive()
+    with found(archive, "no") as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        node.put("deleted", "old")
+        node.put("leased", "held", "?ttl=24h")
+        node.stop()
+    with found(archive, "required") as cluster:
+        node = cluster.nodes[0]
+        equal(node.ask("PUT", "/kv/plain", "new", ONCE).status, 201)
+        equal(node.ask("DELETE", "/kv/deleted").status, 204)
+        node.stop()
+    with tarfile.open(path, "w:xz") as sample:
+        sample.add(archive.directory, ".", filter=anonymous)
+
+
+def unpack(sample):
+    archive = Archive()
+    expect(run("tar", "-C", archive.directory, "--no-same-owner", "-xJf", sample), 0)
+    return archive
+
+
+def test_the_listed_revisions_and_times_are_extracted(sample):
+    archive, file = unpack(sample), new_directory() / "backup"
+    listing = expect(archive.dkvd("--archive-list"), 0, "(latest)")
+    parent = re.search(r"continues (\w+)", listing)[1]
+    old, new = re.findall(r"revisions (\d+) to (\d+), (\S+) to (\S+)", listing)
+    for flags, result in (([], f"revision {new[1]}, 2 keys"),
+                          (["--revision", str(int(new[1]) - 1)], ", 3 keys"),
+                          (["--revision", old[0]], ", 0 keys"),
+                          (["--time", old[3]], f"revision {old[1]}, 2 keys"),
+                          (["--timeline", parent], f"revision {old[1]}, 2 keys")):
+        expect(archive.dkvd("--archive-extract", file, *flags), 0, "loading the base", result)
+    before = file.read_bytes()
+    for flags, code, error in ((["--revision", new[1] + "0"], 65, "the last good revision is " + new[1]),
+                               (["--time", "2001-01-01T00:00:00Z"], 65, "does not reach back"),
+                               (["--timeline", "0" * 32], 65, "no timeline"),
+                               (["--revision", "-1"], 64, "--revision"),
+                               (["--time", "noon"], 64, "--time")):
+        expect(archive.dkvd("--archive-extract", file, *flags), code, error)
+    equal((os.listdir(file.parent), file.read_bytes()), ([file.name], before))
+
+
+def test_clusters_continue_it_also_after_recover_alone(sample):
+    archive = unpack(sample)
+    with found(archive, "required", 2) as cluster:
+        node = cluster.nodes[0]
+        equal([node.get(key) for key in ("deleted", "leased", "plain")], [None, b"held", b"new"])
+        equal(node.ask_settled("PUT", "/kv/plain", "new", ONCE).headers["dkv-replayed"], "true")
+        for member in cluster.nodes:
+            member.stop()
+        subprocess.run([os.environ["TEST_DKVD"], "--recover-alone", node.path], input=b"yes\n", check=True,
+                       capture_output=True)
+        cluster.nodes = [node]
+        cluster.start()
+        node.put("alone", "yes")
+        flush(node)
+    with found(archive, "required") as cluster:
+        equal(cluster.nodes[0].get("alone"), b"yes")
+
+
+if sys.argv[1:2] == ["make"]:
+    make(sys.argv[2])
+else:
+    tap = Tap()
+    for path in sorted(Path(SRCDIR, "tests/integration").glob("archive_*.tar.xz")):
+        for test in tests_of(globals()):
+            tap.run(test, path, name=f"{test.__name__}: {path.name}")
+    assert tap.count > 0, "there is no sample"
+    tap.finish()
