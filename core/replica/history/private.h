@@ -15,6 +15,7 @@ struct history {
     _Atomic uint64_t reset_floor, retain_ms;
     _Atomic uint64_t appended_bytes; /* since the start, as the window counts them */
     atomic_bool awaits_files;
+    _Atomic unsigned open_files;          /* of all readers */
     _Atomic uint64_t current_ms, late_ms; /* of history_note_current */
 
     /* The rest is under the lock, as is config.max_bytes. */

@@ -9,6 +9,8 @@
 
 /* Most blocks end a little after HISTORY_BLOCK_BYTES. */
 enum { BLOCK_READ_BYTES = HISTORY_BLOCK_BYTES + 512 };
+/* Beyond one for each reader.  More could take the descriptors that are reserved for the log. */
+enum { OPEN_FILES_MAX = 32 };
 
 struct history_directory {
     struct history_table pages, landmarks;
@@ -64,8 +66,11 @@ struct history_reader *history_reader_new(struct history *history, struct fs *fs
     return reader;
 }
 
-static void close_file(struct open_file *open)
+static void close_file(struct history_reader *r, struct open_file *open)
 {
+    if (open->file == NULL)
+        return;
+    atomic_fetch_sub(&r->history->open_files, 1);
     if (open->handle != NULL)
         (void)open->handle->fs->ops->close(open->handle);
     history__file_unref(open->file);
@@ -82,7 +87,7 @@ static void forget_block(struct cached_block *cached)
 void history_reader_rest(struct history_reader *reader)
 {
     for (size_t i = 0; i < HISTORY_READER_FILES; i++)
-        close_file(&reader->open[i]);
+        close_file(reader, &reader->open[i]);
 }
 
 void history_reader_free(struct history_reader **reader)
@@ -108,19 +113,31 @@ static int fail(struct history_file *file, int status)
     return HISTORY_EFETCHING;
 }
 
+/* The file's own slot, or a free one, or the one that was used least recently. */
+static struct open_file *choose_slot(struct history_reader *r, const struct history_file *file)
+{
+    bool may_open_more = atomic_load(&r->history->open_files) < OPEN_FILES_MAX;
+    struct open_file *slot = &r->open[0];
+
+    for (struct open_file *at = r->open; at < r->open + HISTORY_READER_FILES; at++) {
+        if (at->file == file)
+            return at;
+        if (at->used < slot->used && (at->file != NULL || may_open_more))
+            slot = at;
+    }
+    return slot;
+}
+
 static int open_file(struct history_reader *r, struct history_file *file,
                      struct fs_file **handle_out)
 {
-    struct open_file *open = &r->open[0];
+    struct open_file *open = choose_slot(r, file);
     char path[HISTORY_PATH_MAX];
     int status = DKV_OK;
 
-    for (size_t i = 1; i < HISTORY_READER_FILES && open->file != file; i++) {
-        if (r->open[i].file == file || r->open[i].used < open->used)
-            open = &r->open[i];
-    }
     if (open->file != file) {
-        close_file(open);
+        close_file(r, open);
+        atomic_fetch_add(&r->history->open_files, 1);
         open->file = history__file_ref(file);
         history_path(path, file->after, file->through);
         status = r->fs->ops->open(r->fs, path, FS_READ, &open->handle);
@@ -130,7 +147,7 @@ static int open_file(struct history_reader *r, struct history_file *file,
     }
     open->used = ++r->uses;
     if (status != DKV_OK)
-        close_file(open);
+        close_file(r, open);
     *handle_out = open->handle;
     return status;
 }

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 
 enum { ROW_HEADER = 18, DIGIT_BYTES = 7, KEY_GOES_ON = DIGIT_BYTES + 1, SHORT_RUN = 48 };
+enum { PREFETCH_ROWS = 16 };
 
 struct item {
     uint64_t digit; /* seven bytes of the key, and then how many it has of them, or KEY_GOES_ON */
@@ -45,6 +46,9 @@ struct history_row history_index_row(const struct history_index *index, size_t i
     const uint8_t *at;
 
     dkv_assert(i < index->count);
+    /* Sorted rows are scattered, and are read in order. */
+    if (i + PREFETCH_ROWS < index->count)
+        __builtin_prefetch(index->rows.data + items_of(index)[i + PREFETCH_ROWS].offset + 16);
     at = index->rows.data + items_of(index)[i].offset;
     return (struct history_row){{at + ROW_HEADER, get_u16(at + 16)}, get_u64(at), get_u64(at + 8)};
 }
