@@ -8,6 +8,8 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/alone.sh tests/integration/two_clusters.sh tests/integration/recovery_manual.sh
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
+dist_check_SCRIPTS += tests/integration/history_files.sh
+EXTRA_DIST += tests/integration/history_files.py tests/integration/data_history_1.tar.xz
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
 dist_check_SCRIPTS += tests/integration/locks.sh tests/integration/dkvctl_writes.sh

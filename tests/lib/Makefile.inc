@@ -10,6 +10,7 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/sim/model.c tests/sim/model.h tests/sim/model_check.c tests/sim/model_txn.c \
     tests/sim/archives.c tests/sim/archives.h tests/sim/bucket_mem.c tests/sim/bucket_mem.h \
     tests/sim/restore_clients.c tests/sim/txn_clients.c tests/sim/window.c \
+    tests/sim/undo_log.c tests/sim/undo_log.h \
     tests/sim/faults.c tests/sim/partitions.c tests/sim/losses.c tests/sim/members.c \
     tests/sim/endpoint.c tests/sim/endpoint.h \
     tests/sim/greeting.c tests/sim/clusters.c tests/sim/clusters.h tests/sim/histories.c \

@@ -44,6 +44,7 @@ run members 70 5
 run heavy 5 10
 run light 25 10
 run long 1780 60
+run history 10 2
 # shellcheck disable=SC2046
 set -- $(add_up all "$work"/*)
 row "$@"

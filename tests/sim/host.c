@@ -7,7 +7,7 @@
 #include "kv/command.h"
 #include "kv/machine/machine_private.h"
 #include "kv/files/snapshot.h"
-#include "replica/history/history.h"
+#include "replica/history/disk/disk.h"
 
 static void store_becomes(struct host *h, struct fake_store *store)
 {
@@ -39,6 +39,9 @@ void host_sync_storage(struct host *h)
 {
     if (h->is_in_memory)
         return; /* nothing is left of it anyway */
+    history_disk_sync(h->history_disk);
+    if (h->history_disk != NULL && fs_mem_is_off(h->fs))
+        return; /* The power failed before the commit. */
     fake_store_free(h->synced);
     h->synced = fake_store_copy(h->store);
 }
@@ -288,8 +291,20 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes)
 static void close_machine(struct host *h)
 {
     kv_machine_close(&h->machine);
+    history_disk_close(&h->history_disk);
     if (h->history != NULL)
         history_free(&h->history);
+}
+
+static void open_history_files(struct host *h, struct replica_config *c)
+{
+    const struct history_disk_config config = {
+        .history = h->history, .fs = h->fs, .owner = c->incarnation, .max_bytes = h->history_bytes};
+
+    if (h->history_bytes == 0)
+        return;
+    c->history = h->history;
+    c->history_disk = h->history_disk = history_disk_open(&config);
 }
 
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,
@@ -308,6 +323,7 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
     if (h->window_bytes != 0) {
         h->history = history_new(&(struct history_config){.max_bytes = h->window_bytes});
         history_hooks(h->history, &machine.history);
+        open_history_files(h, &c);
     }
     status = kv_machine_open(&h->store->base, NULL, &machine, &h->machine, err);
     dkv_assert(status == DKV_OK);

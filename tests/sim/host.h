@@ -39,6 +39,8 @@ struct host {
     struct fake_store *store;
     struct fake_store *synced; /* what a power cut leaves of storage that is not in memory */
     struct kv_machine *machine;
+    struct history_disk *history_disk; /* NULL if history_bytes is 0 */
+    uint64_t history_bytes;
     struct history *history; /* of the machine; NULL if window_bytes is 0 */
     size_t window_bytes;     /* from the next start on */
     struct replica *replica; /* NULL: not running */

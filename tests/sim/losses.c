@@ -9,6 +9,7 @@
 
 #include "raft/core.h"
 #include "replica/repair/api.h"
+#include "undo_log.h"
 #include "wal/internal.h"
 #include "world.h"
 
@@ -361,6 +362,8 @@ void losses_carry_out(struct node *n, enum plan_verb verb)
 {
     if (verb == PLAN_SAVE)
         save(n);
+    else if (verb == PLAN_ROT_HISTORY)
+        undo_log_rot(n);
     else if (verb == PLAN_ROT_ENTRY)
         rot_entries(n);
     else if (members_are_calm(n->world) && are_all_well(n->world, true) &&

@@ -75,6 +75,7 @@ static const struct profile profiles[] = {
     {"members", 0, 0, 0, 0, true, true, 0, false},
     {"long", 0, 0, 0, 0, true, true, 120000, false},
     {"archive", 0, 0, 0, 0, true, false, 0, false},
+    {"history", 0, 0, 0, 0, true, true, 0, false},
     {"clusters", 0, 0, 0, 0, true, false, 0, true},
 };
 
@@ -342,6 +343,19 @@ static void add_upgrades(struct rng *rng, struct plan *plan)
                                            .for_us = 1000 * between(rng, 50, 3000)});
 }
 
+static void add_history(struct rng *rng, struct plan *plan)
+{
+    plan->settings.txn_percent = 50;
+    plan->settings.history_bytes = (uint64_t)32768 << rng_below(rng, 4);
+    for (uint64_t left = plan->settings.seconds / 5; left > 0; left--) {
+        struct plan_item rot = {.at_us = rng_below(rng, plan->settings.seconds * 1000000),
+                                .verb = PLAN_ROT_HISTORY};
+
+        rot.node = (uint32_t)between(rng, 1, plan->settings.nodes);
+        plan_add(plan, &rot);
+    }
+}
+
 /* The first election, the proposal of the identity and its confirmation take milliseconds. */
 static void add_early_crashes(struct rng *rng, struct plan *plan, uint64_t at_us)
 {
@@ -452,6 +466,8 @@ bool plan_make(struct plan *plan_out, const char *name, uint64_t seed, uint64_t 
         make_clusters(&rng, plan_out);
         return true;
     }
+    if (strcmp(name, "history") == 0)
+        add_history(&rng, plan_out);
     /* TICK and EXPIRE add entries, so clients ask less often and a run costs the same. */
     if (plan_out->settings.txn_percent != 0)
         plan_out->settings.think_us += plan_out->settings.think_us / 2;

@@ -89,6 +89,8 @@ void model_check_node(struct node *n, const struct kv_state *state);
 void model_check_end(struct world *w); /* long after the last request */
 
 /* window.c */
+struct history_run;
+void window_check_run(struct node *n, const struct history_run *run, uint64_t after);
 void window_check(struct node *n, const struct kv_state *state); /* after a job of the storage */
 
 /* txn_clients.c */
@@ -98,6 +100,7 @@ struct txn_request {
     uint64_t seed;
     uint64_t lease, revision; /* that the client knows */
     bool is_renewal;
+    bool seldom_compacts; /* so that the files of the history grow old */
 };
 struct txn_request txn_choose(struct world *w);
 struct blob *txn_encode(const struct txn_request *request);

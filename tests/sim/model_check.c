@@ -1,6 +1,8 @@
 /* Compares the storage and the state of a node with the model. */
 #include "model.h"
 
+#include "undo_log.h"
+
 #define U(x) ((unsigned long long)(x))
 
 void model_check_key(struct node *n, const char *what, uint32_t key, uint64_t revision,
@@ -39,6 +41,7 @@ void model_check_node(struct node *n, const struct kv_state *state)
     struct kv_record record;
 
     window_check(n, state);
+    undo_log_check(n);
     if (state->index != ledger_applied(n->world))
         return;
     for (uint32_t key = 0; key < MODEL_KEYS; key++)

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "clusters.h"
 #include "endpoint.h"
+#include "undo_log.h"
 
 enum {
     LOOP_US = 40,            /* until a turn has seen all that came in */
@@ -302,6 +303,7 @@ void node_start(struct node *n)
     }
     endpoint_open(n);
     w->totals.starts++;
+    undo_log_check_start(n);
     n->turn_us = w->now_us;
     plan_lanes(n);
     net_node_changed(w, n->number);
@@ -312,6 +314,7 @@ void node_halt(struct node *n, enum node_end how, enum fs_mem_crash_mode mode, u
     static const char *const words[] = {"stops", "is killed", "loses power"};
 
     world_note(n->world, n->number, words[how], mode, 0);
+    undo_log_note_end(n, how);
     n->is_dying = how != END_STOP;
     finish_applied(n);
     if (how == END_STOP)
@@ -386,6 +389,7 @@ struct node *node_new(struct world *w, uint32_t number)
     n->host->owner = n;
     if (w->plan->settings.txn_percent != 0)
         n->host->window_bytes = (size_t)4096 << 2 * (number % 3);
+    n->host->history_bytes = w->plan->settings.history_bytes;
     host_plant_bug(n->host, (enum host_sabotage)w->plan->settings.bug);
     return n;
 }
@@ -398,5 +402,6 @@ void node_free(struct node *n)
     endpoint_free(n);
     host_fini(n->host);
     free(n->window);
+    free(n->undo_log);
     free(n);
 }

@@ -35,6 +35,9 @@ struct plan_settings {
     uint64_t tls;       /* the transport authenticates the names of nodes */
     uint64_t archive;   /* the leader uploads to a bucket that has faults of its own */
     uint64_t bug;       /* enum host_sabotage, which must be found */
+
+    uint64_t history_bytes; /* of the history's files on each node; 0: it has none */
+    uint64_t whole_history; /* in the end each node must have all that is not compacted */
 };
 
 /* What can happen, in groups that faults.c tells apart by their first and last. */
@@ -74,6 +77,7 @@ enum plan_verb {
     PLAN_ROT_ENTRY,     /* node: some of its entries rot, and it may be killed */
     PLAN_ROT,           /* node: it is killed, and a bit of its disk changes */
     PLAN_ROT_SNAPSHOTS, /* node: its storage is gone, and a bit of each snapshot changes */
+    PLAN_ROT_HISTORY,   /* node: a bit changes in a file of its history */
     PLAN_LOSE_STORE,    /* node: its storage and its snapshots are gone */
     PLAN_ADD,           /* a new node joins */
     PLAN_REMOVE,        /* node: leaves */

@@ -52,6 +52,8 @@ check "after two clusters have met, at most one acknowledges" \
     "$sim" --jobs "$jobs" --profile clusters --minutes 2 --seeds "1..$(((runs + 1) / 2))"
 check "each revision that is extracted from the archive equals the model's" \
     "$sim" --jobs "$jobs" --profile archive --minutes 2 --seeds "1..$(((runs + 9) / 10))"
+check "the files of the history answer as the model does" \
+    "$sim" --jobs "$jobs" --profile history --minutes 1 --seeds "1..$(((runs + 9) / 10))"
 check "I-17: a seed gives the same run each time" is_the_same_twice
 for bug in 1 2 3; do
     check "planted bug $bug is found" fails "$sim" --jobs "$jobs" --stop --minutes 2 --bug "$bug" --seeds 1..20

@@ -31,6 +31,7 @@ struct txn_request txn_choose(struct world *w)
     request.lease = choose_lease(w);
     request.revision = model_version_at(w, NEVER)->keys[world_chance(w, MODEL_KEYS)].revision;
     request.is_renewal = world_chance(w, 3) == 0;
+    request.seldom_compacts = w->plan->settings.history_bytes != 0;
     return request;
 }
 
@@ -216,7 +217,7 @@ struct blob *txn_encode(const struct txn_request *request)
 
     rng_init(&b.rng, request->seed);
     dice = below(&b, 20);
-    if (dice == 0)
+    if (dice == 0 && (!request->seldom_compacts || below(&b, 100) == 0))
         return kv_command_encode_compact(below(&b, 4) == 0 ? NEVER / 2 : request->revision + 1);
     if (dice <= 2) {
         struct kv_command write = any_plain_write(&b);

@@ -70,7 +70,7 @@ static void check_event(struct node *n, const struct kv_change *change, struct e
                     change->has_new ? &change->new_record : NULL);
 }
 
-static void check_run(struct node *n, const struct history_run *run, uint64_t after)
+void window_check_run(struct node *n, const struct history_run *run, uint64_t after)
 {
     uint64_t expected = changes_between(n->world, after, run->through);
     struct events seen = {0};
@@ -103,7 +103,7 @@ static void watch(struct node *n, const struct history_status *status)
     }
     if (run.through < c->watched || (!run.has_more && run.through < status->visible))
         world_fail(n->world, n->number, "L-6: a watch stops at revision %llu", U(run.through));
-    check_run(n, &run, c->watched);
+    window_check_run(n, &run, c->watched);
     c->watched = run.through;
     history_run_release(&run);
 }

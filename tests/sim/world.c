@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "clusters.h"
 #include "model.h"
+#include "undo_log.h"
 
 #define SETTLE_US ((uint64_t)30 * 1000 * 1000)
 
@@ -219,6 +220,7 @@ static void settle(struct world *w)
     greeting_check_end(w);
     model_check_end(w);
     archives_check_end(w);
+    undo_log_check_end(w);
     expect(w, w->totals.elections <= elections + 1, "leaders still change");
 }
 

@@ -103,6 +103,7 @@ struct node {
     bool has_rot;  /* its disk was damaged at some time */
     struct seen seen;
     struct window_clients *window; /* NULL until they first look */
+    struct undo_log *undo_log;
 };
 
 enum event_kind {
@@ -176,7 +177,7 @@ struct world {
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
-        uint64_t renewals, expired, replays, watched, past_reads, restores;
+        uint64_t renewals, expired, replays, watched, past_reads, file_reads, restores;
     } totals;
 };
 

@@ -186,6 +186,11 @@ check_PROGRAMS += tests/unit/replica/test_history
 tests_unit_replica_test_history_SOURCES = tests/unit/replica/test_history.c
 tests_unit_replica_test_history_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_history_disk
+tests_unit_replica_test_history_disk_SOURCES = tests/unit/replica/test_history_disk.c
+tests_unit_replica_test_history_disk_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_replica_test_history_disk_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_identity
 tests_unit_replica_test_identity_SOURCES = tests/unit/replica/test_identity.c $(replica_world)
 tests_unit_replica_test_identity_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim

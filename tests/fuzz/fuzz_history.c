@@ -1,0 +1,145 @@
+/* A history file with any edits.  If the first byte is odd, its checksums are then made right, so
+ * that the parsers see it.  It is read as a sealed file, and copied as an open or a peer's file is.
+ * Whatever a copy accepts can be read without an error. */
+#include "base/assert.h"
+#include "fs_mem.h"
+#include "kv/txn.h"
+#include "replica/history/disk/builder.h"
+#include "replica/history/private.h"
+#include "replica/history/reader.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum { CHANGES = 200, EDIT = 3 };
+
+static const struct history_head head = {.owner = 1};
+
+static struct fs *make_image(void)
+{
+    struct fs *fs = fs_mem_new();
+    struct history_builder *b;
+    struct history_file *file = NULL;
+
+    dkv_assert(fs->ops->mkdir(fs, HISTORY_DIR) == DKV_OK);
+    b = history_builder_new(fs, HISTORY_OPEN, 0, &head);
+    for (uint64_t i = 1; i <= CHANGES; i++) {
+        const struct kv_change change = {.revision = i,
+                                         .key = {&"a/long/key/with/parts"[i % 5], 1 + i % 16},
+                                         .has_old = i % 4 == 0,
+                                         .has_new = i % 8 != 0,
+                                         .old_record = {1, 1, 1, {"value", 5}, i % 3}};
+
+        history_builder_add(b, &change);
+        b->through = i;
+        if (i % 50 != 0)
+            continue;
+        history_builder_stamp(b, (struct history_stamp){i - 50, i, i, i + 1}, i);
+        dkv_assert(history_builder_sync(b) == DKV_OK);
+    }
+    dkv_assert(history_builder_seal(&b, &file) == DKV_OK);
+    history__file_unref(file);
+    return fs;
+}
+
+static void correct_checksums(uint8_t *bytes, size_t size)
+{
+    size_t len;
+
+    for (size_t at = 0; at + HISTORY_BLOCK_HEADER <= size; at += len) {
+        len = HISTORY_BLOCK_HEADER + (size_t)get_u32(bytes + at + 8);
+        if (len > size - at)
+            return;
+        history_block_finish(bytes + at, len, get_u32(bytes + at + 12), at);
+    }
+}
+
+/* These two return the number of changes that could be read. */
+static uint64_t read_by_key(struct history_reader *reader, struct history_file *file)
+{
+    struct history_cursor *cursor = history_cursor_new(reader, file);
+    struct history_entry entry;
+    struct kv_change change;
+    uint64_t count = 0;
+    int status = history_cursor_seek(cursor, (struct dkv_slice){0}, 0, &entry);
+
+    while (status == DKV_OK && count <= UINT16_MAX &&
+           history_reader_change(reader, file, entry.place, &change) == DKV_OK &&
+           kv_key_compare(change.key, entry.key) == 0) {
+        count++;
+        status = history_cursor_next(cursor, &entry);
+    }
+    for (entry.key.len = 0; history_cursor_seek(cursor, entry.key, UINT64_MAX, &entry) == DKV_OK;)
+        dkv_assert(entry.revision > file->after && entry.revision <= file->through);
+    history_cursor_free(&cursor);
+    return count;
+}
+
+static uint64_t read_by_revision(struct history_reader *reader, struct history_file *file)
+{
+    struct history_scan *scan = history_scan_new(reader, file, 0);
+    struct kv_change change;
+    uint64_t count = 0;
+
+    while (history_scan_next(scan, &change) == DKV_OK)
+        count++;
+    history_scan_free(&scan);
+    return count;
+}
+
+/* Takes the file, and says whether all of it could be read. */
+static bool read_file(struct fs *fs, struct history_file *file, bool is_forged)
+{
+    struct history *history = history_new(&(struct history_config){0});
+    struct history_reader *reader = history_reader_new(history, fs);
+    uint64_t by_key = read_by_key(reader, file), by_revision = read_by_revision(reader, file);
+    bool is_whole = by_key == file->changes && by_revision == file->changes;
+
+    dkv_assert(is_whole || is_forged || atomic_load(&file->is_damaged));
+    history_reader_free(&reader);
+    history_free(&history);
+    history__file_unref(file);
+    return is_whole;
+}
+
+static void copy_file(struct fs *fs, const char *path, bool is_forged)
+{
+    struct history_file *file = NULL;
+    struct history_builder *b;
+    struct history_head found;
+    uint64_t through;
+
+    if (history_survey(fs, path, &found, &through) != DKV_OK || through == found.after)
+        return;
+    b = history_builder_new(fs, HISTORY_COPY, 0, &found);
+    history_builder_copy(b, path, through);
+    dkv_assert(history_builder_seal(&b, &file) == DKV_OK);
+    dkv_assert(is_forged || file->changes == through);
+    dkv_assert(read_file(fs, file, false));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static struct fs *image;
+    bool is_forged = size > 0 && data[0] % 2 == 1;
+    char path[HISTORY_PATH_MAX];
+    struct history_file *file;
+    struct fs *fs;
+    uint8_t *bytes;
+    size_t len;
+
+    if (image == NULL)
+        image = make_image();
+    fs = fs_mem_crash(image, FS_MEM_KEEP_ALL, 1);
+    history_path(path, 0, CHANGES);
+    bytes = fs_mem_bytes(fs, path, &len);
+    /* Offsets count from the end, where the tables are. */
+    for (size_t i = 1; i + EDIT <= size; i += EDIT)
+        bytes[len - 1 - get_u16(data + i) % len] ^= data[i + 2];
+    if (is_forged)
+        correct_checksums(bytes, len);
+    if (history_file_load(fs, path, head.owner, &file) == DKV_OK)
+        (void)read_file(fs, file, is_forged);
+    copy_file(fs, path, is_forged);
+    fs->ops->free(fs);
+    return 0;
+}

@@ -1,0 +1,154 @@
+"""The files of the history on real nodes.  With --make-sample it writes the sample of their format."""
+import glob
+import os
+import signal
+import subprocess
+import sys
+
+from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+
+SMALL_WINDOW = "[history]\nmax_size = 64KiB\ndisk_size = 16MiB\n"
+SHORT_LOG = "[snapshot]\nlog_size = 16KiB\nkeep_size = 0\ncatch_up_size = 0\nchunk_size = 4KiB\n"
+SAMPLE = SRCDIR + "/tests/integration/data_history_1.tar.xz"
+
+
+def value(number):
+    return f"<{number}>".encode().ljust(2000, b".")
+
+
+def overwrite(node, numbers):
+    """Returns the value of the key by revision."""
+    return {int(node.ask_settled("PUT", "/kv/key", value(i)).headers["ETag"].strip('"')): value(i) for i in numbers}
+
+
+def read(node, revision):
+    return node.ask_settled("GET", f"/kv/key?revision={revision}")
+
+
+def check(node, past):
+    for revision, wanted in past.items():
+        equal(read(node, revision).body, wanted)
+
+
+def files(node):
+    return sorted(glob.glob(node.path + "/history/*"))
+
+
+def holds(path, text):
+    return subprocess.run(["grep", "-rqsF", text, path]).returncode != 1
+
+
+def flip(path):
+    with open(path, "r+b") as file:
+        file.seek(1000)
+        file.write(b"!")
+
+
+def kill_after_commit(storage, conf=""):
+    with Cluster(1, storage, conf + '[storage "lmdb"]\ncommit_interval = 1ms\n') as cluster:
+        node, = cluster.nodes
+        past = overwrite(node, range(20))
+        wait_for(lambda: holds(node.path + "/store", "<19>"), "a commit")
+        node.kill()
+        cluster.start()
+        check(node, past)
+
+
+def test_lmdb_commits_only_what_the_history_has():
+    kill_after_commit("lmdb")
+
+
+def test_so_it_does_under_a_decorator():
+    kill_after_commit("cache", '[storage "cache"]\nwraps = lmdb\n')
+
+
+def test_peers_supply_a_lagging_a_damaged_and_a_new_node():
+    with Cluster(3, "trie", SMALL_WINDOW + SHORT_LOG + "[cluster]\nauto_join = yes\n") as cluster:
+        leader, follower = cluster.leader(), cluster.follower()
+        past = overwrite(leader, range(20))
+        follower.kill()
+        # The log is compacted up to the second newest snapshot.
+        for first in (20, 35, 50):
+            past |= overwrite(leader, range(first, first + 15))
+            wait_for(lambda: leader.ask("GET", "/node").json()["snapshot_index"] > max(past) - 12, "a snapshot")
+        cluster.start()
+        check(follower, past)
+        assert holds(follower.path + ".log", "snapshot.installed")
+
+        flip(files(leader)[2])
+        check(leader, past)
+        wait_for(lambda: holds(leader.path + ".log", "history.damaged"))
+
+        new = cluster.start_joining()
+        wait_for(new.is_ready)
+        check(new, past)
+        for node in cluster.nodes:
+            node.stop()
+
+
+def test_without_a_peer_the_floor_rises_above_damage():
+    with Cluster(1, conf=SMALL_WINDOW) as cluster:
+        node, = cluster.nodes
+        past = overwrite(node, range(50))
+        path = files(node)[1]
+        after, through = map(int, os.path.basename(path).split("-"))
+        flip(path)
+        equal(read(node, after).status, 410)
+        equal(read(node, min(past)).status, 410)
+        check(node, {revision: past[revision] for revision in past if revision >= through})
+        wait_for(lambda: holds(node.path + ".log", "history.gap"))
+
+
+def test_a_compaction_purges_old_values():
+    with Cluster(1) as cluster:
+        node, = cluster.nodes
+        past = overwrite(node, range(4))
+        wait_for(lambda: holds(node.path + "/history", "<2>"))
+        equal(node.ask_settled("POST", f"/compact?revision={max(past)}").status, 200)
+        wait_for(lambda: not holds(node.path + "/history", "<1>"), "the purge")
+        wait_for(lambda: holds(node.path + "/history", "<2>"))
+
+
+def test_a_reload_sets_the_limits():
+    def reload(conf):
+        cluster.conf = "[history]\n" + conf
+        with open(node.path + ".conf", "w") as file:
+            file.write(cluster.configuration(node))
+        node.process.send_signal(signal.SIGHUP)
+
+    with Cluster(1) as cluster:
+        node, = cluster.nodes
+        past = overwrite(node, range(4))
+        wait_for(lambda: files(node))
+        reload("disk_size = 0")
+        wait_for(lambda: not files(node))
+        check(node, past)
+        reload("retain = 1s")
+        wait_for(lambda: read(node, min(past)).status == 410)
+        equal(read(node, max(past)).body, value(3))
+        node.stop()
+
+
+def test_files_of_format_1_open():
+    cluster = Cluster(1, "lmdb")
+    node, = cluster.nodes
+    subprocess.run(["tar", "-C", cluster.directory, "--no-same-owner", "-xJf", SAMPLE], check=True)
+    with cluster:
+        last = int(node.ask_settled("GET", "/kv/key").headers["ETag"].strip('"'))
+        check(node, {last - 19 + i: value(i) for i in range(20)})
+
+
+def make_sample():
+    with Cluster(1, "lmdb", SMALL_WINDOW) as cluster:
+        overwrite(cluster.nodes[0], range(20))
+        cluster.nodes[0].stop()
+        subprocess.run(["tar", "-C", cluster.directory, "--numeric-owner", "-ScJf", SAMPLE, "n1"], check=True)
+
+
+if sys.argv[1:] == ["--make-sample"]:
+    make_sample()
+else:
+    tap = Tap()
+    for test in tests_of(globals()):
+        tap.run(test)
+    tap.finish()

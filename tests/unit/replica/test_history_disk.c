@@ -1,0 +1,377 @@
+/* The files of the history on a disk in memory, fed as the machine feeds them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/blob.h"
+#include "base/rng.h"
+#include "fs_mem.h"
+#include "kv/machine/machine.h"
+#include "kv/txn.h"
+#include "replica/history/disk/disk.h"
+#include "replica/history/disk/index.h"
+#include "replica/history/reader.h"
+
+enum { WINDOW = 64 << 10, DISK = 1 << 20, VALUE = 1000, START_MS = 1000000 };
+
+static struct fs *fs;
+static struct history *history;
+static struct history_disk *disk;
+static struct kv_history_hooks hooks;
+static struct kv_state applied;
+static uint64_t now_ms, capacity, owner;
+
+static uint64_t wall_ms(void *ctx)
+{
+    (void)ctx;
+    return now_ms;
+}
+
+static uint64_t free_bytes(void *ctx)
+{
+    (void)ctx;
+    return capacity - fs_mem_used(fs);
+}
+
+static void load(uint64_t base, uint64_t index)
+{
+    applied = (struct kv_state){.base = base, .index = index};
+    hooks.close(hooks.ctx);
+    hooks.next_state(hooks.ctx, &applied);
+    hooks.reset(hooks.ctx, base + index, base + index);
+}
+
+static void start(uint64_t index)
+{
+    history = history_new(&(struct history_config){.max_bytes = WINDOW, .wall_ms = wall_ms});
+    history_hooks(history, &hooks);
+    disk = history_disk_open(&(struct history_disk_config){
+        .history = history, .fs = fs, .owner = owner, .max_bytes = DISK, .free_bytes = free_bytes});
+    load(0, index);
+}
+
+static void stop(void)
+{
+    history_disk_close(&disk);
+    history_free(&history);
+}
+
+static void cut_power(enum fs_mem_crash_mode mode)
+{
+    struct fs *left = fs_mem_crash(fs, mode, fs_mem_ops(fs));
+
+    stop();
+    fs->ops->free(fs);
+    fs = left;
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    now_ms = START_MS;
+    capacity = UINT32_MAX;
+    owner = 1;
+    fs = fs_mem_new();
+    start(0);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    stop();
+    assert_int_equal(fs_mem_open_files(fs), 0);
+    fs->ops->free(fs);
+    return 0;
+}
+
+/* Each revision overwrites the one key. */
+static void apply(void)
+{
+    static const char value[VALUE];
+    uint64_t revision = applied.base + ++applied.index;
+    const struct kv_record record = {1, 1, revision, {value, VALUE}, 0};
+    const struct kv_change change = {revision, {"k", 1}, true, true, record, record};
+    struct kv_changes_encoder encoder;
+
+    assert_true(kv_changes_begin(&encoder, &change, 1));
+    assert_true(kv_changes_encode(&encoder, &change, &(struct budget){0}));
+    hooks.append(hooks.ctx, encoder.blob);
+    blob_unref(encoder.blob);
+    hooks.next_state(hooks.ctx, &applied);
+    hooks.publish(hooks.ctx, revision);
+}
+
+/* One change a second, on a node that is current. */
+static void write_changes(unsigned count)
+{
+    while (count-- > 0) {
+        now_ms += 1000;
+        history_note_current(history, 0, 500);
+        apply();
+        if (history_disk_is_due(disk))
+            (void)history_disk_follow(disk, &(struct history_span){0});
+    }
+}
+
+static struct history_reach reach(void)
+{
+    struct history_reach found;
+
+    history_get_reach(history, &found);
+    return found;
+}
+
+static void assert_whole_after(uint64_t revision)
+{
+    struct history_reader *reader = history_reader_new(history, fs);
+    struct history_files files;
+    struct kv_change change;
+
+    assert_int_equal(history_files_get(history, revision, &files), DKV_OK);
+    for (size_t i = 0; i < files.count; i++) {
+        struct history_scan *scan = history_scan_new(reader, files.files[i], revision);
+
+        while (history_scan_next(scan, &change) == DKV_OK)
+            assert_int_equal(change.old_record.revision, ++revision);
+        history_scan_free(&scan);
+    }
+    assert_true(revision >= files.window_floor);
+    history_files_release(&files);
+    history_reader_free(&reader);
+}
+
+static void test_the_index_sorts_any_keys(void **state)
+{
+    struct history_index index = {0};
+    uint64_t sum = 0;
+    struct rng rng;
+
+    (void)state;
+    rng_init(&rng, 1);
+    for (uint64_t revision = 1; revision <= 5000; revision++) {
+        uint8_t key[30] = {0};
+
+        key[rng_below(&rng, sizeof(key))] = (uint8_t)(85 * (revision % 4));
+        history_index_add(
+            &index, &(struct history_row){{key, 1 + rng_below(&rng, sizeof(key))}, revision, 0});
+        sum += revision;
+    }
+    history_index_sort(&index);
+    for (size_t i = 1; i < index.count; i++) {
+        struct history_row a = history_index_row(&index, i - 1), b = history_index_row(&index, i);
+        int order = kv_key_compare(a.key, b.key);
+
+        assert_true(order < 0 || (order == 0 && a.revision < b.revision));
+        sum -= b.revision;
+    }
+    assert_int_equal(sum, history_index_row(&index, 0).revision);
+    history_index_fini(&index);
+}
+
+/* Returns the last revision that was synced before the power failed. */
+static uint64_t write_restart_and_compact(void)
+{
+    uint64_t synced = 0;
+
+    for (int round = 0; round < 5 && !fs_mem_is_off(fs); round++) {
+        write_changes(7);
+        history_disk_sync(disk);
+        if (!fs_mem_is_off(fs))
+            synced = applied.index;
+        if (round == 1) {
+            stop();
+            start(synced);
+        } else if (round == 3) {
+            hooks.compacted(hooks.ctx, 4);
+            history_disk_maintain(disk, false);
+        }
+    }
+    return synced;
+}
+
+static void test_what_was_synced_survives_a_power_cut_at_any_point(void **state)
+{
+    for (uint64_t run = 0, synced = 0; synced < 35; run++) {
+        fs_mem_power_off_at(fs, 1 + run / FS_MEM_CRASH_MODES);
+        synced = write_restart_and_compact();
+        cut_power(run % FS_MEM_CRASH_MODES);
+        start(synced);
+        assert_whole_after(3);
+        write_changes(40);
+        assert_whole_after(3);
+        teardown(state);
+        setup(state);
+    }
+}
+
+static void test_the_window_waits_for_the_writer(void **state)
+{
+    (void)state;
+    while (!history_awaits_files(history)) {
+        assert_true(applied.index < WINDOW / VALUE);
+        apply();
+    }
+    assert_whole_after(0);
+    write_changes(1);
+    assert_false(history_awaits_files(history));
+    assert_whole_after(0);
+}
+
+static void test_a_failed_write_is_repeated(void **state)
+{
+    (void)state;
+    write_changes(50);
+    fs_mem_fail_at(fs, 1, DKV_EIO);
+    history_disk_sync(disk);
+    assert_true(fs_mem_has_failed(fs));
+    history_disk_maintain(disk, false);
+    cut_power(FS_MEM_LOSE_ALL);
+    start(50);
+    assert_whole_after(0);
+}
+
+static void test_the_files_give_way_to_limit_and_disk(void **state)
+{
+    (void)state;
+    write_changes(1200);
+    assert_in_range(fs_mem_used(fs), DISK * 7 / 8, DISK);
+    assert_whole_after(reach().oldest);
+    assert_int_equal(history_files_check(history, reach().oldest - 1), HISTORY_ECOMPACTED);
+    capacity = DISK;
+    history_disk_maintain(disk, false);
+    assert_in_range(fs_mem_used(fs), DISK / 8, DISK / 4);
+    fs_mem_set_capacity(fs, fs_mem_used(fs));
+    write_changes(100);
+    assert_int_equal(fs_mem_used(fs), 0);
+    assert_false(history_awaits_files(history));
+    history_disk_maintain(disk, false);
+    write_changes(100);
+    assert_whole_after(1300);
+    history_disk_maintain(disk, true);
+    assert_int_equal(fs_mem_used(fs), 0);
+}
+
+static void test_old_changes_expire(void **state)
+{
+    (void)state;
+    write_changes(100);
+    history_set_retain_ms(history, 60000);
+    history_expire(history);
+    assert_in_range(reach().floor, 29, 40);
+    now_ms += 55000;
+    history_expire(history);
+    assert_int_equal(reach().floor, 95);
+    history_disk_maintain(disk, false);
+    assert_in_range(fs_mem_used(fs), 5 * VALUE, 20 * VALUE);
+    write_changes(100);
+    assert_whole_after(95);
+}
+
+static void test_a_gap_waits_until_it_is_given_up(void **state)
+{
+    struct history_span gap;
+
+    (void)state;
+    write_changes(50);
+    history_disk_sync(disk);
+    load(0, 80);
+    write_changes(50);
+    assert_true(history_disk_follow(disk, &gap));
+    assert_true(gap.after == 50 && gap.through == 80);
+    assert_int_equal(history_files_check(history, 10), HISTORY_EFETCHING);
+    history_disk_give_up(disk, &gap);
+    assert_int_equal(history_files_check(history, 79), HISTORY_ECOMPACTED);
+    assert_whole_after(80);
+}
+
+static void test_files_of_another_past_go(void **state)
+{
+    (void)state;
+    write_changes(50);
+    stop();
+    start(10);
+    history_disk_truncate(disk, 25);
+    cut_power(FS_MEM_LOSE_ALL);
+    start(25);
+    assert_whole_after(0);
+    load(0, 26);
+    assert_int_equal(reach().oldest, 26);
+
+    stop();
+    owner++;
+    start(0);
+    assert_int_equal(fs_mem_used(fs), 0);
+
+    write_changes(50);
+    load(1000, 51);
+    assert_int_equal(history_files_check(history, 49), HISTORY_ECOMPACTED);
+    history_disk_maintain(disk, false);
+    assert_int_equal(fs_mem_used(fs), 0);
+
+    write_changes(50);
+    history_disk_distrust(disk);
+    write_changes(50);
+    cut_power(FS_MEM_LOSE_ALL);
+    start(0);
+    assert_int_equal(reach().files, 0);
+}
+
+static void test_restarts_add_no_files(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 10; i++) {
+        write_changes(1);
+        stop();
+        start(applied.index);
+    }
+    assert_int_equal(reach().files, 1);
+    assert_whole_after(0);
+}
+
+static void test_a_replay_keeps_the_times_and_invents_none(void **state)
+{
+    struct history_reader *reader;
+    struct history_stamp stamp;
+
+    (void)state;
+    write_changes(50);
+    stop();
+    now_ms += 3600000;
+    start(40);
+    while (applied.index < 55)
+        apply();
+    reader = history_reader_new(history, fs);
+    assert_int_equal(history_stamp_of(reader, 45, &stamp), DKV_OK);
+    assert_int_equal(stamp.until_ms, START_MS + 45000);
+    assert_int_equal(history_stamp_at(reader, START_MS + 7500, &stamp), DKV_OK);
+    assert_true(stamp.after == 7 && stamp.from_ms == START_MS + 8000);
+    assert_int_equal(history_stamp_at(reader, now_ms - 60000, &stamp), DKV_OK);
+    assert_true(stamp.after == 50 && stamp.through == 55 && stamp.from_ms == 0);
+    assert_int_equal(history_stamp_at(reader, now_ms, &stamp), DKV_ENOENT);
+    assert_int_equal(history_stamp_at(reader, START_MS, &stamp), HISTORY_ECOMPACTED);
+    history_reader_free(&reader);
+}
+
+#define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_index_sorts_any_keys),
+        WITH(test_what_was_synced_survives_a_power_cut_at_any_point),
+        WITH(test_the_window_waits_for_the_writer),
+        WITH(test_a_failed_write_is_repeated),
+        WITH(test_the_files_give_way_to_limit_and_disk),
+        WITH(test_old_changes_expire),
+        WITH(test_a_gap_waits_until_it_is_given_up),
+        WITH(test_files_of_another_past_go),
+        WITH(test_restarts_add_no_files),
+        WITH(test_a_replay_keeps_the_times_and_invents_none),
+    };
+
+    return cmocka_run_group_tests_name("replica/history_disk", tests, NULL, NULL);
+}
