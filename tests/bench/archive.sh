@@ -179,8 +179,8 @@ figure_idle() {
         curl -fsS -o /dev/null -X POST "http://${http[1]}/leases/$lease/renew" || trouble "a renewal"
         nap 2
     done
-    record 'requests of an idle cluster with a lease, a day' dkv $((($(count_requests) - before) * 86400 / idle)) 'dkv <= 399'
-    footnote "The requests of a day are extrapolated from $idle s, without a base. Retention later adds a delete for each."
+    record 'requests of an idle cluster with a lease, a day' dkv $((($(count_requests) - before) * 2 * 86400 / idle)) 'dkv <= 399'
+    footnote "The requests of a day are extrapolated from $idle s, without a base, and doubled for the deletes of retention."
     cluster_remove
 }
 

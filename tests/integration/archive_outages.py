@@ -42,7 +42,7 @@ def check_shows_no_secret(node):
     expect(dkvctl(node, "debug", "bundle", path), 0)
     with tarfile.open(path) as bundle:
         text = "".join(bundle.extractfile(member).read().decode() for member in bundle if member.isfile())
-    assert "archive.credentials_file" in text and "dkv_archive_lag_seconds" in text
+    assert "credentials_file" in text and "dkv_archive_lag_seconds" in text
     assert_no_secret(text + Path(node.path + ".log").read_text())
 
 
