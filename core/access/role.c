@@ -91,11 +91,11 @@ static struct kv_range range_of(const struct access_permission *permission)
 
 static void add_range(struct access_ranges *ranges, struct kv_range range)
 {
-    struct kv_range *last = ranges->count == 0 ? NULL : &ranges->items[ranges->count - 1];
+    struct kv_range *last = &ranges->items[ranges->count == 0 ? 0 : ranges->count - 1];
 
-    if (last != NULL && last->end.len == 0)
+    if (ranges->count > 0 && last->end.len == 0)
         return;
-    if (last == NULL || kv_key_compare(last->end, range.key) < 0)
+    if (ranges->count == 0 || kv_key_compare(last->end, range.key) < 0)
         ranges->items[ranges->count++] = range;
     else if (range.end.len == 0 || kv_key_compare(last->end, range.end) < 0)
         last->end = range.end;

@@ -56,8 +56,9 @@ def figure_token(cluster, root, token, options):
                 root.must("auth/enable" if shown else "auth/disable")
                 rates[shown].append(measure(load, shown, options.seconds))
         ratios = [one / other for one, other in zip(rates[token], rates[None])]
-        print(f"| {name} with a user's token | {statistics.median(rates[token]):.0f}/s; {statistics.median(ratios):.2f} "
-              f"({min(ratios):.2f} to {max(ratios):.2f}) of the rate without |", flush=True)
+        print(f"| {name} with a user's token | {statistics.median(rates[token]):.0f}/s; "
+              f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f}) of the rate without |",
+              flush=True)
 
 
 def figure_flood(cluster, root, token, options):
@@ -91,9 +92,10 @@ def main():
         cluster.token = root.token
         root.add_user("app", ("READWRITE", b"app/", b"app0"),
                       *(("READWRITE", b"other/%d" % i) for i in range(options.permissions - 1)))
+        token = root.login("app").token
         print("| figure | result |\n|---|---|")
         for name in [options.only] if options.only else figures:
-            figures[name](cluster, root, root.login("app").token, options)
+            figures[name](cluster, root, token, options)
 
 
 main()

@@ -27,6 +27,7 @@ LATER_FIELDS = [
     ("StatusResponse", "dbSizeQuota", 12, "int64"),
     ("AuthStatusResponse", "header", 1, "ResponseHeader"),
     ("AuthStatusResponse", "enabled", 2, "bool"),
+    ("AuthStatusResponse", "authRevision", 3, "uint64"),
     ("HealthCheckRequest", "service", 1, "string"),
     ("HealthCheckResponse", "status", 1, "int32"),
 ]

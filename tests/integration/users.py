@@ -78,6 +78,8 @@ def test_errors_ranges_and_leases_are_those_of_etcd():
         root.must("auth/user/grant", user="a", role=long)
         for path, fields in uses:
             a.must(path, **fields)
+        a.must("lock/unlock", key=a.must("lock/lock", name=b"b")["key"])
+        equal(a.call("lock/lock", name=b"f")[1], DENIED[1])
         cluster.nodes[0].stop()
 
 
@@ -116,7 +118,8 @@ def test_changes_hold_on_all_nodes_and_across_a_restart():
         equal([connection.getresponse().status for connection in early], [200, 400])
         cluster.gateway(2).login("app", "new")
         root.must("auth/disable")
-        wait_for(lambda: all(node.get("k") == b"" and not os.path.exists(node.path + "/AUTH") for node in cluster.nodes))
+        for node in cluster.nodes:
+            wait_for(lambda: node.get("k") == b"" and not os.path.exists(node.path + "/AUTH"))
 
 
 def test_dkvctl_manages_users_and_recovers_a_lost_root_password():

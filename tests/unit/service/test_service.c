@@ -299,8 +299,7 @@ static void assert_ended(int status, const char *seen)
 static void test_authentication(void **state)
 {
     const struct service_credentials none = {.certificate = ""};
-    struct service_credentials certificate = {.kind = CREDENTIALS_CERTIFICATE,
-                                              .certificate = "web.example"};
+    struct service_credentials certificate = {CREDENTIALS_CERTIFICATE, {0}, "web.example", NULL};
 
     (void)state;
     assert_int_equal(admit(SECRET, NEEDS_TOKEN), DKV_OK);
