@@ -7,6 +7,7 @@ import contextlib
 import gzip
 import json
 import os
+import ssl
 import subprocess
 import sys
 import threading
@@ -275,6 +276,38 @@ def node_warns_of_etcds_variables(node, _):
     assert "client_certs" in said and "hidden" not in said, said
 
 
+def a_full_node_hands_locks_over():
+    conf = '[storage "lmdb"]\nmap_size = 4MiB\noverlay_max = 4MiB\ncommit_bytes = 1MiB\n[cluster]\nvalue_max = 1MiB'
+    with EtcdCluster(1, "lmdb", conf) as cluster:
+        client, numbers = Grpc(cluster.nodes[0].etcd), iter(range(10_000))
+        key = client.call("Lock", name=b"full", lease=grant(client)).key
+        leaver = start(client, "Lock", name=b"full", lease=grant(client))
+        wait_for(lambda: len(queue(client, b"full")) == 2)
+        waiter, no_space = Waiter(client, b"full"), etcd_error(8, "mvcc: database space exceeded")
+        wait_for(lambda: client.outcome("Campaign", name=b"%d" % next(numbers), lease=waiter.lease,
+                                        value=bytes(200_000)) == no_space)
+        leaver.close()
+        waiter.wins_after(client.call("Unlock", key=key))
+
+
+def a_waiter_with_a_certificate_loses_its_key_with_its_connection():
+    with EtcdCluster(1, conf='[transport "tls"]\nclient_certs = optional', tokens=True, tls=True) as cluster:
+        node, certs = cluster.nodes[0], cluster.certs
+        subprocess.run([SRCDIR + "/scripts/make-certs", "--client", "app", certs], check=True, capture_output=True)
+        rules = ["allow read *", "allow write *", "allow list *"]
+        equal(node.ask_settled("PUT", "/access/tokens/app", {"certificate": "app", "rules": rules}).status, 201)
+        context = ssl.create_default_context(cafile=certs + "/ca.pem")
+        context.load_cert_chain(certs + "/app.pem", certs + "/app.key")
+        client = Gateway(node.etcd, context=context)
+        client.call("Lock", name=b"tls", lease=grant(client))
+        leaver = start(client, "Lock", name=b"tls", lease=grant(client))
+        wait_for(lambda: len(queue(client, b"tls")) == 2)
+        # After a change of the tokens, the node must find the caller again.
+        equal(node.ask_settled("PUT", "/access/tokens/other", {"rules": rules}).status, 201)
+        leaver.close()
+        wait_for(lambda: len(queue(client, b"tls")) == 1)
+
+
 # --- three nodes with tokens ---
 
 def connect(node, token=None):
@@ -379,6 +412,8 @@ def main():
         for name, test in functions("node_"):
             tap.run(test, node, client, name=name)
         tap.run(cluster.stop, name="the node stops while calls wait")
+    tap.run(a_full_node_hands_locks_over)
+    tap.run(a_waiter_with_a_certificate_loses_its_key_with_its_connection)
     with EtcdCluster(3, "lmdb", "[threads]\nworkers = 2", tokens=True) as cluster:
         for name, test in functions("cluster_"):
             tap.run(test, cluster, name=name)

@@ -42,6 +42,7 @@ libdkvetcd_a_SOURCES += \
     core/api/etcd/wire/page.h core/api/etcd/wire/page.c \
     core/api/etcd/wire/routes.h core/api/etcd/wire/routes.c \
     core/api/etcd/wire/rpc.h core/api/etcd/wire/rpc.c \
+    core/api/etcd/wire/rpc_credentials.c \
     core/api/etcd/wire/rpc_memory.c \
     core/api/etcd/wire/rpc_queue.c \
     core/api/etcd/wire/rpc_deadline.c \

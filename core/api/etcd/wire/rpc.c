@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "api/etcd/wire/routes.h"
 #include "api/etcd/limit_log.h"
@@ -27,20 +26,6 @@ enum { SPARE_MAX = 256, DRAIN_STREAMS_US = 2 * 1000 * 1000, TURN_US = 2 * 1000 }
 static const struct rpc *owner_of(const struct service_op *op)
 {
     return container_of(op, const struct rpc, op);
-}
-
-static struct service_credentials credentials(const struct service_op *op)
-{
-    const struct rpc *rpc = owner_of(op);
-    const char *name = rpc->transport != NULL ? rpc->transport->identity(rpc) : "";
-
-    if (rpc->secret_kind != CREDENTIALS_NONE)
-        return (struct service_credentials){
-            rpc->secret_kind, {rpc->secret, rpc->secret_len}, "", NULL};
-    return (struct service_credentials){
-        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
-        .certificate = name,
-        .common_name = name[0] != '\0' ? rpc->transport->common_name(rpc) : NULL};
 }
 
 static const char *peer(const struct service_op *op)
@@ -87,7 +72,7 @@ static void release(struct service_op *op)
     retire_if_over(rpc);
 }
 
-static const struct service_front_end front_end = {.credentials = credentials,
+static const struct service_front_end front_end = {.credentials = rpc__credentials,
                                                    .peer = peer,
                                                    .is_connected = is_connected,
                                                    .age_us = age_us,
@@ -128,28 +113,14 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
     return rpc;
 }
 
-void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
-{
-    static const char scheme[] = "bearer ";
-    size_t skipped = sizeof(scheme) - 1;
-
-    if (secret.len < skipped || strncasecmp(secret.data, scheme, skipped) != 0)
-        skipped = 0;
-    /* clientv3 sends an empty token where authentication is off. */
-    if (secret.len == 0)
-        return;
-    explicit_bzero(rpc->secret, rpc->secret_len);
-    rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
-    rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
-    memcpy(rpc->secret, (const char *)secret.data + skipped, rpc->secret_len);
-}
-
 bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
 {
     int status;
 
     dkv_assert(rpc->method == NULL);
     rpc->method = method;
+    if (method->may_park)
+        rpc__keep_certificate(rpc);
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
         return rpc_goes_on(rpc, DKV_EUNAVAIL);
     /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
@@ -255,7 +226,7 @@ struct etcd_error rpc_error_of(const struct rpc *rpc, int status)
     if (status != SERVICE_EUNAUTHENTICATED)
         return etcd_error_of(status);
     /* To etcd the name in a certificate is a user, who may lack all rights. */
-    shown = credentials(&rpc->op).kind;
+    shown = rpc__credentials(&rpc->op).kind;
     if (shown == CREDENTIALS_CERTIFICATE)
         return etcd_error_of(SERVICE_EFORBIDDEN);
     return etcd_error_of(shown == CREDENTIALS_NONE ? ETCD_ENO_USER : status);
@@ -566,6 +537,8 @@ void rpc_recycle(struct etcd_server *server)
         server->rpc_count--;
         explicit_bzero(rpc->secret, rpc->secret_len);
         free(rpc->state);
+        free(rpc->certificate);
+        free(rpc->common_name);
         if (server->spare_count == SPARE_MAX) {
             free_call(rpc);
             continue;

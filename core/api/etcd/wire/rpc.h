@@ -109,11 +109,12 @@ struct rpc {
     enum grpc_code code; /* once has_ended */
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
     bool must_restart;
-    bool is_parked; /* It is never in flight again. */
+    bool is_parked;    /* It is never in flight again. */
     bool awaits_users; /* It is not admitted yet: see rpc__may_await_users. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
-    struct buf input; /* that waits, from input_offset on */
+    char *certificate, *common_name; /* copies, if the call may park; else NULL */
+    struct buf input;                /* that waits, from input_offset on */
     size_t input_offset;
     uint64_t window_end;   /* The client may send until input_received is this. */
     struct rpc_lane *lane; /* in which it waits, or NULL */
@@ -229,6 +230,9 @@ void rpc_recycle(struct etcd_server *server);
 void rpc_close_all(struct etcd_server *server);
 
 /* --- between the files rpc*.c --- */
+
+struct service_credentials rpc__credentials(const struct service_op *op);
+void rpc__keep_certificate(struct rpc *rpc);
 
 /* Brings the sums of memory up to date. */
 void rpc__count_bytes(struct rpc *rpc);

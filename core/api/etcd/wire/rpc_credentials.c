@@ -1,0 +1,50 @@
+/* Who makes a call: its token, or else the certificate of its connection. */
+#include <strings.h>
+
+#include "api/etcd/wire/rpc.h"
+#include "base/mem.h"
+
+struct service_credentials rpc__credentials(const struct service_op *op)
+{
+    const struct rpc *rpc = container_of(op, const struct rpc, op);
+    const char *name = rpc->transport != NULL ? rpc->transport->identity(rpc) : "";
+
+    if (rpc->secret_kind != CREDENTIALS_NONE)
+        return (struct service_credentials){
+            rpc->secret_kind, {rpc->secret, rpc->secret_len}, "", NULL};
+    if (rpc->transport == NULL && rpc->certificate != NULL)
+        return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
+                                            .certificate = rpc->certificate,
+                                            .common_name = rpc->common_name};
+    return (struct service_credentials){
+        .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
+        .certificate = name,
+        .common_name = name[0] != '\0' ? rpc->transport->common_name(rpc) : NULL};
+}
+
+void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
+{
+    static const char scheme[] = "bearer ";
+    size_t skipped = sizeof(scheme) - 1;
+
+    if (secret.len < skipped || strncasecmp(secret.data, scheme, skipped) != 0)
+        skipped = 0;
+    /* clientv3 sends an empty token where authentication is off. */
+    if (secret.len == 0)
+        return;
+    explicit_bzero(rpc->secret, rpc->secret_len);
+    rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
+    rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
+    memcpy(rpc->secret, (const char *)secret.data + skipped, rpc->secret_len);
+}
+
+/* A waiter deletes its key after its connection has closed, and needs its rights for that. */
+void rpc__keep_certificate(struct rpc *rpc)
+{
+    struct service_credentials shown = rpc__credentials(&rpc->op);
+
+    if (shown.kind != CREDENTIALS_CERTIFICATE)
+        return;
+    rpc->certificate = xstrdup(shown.certificate);
+    rpc->common_name = shown.common_name != NULL ? xstrdup(shown.common_name) : NULL;
+}
