@@ -49,6 +49,7 @@ packages_install() {
     for packages__name in "$@"; do
         case $packages__name in
         etcd-server) $packages__sudo systemctl disable etcd || : ;;
+        rabbitmq-server) $packages__sudo systemctl disable rabbitmq-server epmd.service epmd.socket || : ;;
         nginx*) $packages__sudo systemctl disable nginx || : ;;
         haproxy | patroni | prometheus | redis-server) $packages__sudo systemctl disable "$packages__name" || : ;;
         esac
@@ -147,7 +148,7 @@ packages_for() {
     tidy) echo 'clang-tidy-14|clang-tidy' ;;
     noetcd) echo python3 ;;
     upgrade) echo git python3 ;;
-    etcd37) echo ca-certificates etcd-client && packages_of go=golang-go ;;
+    etcd37) echo ca-certificates etcd-client iproute2 rabbitmq-server python3-dnspython && packages_of go=golang-go ;;
     archive) echo ca-certificates && packages_of go=golang-go ;;
     nemeses) echo iproute2 e2fsprogs ;;
     trixie) echo ca-certificates ;;

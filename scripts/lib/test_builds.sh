@@ -111,6 +111,9 @@ build_etcd37() (
         printf 'module etcd37\ngo 1.26\nrequire go.etcd.io/etcd/server/v3 v3.7.5\n' >go.mod &&
         echo 'require go.etcd.io/etcd/etcdutl/v3 v3.7.5' >>go.mod &&
         go build -mod=mod -buildvcs=false -o etcdutl go.etcd.io/etcd/etcdutl/v3 &&
+        echo 'require go.etcd.io/etcd/etcdctl/v3 v3.7.5' >>go.mod &&
+        go build -mod=mod -buildvcs=false -o etcdctl go.etcd.io/etcd/etcdctl/v3 &&
+        go -C "$srcdir/tests/etcd/programs/coredns" build -buildvcs=false -o "$PWD/coredns" . &&
         go build -mod=mod -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 )
 

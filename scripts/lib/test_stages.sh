@@ -74,6 +74,10 @@ stage_etcd() {
 
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.sh
+    ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.sh
+    COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.sh
+    run_script etcd37 tests/etcd/programs/rabbitmq.sh
     ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
 }
 
