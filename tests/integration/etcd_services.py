@@ -308,6 +308,23 @@ def a_waiter_with_a_certificate_loses_its_key_with_its_connection():
         wait_for(lambda: len(queue(client, b"tls")) == 1)
 
 
+def a_role_with_a_prefix_allows_its_locks():
+    with EtcdCluster(1) as cluster, Gateway(cluster.nodes[0].etcd) as gateway:
+        # The range is that of the prefix "app/".
+        permission = {"permType": "READWRITE", "key": "YXBwLw==", "range_end": "YXBwMA=="}
+        anna = {"name": "anna", "password": "secret"}
+        for path, body in (("user/add", {**anna, "name": "root"}), ("user/grant", {"user": "root", "role": "root"}),
+                           ("role/add", {"name": "app"}), ("role/grant", {"name": "app", "perm": permission}),
+                           ("user/add", anna), ("user/grant", {"user": "anna", "role": "app"}), ("enable", {}),
+                           ("authenticate", anna)):
+            status, answer = gateway.http("POST", "/v3/auth/" + path, json.dumps(body))
+            assert status == 200, (path, answer)
+        client = Grpc(gateway.address, {"token": json.loads(answer)["token"]})
+        common_elections(client, b"app")
+        common_a_waiter_that_leaves_loses_its_key(client, b"app/lock")
+        equal(client.outcome("Lock", name=b"other"), etcd_error(2, "permission denied"))
+
+
 # --- three nodes with tokens ---
 
 def connect(node, token=None):
@@ -414,6 +431,7 @@ def main():
         tap.run(cluster.stop, name="the node stops while calls wait")
     tap.run(a_full_node_hands_locks_over)
     tap.run(a_waiter_with_a_certificate_loses_its_key_with_its_connection)
+    tap.run(a_role_with_a_prefix_allows_its_locks)
     with EtcdCluster(3, "lmdb", "[threads]\nworkers = 2", tokens=True) as cluster:
         for name, test in functions("cluster_"):
             tap.run(test, cluster, name=name)

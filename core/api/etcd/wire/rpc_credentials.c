@@ -7,19 +7,20 @@
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
     const struct rpc *rpc = container_of(op, const struct rpc, op);
-    const char *name = rpc->transport != NULL ? rpc->transport->identity(rpc) : "";
+    const struct rpc_transport *transport = rpc->transport;
+    const char *name = transport != NULL ? transport->identity(rpc) : "";
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
         return (struct service_credentials){
             rpc->secret_kind, {rpc->secret, rpc->secret_len}, "", NULL};
-    if (rpc->transport == NULL && rpc->certificate != NULL)
+    if (transport == NULL && rpc->certificate != NULL)
         return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
                                             .certificate = rpc->certificate,
                                             .common_name = rpc->common_name};
     return (struct service_credentials){
         .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
         .certificate = name,
-        .common_name = name[0] != '\0' ? rpc->transport->common_name(rpc) : NULL};
+        .common_name = name[0] != '\0' ? transport->common_name(rpc) : NULL};
 }
 
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
