@@ -128,6 +128,17 @@ def test_one_command_brings_a_large_prefix_back_after_a_restart(node):
     equal(len(ctl(node, "history", "--prefix", "large", "--deleted", "-o", "raw").stdout.splitlines()), count)
 
 
+def test_one_transaction_takes_the_longest_keys_and_as_many_as_the_cluster_allows(node):
+    long = b"limits/".ljust(4096, b"\xff")
+    past = write(node, {long: b"x", **{b"limits/%d" % i: b"" for i in range(299)}})
+    before = content(node, "limits/")
+    ask(node, "DELETE", "/kv/?prefix=limits/")
+    assert "300 keys in 1 transaction" in ctl(node, "revert", "--prefix", "limits/", "--revision", past).stderr
+    equal(content(node, "limits/"), before)
+    path = f"/history/{quote(long)}?limit=1"
+    equal(ask(node, "GET", f"{path}&after={ask(node, 'GET', path)['next']}")["changes"][0]["type"], "delete")
+
+
 def test_values_beyond_the_size_of_a_body_are_reverted(node):
     values = {f"big/{i}": bytes([i]) * 60000 for i in range(12)}
     for key, value in values.items():
@@ -223,7 +234,7 @@ def test_a_time_that_a_node_has_missed_is_ambiguous_there(_):
 
 def main():
     tap = Tap()
-    with Cluster(1, "lmdb", "[cluster]\nvalue_max = 64KiB\n", tokens=True) as cluster:
+    with Cluster(1, "lmdb", "[cluster]\nvalue_max = 64KiB\nmax_txn_ops = 300\n", tokens=True) as cluster:
         for test in tests_of(globals()):
             tap.run(test, cluster.nodes[0])
         cluster.nodes[0].stop()
