@@ -153,6 +153,14 @@ def test_methods_are_those_of_the_router(api):
                 equal((template, set(answer.headers["Allow"].split(", "))), (template, described))
 
 
+def test_a_body_that_no_operation_needs_changes_no_answer(api):
+    for method, target in ("DELETE", "/kv/?prefix=absent"), ("POST", "/compact?revision=1"):
+        equal(api.node.ask_settled(method, target, b"{}").status, 200)
+    for template, item in api.document["paths"].items():
+        for method in {"PUT", "POST", "DELETE"} - {method.upper() for method in item}:
+            equal(*(api.node.ask(method, example_of(template), body).status for body in (b"{}", None)))
+
+
 def test_query_parameters_are_those_that_the_handlers_name(api):
     for template, method, operation in api.operations():
         if method == "HEAD" or operation["tags"] == ["static"]:

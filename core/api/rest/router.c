@@ -335,8 +335,11 @@ uint64_t api_body_limit(void *ctx, struct http_request *request)
         http_request_stream_body(request);
         return 0;
     }
+    /* A write answers later, which it may only once its body is read, even if it has no use for one. */
+    if (room == 0 && route != NULL && route->writes != 0 && !route->streams_put)
+        room = service_value_max(api->service);
     if (room == 0) {
-        /* Nothing here takes a body, and what is wrong is not its length. */
+        /* The path, the caller or the method is wrong, which is answered at once. */
         api_handle(ctx, request);
         return 0;
     }
