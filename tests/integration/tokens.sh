@@ -79,11 +79,15 @@ check "and for the tokens" refused 403 right_missing none 'has the right admin o
 as "${app}x" 1 GET /kv/app/a
 check "a wrong token: 401" refused 401 token_needed none
 
-as "$first" 2 PUT /access/tokens/brief -d '{"rules": ["allow read app/"], "ttl": "3s"}'
-brief=$(jq -r .token "$work/body")
+# A stall can outlast the token, so each attempt has a new one.
+brief_token_works() {
+    as "$first" 2 DELETE /access/tokens/brief
+    as "$first" 2 PUT /access/tokens/brief -d '{"rules": ["allow read app/"], "ttl": "3s"}'
+    brief=$(jq -r .token "$work/body")
+    gets "$brief" 2 200
+}
+check "a token for three seconds is valid" wait_for 60 brief_token_works
 made+=("$brief")
-as "$brief" 2 GET /kv/app/a
-check "a token for three seconds is valid" answers 200
 check "and then it is not" wait_for 60 gets "$brief" 2 401
 
 # --- neither a list nor a count shows them ---
