@@ -152,6 +152,15 @@ static void txn_done(struct service_op *op, int status)
 
 /* --- the request --- */
 
+static void run_parsed(struct service_op *op, int status)
+{
+    struct txn_state *s = call_of(op)->state;
+
+    if (call_succeeded(call_of(op), status))
+        service_txn(op, &s->txn, txn_done);
+}
+
+/* Parsing long lists fills a step, so they are encoded in the next one. */
 static void run(struct call *call)
 {
     struct txn_state *s = call->state;
@@ -161,6 +170,8 @@ static void run(struct call *call)
     if (s->txn.consistency == SERVICE_STALE && !kv_txn_is_read_only(&s->txn.txn))
         reply_problem(call, &problem_bad_query,
                       "consistency=stale is only for transactions without put and delete");
+    else if (s->body.op_count > (size_t)2 * KV_TXN_LIST_MAX)
+        service_defer(&call->op, run_parsed);
     else
         service_txn(&call->op, &s->txn, txn_done);
 }

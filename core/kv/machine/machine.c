@@ -68,6 +68,7 @@ void kv_machine_seal(struct kv_machine *machine)
 
 static void forget_entry(struct kv_machine *m)
 {
+    m->ending = (struct machine_ending){0};
     if (m->txn == NULL)
         return;
     machine__scan_free(m);

@@ -59,7 +59,6 @@ static int carry_out_plain(struct kv_machine *m, const struct kv_command *comman
 /* --- EXPIRE --- */
 
 struct expiry {
-    bool ends[KV_EXPIRE_MAX];
     bool is_partial;
     uint64_t keys, bytes; /* of the leases that end */
 };
@@ -101,16 +100,17 @@ static int plan_receipt(struct kv_machine *m, const struct kv_timer *timer, bool
     return DKV_OK;
 }
 
-static void expire_lease(struct kv_machine *m, const struct kv_timer *timer, bool ends)
+static int expire_lease(struct kv_machine *m, const struct kv_timer *timer, bool ends)
 {
     struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, kv_timer_lease(timer));
 
     if (entry == NULL)
         machine__report(m, &(struct kv_deadline){.timer = *timer});
     else if (ends)
-        machine__end_lease(m, entry);
+        return machine__end_lease(m, entry);
     else
         machine__report_lease(m, &entry->lease);
+    return DKV_OK;
 }
 
 static void expire_receipt(struct kv_machine *m, const struct kv_timer *timer, bool ends)
@@ -128,26 +128,40 @@ static void expire_receipt(struct kv_machine *m, const struct kv_timer *timer, b
     machine__report(m, &(struct kv_deadline){.timer = *timer, .deadline_ms = receipt.deadline_ms});
 }
 
-static int expire(struct kv_machine *m, const struct kv_command *command, uint32_t *outcome_out)
+static int plan_expiry(struct kv_machine *m, const struct kv_command *command)
 {
     struct expiry expiry = {0};
     struct kv_timer timer;
+    int status = DKV_OK;
 
-    for (size_t i = 0; kv_expire_at(command, i, &timer); i++) {
-        int status = timer.kind == KV_TIMER_LEASE
-                         ? plan_lease(m, kv_timer_lease(&timer), &expiry, &expiry.ends[i])
-                         : plan_receipt(m, &timer, &expiry.ends[i]);
+    for (size_t i = 0; status == DKV_OK && kv_expire_at(command, i, &timer); i++) {
+        m->timer_ends[i] = false;
+        status = timer.kind == KV_TIMER_LEASE
+                     ? plan_lease(m, kv_timer_lease(&timer), &expiry, &m->timer_ends[i])
+                     : plan_receipt(m, &timer, &m->timer_ends[i]);
+    }
+    m->ending.is_planned = status == DKV_OK;
+    m->ending.is_partial = expiry.is_partial;
+    return status;
+}
 
-        if (status != DKV_OK)
-            return status;
+static int expire(struct kv_machine *m, const struct kv_command *command, uint32_t *outcome_out)
+{
+    struct machine_ending *ending = &m->ending;
+    int status = ending->is_planned ? DKV_OK : plan_expiry(m, command);
+    struct kv_timer timer;
+
+    if (status != DKV_OK)
+        return status;
+    for (; kv_expire_at(command, ending->timers_done, &timer); ending->timers_done++) {
+        bool ends = m->timer_ends[ending->timers_done];
+
+        if (timer.kind != KV_TIMER_LEASE)
+            expire_receipt(m, &timer, ends);
+        else if (expire_lease(m, &timer, ends) != DKV_OK)
+            return KV_EYIELD;
     }
-    for (size_t i = 0; kv_expire_at(command, i, &timer); i++) {
-        if (timer.kind == KV_TIMER_LEASE)
-            expire_lease(m, &timer, expiry.ends[i]);
-        else
-            expire_receipt(m, &timer, expiry.ends[i]);
-    }
-    *outcome_out = expiry.is_partial ? KV_OUTCOME_PARTIAL : KV_OUTCOME_SUCCEEDED;
+    *outcome_out = ending->is_partial ? KV_OUTCOME_PARTIAL : KV_OUTCOME_SUCCEEDED;
     return DKV_OK;
 }
 
@@ -212,6 +226,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         return DKV_OK;
     if (kv_command_decode(entry->data, entry->len, &command) != DKV_OK)
         return DKV_ECORRUPT;
+    m->ending.keys_passed = 0;
     if (command.op < KV_OP_TXN)
         status = carry_out_plain(m, &command, result_out);
     else if (!(m->store->caps & DKV_CAP_SCAN))

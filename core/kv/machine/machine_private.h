@@ -53,6 +53,15 @@ struct machine_txn_progress {
     size_t committed; /* of the writes */
 };
 
+/* How far an entry is that ends leases. */
+struct machine_ending {
+    size_t keys_read;            /* of those leases */
+    size_t keys_passed;          /* the same, since the entry was last resumed */
+    size_t keys_sorted;          /* in `scratch`, of the lease whose keys are being deleted */
+    bool is_planned, is_partial; /* of an EXPIRE */
+    size_t timers_done;
+};
+
 /* The stored state while it is read. */
 struct machine_load {
     struct kv_load *request; /* NULL: none is under way */
@@ -93,6 +102,8 @@ struct kv_machine {
     struct kv_source source;
     struct kv_effects effects;
     struct machine_txn_progress progress;
+    struct machine_ending ending;
+    bool timer_ends[KV_EXPIRE_MAX];
     struct machine_scan *scan;
     struct buf emptied; /* uint64_t: leases that may have to end because a key has left them */
     struct buf scratch; /* for one function at a time */
@@ -151,8 +162,8 @@ void machine__end_receipt(struct kv_machine *m, struct overlay_item *item,
                           const struct kv_timer *timer);
 void machine__grant(struct kv_machine *m, const struct kv_lease *lease);
 void machine__renew(struct kv_machine *m, struct kv_lease_entry *entry, uint64_t deadline_ms);
-/* Its keys have been read. */
-void machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry);
+/* Its keys have been read.  After KV_EYIELD it is called again, before anything else is written. */
+int machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry);
 void machine__end_emptied_leases(struct kv_machine *m);
 void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice stored_key,
                      const struct dkv_slice *value);

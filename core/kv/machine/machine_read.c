@@ -94,8 +94,13 @@ int machine__read_lease_keys(struct kv_machine *m, const struct kv_lease_entry *
     struct overlay_item *item;
     int status = DKV_OK;
 
-    for (struct list *at = entry->keys.next; at != &entry->keys && status == DKV_OK; at = at->next)
+    for (struct list *at = entry->keys.next; at != &entry->keys && status == DKV_OK;
+         at = at->next) {
+        if (m->ending.keys_passed++ < m->ending.keys_read)
+            continue;
         status = machine__read(m, kv_lease_member_key(kv_lease_member_at(at)), &item);
+        m->ending.keys_read += status == DKV_OK;
+    }
     return status;
 }
 

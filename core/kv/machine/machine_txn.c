@@ -180,8 +180,8 @@ static int commit(struct kv_machine *m)
     for (size_t i = 0; i < effects->lease_op_count; i++) {
         struct kv_lease_entry *entry = revoked_by(m, i);
 
-        if (entry != NULL)
-            machine__end_lease(m, entry);
+        if (entry != NULL && machine__end_lease(m, entry) != DKV_OK)
+            return KV_EYIELD;
     }
     return DKV_OK;
 }

@@ -60,10 +60,11 @@ static void add_change(struct kv_machine *m, struct dkv_slice key, const struct 
         change->new_record = *after;
 }
 
-static void count_write(struct kv_machine *m)
+static void count_write(struct kv_machine *m, struct dkv_slice key)
 {
     m->part.writes++;
-    budget_spend(&m->budget, BUDGET_KEY);
+    m->part.bytes += key.len;
+    budget_spend(&m->budget, BUDGET_KEY + key.len);
 }
 
 static void count_bytes(struct kv_machine *m, size_t len)
@@ -93,7 +94,7 @@ static struct kv_digest put_unread(struct kv_machine *m, struct dkv_slice key,
 
     kv_digest_add(&m->next_state.digest, digest);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), &stored);
-    count_write(m);
+    count_write(m, key);
     return digest;
 }
 
@@ -101,7 +102,7 @@ static void delete_unread(struct kv_machine *m, struct dkv_slice key, struct kv_
 {
     kv_digest_subtract(&m->next_state.digest, digest);
     machine__mutate(m, m->revision, overlay_stored_key(&m->overlay, key), NULL);
-    count_write(m);
+    count_write(m, key);
 }
 
 static void attach(struct kv_machine *m, struct dkv_slice key, uint64_t lease, uint32_t size)
@@ -203,43 +204,56 @@ static int compare_keys(const void *a, const void *b)
 }
 
 /* They are sorted so that watchers see the same order on every node. */
-static void delete_keys_of(struct kv_machine *m, const struct kv_lease_entry *entry)
+static void sort_keys_of(struct kv_machine *m, const struct kv_lease_entry *entry)
 {
     size_t count = entry->key_count, i = 0;
     struct dkv_slice *keys;
 
-    if (count == 0)
-        return;
     buf_reset(&m->scratch);
     keys = (void *)buf_reserve(&m->scratch, count * sizeof(*keys));
     for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next)
         keys[i++] = kv_lease_member_key(kv_lease_member_at(at));
     dkv_assert(i == count);
     qsort(keys, count, sizeof(*keys), compare_keys);
-    for (i = 0; i < count; i++) {
-        struct overlay_item *item = machine__item(m, keys[i]);
+    m->ending.keys_sorted = count;
+}
 
+static int delete_keys_of(struct kv_machine *m, const struct kv_lease_entry *entry)
+{
+    if (m->ending.keys_sorted == 0 && entry->key_count > 0)
+        sort_keys_of(m, entry);
+    for (size_t i = m->ending.keys_sorted - entry->key_count; i < m->ending.keys_sorted; i++) {
+        const struct dkv_slice *keys = (const void *)m->scratch.data;
+        struct overlay_item *item;
+
+        if (budget_is_spent(&m->budget))
+            return KV_EYIELD;
+        item = machine__item(m, keys[i]);
         if (item->exists && item->record.lease == entry->lease.id)
             machine__write(m, item, NULL);
         else
             detach(m, kv_lease_table_find_key(&m->leases, item->key));
     }
+    m->ending.keys_sorted = 0;
+    return DKV_OK;
 }
 
-void machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry)
+int machine__end_lease(struct kv_machine *m, struct kv_lease_entry *entry)
 {
     uint8_t name[KV_LEASE_KEY_BYTES], value[KV_LEASE_VALUE_BYTES_MAX];
     struct dkv_slice key = kv_lease_key(name, entry->lease.id);
     struct kv_record record = record_of(entry, value);
 
     dkv_assert(m->next_state.leases > 0);
-    delete_keys_of(m, entry);
+    if (delete_keys_of(m, entry) != DKV_OK)
+        return KV_EYIELD;
     delete_unread(m, key, entry->digest);
     record.value = kv_arena_copy(&m->overlay.arena, record.value);
     add_change(m, kv_arena_copy(&m->overlay.arena, key), &record, NULL);
     machine__report(m, &(struct kv_deadline){.timer = kv_timer_of_lease(entry->lease.id)});
     kv_lease_table_remove(&m->leases, entry);
     m->next_state.leases--;
+    return DKV_OK;
 }
 
 void machine__end_emptied_leases(struct kv_machine *m)
@@ -249,7 +263,7 @@ void machine__end_emptied_leases(struct kv_machine *m)
             kv_lease_table_find(&m->leases, get_u64(m->emptied.data + at));
 
         if (entry != NULL && entry->key_count == 0)
-            machine__end_lease(m, entry);
+            (void)machine__end_lease(m, entry);
     }
     buf_reset(&m->emptied);
 }
@@ -283,7 +297,7 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
     item->exists = record != NULL;
     item->changed = true;
     item->changed_by = m->revision;
-    count_write(m);
+    count_write(m, item->key);
     if (!is_own)
         add_change(m, item->key, existed ? &old : NULL, item->exists ? &item->record : NULL);
     else if (is_tokens(item->key))

@@ -15,7 +15,10 @@ enum {
     SEGMENT_BYTES_MIN = 4 << 10,
     SEGMENT_BYTES_MAX = 1 << 20,
     BYTES_PER_BLOB = 256,
-    INDEX_STEP_CHANGES = 4096
+    INDEX_STEP_CHANGES = 4096,
+    /* Such a blob gets a segment and an index of its own.  The answer to a long transaction looks up
+     * each of its keys there. */
+    WIDE_BLOB_CHANGES = 1024
 };
 
 void history__lock(const struct history *h)
@@ -211,11 +214,12 @@ static void on_append(void *ctx, struct blob *changes)
 {
     struct history *h = ctx;
     size_t cost = segment_cost(changes);
+    bool is_wide = kv_changes_count(changes) >= WIDE_BLOB_CHANGES;
 
     history__lock(h);
     dkv_assert(h->is_open && kv_changes_first(changes) > history_visible(h));
     dkv_assert(h->count == 0 || h->segments[h->count - 1]->last <= history_visible(h));
-    segment_add(segment_with_room(h, cost), changes);
+    segment_add(segment_with_room(h, is_wide ? segment_bytes(h) : cost), changes);
     h->bytes += cost;
     h->changes += kv_changes_count(changes);
     atomic_fetch_add_explicit(&h->appended_bytes, cost, memory_order_relaxed);
@@ -423,6 +427,8 @@ static int check_revision(const struct history *h, uint64_t revision)
 
 static bool is_whole(const struct history *h, size_t i, uint64_t revision)
 {
+    if (h->segments[i]->capacity == 1 && h->segments[i]->changes >= WIDE_BLOB_CHANGES)
+        return true;
     return i + 1 < h->count && h->segments[i]->first > revision;
 }
 

@@ -32,8 +32,7 @@ struct segment {
 struct segment_view {
     struct segment *segment;
     uint32_t count;
-    bool
-        is_whole; /* The segment is complete, and all its changes are after the reader's revision. */
+    bool is_whole; /* The segment is complete, and its shared index is worth building. */
 };
 
 struct segment *segment_new(uint32_t capacity);

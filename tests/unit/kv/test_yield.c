@@ -18,6 +18,22 @@ static void test_large_deletes_yield(void **state)
     }
 }
 
+static void test_an_expiry_goes_on_where_it_has_yielded(void **state)
+{
+    enum { KEYS = 24 };
+    const struct kv_timer timers[] = {kv_timer_of_lease(1), kv_timer_of_lease(2)};
+    struct rig *rig = *state;
+
+    rig_add(rig, encode_txn(TXN(grant(1), grant(2))));
+    add_keys(rig, 0, KEYS, MIB / 4, 1);
+    add_keys(rig, KEYS, KEYS, MIB / 4, 2);
+    rig_add(rig, kv_tick_encode(grant(1).ttl_ms + 1));
+    assert_int_equal(rig_apply(rig), DKV_OK);
+    assert_outcome(rig, kv_expire_encode(timers, COUNT_OF(timers)), KV_OUTCOME_SUCCEEDED, 0);
+    assert_int_equal(state_of(rig)->keys + state_of(rig)->leases, 0);
+    rig_check(rig);
+}
+
 static void test_empty_ranges_yield(void **state)
 {
     struct kv_txn_op ops[KV_TXN_LIST_MAX];
@@ -80,6 +96,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_large_deletes_yield),
+        WITH(test_an_expiry_goes_on_where_it_has_yielded),
         WITH(test_empty_ranges_yield),
         WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
         WITH(test_a_load_yields),
