@@ -14,7 +14,8 @@ int node__open_archive(struct node *n, struct dkv_error *err)
     const struct settings_archive *s = &n->settings->archive;
     int status;
 
-    if (!s->is_on)
+    /* A joiner has no log yet, and restarts in-process once it is admitted. */
+    if (!s->is_on || n->identity.is_joining)
         return DKV_OK;
     n->archive = (struct archive_host){.interval_us = s->interval_us,
                                        .base_interval_us = s->base_interval_us,

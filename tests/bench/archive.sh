@@ -67,7 +67,7 @@ start_with() {
 # load SECONDS OPTION...
 load() {
     "$LOAD" --json -d "$1" --warmup 0 --leader "${@:2}" "${http[@]:1:nodes}" |
-        jq -en 'input | if .failed > 0 then error("requests failed") else {per_second, requests: .put.count} end'
+        jq -en 'input | if .failed > 0 then error("requests failed: \(.)") else {per_second, requests: .put.count} end'
 }
 
 # new_filled_node MB: it is stopped afterwards.

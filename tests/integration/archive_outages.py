@@ -83,6 +83,17 @@ def test_new_credentials_and_keys_need_no_restart(server):
     check_restores(archive, "key", b"new")
 
 
+def test_a_node_that_has_joined_takes_over_the_archive(_):
+    archive = Archive()
+    with Cluster(1, conf=archive.conf(restore="if-present") + "[cluster]\nauto_join = yes") as cluster:
+        joiner = cluster.start_joining()
+        wait_for(joiner.is_ready)
+        wait_for(lambda: joiner.ask("POST", "/cluster/leader", {"name": joiner.name}).status == 200)
+        joiner.put("key", "joined")
+        flush(joiner)
+    check_restores(archive, "key", b"joined")
+
+
 def stop_in_time(node):
     began = time.monotonic()
     node.stop()
