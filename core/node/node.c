@@ -260,7 +260,6 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .log_catch_up_bytes = s->snapshot.catch_up_size,
                                  .snapshot_interval_us = s->snapshot.schedule_us,
                                  .cluster_name = s->cluster.name,
-                                 .archive = n->archive,
                                  .backup_host = node__backup_host(n),
                                  .backup_dir = n->backup_dir.path,
                                  .backup_interval_us = s->backup.interval_us,
@@ -285,6 +284,7 @@ static int open_replica(struct node *n)
     if (status != DKV_OK)
         return fail(n, status, &err);
     node__configure_replica(n, &config);
+    config.archive = n->archive;
     notify_status("recovering the log and restoring the content");
     status = replica_open(&config, node__restore, &n->replica, &err);
     if (node__storage_is_gone(n, status, &err))
