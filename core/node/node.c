@@ -203,9 +203,22 @@ static uint64_t hold_us(const struct node *n)
     return admission_hold_us(&n->identity, s->cluster.bootstrap || s->dev);
 }
 
-void node__configure_replica(struct node *n, struct replica_config *c)
+static void configure_sizes(const struct node *n, struct replica_config *c)
 {
     const struct size_limits limits = node__size_limits(n);
+
+    c->entry_version = limits.entry_version;
+    c->message_bytes_max = limits.message_bytes;
+    c->segment_bytes = limits.segment_bytes;
+    c->first_segment_bytes = limits.first_segment_bytes;
+    c->key_max = limits.key_max;
+    c->value_max = limits.value_max;
+    c->base_key_max = limits.key_max;
+    c->base_value_max = limits.value_max;
+}
+
+void node__configure_replica(struct node *n, struct replica_config *c)
+{
     const struct settings *s = n->settings;
 
     *c = (struct replica_config){.env = daemon_env_base(n->env),
@@ -238,22 +251,18 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .is_volatile = n->datadir == NULL || n->identity.is_joining,
                                  .has_log = n->identity.dir.has_log,
                                  .state = n->state,
-                                 .entry_version = limits.entry_version,
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
                                  .lease_reads = s->raft.lease_reads,
                                  .request_timeout_us = s->http.request_timeout_us,
                                  .slow_request_us = s->log.slow_request_us,
-                                 .message_bytes_max = limits.message_bytes,
                                  .messages_in_flight = MESSAGES_IN_FLIGHT,
                                  .batch_delay_us = BATCH_DELAY_US,
                                  .read_hedge_us = READ_HEDGE_US,
                                  .requests_pending_max = REQUESTS_PENDING_MAX,
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
-                                 .segment_bytes = limits.segment_bytes,
-                                 .first_segment_bytes = limits.first_segment_bytes,
                                  .spare_segments = SPARE_SEGMENTS,
                                  .log_bytes_max = s->snapshot.log_size,
                                  .log_keep_bytes = s->snapshot.keep_size,
@@ -265,13 +274,10 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .backup_interval_us = s->backup.interval_us,
                                  .backup_keep = (uint32_t)s->backup.keep,
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
-                                 .key_max = limits.key_max,
-                                 .value_max = limits.value_max,
-                                 .base_key_max = limits.key_max,
-                                 .base_value_max = limits.value_max,
                                  .deadlines_max = s->cluster.max_deadlines,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};
+    configure_sizes(n, c);
     memcpy(c->cluster_id, n->identity.dir.cluster_id, sizeof(c->cluster_id));
 }
 

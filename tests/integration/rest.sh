@@ -388,7 +388,7 @@ check "POST of a million brackets" hraftd 400 '' POST /key --data-binary @"$work
 { printf '{"a":['; yes '[],' | head -n 500000 | tr -d '\n'; printf '[]]}'; } >"$work/pairs"
 check "within an object too" hraftd 400 '' POST /key --data-binary @"$work/pairs"
 check "costs the node little: $before, then $(most) KiB" test $(($(most) - before)) -lt 16384
-head -c 2400000 /dev/zero | tr '\0' x >"$work/pairs"
+head -c 4400000 /dev/zero | tr '\0' x >"$work/pairs"
 ask 1 POST /key --data-binary @"$work/pairs"
 is "POST of a body of more than two values" 413 "$code"
 me=$(printf '{"id":"n1","address":"%s"}' "$(get "${http[1]}" /cluster | jq -r '.members[0].peer')")

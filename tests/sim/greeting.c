@@ -274,6 +274,7 @@ void greeting_send_bad_hellos(struct node *n)
             continue;
         hello = make_hello(w->nodes[i], n, n->id);
         hello.value_max--;
+        hello.capacity.value--;
         expect_refusal(n, w->nodes[i], &hello, "A-2: a node with lower size limits is let in");
         if (w->plan->settings.tls == 0)
             continue;
