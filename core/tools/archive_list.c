@@ -1,6 +1,7 @@
 /* Prints what each timeline can give. It reads each `done` and the end of each chain, so only an
  * extraction finds damage inside the other objects. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "access/timestamp.h"
 #include "base/error.h"
@@ -106,6 +107,15 @@ static void print_timeline(struct listing *l, const struct archive_timeline *t, 
     print_chains(l, t);
 }
 
+/* `bases` points to a timeline's first object of any kind, and a nonce begins with the time. */
+static int compare_ages(const void *left, const void *right)
+{
+    uint64_t a = ((const struct archive_timeline *)left)->bases->name.nonce;
+    uint64_t b = ((const struct archive_timeline *)right)->bases->name.nonce;
+
+    return (a > b) - (a < b);
+}
+
 static int print_all(struct listing *l, const struct archive_id *wanted, struct dkv_error *err)
 {
     const struct archive_timeline *latest = NULL;
@@ -115,6 +125,8 @@ static int print_all(struct listing *l, const struct archive_id *wanted, struct 
         return status;
     if (wanted != NULL && l->catalogue.count == 0)
         return dkv_error_set(err, DKV_ENOENT, "the archive has no such timeline");
+    if (l->catalogue.timelines_count > 1)
+        qsort(l->catalogue.timelines, l->catalogue.timelines_count, sizeof(*latest), compare_ages);
     if (wanted == NULL && archive_find_latest(&l->bucket, &l->catalogue, &latest, err) != DKV_OK) {
         puts(err->text);
         latest = NULL;

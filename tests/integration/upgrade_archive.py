@@ -7,7 +7,7 @@ import tarfile
 from pathlib import Path
 
 from buckets import Archive, expect, flush, new_directory, run
-from nodes import SRCDIR, Cluster, Tap, equal, tests_of
+from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 ONCE = {"Idempotency-Key": "once"}
 
@@ -79,7 +79,11 @@ def test_clusters_continue_it_also_after_recover_alone(sample):
         node.put("alone", "yes")
         flush(node)
     with found(archive, "required") as cluster:
+        joiner = cluster.start_joining()
         equal(cluster.nodes[0].get("alone"), b"yes")
+        wait_for(lambda: cluster.nodes[0].ask("POST", "/cluster/members", {"name": "n2"}).status < 300, "a join")
+        cluster.start()
+        flush(joiner)
 
 
 if sys.argv[1:2] == ["make"]:

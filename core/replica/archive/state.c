@@ -17,8 +17,10 @@ void archive__open(struct replica *r)
 {
     struct archive_state *a = xcalloc(1, sizeof(*a));
 
-    dkv_assert(r->config.archive.store == NULL || !r->config.is_volatile);
     dkv_assert(r->config.archive.object_bytes <= OBJECT_BYTES);
+    /* A node that waits to join has no log yet. */
+    if (r->config.is_volatile)
+        r->config.archive = (struct archive_host){0};
     r->archive = a;
     list_init(&a->flushes);
     a->writer.replica = a->founding.replica = r;
