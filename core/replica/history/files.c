@@ -134,13 +134,21 @@ static uint64_t time_of_next_change(const struct history *h, uint64_t revision)
     return stamp.through != 0 ? history_stamp_begin_ms(&stamp) : h->quiet_ms;
 }
 
+/* The first change after a restore or an upgrade can be undone by a time before it. */
+static uint64_t earliest_time(const struct history *h, uint64_t oldest)
+{
+    uint64_t next_ms = time_of_next_change(h, oldest);
+
+    return oldest <= h->since ? history__min(next_ms, h->since_ms) : next_ms;
+}
+
 void history__get_reach(const struct history *h, struct history_reach *reach_out)
 {
     uint64_t oldest = history__files_begin(h, h->floor);
 
     *reach_out =
         (struct history_reach){.oldest = oldest,
-                               .oldest_ms = time_of_next_change(h, oldest),
+                               .oldest_ms = earliest_time(h, oldest),
                                .floor = h->fills_gaps ? history__min(oldest, h->unwanted) : oldest,
                                .disk_bytes = h->disk_bytes,
                                .disk_bytes_max = h->disk_bytes_max,

@@ -146,6 +146,8 @@ void history_expire(struct history *history)
     history__lock(h);
     revision = history__min(history__revision_before(h, now_ms - age_ms), last_dispensable(h));
     if (revision > h->floor || revision > h->unwanted) {
+        h->since = revision;
+        h->since_ms = now_ms - age_ms;
         h->unwanted = history__max(h->unwanted, revision);
         h->floor = history__max(h->floor, revision);
         drop_oldest(h, find_segment(h, revision));
@@ -261,7 +263,8 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
     h->unwanted = history__max(h->unwanted, h->base);
     buf_reset(&h->stamps);
     h->stamps_first = 0;
-    h->quiet_ms = history__now_ms(h);
+    h->since = floor;
+    h->since_ms = h->quiet_ms = history__now_ms(h);
     atomic_store(&h->reset_floor, floor);
     h->is_open = true;
     h->epoch++;

@@ -356,6 +356,21 @@ static void test_a_replay_keeps_the_times_and_invents_none(void **state)
     history_reader_free(&reader);
 }
 
+static void test_times_reach_back_to_a_restore(void **state)
+{
+    struct history_reader *reader = history_reader_new(history, fs);
+    struct history_stamp stamp;
+
+    (void)state;
+    write_changes(20);
+    load(1000, 21);
+    write_changes(1);
+    assert_int_equal(history_stamp_at(reader, now_ms - 1000, &stamp), DKV_OK);
+    assert_true(stamp.after == 1021 && stamp.from_ms == now_ms);
+    assert_int_equal(history_stamp_at(reader, now_ms - 1001, &stamp), HISTORY_EFETCHING);
+    history_reader_free(&reader);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -370,6 +385,7 @@ int main(void)
         WITH(test_a_gap_waits_until_it_is_given_up),
         WITH(test_files_of_another_past_go),
         WITH(test_restarts_add_no_files),
+        WITH(test_times_reach_back_to_a_restore),
         WITH(test_a_replay_keeps_the_times_and_invents_none),
     };
 

@@ -12,6 +12,7 @@ static bool find_gap(struct history_disk *d, struct history_span *gap_out)
 
     disk__drop_damaged(d);
     disk__follow(d);
+    disk__drop_excess(d);
     history__lock(h);
     is_settled = h->is_open && h->fills_gaps && (d->open == NULL || d->open_epoch == h->epoch);
     *gap_out = (struct history_span){h->base, h->unwanted, history__files_begin(h, h->sealed)};
