@@ -159,6 +159,13 @@ void undo_log_note_end(struct node *n, enum node_end how)
         u->through = 0;
 }
 
+/* What a node writes as it stops may push its oldest file out. */
+static bool is_cut_by_limit(const struct history *h, const struct history_reach *reach)
+{
+    return h->files_count > 0 && h->files[0]->after == reach->oldest &&
+           reach->disk_bytes > reach->disk_bytes_max / 2;
+}
+
 void undo_log_check_start(struct node *n)
 {
     struct history *history = n->host->history;
@@ -174,7 +181,7 @@ void undo_log_check_start(struct node *n)
     history_get_reach(history, &reach);
     if (history_visible(history) <= u->through && reach.damaged_files == 0 &&
         reach.oldest > history__max(u->after, history->unwanted) && n->world->loser != n &&
-        n->world->now_us >= n->full_until_us)
+        n->world->now_us >= n->full_until_us && !is_cut_by_limit(history, &reach))
         world_fail(n->world, n->number,
                    "L-9: the history reached back to %llu, and after the start only to %llu",
                    U(u->after), U(reach.oldest));
