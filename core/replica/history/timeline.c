@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/txn.h"
+#include "replica/history/private.h"
 
 enum { SEEK_WORK = 16 * BUDGET_VISIT, PAGE_WORK = 2048, OPEN_ATTEMPTS = 8 };
 
@@ -55,10 +56,10 @@ static bool is_before(const struct history_entry *entry, struct dkv_slice key, u
     return order < 0 || (order == 0 && entry->revision <= after);
 }
 
-static bool seek_in_segment(struct span *span, size_t low, struct dkv_slice key, uint64_t after)
+static bool seek_in_segment(struct span *span, size_t low, size_t high, struct dkv_slice key,
+                            uint64_t after)
 {
-    span->timeline->work += SEEK_WORK;
-    for (size_t high = span->index->count; low < high;) {
+    while (low < high) {
         size_t middle = low + (high - low) / 2;
 
         if (move_in_segment(span, middle) && is_before(&span->entry, key, after))
@@ -67,6 +68,20 @@ static bool seek_in_segment(struct span *span, size_t low, struct dkv_slice key,
             high = middle;
     }
     return move_in_segment(span, low);
+}
+
+/* A galloping search, because most keys have few changes in a segment. */
+static bool skip_in_segment(struct span *span, struct dkv_slice key, uint64_t after)
+{
+    size_t low = span->position + 1, high = low, count = span->index->count;
+
+    for (size_t step = 1; move_in_segment(span, high) && is_before(&span->entry, key, after);
+         step *= 2) {
+        span->timeline->work += BUDGET_VISIT;
+        low = high + 1;
+        high = count - high > step ? high + step : count;
+    }
+    return low == high ? high < count : seek_in_segment(span, low, high, key, after);
 }
 
 /* --- spans --- */
@@ -85,7 +100,8 @@ bool span_seek(struct span *span, struct dkv_slice key, uint64_t after)
     if (span->file == NULL) {
         if (span->index == NULL)
             load_index(span);
-        return seek_in_segment(span, 0, key, after);
+        t->work += SEEK_WORK;
+        return seek_in_segment(span, 0, span->index->count, key, after);
     }
     if (span->cursor == NULL)
         span->cursor = history_cursor_new(t->reader, span->file);
@@ -101,11 +117,7 @@ bool span_skip(struct span *span, uint64_t after)
     if (span->file != NULL)
         return note_status(span->timeline,
                            history_cursor_seek(span->cursor, key, after, &span->entry));
-    /* Most keys have one change in a segment. */
-    if (!move_in_segment(span, span->position + 1))
-        return false;
-    return !is_before(&span->entry, key, after) ||
-           seek_in_segment(span, span->position + 1, key, after);
+    return skip_in_segment(span, key, after);
 }
 
 bool span_next(struct span *span)
@@ -156,6 +168,25 @@ static void add_spans(struct timeline *t, uint64_t after, const struct segment_v
     }
 }
 
+/* Most of the window is in files too.  One of their indexes stands for dozens of segments, and has
+ * its keys side by side.  So they take over as much of it as they can. */
+static void prefer_files(struct history *history, struct history_files *files)
+{
+    struct history_file *file = files->files[files->count - 1];
+    uint64_t visible = history_visible(history);
+
+    history__lock(history);
+    while (file->through <= visible) {
+        files->window_floor = file->through;
+        file = history__next_file(history, file->through);
+        if (file == NULL || file->after > files->window_floor || file->through > visible)
+            break;
+        files->files = xreallocarray(files->files, files->count + 1, sizeof(struct history_file *));
+        files->files[files->count++] = history__file_ref(file);
+    }
+    history__unlock(history);
+}
+
 /* DKV_PENDING: the window has moved on from the files. */
 static int try_open(struct timeline *t, struct history *history, uint64_t after, uint64_t epoch)
 {
@@ -166,6 +197,8 @@ static int try_open(struct timeline *t, struct history *history, uint64_t after,
 
     if (status != DKV_OK)
         return status;
+    if (t->keys != NULL && files.count > 0)
+        prefer_files(history, &files);
     status = history__view(history, files.window_floor > after ? files.window_floor : after, epoch,
                            &views, &count);
     if (status != DKV_OK) {

@@ -34,7 +34,8 @@ struct timeline {
 };
 
 /* Without a reader it has only the window, and never blocks.  It borrows `keys`, which may be NULL,
- * and need not show others.  The struct must not move, and is closed also after an error. */
+ * and then need not show other keys, nor new records.
+ * The struct must not move, and is closed also after an error. */
 void timeline_open(struct timeline *t, struct history *history, struct history_reader *reader,
                    uint64_t after, uint64_t epoch, const struct history_keys *keys);
 /* Returns the status. */

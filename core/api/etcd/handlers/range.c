@@ -136,6 +136,12 @@ static void count_rest(struct range_read *read)
 
         range->keys = etcd_keys(&first, range_end, KV_KEY_BYTES_MAX);
         set_bytes(&range->after, slice_of(&read->known_key));
+        /* The keys of the page itself have been counted. */
+        if (kv_key_compare(slice_of(&read->known_key), read->keys.key) < 0) {
+            range->keys =
+                (struct kv_range){KV_RANGE_BETWEEN, slice_of(&read->known_key), read->keys.key};
+            read->rest = read->selection.taken;
+        }
     }
     range->keys_only = range->ignores_records = true;
     range->item = count_key;
