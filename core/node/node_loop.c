@@ -57,12 +57,15 @@ static void go_on_stopping(struct node *n)
 
     if (n->stop == NODE_RESIGNING && (is_late || replica_resign(n->replica)))
         drain(n);
-    if (n->stop != NODE_DRAINING || (!is_drained(n) && !is_late))
-        return;
-    if (!is_drained(n))
-        log_warn("node", "node.stopped_late", "stopping before everything was answered",
-                 LOG_U64("waited_ms", DRAIN_US / 1000), LOG_END);
-    n->stop = NODE_STOPPED;
+    if (n->stop == NODE_DRAINING && (is_late || is_drained(n))) {
+        if (!is_drained(n))
+            log_warn("node", "node.stopped_late", "stopping before everything was answered",
+                     LOG_U64("waited_ms", DRAIN_US / 1000), LOG_END);
+        n->stop = NODE_QUIESCING;
+    }
+    /* A log that is being written gets no seal, and the next start would take that for a crash. */
+    if (n->stop == NODE_QUIESCING && (replica_quiesce(n->replica) || is_late))
+        n->stop = NODE_STOPPED;
 }
 
 static void begin_stop(struct node *n, int exit_code)

@@ -32,6 +32,7 @@ enum node_stop {
     NODE_RUNNING,
     NODE_RESIGNING, /* leadership is handed over */
     NODE_DRAINING,  /* what clients have asked is finished */
+    NODE_QUIESCING, /* the write of the log that is under way ends */
     NODE_STOPPED
 };
 

@@ -193,6 +193,11 @@ void replica__reset_log(struct replica *r, raft_index index, raft_term term, con
     wal_submit_reset(r->wal, index, term, members, members_len);
 }
 
+bool replica_quiesce(struct replica *replica)
+{
+    return wal_quiesce(replica->wal);
+}
+
 void replica_seal(struct replica *replica)
 {
     /* The seal also tells the next start that a durable storage has all that the node has shown. */

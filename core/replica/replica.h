@@ -156,6 +156,8 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
 void replica_cancel(struct replica *replica);
 /* The log is closed in order; nothing is written to it after. */
 void replica_seal(struct replica *replica);
+/* Leaves further writes of the log to replica_seal.  True once that can follow. */
+bool replica_quiesce(struct replica *replica);
 /* Lets go of what it has open in the storage, which can be closed after that. */
 void replica_leave_storage(struct replica *replica);
 /* When no job of its env or of the applier can come back any more. */

@@ -132,6 +132,7 @@ struct wal {
 
     struct list jobs; /* the first may be under way */
     bool job_is_busy, has_failed;
+    bool is_quiescing; /* Further jobs are left to wal_seal. */
 
     /* Spare segments; making is the background queue's while busy. */
     struct wal__spare ready[WAL__SPARES_MAX];

@@ -166,6 +166,12 @@ void wal__mark(struct wal *w)
     wal__start_jobs(w);
 }
 
+bool wal_quiesce(struct wal *wal)
+{
+    wal->is_quiescing = true;
+    return !wal->job_is_busy;
+}
+
 void wal_seal(struct wal *wal)
 {
     const struct raft_entry nothing = {0};

@@ -505,7 +505,7 @@ void wal__start_jobs(struct wal *w)
 {
     struct wal__job *job;
 
-    if (w->job_is_busy || w->has_failed || list_is_empty(&w->jobs))
+    if (w->job_is_busy || w->has_failed || w->is_quiescing || list_is_empty(&w->jobs))
         return;
     job = container_of(w->jobs.next, struct wal__job, link);
     if (!wal__prepare_job(w, job))

@@ -193,6 +193,8 @@ struct wal_stats {
 };
 void wal_stats(const struct wal *wal, struct wal_stats *stats_out);
 
+/* Starts no further job.  True once none is under way. */
+bool wal_quiesce(struct wal *wal);
 /* Writes what is queued, seals the log, blocking: no job may be under way any more. */
 void wal_seal(struct wal *wal);
 void wal_close(struct wal **wal);

@@ -132,6 +132,26 @@ def test_a_node_that_starts_without_a_quorum():
         equal(watch(node, start_revision=shown).receive().events[0].kv.mod_revision, shown)
 
 
+def test_a_stop_beside_writes_is_orderly():
+    def write():
+        while node.process:
+            leader.put("k", "")
+
+    with Cluster(3, "lmdb", IMPATIENT) as cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        leader, node = cluster.leader(), cluster.follower()
+        writers = [pool.submit(write) for _ in range(4)]
+        try:
+            shown = revision_of(node, "Range", key=b"k")
+            node.stop()
+        finally:
+            node.kill()
+        concurrent.futures.wait(writers)
+        for each in cluster.nodes:
+            each.kill()
+        node.start()
+        assert revision_of(node, "Range", **GET) >= shown
+
+
 def catch_up_by_snapshot(cluster):
     leader, node = cluster.leader(), cluster.follower()
     shown = revision_of(node, "Put", key=b"k")
