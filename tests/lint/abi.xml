@@ -252,7 +252,7 @@
         <var-decl name='help' type-id='type-id-31' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_peer' size-in-bits='3072' is-struct='yes' visibility='default' id='type-id-56'>
+    <class-decl name='dkv_peer' size-in-bits='5120' is-struct='yes' visibility='default' id='type-id-56'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='flags' type-id='type-id-28' visibility='default'/>
       </data-member>
@@ -261,6 +261,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='2080'>
         <var-decl name='detail' type-id='type-id-3' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='3072'>
+        <var-decl name='common_name' type-id='type-id-8' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='dkv_plugin' size-in-bits='832' is-struct='yes' visibility='default' id='type-id-57'>
