@@ -113,7 +113,8 @@ static void do_without_file(struct replica *r)
     struct backup_install *in = &r->backup->install;
     raft_index index = in->entry.index;
 
-    if (r->peers_count < 2) {
+    /* A joining node may not have the entry yet that makes it the second member. */
+    if (r->peers_count == 1 && r->peers[0].member.id == r->config.self) {
         replica__fail(r, EXIT_CODE_DAMAGE,
                       "entry %llu restores a backup that this node no longer has (%s).  Copy that "
                       "backup to " STAGE_DIR "/%016llx.staged in the data directory",
