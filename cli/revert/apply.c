@@ -15,6 +15,9 @@
 /* A cluster with the default limits takes such a batch. */
 enum { BATCH_STEPS = 128, BATCH_BYTES = 2 << 20, BODY_BYTES_MAX = 8 << 20 };
 
+/* What the operation and the revision of a step take outside their string values at most. */
+enum { STEP_SYNTAX_BYTES = 64 };
+
 struct applier {
     struct ctl *ctl;
     struct applied *result;
@@ -80,11 +83,16 @@ bool apply_fits_one_transaction(struct ctl *ctl, const struct plan *plan)
         return true;
     if (plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX)
         return false;
-    for (uint64_t i = 0; i < plan_size(plan); i++)
-        add_condition(&a.body, key, 0, i == 0);
-    buf_add_text(&a.body, "]}");
+    for (uint64_t i = 1; i < plan_size(plan); i++)
+        add_condition(&a.body, key, 0, i == 1);
+    /* A body has a lower limit outside its strings, so most of the padding is a value. */
+    buf_addf(&a.body, "%*s", (int)plan_size(plan) * STEP_SYNTAX_BYTES, "");
+    buf_add_text(&a.body, ",{\"key_b64\":\"");
+    text_add_base64(&a.body, key.data, key.len);
+    buf_add_text(&a.body, "\",\"value_b64\":\"");
     while (a.body.len < plan->bytes)
-        buf_add_u8(&a.body, ' ');
+        buf_add_text(&a.body, "AAAA");
+    buf_add_text(&a.body, "\"}]}");
     fits = post(&a, REPEAT_ALWAYS) == CTL_OK;
     call_fini(&a.call);
     buf_fini(&a.body);

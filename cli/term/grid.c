@@ -10,6 +10,9 @@
 
 enum { GAP = 2, CELL_SIZE = 1024, CELLS_STEP = 256, NARROWEST_CUT = 20 };
 
+/* A wider cell overflows its column, so that one long key does not pad every row. */
+enum { COLUMN_WIDTH_MAX = 200 };
+
 struct grid_cell {
     size_t offset, len;
     enum color color;
@@ -46,7 +49,7 @@ void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
     escape_line(&grid->text, bytes);
     cell.len = grid->text.len - cell.offset;
     width = term_width(text_of(grid, &cell));
-    if (width > grid->widths[column])
+    if (width > grid->widths[column] && width <= COLUMN_WIDTH_MAX)
         grid->widths[column] = width;
     if (grid->count % CELLS_STEP == 0)
         grid->cells = xreallocarray(grid->cells, grid->count + CELLS_STEP, sizeof(cell));
@@ -95,7 +98,8 @@ static void print_row(const struct grid *grid, const struct grid_cell *cells, si
 
     for (size_t i = 0; i < grid->columns; i++) {
         struct dkv_slice text = text_of(grid, &cells[i]);
-        size_t padding = grid->widths[i] - term_width(text);
+        size_t width = term_width(text);
+        size_t padding = width < grid->widths[i] ? grid->widths[i] - width : 0;
 
         blanks += is_right_aligned(grid, i) ? padding : 0;
         if (text.len > 0) {

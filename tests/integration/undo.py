@@ -130,11 +130,13 @@ def test_one_command_brings_a_large_prefix_back_after_a_restart(node):
 
 def test_one_transaction_takes_the_longest_keys_and_as_many_as_the_cluster_allows(node):
     long = b"limits/".ljust(4096, b"\xff")
-    past = write(node, {long: b"x", **{b"limits/%d" % i: b"" for i in range(299)}})
+    past = write(node, {long: b"x", **{b"limits/%d" % i: bytes(1300) for i in range(299)}})
     before = content(node, "limits/")
     ask(node, "DELETE", "/kv/?prefix=limits/")
     assert "300 keys in 1 transaction" in ctl(node, "revert", "--prefix", "limits/", "--revision", past).stderr
     equal(content(node, "limits/"), before)
+    rows = ctl(node, "history", "--prefix", "limits/", "--deleted").stdout.splitlines()
+    equal(sum(len(row) > 100 for row in rows), 1)
     path = f"/history/{quote(long)}?limit=1"
     equal(ask(node, "GET", f"{path}&after={ask(node, 'GET', path)['next']}")["changes"][0]["type"], "delete")
 
