@@ -207,6 +207,8 @@ static bool check_limits(const struct admission *a, const struct net_hello *hell
 
     if (admission__limits_fit(a, hello))
         return true;
+    if (hello->key_max == a->config.key_max && hello->value_max == a->config.value_max)
+        return admission__refuse_too_small(a, hello->name, answer);
     return admission__refuse(
         answer, NET_OTHER_LIMITS,
         "node %s has cluster.key_max = %u and cluster.value_max = %u, node %s has %u and %u; "

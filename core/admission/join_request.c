@@ -23,11 +23,7 @@ static bool check_joiner(const struct admission *a, const struct net_hello *hell
             answer, NET_UNKNOWN_NODE,
             "a node asks to join with a name or an address that no node can have");
     if (!admission__holds_enough(a, hello))
-        return admission__refuse(
-            answer, NET_OTHER_LIMITS,
-            "node %s holds shorter keys or values than the cluster has: it needs "
-            "cluster.key_max = %u and cluster.value_max = %u, and a storage that holds them",
-            hello->name, admission__needed_capacity(a).key, admission__needed_capacity(a).value);
+        return admission__refuse_too_small(a, hello->name, answer);
     if (replica_judge_welcome(a->replica, &joiner) == VERDICT_TOO_OLD)
         return admission__refuse_too_old(a, hello->name, answer);
     if (!replica_admits_version(a->replica, 1 + hello->features) &&

@@ -100,7 +100,6 @@ static void learn_caller(struct admission *a, const struct net_hello *hello)
         peer.entry_version = 1 + hello->features;
         known_peers_put(&a->known, &peer);
     }
-    admission__learn_limits(a, hello);
 }
 
 void admission__learn(struct admission *a, const struct net_hello *hello)
@@ -119,6 +118,8 @@ void admission__learn(struct admission *a, const struct net_hello *hello)
         else if (admission__is_member(a, known->id))
             (void)learn_incarnation(a, known->id, known->incarnation);
     }
+    if (admission__is_member(a, hello->from))
+        admission__learn_limits(a, hello);
 }
 
 void admission_remember(struct admission *a, const struct replica_acknowledged *acknowledged)

@@ -32,9 +32,16 @@ struct net_sizes admission__capacity_of(const struct net_hello *hello)
 }
 
 /* A write beyond the base limits has version 4 (replica/client/admission.c). */
-static bool may_exceed_base(const struct admission *a)
+static bool uses_version_4(const struct admission *a)
 {
     return !replica_admits_version(a->replica, KV_COMMAND_VERSION_TXN);
+}
+
+/* A first member that has never been up must not keep a new cluster from its defaults.  It takes a
+ * hello to learn whom the others have met. */
+static bool presumes_capacity(const struct admission *a)
+{
+    return a->known.count > 0 && replica_common_version(a->replica) >= KV_COMMAND_VERSION_4;
 }
 
 /* A later member has shown its capacity when it joined. */
@@ -45,7 +52,7 @@ static bool has_unknown_capacity(const struct admission *a)
         const struct datadir_peer *known = known_peers_find(&a->known, id);
 
         if (id != a->identity->self && admission__is_member(a, id) &&
-            (known == NULL || known->key_max == 0))
+            (known == NULL ? !a->presumes_capacity : known->key_max == 0))
             return true;
     }
     return a->config.is_capacity_unsure;
@@ -54,16 +61,18 @@ static bool has_unknown_capacity(const struct admission *a)
 void admission__update_limits(struct admission *a)
 {
     struct net_sizes limits = admission__own_capacity(a);
+    struct net_sizes proven = higher(admission__needed_capacity(a), a->peers_limits);
 
-    a->may_exceed_base = may_exceed_base(a);
+    a->uses_version_4 = uses_version_4(a);
+    a->presumes_capacity = presumes_capacity(a);
     if (has_unknown_capacity(a))
-        limits = lower(limits, higher(own_base(a), a->peers_limits));
+        limits = lower(limits, higher(own_base(a), proven));
     for (uint32_t i = 0; i < a->known.count; i++) {
         const struct datadir_peer *peer = &a->known.items[i];
         struct net_sizes capacity = {peer->key_max, peer->value_max};
 
         /* The member was upgraded while this node was down. */
-        if (a->may_exceed_base && peer->entry_version < KV_COMMAND_VERSION_4)
+        if (a->uses_version_4 && peer->entry_version < KV_COMMAND_VERSION_4)
             capacity = higher(capacity, a->peers_limits);
         if (peer->key_max != 0)
             limits = lower(limits, capacity);
@@ -76,7 +85,7 @@ void admission__update_limits(struct admission *a)
 
 void admission__follow_state(struct admission *a)
 {
-    if (a->may_exceed_base != may_exceed_base(a))
+    if (a->uses_version_4 != uses_version_4(a) || a->presumes_capacity != presumes_capacity(a))
         admission__update_limits(a);
 }
 
@@ -88,7 +97,11 @@ void admission__learn_limits(struct admission *a, const struct net_hello *hello)
 
 struct net_sizes admission__needed_capacity(const struct admission *a)
 {
-    return may_exceed_base(a) ? a->limits : lower(a->limits, own_base(a));
+    struct net_sizes base = lower(a->limits, own_base(a));
+    unsigned large = replica_large_bits(a->replica);
+
+    return (struct net_sizes){large & KV_LARGE_KEY ? a->limits.key : base.key,
+                              large & KV_LARGE_VALUE ? a->limits.value : base.value};
 }
 
 bool admission__holds_enough(const struct admission *a, const struct net_hello *hello)
@@ -109,5 +122,6 @@ bool admission__limits_fit(const struct admission *a, const struct net_hello *he
     if (known != NULL && known->key_max != 0)
         return admission__holds_enough(a, hello);
     return (hello->key_max == a->config.key_max || other.key == own.key) &&
-           (hello->value_max == a->config.value_max || other.value == own.value);
+           (hello->value_max == a->config.value_max || other.value == own.value) &&
+           admission__holds_enough(a, hello);
 }

@@ -23,9 +23,9 @@ struct admission {
     struct known_peers known;
 
     /* limits.c */
-    struct net_sizes limits;       /* in force */
-    struct net_sizes peers_limits; /* the highest that a member has had in force */
-    bool may_exceed_base;          /* when the limits were computed */
+    struct net_sizes limits;                /* in force */
+    struct net_sizes peers_limits;          /* the highest that a member has had in force */
+    bool uses_version_4, presumes_capacity; /* when the limits were computed */
 
     /* peers.c */
     struct admission_peer peers[ADMISSION_PEERS_MAX];
@@ -99,6 +99,8 @@ void admission__judge_join_request(struct admission *a, const struct net_hello *
 /* Both return false, so that a check can end with them. */
 bool admission__refuse(struct net_hello_answer *answer, enum net_verdict verdict, const char *fmt,
                        ...) DKV_PRINTF(3, 4);
+bool admission__refuse_too_small(const struct admission *a, const char *name,
+                                 struct net_hello_answer *answer);
 bool admission__refuse_too_old(const struct admission *a, const char *name,
                                struct net_hello_answer *answer);
 /* Returns the action, which is this node's last. */

@@ -19,6 +19,18 @@ bool admission__refuse(struct net_hello_answer *answer, enum net_verdict verdict
     return false;
 }
 
+bool admission__refuse_too_small(const struct admission *a, const char *name,
+                                 struct net_hello_answer *answer)
+{
+    struct net_sizes needed = admission__needed_capacity(a);
+
+    return admission__refuse(
+        answer, NET_OTHER_LIMITS,
+        "node %s holds shorter keys or values than the cluster has: it needs "
+        "cluster.key_max = %u and cluster.value_max = %u, and a storage that holds them",
+        name, needed.key, needed.value);
+}
+
 bool admission__refuse_too_old(const struct admission *a, const char *name,
                                struct net_hello_answer *answer)
 {

@@ -28,7 +28,7 @@ void kv_state_move(uint8_t *bytes, uint64_t directory)
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
 {
     dkv_assert(state->is_v2 || !state->needs_version_4);
-    to[0] = (uint8_t)(1 + state->is_v2 + state->needs_version_4);
+    to[0] = (uint8_t)(1 + state->is_v2 + (state->needs_version_4 ? 1 + state->large : 0));
     kv_state_move(to, home->directory);
     put_u64(to + 8, state->digest.low);
     put_u64(to + 16, state->digest.high);
@@ -74,7 +74,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && (at[0] < 1 || at[0] > 3))
+    if (value.len > 0 && (at[0] < 1 || at[0] > 3 + (KV_LARGE_KEY | KV_LARGE_VALUE)))
         return DKV_ENOTSUP;
     if (value.len == 0 || value.len != (at[0] == 1 ? KV_STATE_BYTES : KV_STATE_BYTES_MAX))
         return DKV_ECORRUPT;
@@ -84,7 +84,8 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->digest.high = get_u64(at + 16);
     state_out->keys = get_u64(at + 24);
     state_out->term = get_u64(at + 48);
-    state_out->needs_version_4 = at[0] == 3;
+    state_out->needs_version_4 = at[0] >= 3;
+    state_out->large = at[0] >= 3 ? (uint8_t)(at[0] - 3) : 0;
     decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
 }

@@ -7,7 +7,8 @@
  *
  *   | u64 base | u64 clock | u64 compacted | u64 changed | u64 leases | u64 attachments | u64 receipts
  *
- * Version 3 has the same fields, and is written from the first command of version 4 on.
+ * Version 3 has the same fields, and is written from the first command of version 4 on.  The bits
+ * of `large` are added to that number.
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -24,6 +25,14 @@
 
 enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_BYTES_MAX = 112 };
 
+/* A user's key, or its value, beyond the default limits of release 0.3. */
+enum { KV_LARGE_KEY = 1, KV_LARGE_VALUE = 2 };
+
+static inline uint8_t kv_large_bits(size_t key_len, size_t value_len)
+{
+    return (key_len > 500 ? KV_LARGE_KEY : 0) | (value_len > 1 << 20 ? KV_LARGE_VALUE : 0);
+}
+
 /* What the state is after `index`, which the storage keeps by itself. */
 struct kv_state {
     uint64_t index, term; /* of the last entry that was applied */
@@ -32,6 +41,7 @@ struct kv_state {
 
     bool is_v2;           /* all members read commands of version 3; without it the rest is 0 */
     bool needs_version_4; /* a command of that version was applied */
+    uint8_t large;        /* KV_LARGE_*: what was put from that command on */
     uint64_t base;        /* revision minus index; only a restore raises it */
     uint64_t clock_ms;    /* the sum of all TICKs */
     uint64_t compacted;   /* the revision of the last COMPACT */

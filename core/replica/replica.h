@@ -219,6 +219,8 @@ void replica_peer_reads(struct replica *replica, raft_id peer, unsigned entry_ve
 unsigned replica_common_version(const struct replica *replica);
 /* Whether a node that reads entries up to this version could follow the log. */
 bool replica_admits_version(const struct replica *replica, unsigned entry_version);
+/* The KV_LARGE_* bits of the applied state. */
+unsigned replica_large_bits(const struct replica *replica);
 
 /* A node that cannot apply its log, or does not get it, still forwards writes.  It must learn in another way that
  * the tokens have changed.  So the owner says which table this node has, and leader and followers tell each other.

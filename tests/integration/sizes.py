@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 
 from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
-from nodes import BUILDDIR, SRCDIR, Tap, equal, quote, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, Tap, equal, quote, tests_of, wait_for
 
 MIB = 1 << 20
 STEM = "ü" * 2047
@@ -85,10 +85,10 @@ def test_long_keys_work_in_lists_watches_locks_and_dkvctl():
         equal([node.ask_settled("POST", f"/lock/{quote(STEM)}/l?ttl=1h", b"").status for _ in "12"], [200, 409])
 
 
-def test_the_defaults_wait_for_a_member_that_is_unknown_or_holds_less():
+def test_the_defaults_wait_for_a_member_that_holds_less():
     with MixedCluster(3, SMALL, {"n3": OLD_PLUGIN}, absent=["n3"]) as cluster:
         third = cluster.nodes[2]
-        await_key_max(cluster, 500)
+        await_key_max(cluster, 4096)
         cluster.absent.clear()
         for own, key_max in (OLD_PLUGIN, 500), ({}, 4096), ({"cluster.key_max": "500B"}, 500), ({}, 4096):
             third.kill()
@@ -96,6 +96,43 @@ def test_the_defaults_wait_for_a_member_that_is_unknown_or_holds_less():
             cluster.start()
             await_key_max(cluster, key_max)
             third.put("k" * 500, "v", "?ttl=1h")
+
+
+def test_two_of_three_are_founded_with_long_keys_which_the_third_must_hold():
+    with MixedCluster(1, SMALL) as source:
+        source.nodes[0].put(STEM, "v")
+        backup = source.nodes[0].path + ".backup"
+        dkvctl(source.nodes[0], "snapshot", "save", backup)
+    own = {"n1": {"backup.restore_from": backup}, "n3": OLD_PLUGIN}
+    with MixedCluster(3, SMALL, own, absent=["n3"]) as cluster:
+        third = cluster.nodes[2]
+        cluster.restart()
+        equal([node.get(STEM) for node in cluster.running()], [b"v"] * 2)
+        third.start()
+        equal(third.process.wait(PATIENCE_S), 78)
+        assert "it needs cluster.key_max = 4096" in log_of(third)
+        third.kill()
+        await_key_max(cluster, 4096)
+        del cluster.own["n3"]
+        cluster.absent.clear()
+        cluster.start()
+        equal(third.get(STEM), b"v")
+
+
+def test_an_old_plugin_joins_after_entries_of_version_4_that_it_can_hold():
+    own = {"n2": OLD_PLUGIN, "n3": {"wal.segment_size": "2MiB"}}
+    with MixedCluster(1, {"cluster.auto_join": "yes"}, own) as cluster:
+        node = cluster.nodes[0]
+        dkvctl(node, "role", "add", "r")
+        back_up_and_restore(node)
+        node.put("k" * 500, bytes(MIB + 1))
+        joiner = cluster.start_joining()
+        cluster.start()
+        equal(joiner.get("k" * 500), bytes(MIB + 1))
+        await_key_max(cluster, 500)
+        small = cluster.start_joining()
+        wait_for(lambda: f"key_max = 500 and cluster.value_max = {2 * MIB}" in log_of(small), "the refusal")
+        small.kill()
 
 
 def test_a_long_key_keeps_the_limit_while_members_change():

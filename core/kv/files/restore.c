@@ -194,6 +194,7 @@ static int put(struct conversion *c, struct dkv_slice stored_key, struct dkv_sli
 {
     const uint8_t *space = stored_key.data;
     struct dkv_slice key = {space + 1, stored_key.len - 1};
+    struct kv_record record;
     int status;
 
     if (c->writer != NULL) {
@@ -202,6 +203,8 @@ static int put(struct conversion *c, struct dkv_slice stored_key, struct dkv_sli
     }
     kv_digest_add(&c->state.digest, kv_digest_of(key, stored));
     c->state.keys += *space == KV_SPACE_USER;
+    if (*space == KV_SPACE_USER && kv_record_decode(stored, &record) == DKV_OK)
+        c->state.large |= kv_large_bits(key.len, record.value.len);
     return *space == KV_SPACE_OWN ? kv_state_count(&c->state, key, stored) : DKV_OK;
 }
 

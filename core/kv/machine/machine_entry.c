@@ -238,6 +238,9 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     machine__end_emptied_leases(m);
     if (kv_command_version(entry->data, entry->len) == KV_COMMAND_VERSION_4)
         m->next_state.needs_version_4 = true;
+    /* Release 0.3 must arrive at the same state. */
+    if (!m->next_state.needs_version_4)
+        m->next_state.large = 0;
     /* A state of version 1 does not say when it last changed, so this entry stands for that. */
     if ((command.op >= KV_OP_TXN || m->next_state.needs_version_4) && !m->next_state.is_v2) {
         m->next_state.is_v2 = true;

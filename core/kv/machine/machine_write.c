@@ -293,6 +293,8 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
         item->stored = store_record(m, &item->record);
         kv_digest_add(&state->digest, kv_digest_of(item->key, item->stored));
         state->keys += !is_own;
+        if (!is_own)
+            state->large |= kv_large_bits(item->key.len, record->value.len);
     }
     item->exists = record != NULL;
     item->changed = true;

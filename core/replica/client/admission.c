@@ -182,7 +182,7 @@ static bool needs_upgrade(const struct replica *r, const struct request_write *w
     return version_of(write) > readable || !members__can_all_log(r, write->command->len);
 }
 
-/* The version puts on record that a node which holds only the base limits can no longer join. */
+/* From version 4 on the state records such a write, which keeps out nodes that cannot hold it. */
 static void mark_if_large(const struct replica *r, struct blob *command)
 {
     uint32_t key_max = r->config.base_key_max, value_max = r->config.base_value_max;

@@ -122,6 +122,11 @@ bool replica_admits_version(const struct replica *replica, unsigned entry_versio
     return entry_version >= version_in_use(replica);
 }
 
+unsigned replica_large_bits(const struct replica *replica)
+{
+    return replica->state.large;
+}
+
 /* Version 0.1 stops when its members change. */
 bool replica__all_know_changes(const struct replica *r)
 {
