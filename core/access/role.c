@@ -129,29 +129,33 @@ void access_role_fini(struct access_role *role)
 
 /* --- the check --- */
 
-static int locate(const void *wanted, const void *item)
+/* The order of kv_key_compare.  Each request of a user searches with it, and calls of memcmp would
+ * be most of the cost. */
+static inline bool is_before(struct dkv_slice a, struct dkv_slice b)
 {
-    const struct dkv_slice *key = wanted;
-    const struct kv_range *range = item;
+    const uint8_t *one = a.data, *other = b.data;
+    size_t len = a.len < b.len ? a.len : b.len, i = 0;
 
-    if (kv_key_compare(*key, range->key) < 0)
-        return -1;
-    return range->end.len != 0 && kv_key_compare(*key, range->end) >= 0;
+    while (len - i >= sizeof(uint64_t) && memcmp(one + i, other + i, sizeof(uint64_t)) == 0)
+        i += sizeof(uint64_t);
+    for (; i < len; i++) {
+        if (one[i] != other[i])
+            return one[i] < other[i];
+    }
+    return a.len < b.len;
 }
 
-static const struct kv_range *find_range(const struct access_role *const *roles, size_t count,
-                                         enum access_right right, struct dkv_slice key)
+static const struct kv_range *search(const struct access_ranges *ranges, struct dkv_slice key)
 {
-    const struct kv_range *found = NULL;
+    const struct kv_range *at = ranges->items;
 
-    for (size_t i = 0; i < count && found == NULL; i++) {
-        const struct access_ranges *ranges =
-            right == ACCESS_WRITE ? &roles[i]->writable : &roles[i]->readable;
-
-        if (ranges->count > 0)
-            found = bsearch(&key, ranges->items, ranges->count, sizeof(*found), locate);
+    for (size_t count = ranges->count; count > 1; count -= count / 2) {
+        if (!is_before(key, at[count / 2].key))
+            at += count / 2;
     }
-    return found;
+    if (ranges->count == 0 || is_before(key, at->key))
+        return NULL;
+    return at->end.len == 0 || is_before(key, at->end) ? at : NULL;
 }
 
 bool access_roles_allow(const struct access_role *const *roles, size_t count,
@@ -159,17 +163,19 @@ bool access_roles_allow(const struct access_role *const *roles, size_t count,
 {
     /* No user's key begins with a zero byte, so this is the least one. */
     const struct dkv_slice least = {"\1", 1};
-    struct dkv_slice at = kv_key_compare(range->key, least) < 0 ? least : range->key;
+    struct dkv_slice at = is_before(range->key, least) ? least : range->key;
 
     if (right != ACCESS_READ && right != ACCESS_WRITE && right != ACCESS_LIST)
         return false;
     /* One role may go on where another ends. */
     do {
-        const struct kv_range *allowed = find_range(roles, count, right, at);
+        const struct kv_range *allowed = NULL;
 
+        for (size_t i = 0; i < count && allowed == NULL; i++)
+            allowed = search(right == ACCESS_WRITE ? &roles[i]->writable : &roles[i]->readable, at);
         if (allowed == NULL)
             return false;
         at = allowed->end;
-    } while (at.len != 0 && kv_range_contains(range, at));
+    } while (range->kind != KV_RANGE_KEY && at.len != 0 && kv_range_contains(range, at));
     return true;
 }

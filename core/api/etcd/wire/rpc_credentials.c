@@ -28,12 +28,14 @@ void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
     static const char scheme[] = "bearer ";
     size_t skipped = sizeof(scheme) - 1;
 
-    if (secret.len < skipped || strncasecmp(secret.data, scheme, skipped) != 0)
+    if (secret.len < skipped || ((const char *)secret.data)[skipped - 1] != ' ' ||
+        strncasecmp(secret.data, scheme, skipped) != 0)
         skipped = 0;
     /* clientv3 sends an empty token where authentication is off. */
     if (secret.len == 0)
         return;
-    explicit_bzero(rpc->secret, rpc->secret_len);
+    if (rpc->secret_len > 0)
+        explicit_bzero(rpc->secret, rpc->secret_len);
     rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
     rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
     memcpy(rpc->secret, (const char *)secret.data + skipped, rpc->secret_len);
