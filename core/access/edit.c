@@ -50,9 +50,14 @@ static size_t index_of(const json_t *names, const char *name)
     return SIZE_MAX;
 }
 
+/* A restored document may list a name twice. */
 static bool remove_name(json_t *names, const char *name)
 {
-    return json_array_remove(names, index_of(names, name)) == 0;
+    bool was_there = false;
+
+    while (json_array_remove(names, index_of(names, name)) == 0)
+        was_there = true;
+    return was_there;
 }
 
 /* --- the switch --- */

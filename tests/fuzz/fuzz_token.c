@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "access/change.h"
+#include "access/edit.h"
 #include "api_world.h"
 #include "base/assert.h"
 
@@ -120,6 +121,85 @@ static void check_found(const struct access_table *table, const struct access_to
     }
 }
 
+static bool permits(const struct access_permission *p, enum access_right right,
+                    struct dkv_slice key)
+{
+    const struct dkv_slice unbounded = {"", 1};
+    int order = kv_key_compare(key, p->key);
+
+    if (p->type == (right == ACCESS_READ ? ACCESS_TYPE_WRITE : ACCESS_TYPE_READ))
+        return false;
+    if (p->end.len == 0)
+        return order == 0;
+    return order >= 0 &&
+           (kv_key_compare(p->end, unbounded) == 0 || kv_key_compare(key, p->end) < 0);
+}
+
+/* The index of ranges must agree with a search through all permissions. */
+static void check_key(const struct access_role *role, struct dkv_slice key)
+{
+    const struct kv_range range = {.kind = KV_RANGE_KEY, .key = key};
+    bool may_read = false, may_write = false;
+
+    if (key.len == 0 || *(const uint8_t *)key.data == 0)
+        return;
+    for (size_t i = 0; i < role->permissions_count; i++) {
+        may_read |= permits(&role->permissions[i], ACCESS_READ, key);
+        may_write |= permits(&role->permissions[i], ACCESS_WRITE, key);
+    }
+    dkv_assert(access_roles_allow(&role, 1, ACCESS_READ, &range) == may_read);
+    dkv_assert(access_roles_allow(&role, 1, ACCESS_WRITE, &range) == may_write);
+}
+
+static void check_role(const struct access_role *role)
+{
+    for (size_t i = 0; i < role->permissions_count; i++) {
+        const struct access_permission *p = &role->permissions[i];
+
+        for (size_t len = p->key.len - 1; len <= p->key.len + 1; len++)
+            check_key(role, (struct dkv_slice){p->key.data, len});
+        check_key(role, p->end);
+    }
+}
+
+/* The nodes would ignore a change that leaves the table unreadable. */
+static void check_edit(const struct access_table *table, const struct access_edit *edit)
+{
+    struct access_draft *draft = access_draft_new(table);
+    int status = access_draft_edit(draft, edit);
+    struct access_table *edited;
+    struct dkv_error err = {0};
+    struct buf text = {0};
+
+    access_draft_write(draft, &text);
+    dkv_assert(status == DKV_OK || text.len == 0);
+    dkv_assert(access_table_new((struct dkv_slice){text.data, text.len}, 8, &edited, &err) ==
+               DKV_OK);
+    access_table_unref(edited);
+    access_draft_free(&draft);
+    buf_fini(&text);
+}
+
+static void check_users(const struct access_table *table, const struct access_table *again)
+{
+    const struct access_users *all = access_table_users(table), *same = access_table_users(again);
+    struct access_edit edit = {
+        .user = "u", .role = "r", .permission = {.key = {"k", 1}, .end = {"", 0}}};
+
+    dkv_assert(all->is_enabled == same->is_enabled && all->roles_count == same->roles_count &&
+               all->users_count == same->users_count);
+    for (size_t i = 0; i < all->users_count; i++) {
+        dkv_assert(access_users_find(all, all->users[i].name) == &all->users[i]);
+        check_token(&all->users[i].token, &same->users[i].token);
+    }
+    for (size_t i = 0; i < all->roles_count; i++)
+        check_role(&all->roles[i]);
+    for (unsigned kind = ACCESS_ENABLE; kind <= ACCESS_ROLE_REVOKE; kind++) {
+        edit.kind = (enum access_edit_kind)kind;
+        check_edit(table, &edit);
+    }
+}
+
 static void check_table(const uint8_t *data, size_t size)
 {
     static const char nobody[] = "nobody has this name";
@@ -144,6 +224,7 @@ static void check_table(const uint8_t *data, size_t size)
         check_token(token, access_table_at(again, kept++));
     }
     dkv_assert(access_table_at(again, kept) == NULL);
+    check_users(table, again);
     access_table_unref(table);
     access_table_unref(again);
     buf_fini(&text);

@@ -112,6 +112,8 @@ struct grpc_call *grpc_client_call(struct grpc_client *c, unsigned method, const
     add_field(&block, ":path", path);
     add_field(&block, "content-type", "application/grpc");
     add_field(&block, "hasleader", "true");
+    if (c->call_count % 2 == 1)
+        add_field(&block, "grpc-encoding", "gzip");
     if (token != NULL)
         add_field(&block, "token", token);
     grpc_client_send_frame(c, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, call->stream_id,
