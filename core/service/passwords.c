@@ -1,6 +1,9 @@
 /* A hash takes some 50 ms, so a few clients can fill the queue.  Logins from addresses and for names
  * with fewer recent failures therefore go first, and push the others out of a full queue.
  *
+ * A flood must also leave the CPU to other requests.  Once the queue has overflowed, refusals and the
+ * logins of those who keep failing wait for the next sweep.
+ *
  * etcd's clients log in for each connection and stream, so right passwords are cached.  The cache is
  * asked only when a job's turn has come: otherwise a full queue would test guesses for free. */
 #include "service/passwords.h"
@@ -13,7 +16,13 @@
 #include "base/siphash.h"
 #include "service/private.h"
 
-enum { QUEUE_MAX = 256, SOURCES = 1024, FAILURES_HALF_LIFE = 1024, CACHED = 256 };
+enum {
+    QUEUE_MAX = 256,
+    REFUSED_MAX = 1024,
+    SOURCES = 1024,
+    FAILURES_HALF_LIFE = 1024,
+    CACHED = 256
+};
 
 struct cached_secret {
     uint64_t tag[2];
@@ -24,6 +33,10 @@ struct passwords {
     struct service *service;
     struct service_password *waiting[QUEUE_MAX]; /* the oldest first */
     size_t count;
+    struct list refused; /* operations */
+    size_t refused_count;
+    bool has_overflowed; /* since the last sweep */
+    bool is_paused;      /* A password was wrong since then. */
     struct service_password *running;
     struct service_hash hash;
     uint64_t key[2];
@@ -40,6 +53,7 @@ static struct passwords *passwords_of(struct service *service)
 
         dkv_assert(got == sizeof(p->key));
         p->service = service;
+        list_init(&p->refused);
         service->passwords = p;
     }
     return service->passwords;
@@ -62,12 +76,21 @@ static unsigned penalty_of(const struct passwords *p, const struct service_passw
     return (unsigned)p->failures[job->address_source] + p->failures[job->name_source];
 }
 
+static bool keeps_failing(const struct passwords *p, const struct service_password *job)
+{
+    return job->user != NULL && p->failures[job->address_source] > 0 &&
+           p->failures[job->name_source] > 0;
+}
+
+/* SIZE_MAX if no job may run. */
 static size_t find_best(const struct passwords *p)
 {
-    size_t best = 0;
+    size_t best = SIZE_MAX;
 
-    for (size_t i = 1; i < p->count; i++) {
-        if (penalty_of(p, p->waiting[i]) < penalty_of(p, p->waiting[best]))
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->is_paused && keeps_failing(p, p->waiting[i]))
+            continue;
+        if (best == SIZE_MAX || penalty_of(p, p->waiting[i]) < penalty_of(p, p->waiting[best]))
             best = i;
     }
     return best;
@@ -106,6 +129,7 @@ void passwords__record(struct service *service, const struct service_password *j
         memcpy(slot->secret, job->secret, sizeof(slot->secret));
         return;
     }
+    p->is_paused = p->has_overflowed;
     p->failures[job->address_source]++;
     p->failures[job->name_source]++;
     if (++p->failures_count % FAILURES_HALF_LIFE != 0)
@@ -170,10 +194,12 @@ static void finish_running(struct passwords *p, int status)
 
 static void run_next(struct passwords *p)
 {
-    while (p->running == NULL && p->count > 0) {
+    size_t best;
+
+    while (p->running == NULL && (best = find_best(p)) != SIZE_MAX) {
         int status;
 
-        p->running = take(p, find_best(p));
+        p->running = take(p, best);
         status = start(p, p->running);
         if (status != DKV_PENDING)
             finish_running(p, status);
@@ -186,6 +212,43 @@ static void on_hashed(struct service_hash *hash)
 
     memcpy(p->running->secret, hash->secret, sizeof(hash->secret));
     finish_running(p, hash->is_derived ? DKV_OK : SERVICE_ENO_BCRYPT);
+    drop_unwanted(p);
+    run_next(p);
+}
+
+/* --- overflow --- */
+
+static void refuse(struct passwords *p, struct service_password *job)
+{
+    if (!p->has_overflowed)
+        p->service->backend->sweep_wanted(p->service->backend);
+    p->has_overflowed = true;
+    if (!job->may_linger || p->refused_count == REFUSED_MAX || p->service->is_draining) {
+        service__finish(job->op, SERVICE_EPASSWORDS_BUSY);
+        return;
+    }
+    list_push(&p->refused, &job->op->link);
+    p->refused_count++;
+}
+
+static void send_refusals(struct passwords *p)
+{
+    struct list *node;
+
+    while ((node = list_pop(&p->refused)) != NULL) {
+        p->refused_count--;
+        service__finish(container_of(node, struct service_op, link), SERVICE_EPASSWORDS_BUSY);
+    }
+}
+
+void passwords__sweep(struct service *service)
+{
+    struct passwords *p = service->passwords;
+
+    if (p == NULL || !p->has_overflowed)
+        return;
+    p->has_overflowed = p->is_paused = false;
+    send_refusals(p);
     drop_unwanted(p);
     run_next(p);
 }
@@ -205,7 +268,7 @@ void passwords__derive(struct service_op *op, struct service_password *job, serv
     run_next(p);
     /* Logins need no token, so they must not use up the clients' share of requests in flight. */
     if (p->count == QUEUE_MAX || p->count > op->service->backend->reads_max / 2)
-        service__finish(take(p, find_worst(p))->op, SERVICE_EPASSWORDS_BUSY);
+        refuse(p, take(p, find_worst(p)));
 }
 
 void passwords__cancel(struct service *service)
@@ -215,6 +278,7 @@ void passwords__cancel(struct service *service)
     if (p == NULL)
         return;
     dkv_assert(service->is_draining);
+    send_refusals(p);
     drop_unwanted(p);
     if (p->running != NULL)
         finish_running(p, DKV_ECANCELED);

@@ -10,6 +10,8 @@
 void passwords__derive(struct service_op *op, struct service_password *job, service_done_fn *done);
 /* After a login's job: says whether the password was right. */
 void passwords__record(struct service *service, const struct service_password *job, bool is_right);
+/* Sends the delayed refusals, and ends a pause. */
+void passwords__sweep(struct service *service);
 /* The backend must not complete its hash any more. */
 void passwords__cancel(struct service *service);
 void passwords__free(struct service *service);

@@ -1,6 +1,7 @@
 #include "service/reads.h"
 
 #include "base/clock.h"
+#include "service/passwords.h"
 #include "service/history_jobs.h"
 
 enum {
@@ -95,6 +96,7 @@ bool service_sweep(struct service *service)
     bool has_lock_waiters = lock__sweep(service);
     bool has_jobs = history_jobs_sweep(service);
 
+    passwords__sweep(service);
     if (now_us > most_us) {
         refuse_older(&service->gets, now_us - most_us);
         refuse_older(&service->lists, now_us - most_us);

@@ -10,6 +10,7 @@
 
 struct service_password {
     const char *user, *password;
+    bool may_linger; /* It is not among the requests in flight, so its refusal may be delayed. */
     char secret[ACCESS_SECRET_LEN + 1]; /* the result, which the front end wipes */
 
     /* The service's own. */

@@ -66,6 +66,7 @@ def figure_flood(cluster, root, token, options):
         return max(node.ask_settled("GET", "/node").json()["term"] for node in cluster.nodes)
     root.must("auth/enable")
     load, before, waits = loads(cluster)["gRPC puts"], terms(), []
+    undisturbed = measure(load, token, options.seconds)
     flood = [start(["-c", "64", "-m", "8", *grpc(port, "Auth/Authenticate", b"root", b"wrong")], options.flood_seconds)
              for port in cluster.ports]
     puts = start(["-H", "token: " + token, *load[0]], options.flood_seconds)
@@ -74,6 +75,7 @@ def figure_flood(cluster, root, token, options):
         cluster.gateway().login("app")
         waits.append(time.monotonic() - began)
     print(f"| wrong passwords sent | {sum(map(rate_of, flood)):.0f}/s |\n"
+          f"| gRPC puts before | {undisturbed:.0f}/s |\n"
           f"| gRPC puts meanwhile | {rate_of(puts, load[1]):.0f}/s |\n"
           f"| another user's slowest login meanwhile | {1000 * max(waits):.0f} ms |\n"
           f"| elections meanwhile | {terms() - before} |")

@@ -30,3 +30,7 @@ tests_unit_service_test_bounds_SOURCES = tests/unit/service/test_bounds.c tests/
     tests/unit/service/revisions_world.c tests/unit/service/revisions_world.h
 tests_unit_service_test_bounds_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_service_test_bounds_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_passwords
+tests_unit_service_test_passwords_SOURCES = tests/unit/service/test_passwords.c
+tests_unit_service_test_passwords_LDADD = $(UNIT_LIBS)

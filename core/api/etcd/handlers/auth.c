@@ -34,6 +34,7 @@ void etcd_authenticate(struct rpc *rpc)
 
     login->user = request->name;
     login->password = request->password;
+    login->may_linger = rpc->share != NULL;
     service_login(&rpc->op, login, on_logged_in);
 }
 
