@@ -82,6 +82,9 @@ def test_peers_supply_a_lagging_a_damaged_and_a_new_node():
         new = cluster.start_joining()
         wait_for(new.is_ready)
         check(new, past)
+
+        os.rename(follower.path + "/history", cluster.directory + "/removed")
+        check(follower, past)
         for node in cluster.nodes:
             node.stop()
 

@@ -130,7 +130,7 @@ static uint64_t time_of_next_change(const struct history *h, uint64_t revision)
     const struct history_file *file = history__find_stamp(h, revision, 0, &stamp);
 
     if (file != NULL)
-        return file->from_ms;
+        return file->after < revision && revision == h->since ? h->since_ms : file->from_ms;
     return stamp.through != 0 ? history_stamp_begin_ms(&stamp) : h->quiet_ms;
 }
 

@@ -41,10 +41,11 @@ struct history {
     bool fills_gaps;
     uint64_t disk_bytes, disk_bytes_max, fetched_bytes, damaged_files;
 
-    struct buf stamps;        /* of the window's changes */
-    size_t stamps_first;      /* Those before it have left the window. */
-    uint64_t quiet_ms;        /* Nothing has changed since. */
-    uint64_t since, since_ms; /* This revision had been reached by that time. */
+    struct buf stamps;            /* of the window's changes */
+    size_t stamps_first;          /* Those before it have left the window. */
+    uint64_t quiet_ms;            /* Nothing has changed since. */
+    uint64_t since, since_ms;     /* This revision had been reached by that time. */
+    struct history_stamp expired; /* the last one that the writer found too old in a file */
 };
 
 static inline uint64_t history__min(uint64_t a, uint64_t b)

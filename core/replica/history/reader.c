@@ -483,3 +483,18 @@ int history_stamp_at(struct history_reader *reader, uint64_t time_ms,
     status = stamp_in_file(reader, file, 0, time_ms, stamp_out);
     return status == DKV_OK && stamp_out->after < reach.oldest ? HISTORY_ECOMPACTED : status;
 }
+
+int history_stamp_before(struct history_reader *reader, struct history_file *file, uint64_t time_ms,
+                         struct history_stamp *stamp_out)
+{
+    int status = read_cached(reader, &reader->stamps, file, file->stamps_offset, HISTORY_STAMPS);
+    struct decoder stamps = reader->stamps.block.payload;
+    struct history_stamp stamp;
+
+    if (status != DKV_OK)
+        return status;
+    *stamp_out = (struct history_stamp){0};
+    while (history_stamp_decode(&stamps, &stamp) && stamp.until_ms <= time_ms)
+        *stamp_out = stamp;
+    return covers(file, stamp_out->through) ? DKV_OK : DKV_ENOENT;
+}

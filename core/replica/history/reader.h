@@ -71,5 +71,8 @@ int history_stamp_of(struct history_reader *reader, uint64_t revision,
  * changed since.  HISTORY_ECOMPACTED: the time is before history_reach.oldest_ms. */
 int history_stamp_at(struct history_reader *reader, uint64_t time_ms,
                      struct history_stamp *stamp_out);
+/* The file's last stamp that ends by a time.  DKV_ENOENT: there is none. */
+int history_stamp_before(struct history_reader *reader, struct history_file *file, uint64_t time_ms,
+                         struct history_stamp *stamp_out);
 
 #endif

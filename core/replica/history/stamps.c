@@ -108,6 +108,8 @@ uint64_t history__revision_before(const struct history *h, uint64_t time_ms)
     size_t young = search(h, 0, time_ms);
     uint64_t revision = young > h->stamps_first ? stamps_of(h)[young - 1].through : 0;
 
+    if (h->expired.until_ms <= time_ms)
+        revision = history__max(revision, h->expired.through);
     for (size_t i = 0; i < h->files_count && h->files[i]->until_ms <= time_ms; i++) {
         if (h->files[i]->until_ms != 0)
             revision = history__max(revision, h->files[i]->through);

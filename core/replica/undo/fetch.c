@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "kv/command.h"
 
-enum { ANSWER_US = 5 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
+enum { RETRY_US = 1000 * 1000, ANSWER_US = 5 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
 
 static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 {
@@ -159,6 +159,8 @@ static void take_import(struct replica *r, int status)
         f->due_us = f->progress_us = r->now_us;
     } else if (status == DKV_OK || status == DKV_ECANCELED) {
         start_over(r, 0);
+    } else if (status == DKV_EUNAVAIL) {
+        start_over(r, RETRY_US);
     } else {
         log_warn("storage", "history.fetch_failed",
                  "a member's file of the history cannot be used; the next member is asked",

@@ -271,6 +271,41 @@ static void test_old_changes_expire(void **state)
     assert_whole_after(95);
 }
 
+static void test_a_part_of_a_file_expires(void **state)
+{
+    (void)state;
+    write_changes(8);
+    stop();
+    start(8);
+    assert_int_equal(reach().files, 1);
+    history_set_retain_ms(history, 4500);
+    for (uint64_t revision = 3; revision < 8; revision++, now_ms += 1000) {
+        history_disk_maintain(disk, false);
+        history_expire(history);
+        assert_int_equal(reach().floor, revision);
+        assert_int_equal(reach().oldest_ms, now_ms - 4500);
+        assert_whole_after(revision);
+    }
+}
+
+static void test_an_import_that_the_disk_fails_can_be_repeated(void **state)
+{
+    struct history_chunk chunk = {0};
+
+    (void)state;
+    write_changes(5);
+    assert_int_equal(history_disk_export(disk, &(struct history_span){0, 0, 5}, DISK, &chunk),
+                     DKV_OK);
+    stop();
+    owner++;
+    start(5);
+    fs_mem_fail_at(fs, 1, DKV_EIO);
+    assert_int_equal(history_disk_import(disk, &chunk), DKV_EUNAVAIL);
+    assert_int_equal(history_disk_import(disk, &chunk), DKV_OK);
+    assert_whole_after(0);
+    buf_fini(&chunk.bytes);
+}
+
 static void test_a_gap_waits_until_it_is_given_up(void **state)
 {
     struct history_span gap;
@@ -382,6 +417,8 @@ int main(void)
         WITH(test_a_failed_write_is_repeated),
         WITH(test_the_files_give_way_to_limit_and_disk),
         WITH(test_old_changes_expire),
+        WITH(test_a_part_of_a_file_expires),
+        WITH(test_an_import_that_the_disk_fails_can_be_repeated),
         WITH(test_a_gap_waits_until_it_is_given_up),
         WITH(test_files_of_another_past_go),
         WITH(test_restarts_add_no_files),

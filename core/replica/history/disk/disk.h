@@ -69,7 +69,8 @@ struct history_chunk {
  * DKV_ENOENT: this node does not have it; DKV_EUNAVAIL: it may have it later. */
 int history_disk_export(struct history_disk *disk, const struct history_span *gap, size_t max,
                         struct history_chunk *chunk);
-/* Takes the chunks of a file in order.  DKV_PENDING until the last one has shortened the gap. */
+/* Takes the chunks of a file in order.  DKV_PENDING until the last one has shortened the gap.
+ * DKV_EUNAVAIL: this node cannot store the file now, which says nothing about the sender. */
 int history_disk_import(struct history_disk *disk, const struct history_chunk *chunk);
 
 #endif

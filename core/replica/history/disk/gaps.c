@@ -151,6 +151,16 @@ static int store_chunk(struct fs *fs, const struct history_chunk *chunk)
     return status;
 }
 
+/* The gap may be there because the folder was removed. */
+static int begin_receiving(struct history_disk *d, const struct history_chunk *first)
+{
+    if (first->total > d->budget)
+        return DKV_ETOOBIG;
+    if (disk__make_folder(d) != DKV_OK || store_chunk(d->config.fs, first) != DKV_OK)
+        return DKV_EUNAVAIL;
+    return DKV_OK;
+}
+
 static int adopt_received(struct history_disk *d, const struct history_chunk *last)
 {
     struct history *h = d->config.history;
@@ -177,7 +187,8 @@ int history_disk_import(struct history_disk *disk, const struct history_chunk *c
     int status;
 
     disk__lock(disk);
-    status = chunk->total > disk->budget ? DKV_ETOOBIG : store_chunk(disk->config.fs, chunk);
+    status =
+        chunk->offset == 0 ? begin_receiving(disk, chunk) : store_chunk(disk->config.fs, chunk);
     if (status == DKV_OK)
         status = is_last ? adopt_received(disk, chunk) : DKV_PENDING;
     disk->is_receiving = true;

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "replica/history/reader.h"
 
 enum {
     FREE_SHARE = 4, /* The history takes a quarter of what would be free without it. */
@@ -159,6 +160,26 @@ static void purge_compacted(struct history_disk *d)
         atomic_store(&file->is_damaged, true);
 }
 
+/* A quiet cluster's file can span months, and history_expire cannot read its stamps. */
+static void find_expired(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+    uint64_t now_ms = history__now_ms(h), age_ms = atomic_load(&h->retain_ms);
+    struct history_reader *reader;
+    struct history_stamp stamp;
+
+    if (age_ms == 0 || now_ms <= age_ms || h->files_count == 0 ||
+        h->files[0]->from_ms > now_ms - age_ms)
+        return;
+    reader = history_reader_new(h, d->config.fs);
+    if (history_stamp_before(reader, h->files[0], now_ms - age_ms, &stamp) == DKV_OK) {
+        history__lock(h);
+        h->expired = stamp;
+        history__unlock(h);
+    }
+    history_reader_free(&reader);
+}
+
 void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
 {
     disk__lock(disk);
@@ -170,6 +191,7 @@ void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
     seal_if_unwanted(disk);
     disk__drop_excess(disk);
     purge_compacted(disk);
+    find_expired(disk);
     disk__unlock(disk);
 }
 
