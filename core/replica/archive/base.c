@@ -42,6 +42,15 @@ static void give_up(struct replica *r, const char *why)
               LOG_STR("err", why), LOG_END);
 }
 
+/* The local file must not hold the room that the storage needs until an outage ends. */
+void base__note_outage(struct replica *r)
+{
+    const struct archive_writer *w = &r->archive->writer;
+
+    if (w->task == NULL && w->base.phase == BASE_UPLOADING && r->refuses_values != NULL)
+        give_up(r, "the leader's storage is full, and uploads fail");
+}
+
 /* --- saving --- */
 
 static bool is_due(const struct replica *r)

@@ -248,10 +248,11 @@ static int choose(const struct archive_catalogue *c, const bool *is_continued,
         return DKV_OK;
     if (c->count + c->foreign_count == 0)
         return dkv_error_set(err, DKV_ENOENT, "the archive is empty");
-    return dkv_error_set(err, DKV_ENOENT,
-                         "the archive has %" PRIu64 " objects, but no base with its `done`; check "
-                         "the prefix of the URL",
-                         c->count + c->foreign_count);
+    return dkv_error_set(
+        err, DKV_ENOENT, "the archive has %" PRIu64 " objects, but no base with its `done`; %s",
+        c->count + c->foreign_count,
+        c->foreign_count > 0 ? "check the prefix of the URL"
+                             : "remove them if a new cluster was lost during its first upload");
 }
 
 int archive_find_latest(struct archive_bucket *bucket, const struct archive_catalogue *catalogue,

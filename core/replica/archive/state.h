@@ -203,6 +203,7 @@ void base__prepare(struct replica *r);
 bool base__has_task(const struct replica *r);
 void base__run_task(struct replica *r);
 void base__drop(struct replica *r);
+void base__note_outage(struct replica *r);
 
 /* retention.c */
 void retention__begin(struct replica *r);

@@ -93,6 +93,7 @@ void writer__fail(struct replica *r, const char *why)
     if ((w->failures & (w->failures - 1)) == 0 || w->has_given_up)
         log_error("snapshot", "archive.failed", "the archive does not advance; it is tried again",
                   LOG_STR("err", why), LOG_U64("attempts", w->failures), LOG_END);
+    base__note_outage(r);
 }
 
 void writer__succeed(struct replica *r)

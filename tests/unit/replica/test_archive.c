@@ -304,6 +304,30 @@ static void test_the_backlog_does_not_fill_the_disk(void **state)
     assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 701);
 }
 
+static void test_a_waiting_base_makes_room_for_a_full_storage(void **state)
+{
+    uint32_t leader;
+
+    (void)state;
+    new_nodes();
+    bucket.status[BUCKET_PUT] = DKV_ENOSPC;
+    leader = replicas_leader(all);
+    replicas_run(all, SECOND_US);
+    assert_int_equal(restores_count_files(all, leader, "restore", "archive"), 1);
+    for (uint32_t n = 0; n < NODES; n++)
+        all->nodes[n].refuses_values = true;
+    (void)write_keys(1);
+    for (unsigned i = 0; restores_count_files(all, leader, "restore", "archive") > 0; i++) {
+        assert_true(i < 100);
+        replicas_run(all, SECOND_US / 10);
+    }
+
+    /* A storage at its own size limit still gets a base. */
+    bucket.status[BUCKET_PUT] = DKV_OK;
+    replicas_run(all, 10 * SECOND_US);
+    assert_int_equal(keys_at(ARCHIVE_LATEST, 0), 1);
+}
+
 static void test_ticks_are_uploaded_every_ten_minutes(void **state)
 {
     struct kv_txn_op grant = {.kind = KV_TXN_GRANT, .lease = 1, .ttl_ms = 3600000};
@@ -344,6 +368,7 @@ int main(void)
         TEST(test_a_stopping_leader_flushes),
         TEST(test_a_leader_without_a_quorum_uploads_the_rest),
         TEST(test_the_backlog_does_not_fill_the_disk),
+        TEST(test_a_waiting_base_makes_room_for_a_full_storage),
         TEST(test_ticks_are_uploaded_every_ten_minutes),
     };
 
