@@ -4,6 +4,7 @@ A test fails if it leaves anything on the console.  Chromium itself logs each fa
 a test that provokes some returns a pattern for them.
 """
 import test_access
+import test_archive
 import test_catching_up
 import test_cluster
 import test_history
@@ -31,8 +32,8 @@ def run(test, browser, cluster):
 def main():
     tap = Tap()
     with Browser() as browser:
-        for modules, options in ((test_keys, test_history, test_layout, test_cluster, test_catching_up), {}), \
-                ((test_access,), {"tokens": True, "tls": True}):
+        plain = test_keys, test_history, test_layout, test_cluster, test_catching_up, test_archive
+        for modules, options in (plain, {}), ((test_access,), {"tokens": True, "tls": True}):
             tests = [test for module in modules for test in tests_of(vars(module)) if tap.selects(test.__name__)]
             if not tests:
                 continue

@@ -1,0 +1,43 @@
+"""The archive on the overview."""
+from buckets import Archive, flush
+from nodes import Cluster, equal, wait_for
+from test_layout import check_layout
+
+# The number of rows of tiles that end before the right edge of their card.
+SHORT_ROWS = """const card = document.querySelector('.tiles');
+    const ends = new Map([...card.children].map(e => [e.offsetTop, e.getBoundingClientRect().right]));
+    return [...ends.values()].filter(end => end < card.getBoundingClientRect().right - 3).length"""
+
+
+def check_tiles_fill_their_rows(browser):
+    for width in 360, 1440:
+        browser.resize(width)
+        equal((width, browser.script(SHORT_ROWS)), (width, 0))
+
+
+def test_the_lag_and_the_error_of_an_archive(browser, without_archive):
+    browser.open(without_archive.nodes[0])
+    browser.expect("#revision")
+    equal(browser.texts("#archive-lag"), [])
+    check_tiles_fill_their_rows(browser)
+
+    archive = Archive(interval="100ms")
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "archived")
+        revision = flush(node)
+        browser.open(node)
+        browser.expect("#archive-lag + dd", f"at revision {revision}")
+        check_tiles_fill_their_rows(browser)
+
+        away = archive.directory.rename(archive.directory.with_suffix(".away"))
+        node.put("key", "value")
+        browser.expect("#advice", "The archive is failing")
+        wait_for(lambda: browser.expect("#archive-lag") != "0 s", "a lag")
+        check_layout(browser, "archive")
+
+        away.rename(archive.directory)
+        browser.expect("#archive-lag + dd", f"at revision {flush(node)}")
+        equal(browser.texts("#archive-lag"), ["0 s"])
+        browser.check_console()
+        browser.reset()
