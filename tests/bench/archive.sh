@@ -18,7 +18,7 @@ Prints a Markdown table. The nodes use lmdb, and the archive has its defaults, w
   --seconds S    of each measurement of writes and memory (20); uploads come every 10 s
   --mb N         megabytes of data, in random values of 1 kB (1000)
   --entries N    log entries after the base (1000000)
-  --idle S       seconds that the idle cluster is watched (1210)
+  --idle S       seconds that the idle cluster is watched (1210); it uploads every 600 s
   --strict       a missed target is a failure; otherwise only what could not be measured is
   --json FILE    gets the value of each round
 
@@ -125,7 +125,7 @@ figure_extract() {
     cluster_remove
     new_cluster 1
     start_with none
-    record_time restore "$DKVCTL" --endpoints "${http[1]}" snapshot restore --yes "$work/backup"
+    record_time restore "$DKVCTL" --endpoints "${http[1]}" --timeout 1h snapshot restore --yes "$work/backup"
     rm "$work/backup"
     cluster_remove
 }
@@ -166,10 +166,12 @@ count_requests() {
 }
 
 figure_idle() {
-    local lease before end
+    local lease before end count
     [ "$round" = 1 ] || return 0
     new_cluster 3
     start_with file
+    # The lease then gets into a segment, and the hourly check of the base comes with it.
+    ctl archive flush
     lease=$(curl -fsS --data '{"ttl":"60s"}' "http://${http[1]}/leases" | jq -er .id) || give_up "a lease is granted"
     ctl archive flush
     # The first base is still being read back.
@@ -179,8 +181,14 @@ figure_idle() {
         curl -fsS -o /dev/null -X POST "http://${http[1]}/leases/$lease/renew" || trouble "a renewal"
         nap 2
     done
-    record 'requests of an idle cluster with a lease, a day' dkv $((($(count_requests) - before) * 2 * 86400 / idle)) 'dkv <= 399'
+    count=$(($(count_requests) - before))
+    if ((count == 0)); then
+        trouble "idle requests, because --idle ended before an upload"
+    else
+        record 'requests of an idle cluster with a lease, a day' dkv $((count * 2 * 86400 / idle + 24)) 'dkv <= 399'
+    fi
     footnote "The requests of a day are extrapolated from $idle s, without a base, and doubled for the deletes of retention."
+    footnote "The 24 hourly checks of the base are added."
     cluster_remove
 }
 
