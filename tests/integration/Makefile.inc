@@ -82,7 +82,7 @@ EXTRA_DIST += tests/integration/without_etcd.sh tests/integration/without_etcd.p
 EXTRA_DIST += tests/integration/etcd_restarts.py tests/integration/history_reads.py
 if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
-dist_check_SCRIPTS += tests/integration/history_reads.sh
+dist_check_SCRIPTS += tests/integration/history_reads.sh tests/integration/archive_users.sh
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
     tests/integration/users.sh \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
@@ -97,7 +97,7 @@ dist_check_SCRIPTS += tests/integration/archive_s3.sh tests/integration/archive_
 endif
 EXTRA_DIST += tests/integration/archive_s3.py tests/integration/archive_outages.py \
     tests/integration/archive_packages.sh tests/integration/archive_packages.py \
-    tests/integration/buckets.py tests/integration/swift_server.py
+    tests/integration/buckets.py tests/integration/swift_server.py tests/integration/archive_users.py
 
 dist_check_SCRIPTS += tests/integration/worst_day.sh
 EXTRA_DIST += tests/integration/worst_day.py
