@@ -1,6 +1,6 @@
 #!/bin/sh
 # embed.sh NAME DIRECTORY FILE...: prints C source that defines the table NAME of api/rest/embedded.h with
-# these files of the directory. Scripts and style sheets pass through its strip.sed.
+# these files of the directory.
 set -eu
 LC_ALL=C
 export LC_ALL
@@ -8,13 +8,6 @@ export LC_ALL
 name=$1
 cd "$2"
 shift 2
-
-content() {
-    case $1 in
-    *.js | *.css) sed -f strip.sed "$1" ;;
-    *) cat "$1" ;;
-    esac
-}
 
 echo '#include "api/rest/embedded.h"'
 i=0
@@ -25,9 +18,9 @@ for file; do
         exit 1
         ;;
     esac
-    content "$file" >/dev/null || { echo "embed.sh: cannot read $file" >&2 && exit 1; }
+    [ -r "$file" ] || { echo "embed.sh: cannot read $file" >&2 && exit 1; }
     echo "static const unsigned char file_${i}[] = {"
-    content "$file" | od -A n -v -t u1 | sed 's/ *\([0-9][0-9]*\)/\1,/g'
+    od -A n -v -t u1 "$file" | sed 's/ *\([0-9][0-9]*\)/\1,/g'
     echo "0};"
     i=$((i + 1))
 done
@@ -35,7 +28,7 @@ done
 echo "const struct embedded_file ${name}[] = {"
 i=0
 for file; do
-    sum=$(content "$file" | cksum)
+    sum=$(cksum <"$file")
     echo "{\"$file\", file_$i, sizeof(file_$i) - 1, ${sum%%[!0-9]*}u},"
     i=$((i + 1))
 done

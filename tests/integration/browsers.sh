@@ -17,17 +17,13 @@ all_files_are_served() {
     local file count=0
     while read -r file; do
         ask 1 GET "/ui/$file"
-        answers 200 || return 1
-        case $file in
-        *.js | *.css) sed -f "$lib_srcdir/web/strip.sed" ;;
-        *) cat ;;
-        esac <"$lib_srcdir/web/$file" | cmp "$work/body" - || return 1
+        answers 200 && cmp "$work/body" "$lib_srcdir/web/$file" || return 1
         [ "$(header content-type)" = "${types[${file##*.}]}" ] || return 1
         count=$((count + 1))
     done < <(cd "$lib_srcdir/web" && find . -type f | grep -E '\.(html|css|js|svg)$' | cut -c 3-)
     [ "$count" -gt 3 ]
 }
-check "every file of the page is served, with its type" all_files_are_served
+check "every file of the page is served as it is, with its type" all_files_are_served
 
 ask 1 GET /ui/
 check "/ui/ is index.html" cmp "$work/body" "$lib_srcdir/web/index.html"

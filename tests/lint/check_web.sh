@@ -45,20 +45,4 @@ run find web -name '*.css' -exec node -e '
         }
     }' {} +
 lint_result "the CSS is valid"
-
-# The script knows no syntax, so it would damage a template literal of several lines.
-run find web '(' -name '*.js' -o -name '*.css' ')' -exec node -e '
-    const css = require("css-tree"), acorn = require("acorn");
-    const ofStyle = text => css.generate(css.parse(text));
-    const ofScript = text => JSON.stringify([...acorn.tokenizer(text, { ecmaVersion: 2020, locations: true })]
-        .map(token => [token.loc.start.line, text.slice(token.start, token.end)]));
-    for (const file of process.argv.slice(1)) {
-        const meaning = file.endsWith(".js") ? ofScript : ofStyle;
-        const stripped = require("child_process").execFileSync("sed", ["-f", "web/strip.sed", file]);
-        if (meaning(String(stripped)) !== meaning(require("fs").readFileSync(file, "utf8"))) {
-            console.log(file + ": web/strip.sed changes its tokens");
-            process.exitCode = 1;
-        }
-    }' {} +
-lint_result "stripping keeps every token"
 lint_done
