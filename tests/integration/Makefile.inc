@@ -79,8 +79,10 @@ EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/p
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
 EXTRA_DIST += tests/integration/without_etcd.sh tests/integration/without_etcd.py
+EXTRA_DIST += tests/integration/etcd_rolling.py
 EXTRA_DIST += tests/integration/etcd_restarts.py tests/integration/history_reads.py
 if ETCD_MODULE
+dist_check_SCRIPTS += tests/integration/etcd_rolling.sh
 dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
 dist_check_SCRIPTS += tests/integration/history_reads.sh tests/integration/archive_users.sh
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \

@@ -16,6 +16,8 @@ static void on_logged_in(struct service_op *op, int status)
     struct service_password *login = rpc->state;
     Pb__Header header;
 
+    if (rpc_retry_with_tokens(rpc, status))
+        return;
     explicit_bzero(request->password, strlen(request->password));
     if (rpc_goes_on(rpc, status)) {
         if (rpc->share != NULL)

@@ -113,6 +113,13 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     return evbuffer_get_length(to) >= GRPC_OUTPUT_HIGH ? NGHTTP2_ERR_PAUSE : 0;
 }
 
+/* Clients repeat a write on another node after REFUSED_STREAM, but not after status 14. */
+static bool is_refused_by_stop(const struct rpc *rpc)
+{
+    return rpc->server->draining_us != 0 && rpc->code == GRPC_UNAVAILABLE && !rpc->is_handled &&
+           (rpc->method == NULL || rpc->method->kind != RPC_BIDIRECTIONAL);
+}
+
 static void wake(struct rpc *rpc)
 {
     const nghttp2_data_provider provider = {.read_callback = measure_data};
@@ -129,6 +136,11 @@ static void wake(struct rpc *rpc)
         return;
     }
     rpc->has_begun_response = true;
+    if (is_refused_by_stop(rpc)) {
+        (void)nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, rpc->stream_id,
+                                        NGHTTP2_REFUSED_STREAM);
+        return;
+    }
     count = add_head(fields, rpc, http_status);
     /* An end without a message is one HEADERS frame, which clients need for their retries. */
     if (!has_data)

@@ -115,8 +115,6 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
 
 bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
 {
-    int status;
-
     dkv_assert(rpc->method == NULL);
     rpc->method = method;
     if (method->may_park)
@@ -126,15 +124,7 @@ bool rpc_begin(struct rpc *rpc, const struct rpc_method *method)
     /* A stream of watches needs no token to begin, but a valid one vouches for the connection. */
     if (rpc->share != NULL && !rpc->share->is_authenticated && method->outlives_input)
         rpc->share->is_authenticated = service_admit(&rpc->op, NEEDS_TOKEN) == DKV_OK;
-    status = service_admit(&rpc->op, method->needs);
-    rpc->awaits_users = rpc__may_await_users(rpc, status);
-    if (rpc->awaits_users)
-        return true;
-    if (!rpc_goes_on(rpc, status))
-        return false;
-    if (rpc->share != NULL && method->needs != NEEDS_NOTHING)
-        rpc->share->is_authenticated = true;
-    return true;
+    return rpc_goes_on(rpc, rpc__admit(rpc));
 }
 
 void *rpc_add_state(struct rpc *rpc, size_t size, const struct rpc_hooks *hooks)

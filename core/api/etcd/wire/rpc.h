@@ -109,8 +109,9 @@ struct rpc {
     enum grpc_code code; /* once has_ended */
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
     bool must_restart;
-    bool is_parked;    /* It is never in flight again. */
-    bool awaits_users; /* It is not admitted yet: see rpc__may_await_users. */
+    bool is_parked;     /* It is never in flight again. */
+    bool awaits_tokens; /* It is not admitted yet: see rpc__admit. */
+    bool is_handled;    /* The handler has got the request, which may have had an effect. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
     char *certificate, *common_name; /* copies, if the call may park; else NULL */
@@ -184,6 +185,9 @@ bool rpc_goes_on(struct rpc *rpc, int status);
 /* After that, for a read that has its revision.  False: a snapshot or a restore has overtaken it, so
  * no watch could begin there.  Its state is then freed, and the handler gets the request again. */
 bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision);
+/* For a handler that checks credentials itself.  True: the status says that the node may lack
+ * tokens.  The state is then freed, and the handler gets the request again after a barrier. */
+bool rpc_retry_with_tokens(struct rpc *rpc, int status);
 /* The error that a status means for this call. */
 struct etcd_error rpc_error_of(const struct rpc *rpc, int status);
 /* DKV_OK ends a stream. */
@@ -248,8 +252,8 @@ void rpc__leave_queue(struct rpc *rpc);
 void rpc__set_in_flight(struct rpc *rpc, bool is_in_flight);
 
 void rpc__take_input(struct rpc *rpc);
-/* Whether a call that has got this status at its admission waits, and is admitted again. */
-bool rpc__may_await_users(const struct rpc *rpc, int status);
+/* Also DKV_OK if the call waits until the node has the newest tokens, and is admitted then. */
+int rpc__admit(struct rpc *rpc);
 void rpc__handle_when_settled(struct rpc *rpc);
 void rpc__restart(struct rpc *rpc);
 bool rpc__is_input_late(const struct rpc *rpc);

@@ -90,9 +90,7 @@ static int readmit(struct rpc *rpc)
         return DKV_OK;
     if (rpc->requires_leader && etcd_server_is_leaderless(rpc->server))
         return DKV_EUNAVAIL;
-    return rpc->method->needs == NEEDS_NOTHING || rpc->awaits_users
-               ? DKV_OK
-               : service_admit(&rpc->op, rpc->method->needs);
+    return rpc->method->needs == NEEDS_NOTHING ? DKV_OK : rpc__admit(rpc);
 }
 
 static void dispatch(struct rpc *rpc)

@@ -1,5 +1,5 @@
 /* Requests wait here while the node has no revision that it may put into a header, or lacks the
- * newest users. */
+ * newest tokens and users. */
 #include <stdlib.h>
 
 #include "api/etcd/wire/rpc.h"
@@ -23,6 +23,31 @@ static bool may_omit_revision(const struct rpc_method *method)
            method->response != &pb__lease_response__descriptor;
 }
 
+/* etcd's clients do not repeat a write that a node refuses just after its start.  They do reopen
+ * streams of watches and renewals, which another node then serves sooner. */
+static bool may_await_tokens(const struct rpc *rpc, int status)
+{
+    return status == SERVICE_ETOKENS_BEHIND && rpc->method->kind != RPC_BIDIRECTIONAL &&
+           rpc->server->draining_us == 0 && !service_op_is_overdue(&rpc->op);
+}
+
+int rpc__admit(struct rpc *rpc)
+{
+    int status = service_admit(&rpc->op, rpc->method->needs);
+
+    if (status == DKV_OK && rpc->share != NULL && rpc->method->needs != NEEDS_NOTHING)
+        rpc->share->is_authenticated = true;
+    rpc->awaits_tokens = may_await_tokens(rpc, status);
+    return rpc->awaits_tokens ? DKV_OK : status;
+}
+
+static void handle(struct rpc *rpc)
+{
+    dkv_assert(!rpc->awaits_tokens);
+    rpc->is_handled = true;
+    rpc->method->handle(rpc);
+}
+
 static void on_settled(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
@@ -36,15 +61,7 @@ static void on_settled(struct service_op *op, int status)
     if (rpc__is_past_deadline(rpc))
         rpc__end_for_deadline(rpc);
     else if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, service_admit(op, rpc->method->needs)))
-        rpc->method->handle(rpc);
-}
-
-/* etcd's clients do not repeat a write that a node refuses just after its start. */
-bool rpc__may_await_users(const struct rpc *rpc, int status)
-{
-    return status == SERVICE_ETOKENS_BEHIND && rpc->method->kind == RPC_UNARY &&
-           !service_requires_tokens_by_mode(rpc->op.service) && rpc->server->draining_us == 0 &&
-           !service_op_is_overdue(&rpc->op);
+        handle(rpc);
 }
 
 /* The node's own barrier may end after this one. */
@@ -52,23 +69,19 @@ static void on_caught_up(struct service_op *op, int status)
 {
     struct rpc *rpc = rpc_of(op);
 
-    if (!rpc_goes_on(rpc, status))
-        return;
-    status = service_admit(op, rpc->method->needs);
-    rpc->awaits_users = rpc__may_await_users(rpc, status);
     if (rpc__is_past_deadline(rpc))
         rpc__end_for_deadline(rpc);
-    else if (rpc->awaits_users || rpc_goes_on(rpc, status))
+    else if (rpc_goes_on(rpc, status) && rpc_goes_on(rpc, rpc__admit(rpc)))
         rpc__handle_when_settled(rpc);
 }
 
 void rpc__handle_when_settled(struct rpc *rpc)
 {
-    if (rpc->awaits_users)
+    if (rpc->awaits_tokens)
         service_barrier(&rpc->op, on_caught_up);
     else if (service_is_settled(rpc->op.service) || !needs_revision(rpc->method) ||
              (may_omit_revision(rpc->method) && etcd_server_is_leaderless(rpc->server)))
-        rpc->method->handle(rpc);
+        handle(rpc);
     else
         service_await_settled(&rpc->op, on_settled);
 }
@@ -87,7 +100,21 @@ void rpc__restart(struct rpc *rpc)
     rpc->state = NULL;
     rpc->hooks = NULL;
     rpc_set_state_bytes(rpc, 0);
-    service_await_settled(&rpc->op, on_settled);
+    rpc->is_handled = false;
+    if (rpc->awaits_tokens)
+        service_barrier(&rpc->op, on_caught_up);
+    else
+        service_await_settled(&rpc->op, on_settled);
+}
+
+bool rpc_retry_with_tokens(struct rpc *rpc, int status)
+{
+    dkv_assert(!rpc->op.is_write);
+    if (rpc->has_ended || !may_await_tokens(rpc, status))
+        return false;
+    rpc->awaits_tokens = rpc->must_restart = true;
+    rpc_schedule(rpc);
+    return true;
 }
 
 bool rpc_read_goes_on(struct rpc *rpc, uint64_t revision)
