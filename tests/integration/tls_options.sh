@@ -67,6 +67,18 @@ check "which expires within 14 days, as the log says" wait_for 60 log_has 'the c
 https
 is "and GET /node" true "$(jq .certificate_expires_soon "$work/out")"
 
+# --- cipher suites ---
+
+aes128=ECDHE-ECDSA-AES128-GCM-SHA256 aes256=ECDHE-ECDSA-AES256-GCM-SHA384
+takes() { https --tls-max 1.2 --ciphers "$1"; }
+set_ciphers() { sed -i '/^ciphers/d' "$work/n1.conf" && echo "ciphers = $1" >>"$work/n1.conf" && reload "$2"; }
+check "a weak suite is refused" set_ciphers "$aes256:AES128-SHA" "'AES128-SHA' is not among"
+check "and a repeated one" set_ciphers "$aes256:$aes256" 'is listed twice'
+check "and a list that the key cannot use" set_ciphers ECDHE-RSA-AES256-GCM-SHA384 'do ciphers'
+check "so the default stays" takes "$aes128"
+check "ciphers is reloaded" set_ciphers "$aes256" transport.tls.ciphers
+check "and leaves only its suites" eval 'takes "$aes256" && ! takes "$aes128"'
+
 # --- a reload that fails, and then one that does not ---
 
 printf '%s\n' 'client_certs = required' "client_ca = $work/tls/clients.pem" >>"$work/n1.conf"

@@ -1,5 +1,7 @@
 #include "context.h"
 
+#include <string.h>
+
 #include <openssl/err.h>
 
 #include "conn.h"
@@ -156,9 +158,7 @@ static bool set_protocol(SSL_CTX *context, int role)
                                            SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
     return SSL_CTX_set_min_proto_version(context, is_between_nodes(role) ? TLS1_3_VERSION
                                                                          : TLS1_2_VERSION) == 1 &&
-           set_groups(context, fast_groups) &&
-           SSL_CTX_set_ciphersuites(context, tls13_suites) == 1 &&
-           SSL_CTX_set_cipher_list(context, tls12_suites) == 1;
+           set_groups(context, fast_groups) && SSL_CTX_set_ciphersuites(context, tls13_suites) == 1;
 }
 
 /* A client with several certificates chooses by these names.  Without any it may show each. */
@@ -189,7 +189,7 @@ static SSL_CTX *make_context(const struct keyring *keyring, int role)
     SSL_CTX_set1_cert_store(context, store);
     if (is_server(role) && mode != SSL_VERIFY_NONE)
         name_trusted(context, store);
-    if (set_protocol(context, role) &&
+    if (set_protocol(context, role) && SSL_CTX_set_cipher_list(context, keyring->ciphers) == 1 &&
         SSL_CTX_use_cert_and_key(context, keyring->own, keyring->key, keyring->others, 1) == 1)
         return context;
     SSL_CTX_free(context);
@@ -253,12 +253,12 @@ static int refuse_key(const EVP_PKEY *key, int version, const char *path, struct
     bool is_signature = ERR_GET_REASON(code) == SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM ||
                         ERR_GET_REASON(code) == SSL_R_NO_SHARED_CIPHER;
 
-    return tls_fail(
-        err, DKV_EINVAL, "cert = %s: a TLS %s handshake with its %s key fails: %s%s", path,
-        version == TLS1_3_VERSION ? "1.3" : "1.2", EVP_PKEY_get0_type_name(key), reason_of(code),
-        is_signature
-            ? "; do the key's parameters or SignatureAlgorithms in openssl.cnf rule it out?"
-            : "");
+    return tls_fail(err, DKV_EINVAL, "cert = %s: a TLS %s handshake with its %s key fails: %s%s",
+                    path, version == TLS1_3_VERSION ? "1.3" : "1.2", EVP_PKEY_get0_type_name(key),
+                    reason_of(code),
+                    is_signature ? "; do ciphers, the key's parameters or SignatureAlgorithms in "
+                                   "openssl.cnf rule it out?"
+                                 : "");
 }
 
 int context_try(const struct keyring *keyring, const char *path, struct dkv_error *err)
@@ -270,6 +270,40 @@ int context_try(const struct keyring *keyring, const char *path, struct dkv_erro
     for (int version = TLS1_3_VERSION; version >= SSL_CTX_get_min_proto_version(context); version--)
         if (!can_serve(context, version))
             return refuse_key(keyring->key, version, path, err);
+    return DKV_OK;
+}
+
+/* Returns NULL after the last name of a list. */
+static const char *next_suite(const char *name)
+{
+    const char *colon = strchr(name, ':');
+
+    return colon == NULL ? NULL : colon + 1;
+}
+
+static const char *find_suite(const char *list, const char *name, size_t len)
+{
+    while (list != NULL && (strcspn(list, ":") != len || memcmp(list, name, len) != 0))
+        list = next_suite(list);
+    return list;
+}
+
+/* OpenSSL would skip a mistyped name, and take a weak suite. */
+int context_choose_ciphers(struct keyring *keyring, const char *wanted, struct dkv_error *err)
+{
+    const char *list = wanted == NULL ? tls12_suites : wanted;
+
+    _Static_assert(sizeof(tls12_suites) <= sizeof(keyring->ciphers), "each suite fits once");
+    for (const char *name = list; name != NULL; name = next_suite(name)) {
+        size_t len = strcspn(name, ":");
+
+        if (find_suite(tls12_suites, name, len) == NULL)
+            return tls_fail(err, DKV_EINVAL, "ciphers: '%.*s' is not among %s", (int)len, name,
+                            tls12_suites);
+        if (find_suite(list, name, len) != name)
+            return tls_fail(err, DKV_EINVAL, "ciphers: %.*s is listed twice", (int)len, name);
+    }
+    memcpy(keyring->ciphers, list, strlen(list) + 1);
     return DKV_OK;
 }
 

@@ -101,6 +101,8 @@ static int read_all(struct keyring *keyring, const struct tls_options *o, struct
     int status = check_options(keyring, o, err);
 
     if (status == DKV_OK)
+        status = context_choose_ciphers(keyring, o->ciphers, err);
+    if (status == DKV_OK)
         status = own_read(keyring, o, err);
     if (status == DKV_OK)
         status = read_trust(keyring, o, err);
@@ -188,6 +190,7 @@ int keyring_with_lists(const struct keyring *old, const struct tls_options *opti
         return tls_fail(err, DKV_ENOMEM, "out of memory");
     keyring->socket = old->socket;
     keyring->client_certs = old->client_certs;
+    memcpy(keyring->ciphers, old->ciphers, sizeof(keyring->ciphers));
     keyring->expires = old->expires;
     keyring->is_signed_by_ca = old->is_signed_by_ca;
     keyring->own = X509_up_ref(old->own) == 1 ? old->own : NULL;

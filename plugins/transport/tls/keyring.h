@@ -15,6 +15,7 @@ struct keyring {
     SSL_CTX *contexts[4];         /* by role: DKV_ROLE_* - 1; NULL if it is not served */
     X509_STORE *nodes, *clients;  /* who signs them, and what was revoked */
     int64_t client_certs;         /* enum client_certs */
+    char ciphers[256];            /* of TLS 1.2, in the syntax of OpenSSL */
     X509 *own;
     STACK_OF(X509) * others; /* between it and the CA */
     EVP_PKEY *key;
