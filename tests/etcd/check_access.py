@@ -180,7 +180,8 @@ def maintenance(node):
             node.client(Grpc, node.token("admin", ["allow admin *"])) as admin:
         equal([refusal(none, name) for name in ("Status", "Alarm", "MemberList")], [None] * 3)
         equal([refusal(client, "Compact", revision=revision) for client in (app, writer)], [DENIED, None])
-        for name, fields in ("Snapshot", {}), ("Defragment", {}), ("MoveLeader", {"targetID": leader}):
+        for name, fields in (("Snapshot", {}), ("Defragment", {}), ("MoveLeader", {"targetID": leader}),
+                             ("Alarm", {"action": "DEACTIVATE"})):
             equal([refusal(client, name, **fields) for client in (app, writer, admin)], [DENIED, DENIED, None], name)
         equal(writer.call("Range", key=b"\0", range_end=b"\1").count, 0, "the tokens are not keys")
 

@@ -195,5 +195,22 @@ def full(node):
     wait_for(lambda: not node.grpc.call("Alarm").alarms)
 
 
+@check("one_full")
+def alarm_of_another_member(cluster):
+    """every node lists the alarm of a full member, and disarming it succeeds"""
+    small = cluster.nodes[2]
+    keys = iter(numbered(b"fill/", 10_000))
+    alarm = pb.AlarmMember(memberID=member_id(small), alarm="NOSPACE")
+
+    def fill():
+        cluster.grpc.outcome("Put", key=next(keys), value=b"x" * 200_000)
+        return small.grpc.call("Alarm").alarms
+    wait_for(fill)
+    for node in cluster.nodes:
+        equal(list(wait_for(lambda: node.grpc.call("Alarm").alarms)), [alarm])
+    for member, disarmed in (alarm.memberID, [alarm]), (member_id(cluster), []):
+        equal(list(small.grpc.call("Alarm", action="DEACTIVATE", memberID=member, alarm="NOSPACE").alarms), disarmed)
+
+
 if __name__ == "__main__":
     tap.main(Cluster)

@@ -11,6 +11,11 @@ need_python grpc etcd3
 election_timeout=
 nodes_begin 3 lmdb '[threads]' 'workers = 2' '[http]' 'request_timeout = 5s'
 node_checks check_cluster.py cluster
+node_stop 3
+printf '%s\n' '[storage "lmdb"]' 'map_size = 8MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB' >>"$work/n3.conf"
+node_start 3
+wait_for 60 all_ready || give_up "the node with a small storage is ready"
+node_checks check_cluster.py one_full
 
 nodes_begin 1 lmdb '[storage "lmdb"]' 'map_size = 4MiB' 'overlay_max = 4MiB' 'commit_bytes = 1MiB' \
     '[cluster]' 'value_max = 1MiB'

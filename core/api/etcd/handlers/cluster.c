@@ -97,27 +97,66 @@ void etcd_status(struct rpc *rpc)
     rpc_send(rpc, &response, NULL);
 }
 
-void etcd_alarm(struct rpc *rpc)
+static void add_alarm(struct evbuffer *to, const Pb__AlarmRequest *request, uint64_t member_id)
 {
-    const Pb__AlarmRequest *request = rpc->request;
     Pb__AlarmResponse response = PB__ALARM_RESPONSE__INIT;
     Pb__Alarm alarm = PB__ALARM__INIT, *one = &alarm;
+
+    alarm.memberid = member_id;
+    alarm.alarm = PB__ALARM__TYPE__NOSPACE;
+    if (request->alarm == PB__ALARM__TYPE__CORRUPT ||
+        (request->action == PB__ALARM_REQUEST__ACTION__DEACTIVATE &&
+         (request->memberid != member_id || request->alarm != alarm.alarm)))
+        return;
+    response.n_alarms = 1;
+    response.alarms = &one;
+    message_add(to, &response);
+}
+
+/* Without the leader's view, this node still knows its own alarm. */
+static void list_alarms(struct service_op *op, int status)
+{
+    Pb__AlarmResponse response = PB__ALARM_RESPONSE__INIT;
+    struct rpc *rpc = rpc_of(op);
+    const struct service_cluster *cluster = rpc->state;
+    struct evbuffer *alarms;
     struct node_view view;
     Pb__Header header;
 
-    service_node_view(rpc->op.service, &view);
-    if (request->action == PB__ALARM_REQUEST__ACTION__ACTIVATE ||
-        (request->action == PB__ALARM_REQUEST__ACTION__DEACTIVATE && is_full(&view))) {
-        rpc_fail(rpc, GRPC_UNIMPLEMENTED,
-                 "dkv: NOSPACE begins and ends by itself; free space to end it");
+    if (!rpc_goes_on(rpc, status == DKV_EUNAVAIL ? DKV_OK : status))
         return;
-    }
+    alarms = message_buffer_new();
     response.header = rpc_header(rpc, 0, &header);
-    alarm.memberid = header.member_id;
-    alarm.alarm = PB__ALARM__TYPE__NOSPACE;
-    response.n_alarms = is_full(&view) && request->alarm != PB__ALARM__TYPE__CORRUPT;
-    response.alarms = &one;
-    rpc_send(rpc, &response, NULL);
+    service_node_view(op->service, &view);
+    if (is_full(&view))
+        add_alarm(alarms, rpc->request, header.member_id);
+    for (uint32_t i = 0; status == DKV_OK && i < cluster->request.view.members_count; i++) {
+        const struct member_view *member = &cluster->request.view.members[i];
+
+        if (member->id != header.member_id && member->report.health == VIEW_HEALTH_FULL)
+            add_alarm(alarms, rpc->request, member->id);
+    }
+    rpc_send(rpc, &response, alarms);
+    evbuffer_free(alarms);
+}
+
+/* Disarming succeeds and changes nothing, because NOSPACE lasts exactly as long as its cause. */
+void etcd_alarm(struct rpc *rpc)
+{
+    const Pb__AlarmRequest *request = rpc->request;
+    struct service_header known;
+
+    if (request->action != PB__ALARM_REQUEST__ACTION__GET &&
+        !rpc_goes_on(rpc, service_admit(&rpc->op, NEEDS_ADMIN_OF_ALL)))
+        return;
+    service_header(rpc->op.service, &known);
+    if (request->action == PB__ALARM_REQUEST__ACTION__ACTIVATE)
+        rpc_fail(rpc, GRPC_UNIMPLEMENTED, "dkv: NOSPACE begins and ends by itself");
+    else if (known.leader_id == 0)
+        list_alarms(&rpc->op, DKV_EUNAVAIL);
+    else
+        service_describe_cluster(&rpc->op, rpc_add_state(rpc, sizeof(struct service_cluster), NULL),
+                                 list_alarms);
 }
 
 static void on_moved(struct service_op *op, int status)
