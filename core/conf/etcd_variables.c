@@ -32,6 +32,7 @@ static const struct {
     {"MAX_REQUEST_BYTES", "cluster.value_max"},
     {"MAX_TXN_OPS", "cluster.max_txn_ops"},
     {"AUTO_COMPACTION_*", "the section [history]"},
+    {"*WATCH_PROGRESS_*", "etcd.progress_interval"},
     {"CERT_FILE", "cert of the transport tls"},
     {"KEY_FILE", "key of the transport tls"},
     {"TRUSTED_CA_FILE", "client_ca of the transport tls"},
@@ -41,7 +42,7 @@ static const struct {
     {"PEER_*CERT_*", "the transport tls"},
     {"CLIENT_C[ER]*", "the transport tls"},
     {"TLS_M??_VERSION", "the transport tls"},
-    {"CIPHER_SUITES", "the transport tls"},
+    {"CIPHER_SUITES", "ciphers of the transport tls"},
     {"CORS", "http.allowed_origins"},
     {"HOST_WHITELIST", "http.allowed_hosts"},
     {"LOG_LEVEL", "log.level"},
@@ -74,7 +75,6 @@ static const struct {
     {"STRICT_RECONFIG_CHECK", NULL},
     {"UNSAFE_NO_FSYNC", NULL},
     {"WAL_DIR", NULL},
-    {"WATCH_PROGRESS_*", NULL},
 };
 
 void conf__warn_of_etcd_variable(struct conf *conf, const struct conf_origin *origin)

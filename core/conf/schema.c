@@ -157,6 +157,9 @@ const struct conf_key conf_schema[] = {
      .flags = RELOADABLE, FIELD(etcd.max_response_bytes),
      .help =
          "Memory for answers that are being built or sent; a range that needs more is refused."},
+    {KEY("etcd", "progress_interval", DURATION), .fallback = "5s", .min = MS(100), .max = MIN(60),
+     .flags = RELOADABLE, FIELD(etcd.progress_interval_us),
+     .help = "Time between the notices of a watch with progress_notify."},
 
     {KEY("access", "mode", CHOICE), .fallback = "off", .choices = ACCESS_MODES, .flags = RELOADABLE,
      FIELD(access.mode),

@@ -80,7 +80,7 @@ struct settings_etcd {
     struct conf_address_list listen; /* empty: etcd's API is not served, and the rest is unused */
     struct conf_address advertise;   /* never a wildcard address */
     const char *transport;
-    uint64_t max_watches, max_response_bytes;
+    uint64_t max_watches, max_response_bytes, progress_interval_us;
 };
 
 enum settings_access_mode { SETTINGS_ACCESS_OFF, SETTINGS_ACCESS_TOKEN };

@@ -29,6 +29,7 @@ struct rest_limits node__rest_limits(const struct node *n)
                                 .pipelined_max = s->max_pipelined,
                                 .etcd_watches_max = settings->etcd.max_watches,
                                 .etcd_response_bytes_max = settings->etcd.max_response_bytes,
+                                .etcd_progress_us = settings->etcd.progress_interval_us,
                                 .election_timeout_us = n->settings->raft.election_timeout_us,
                                 .txn_ops_max = (uint32_t)settings->cluster.max_txn_ops,
                                 .key_max = n->key_max,

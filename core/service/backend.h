@@ -60,6 +60,7 @@ struct service_backend {
     uint32_t value_max;
     uint32_t txn_ops_max;        /* in one list; 0: KV_TXN_LIST_MAX */
     uint64_t request_timeout_us; /* of a request that is made of several writes, and of reads */
+    uint64_t progress_us;        /* between the notices of watches with has_custom_progress */
     uint64_t idempotency_ttl_ms;
     size_t reads_max; /* that may wait for a storage that is slow; the rest is for writes */
 };

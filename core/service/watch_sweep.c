@@ -5,7 +5,8 @@
 
 enum {
     SWEEPS_PER_SECOND = 4,
-    PROGRESS_MS = 4500, /* A watch is visited once a second, so this makes 5 s. */
+    SWEEP_MS = 1000 / SWEEPS_PER_SECOND,
+    PROGRESS_MS = 5000,
     PROBE_US = 1000 * 1000
 };
 
@@ -60,6 +61,35 @@ static void probe(struct watchers *w, uint64_t now_us)
 
 /* --- visits --- */
 
+static int32_t custom_progress_ms(const struct watchers *w)
+{
+    uint64_t us = w->service->backend->progress_us;
+
+    return us == 0 ? PROGRESS_MS : (int32_t)(us / 1000);
+}
+
+/* A round visits every watch.  It takes a second, or less for few watches or frequent notices. */
+static int32_t sweeps_per_round(const struct watchers *w)
+{
+    int32_t sweeps = custom_progress_ms(w) / SWEEP_MS;
+
+    if (w->count < (size_t)sweeps)
+        sweeps = (int32_t)w->count;
+    if (sweeps == 0)
+        return 1;
+    return sweeps < SWEEPS_PER_SECOND ? sweeps : SWEEPS_PER_SECOND;
+}
+
+/* The visit that is nearest to the end of the interval sends the notice. */
+static bool is_progress_due(const struct watchers *w, const struct service_watch *watch,
+                            uint32_t now_ms)
+{
+    int32_t interval_ms = watch->ops->has_custom_progress ? custom_progress_ms(w) : PROGRESS_MS;
+
+    return (int32_t)(now_ms - watch->progress_ms) >=
+           interval_ms - sweeps_per_round(w) * SWEEP_MS / 2;
+}
+
 static void tell_progress(struct watchers *w, struct service_watch *watch)
 {
     if (watch->ops->progress == NULL)
@@ -78,7 +108,7 @@ static void visit(struct watchers *w, struct service_watch *watch, uint32_t now_
     }
     if (!watch__keeps_rights(w, watch))
         return;
-    if ((int32_t)(now_ms - watch->progress_ms) < PROGRESS_MS)
+    if (!is_progress_due(w, watch, now_ms))
         return;
     watch->progress_ms = now_ms;
     if (watch->state != WATCH_PAUSED && watch->state != WATCH_STALLED)
@@ -149,7 +179,7 @@ bool service_sweep_watches(struct service *service)
     list_splice(&w->timers_due, &w->timed);
     list_splice(&w->catching_up, &w->stalled);
     if (w->visits_due < w->count)
-        w->visits_due += w->count / SWEEPS_PER_SECOND + 1;
+        w->visits_due += (w->count - 1) / (size_t)sweeps_per_round(w) + 1;
     watch__want_turn(w);
     return true;
 }

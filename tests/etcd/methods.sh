@@ -7,7 +7,8 @@ set -u
 need_tool curl
 need_python grpc etcd3 hpack
 
-nodes_begin 1 memory '[http]' 'allowed_origins = https://console.example' 'allowed_hosts = kv.example, n1'
+nodes_begin 1 memory '[http]' 'allowed_origins = https://console.example' 'allowed_hosts = kv.example, n1' \
+    '[etcd]' 'progress_interval = 250ms'
 node_checks check_keys.py keys
 node_checks check_watches.py watches
 node_checks check_gateway.py gateway

@@ -354,6 +354,7 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                           .value_max = config->limits.value_max,
                                           .txn_ops_max = config->limits.txn_ops_max,
                                           .request_timeout_us = config->limits.request_timeout_us,
+                                          .progress_us = config->limits.etcd_progress_us,
                                           .idempotency_ttl_ms =
                                               config->settings->cluster.idempotency_ttl_us / 1000,
                                           .reads_max = config->limits.requests_in_flight_max / 2};
@@ -394,6 +395,7 @@ void rest_set_limits(struct rest *rest, const struct rest_limits *limits)
     rest->backend.value_max = limits->value_max;
     rest->backend.txn_ops_max = limits->txn_ops_max;
     rest->backend.request_timeout_us = limits->request_timeout_us;
+    rest->backend.progress_us = limits->etcd_progress_us;
     rest->backend.reads_max = limits->requests_in_flight_max / 2;
 }
 

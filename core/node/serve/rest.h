@@ -16,7 +16,7 @@ struct rest_limits {
     uint64_t header_timeout_us, body_timeout_us, idle_timeout_us, write_timeout_us;
     uint64_t request_timeout_us, slow_request_us;
     uint64_t requests_in_flight_max, bytes_in_flight_max, pipelined_max;
-    uint64_t etcd_watches_max, etcd_response_bytes_max, election_timeout_us;
+    uint64_t etcd_watches_max, etcd_response_bytes_max, etcd_progress_us, election_timeout_us;
     uint32_t key_max, value_max, txn_ops_max;
 };
 

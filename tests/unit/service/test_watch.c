@@ -292,6 +292,30 @@ static void test_lasting_trouble_ends_watches(void **state)
     assert_int_equal(w->status, SERVICE_EAWAY);
 }
 
+static void test_a_custom_progress_interval(void **state)
+{
+    struct watcher *plain = watch_prefix("k"), *custom = watch_prefix("k");
+    static struct service_watch_ops custom_ops;
+
+    (void)state;
+    custom_ops = *custom->watch.ops;
+    custom_ops.has_custom_progress = true;
+    custom->watch.ops = &custom_ops;
+    world.backend.progress_us = UINT64_C(600) * 1000 * 1000;
+    (void)put("x", "1");
+    settle();
+    plain->watch.progress_ms -= 5000;
+    custom->watch.progress_ms -= 5000;
+    sweep_for_a_second();
+    assert_int_equal(plain->progress, 2);
+    assert_int_equal(custom->progress, 0);
+    custom->watch.progress_ms += 4800;
+    world.backend.progress_us = UINT64_C(200) * 1000;
+    assert_true(service_sweep_watches(world.service));
+    settle();
+    assert_int_equal(custom->progress, 2);
+}
+
 static void test_progress_deadlines_and_a_stop(void **state)
 {
     struct watcher *w = watch_prefix("k"), *timed = prepare(KV_RANGE_KEY, "k", "");
@@ -454,6 +478,7 @@ int main(void)
         RUN(test_a_watch_needs_the_rights_of_its_read),
         RUN(test_a_token_that_expires_or_becomes_needed_ends_a_watch),
         RUN(test_lasting_trouble_ends_watches),
+        RUN(test_a_custom_progress_interval),
         RUN(test_progress_deadlines_and_a_stop),
         RUN(test_a_watch_may_outlive_the_leader_but_not_the_storage),
         RUN(test_the_index_finds_what_a_scan_finds),

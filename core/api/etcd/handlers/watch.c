@@ -361,6 +361,7 @@ static struct watch *add_watch(struct stream *s, const Pb__WatchCreate *request)
                                                  .progress = on_progress,
                                                  .ended = on_ended,
                                                  .fell_behind = on_fell_behind,
+                                                 .has_custom_progress = true,
                                                  .outlives_leader = true};
     struct watch *watch = xcalloc(1, sizeof(*watch));
 
