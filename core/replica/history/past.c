@@ -163,7 +163,17 @@ static void add_change(struct history_undo *undo, struct span *span)
     buf_add(&undo->changes, &change, sizeof(change));
 }
 
-int history_undo_run(struct history *history, struct history_reader *reader,
+static bool has_damaged_file(const struct history_files *files)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        if (atomic_load(&files->files[i]->is_damaged))
+            return true;
+    }
+    return false;
+}
+
+/* DKV_PENDING: a file has turned out damaged, and the window may still have its changes. */
+static int try_undo(struct history *history, struct history_reader *reader,
                      struct history_undo *undo)
 {
     struct history_past *past = past_new(history, reader, undo->revision, undo->epoch, &undo->keys);
@@ -180,7 +190,20 @@ int history_undo_run(struct history *history, struct history_reader *reader,
     }
     undo->is_cut = past->heap_count > 0;
     status = past->timeline.status;
+    if (status == HISTORY_EFETCHING && has_damaged_file(&past->timeline.files))
+        status = DKV_PENDING;
     history_past_close(&past);
+    return status;
+}
+
+/* No attempt uses a file that is known to be damaged, so they come to an end. */
+int history_undo_run(struct history *history, struct history_reader *reader,
+                     struct history_undo *undo)
+{
+    int status = DKV_PENDING;
+
+    while (status == DKV_PENDING)
+        status = try_undo(history, reader, undo);
     return status;
 }
 
