@@ -117,17 +117,15 @@ int run_history(struct ctl *ctl)
     return exit;
 }
 
-int run_compact(struct ctl *ctl)
+static int compact(struct ctl *ctl)
 {
     struct call call = {.method = "POST"};
-    int exit = ctl_require_moment(ctl);
     uint64_t revision = ctl->args.number[FLAG_REVISION];
-
-    if (exit == CTL_OK)
-        exit = confirm(ctl->args.has[FLAG_YES],
+    int exit = confirm(ctl->args.has[FLAG_YES],
                        "This deletes the history before revision %" PRIu64 " on all nodes.\n"
                        "Those changes can then no longer be watched or reverted.",
                        revision);
+
     if (exit != CTL_OK)
         return exit;
     call_path(&call, "/compact", slice_of_text(""));
@@ -143,4 +141,35 @@ int run_compact(struct ctl *ctl)
             revision);
     call_fini(&call);
     return exit;
+}
+
+static int compact_by_time(struct ctl *ctl)
+{
+    struct call call = {0};
+    int exit = CTL_OK;
+
+    ctl_try_time(ctl, &call);
+    if (!call_failed_with(&call, "compacted")) {
+        exit = call_report(&call);
+        if (exit == CTL_OK)
+            exit = compact(ctl);
+    } else if (ctl->output == OUTPUT_JSON) {
+        ctl_print_new(json_pack("{si}", "compacted", 0));
+    } else if (ctl->output == OUTPUT_RAW) {
+        printf("0\n");
+    } else {
+        say("Nothing to compact: the history begins after that time.");
+    }
+    call_fini(&call);
+    return exit;
+}
+
+int run_compact(struct ctl *ctl)
+{
+    int exit;
+
+    if (ctl->args.has[FLAG_TIME] && !ctl->args.has[FLAG_REVISION])
+        return compact_by_time(ctl);
+    exit = ctl_require_moment(ctl);
+    return exit == CTL_OK ? compact(ctl) : exit;
 }

@@ -15,6 +15,16 @@ int ctl_read_past(struct ctl *ctl, struct call *call)
     return exit;
 }
 
+void ctl_try_time(struct ctl *ctl, struct call *call)
+{
+    call_path(call, "/revision", slice_of_text(""));
+    call_query(call, "time", slice_of_text(ctl->args.text[FLAG_TIME]));
+    ctl_add_consistency(ctl, call);
+    (void)ctl_read_past(ctl, call);
+    ctl->args.has[FLAG_REVISION] = true;
+    ctl->args.number[FLAG_REVISION] = field_u64(call->json, "revision");
+}
+
 int ctl_resolve_time(struct ctl *ctl)
 {
     struct call call = {0};
@@ -22,13 +32,8 @@ int ctl_resolve_time(struct ctl *ctl)
 
     if (exit != CTL_OK || !ctl->args.has[FLAG_TIME])
         return exit;
-    call_path(&call, "/revision", slice_of_text(""));
-    call_query(&call, "time", slice_of_text(ctl->args.text[FLAG_TIME]));
-    ctl_add_consistency(ctl, &call);
-    (void)ctl_read_past(ctl, &call);
+    ctl_try_time(ctl, &call);
     exit = call_report(&call);
-    ctl->args.has[FLAG_REVISION] = true;
-    ctl->args.number[FLAG_REVISION] = field_u64(call.json, "revision");
     call_fini(&call);
     return exit;
 }

@@ -1,11 +1,14 @@
 """The files of the history on real nodes.  With --make-sample it writes the sample of their format."""
+import datetime
 import glob
 import os
 import signal
 import subprocess
 import sys
+import time
 
-from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from mixed_cluster import back_up_and_restore
+from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 SMALL_WINDOW = "[history]\nmax_size = 64KiB\ndisk_size = 16MiB\n"
 SHORT_LOG = "[snapshot]\nlog_size = 16KiB\nkeep_size = 0\ncatch_up_size = 0\nchunk_size = 4KiB\n"
@@ -110,6 +113,58 @@ def test_a_compaction_purges_old_values():
         equal(node.ask_settled("POST", f"/compact?revision={max(past)}").status, 200)
         wait_for(lambda: not holds(node.path + "/history", "<1>"), "the purge")
         wait_for(lambda: holds(node.path + "/history", "<2>"))
+
+
+def quiet_time():
+    """A time that shares no stamp with the changes before and after it."""
+    moment = time.time() + 0.11
+    wait_for(lambda: time.time() > moment + 0.01)
+    return datetime.datetime.fromtimestamp(moment, datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def undo_first_change(begin_history, compacts=False):
+    with Cluster(1, "lmdb") as cluster:
+        node, = cluster.nodes
+        overwrite(node, range(2))
+        begin_history(node)
+        moment = quiet_time()
+        revision, = overwrite(node, [2])
+        if compacts:
+            wait_for(lambda: holds(node.path + "/history", "<1>"))
+            node.ask_settled("POST", f"/compact?revision={revision}")
+            wait_for(lambda: not holds(node.path + "/history", "<0>"), "the purge")
+        for _ in range(2):
+            node.stop()
+            cluster.start()
+            answer = node.ask_settled("GET", "/kv/key?time=" + moment)
+            # A stall of the machine makes the time ambiguous.
+            assert answer.body == value(1) or answer.status == 409, answer.body
+
+
+def test_a_time_before_the_first_change_after_an_upgrade():
+    def start_without_files(node):
+        node.stop()
+        os.rename(node.path + "/history", node.path + ".removed")
+        node.cluster.start()
+    undo_first_change(start_without_files)
+
+
+def test_a_time_before_the_first_change_after_a_restore():
+    undo_first_change(back_up_and_restore)
+
+
+def test_a_time_before_the_first_change_after_a_compaction():
+    undo_first_change(lambda node: None, compacts=True)
+
+
+def test_compacting_a_younger_history_succeeds():
+    with Cluster(1) as cluster:
+        node, = cluster.nodes
+        overwrite(node, range(2))
+        for age, wanted in ("1d", (0, b"0\n")), ("soon", (2, b"")):
+            done = subprocess.run([BUILDDIR + "/dkvctl", "--endpoints", node.url, "compact", "--time", age, "--yes",
+                                   "-o", "raw"], capture_output=True)
+            equal((done.returncode, done.stdout), wanted)
 
 
 def test_a_reload_sets_the_limits():

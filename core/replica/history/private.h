@@ -97,6 +97,8 @@ const struct history_stamp *history__next_stamp(const struct history *h, uint64_
  * whose `through` is 0 if there is none. */
 struct history_file *history__find_stamp(const struct history *h, uint64_t revision,
                                          uint64_t time_ms, struct history_stamp *stamp_out);
+/* The time by which the stamps up to this revision of the window had ended; 0: unknown. */
+uint64_t history__reached_ms(const struct history *h, uint64_t revision);
 /* The last revision whose changes are known to be older than the time; 0: none. */
 uint64_t history__revision_before(const struct history *h, uint64_t time_ms);
 

@@ -103,6 +103,18 @@ struct history_file *history__find_stamp(const struct history *h, uint64_t revis
     }
 }
 
+uint64_t history__reached_ms(const struct history *h, uint64_t revision)
+{
+    const struct history_file *file = revision == 0 ? NULL : history__next_file(h, revision - 1);
+    size_t next = search(h, revision, 0);
+
+    if (file != NULL && file->through == revision)
+        return file->until_ms;
+    if (next > h->stamps_first)
+        return stamps_of(h)[next - 1].until_ms;
+    return h->since == h->floor ? h->since_ms : 0;
+}
+
 uint64_t history__revision_before(const struct history *h, uint64_t time_ms)
 {
     size_t young = search(h, 0, time_ms);

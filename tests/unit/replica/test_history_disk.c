@@ -387,7 +387,9 @@ static void test_a_replay_keeps_the_times_and_invents_none(void **state)
     assert_int_equal(history_stamp_at(reader, now_ms - 60000, &stamp), DKV_OK);
     assert_true(stamp.after == 50 && stamp.through == 55 && stamp.from_ms == 0);
     assert_int_equal(history_stamp_at(reader, now_ms, &stamp), DKV_ENOENT);
-    assert_int_equal(history_stamp_at(reader, START_MS, &stamp), HISTORY_ECOMPACTED);
+    assert_int_equal(history_stamp_at(reader, START_MS, &stamp), DKV_OK);
+    assert_int_equal(stamp.after, 0);
+    assert_int_equal(history_stamp_at(reader, START_MS - 1, &stamp), HISTORY_ECOMPACTED);
     history_reader_free(&reader);
 }
 

@@ -147,7 +147,7 @@ size_t history_builder_stamps(const struct history_builder *b)
     return b->stamps.len / sizeof(struct history_stamp);
 }
 
-void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
+static void add_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
 {
     size_t count = history_builder_stamps(b);
     struct history_stamp *last = count == 0 ? NULL : &stamps_of(b)[count - 1];
@@ -168,6 +168,23 @@ void history_builder_stamp(struct history_builder *b, struct history_stamp stamp
         return;
     }
     buf_add(&b->stamps, &stamp, sizeof(stamp));
+}
+
+/* A file may begin with an empty stamp, which says since when the state before it was current.
+ * That lets a time before its first change be looked up without an older file. */
+void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
+{
+    uint64_t after = b->head.after;
+
+    if (history_builder_stamps(b) == 1 && b->stamps_marked == 0 && stamps_of(b)->through == after &&
+        (stamp.after < after || history_stamp_begin_ms(&stamp) < stamps_of(b)->until_ms))
+        buf_reset(&b->stamps);
+    if (stamp.through > after) {
+        add_stamp(b, stamp, through);
+    } else if (history_builder_stamps(b) == 0 && stamp.until_ms != 0) {
+        stamp = (struct history_stamp){after, after, stamp.until_ms, stamp.until_ms};
+        buf_add(&b->stamps, &stamp, sizeof(stamp));
+    }
 }
 
 static void encode_stamps(const struct history_builder *b, size_t first, struct buf *to)

@@ -64,6 +64,12 @@ static void plan_step(const struct history_disk *d, struct step *step)
     step->meets_file = next != NULL && next->after <= step->run.through;
     step->span =
         (struct history_span){h->base, after, step->meets_file ? next->after : step->run.through};
+    if (!step->continues) {
+        const struct history_stamp before = {.through = after,
+                                             .until_ms = history__reached_ms(h, after)};
+
+        buf_add(&step->stamps, &before, sizeof(before));
+    }
     while (after < step->span.through && (stamp = history__next_stamp(h, after, 0)) != NULL) {
         buf_add(&step->stamps, stamp, sizeof(*stamp));
         after = stamp->through;
