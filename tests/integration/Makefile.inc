@@ -62,6 +62,7 @@ EXTRA_DIST += tests/integration/mixed_cluster.py tests/integration/mixed_members
     tests/integration/write_limits.py tests/integration/data_0.3_long_key.tar.xz
 dist_check_SCRIPTS += tests/integration/sizes.sh
 EXTRA_DIST += tests/integration/sizes.py tests/integration/data_0.4_sizes.tar.xz
+EXTRA_DIST += tests/integration/data_0.4_states.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
 dist_check_SCRIPTS += tests/integration/upgrade_archive.sh
 EXTRA_DIST += tests/integration/upgrade_archive.py tests/integration/archive_1.tar.xz

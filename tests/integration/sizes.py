@@ -3,16 +3,19 @@ import base64
 import json
 import os
 import subprocess
+import sys
 import tarfile
 
 from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
-from nodes import BUILDDIR, PATIENCE_S, SRCDIR, Tap, equal, quote, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Tap, equal, quote, tests_of, wait_for
 
 MIB = 1 << 20
 STEM = "ü" * 2047
 KEYS = sorted(["a", STEM[:255], STEM[:256], STEM[:600] + "/x", STEM + "/a", STEM + "/b", STEM + "ü", "ÿ"])
 SMALL = {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"}
 OLD_PLUGIN = {"storage.plugin": "limited", 'storage "limited".wraps': "lmdb", 'storage "limited".key_max': "511B"}
+STATES_SAMPLE = SRCDIR + "/tests/integration/data_0.4_states.tar.xz"
+STATES = {"4": (STEM, b"v"), "5": ("k", bytes(MIB + 1)), "6": (STEM, bytes(MIB + 1))}
 
 
 def accepts_key(node, length):
@@ -183,7 +186,34 @@ def test_the_sample_of_version_4_opens():
             cluster.await_agreement()
 
 
-tap = Tap()
-for test in tests_of(globals()):
-    tap.run(test)
-tap.finish()
+def test_the_samples_of_state_versions_4_to_6_keep_their_sizes():
+    for version, (key, value) in STATES.items():
+        cluster = MixedCluster(1, {"cluster.auto_join": "yes", "wal.segment_size": "4MiB"},
+                               {"n2": {**OLD_PLUGIN, "wal.segment_size": "2MiB"}})
+        node = cluster.nodes[0]
+        subprocess.run(["tar", "-C", cluster.directory, "--no-same-owner", "-xJf", STATES_SAMPLE, version], check=True)
+        os.rename(f"{cluster.directory}/{version}", node.path)
+        with cluster:
+            equal(node.get(key), value)
+            joiner = cluster.start_joining()
+            needed = (f"key_max = {4096 if key == STEM else 500} and "
+                      f"cluster.value_max = {2 * MIB if len(value) > MIB else MIB}")
+            wait_for(lambda: needed in log_of(joiner), needed)
+
+
+def make_states_sample():
+    for version, (key, value) in STATES.items():
+        with MixedCluster(1, {"wal.segment_size": "4MiB"}) as cluster:
+            cluster.nodes[0].put(key, value)
+            cluster.nodes[0].stop()
+            os.rename(cluster.nodes[0].path, f"{WORK}/{version}")
+    subprocess.run(["tar", "-C", WORK, "--numeric-owner", "-ScJf", STATES_SAMPLE, *STATES], check=True)
+
+
+if sys.argv[1:] == ["--make-sample"]:
+    make_states_sample()
+else:
+    tap = Tap()
+    for test in tests_of(globals()):
+        tap.run(test)
+    tap.finish()
