@@ -50,8 +50,7 @@ bool history_jobs_sweep(struct service *service);
 struct changes_read {
     struct history_pass pass;
     service_done_fn *done;
-    bool is_asking, has_answer; /* A read may end before its function returns. */
-    int status;
+    size_t batch_size; /* of the next reads of the storage */
 };
 
 /* An operation that runs the three steps of read->pass. */

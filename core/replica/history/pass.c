@@ -319,6 +319,25 @@ bool history_pass_wants(struct history_pass *pass, struct dkv_slice *key_out)
     return event != NULL;
 }
 
+size_t history_pass_peek(struct history_pass *pass, struct dkv_slice *keys_out, size_t max)
+{
+    size_t count = 0;
+
+    dkv_assert(max > 0);
+    if (!history_pass_wants(pass, keys_out))
+        return 0;
+    for (size_t r = pass->range_at, i = pass->event_at; r < pass->count && count < max;
+         r++, i = 0) {
+        const struct history_pass_range *range = &pass->ranges[r];
+
+        for (; i < event_count(range) && count < max; i++) {
+            if (events_of(range)[i].lacks_new)
+                keys_out[count++] = events_of(range)[i].change.key;
+        }
+    }
+    return count;
+}
+
 void history_pass_supply(struct history_pass *pass, const struct kv_record *record)
 {
     struct event *event = &events_of(&pass->ranges[pass->range_at])[pass->event_at++];

@@ -78,6 +78,8 @@ struct history_pass {
 int history_pass_collect(struct history *history, struct history_reader *reader,
                          struct history_pass *pass);
 bool history_pass_wants(struct history_pass *pass, struct dkv_slice *key_out);
+/* Gives up to `max` keys that history_pass_wants will name next, unless the pass is cut short. */
+size_t history_pass_peek(struct history_pass *pass, struct dkv_slice *keys_out, size_t max);
 /* Copies the record, which is NULL for an absent key. */
 void history_pass_supply(struct history_pass *pass, const struct kv_record *record);
 /* It may also fail with DKV_ENOMEM, or with DKV_EIO if the storage contradicts the history. */
