@@ -43,6 +43,7 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
     if (n->is_storage_away)
         return DKV_OK;
     room.storage_dir = storage_dir(n);
+    room.history = n->history_disk;
     return restore_room_check(&room, content, unwritten_bytes, err);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "node/free_memory.h"
+#include "replica/history/disk/disk.h"
 #include "replica/request_backup.h"
 
 enum {
@@ -71,6 +72,15 @@ static bool share_a_disk(const char *path, const char *other_path)
     return stat(path, &one) != 0 || stat(other_path, &other) != 0 || one.st_dev == other.st_dev;
 }
 
+static int make_room(const struct restore_room *room, const char *path, uint64_t bytes,
+                     struct dkv_error *err)
+{
+    if (room->history != NULL && check_disk(path, bytes, &(struct dkv_error){0}) != DKV_OK &&
+        share_a_disk(path, room->data_dir))
+        history_disk_maintain(room->history, true);
+    return check_disk(path, bytes, err);
+}
+
 /* The limit is for one content, so the old one does not count. */
 static int check_limit(uint64_t limit, uint64_t needed, struct dkv_error *err)
 {
@@ -96,9 +106,9 @@ static int check_durable(const struct restore_room *room, const struct storage_s
     if (status != DKV_OK)
         return status;
     if (share_a_disk(room->data_dir, room->storage_dir))
-        return check_disk(room->data_dir, file_bytes + growth, err);
-    status = check_disk(room->storage_dir, growth, err);
-    return status == DKV_OK ? check_disk(room->data_dir, file_bytes, err) : status;
+        return make_room(room, room->data_dir, file_bytes + growth, err);
+    status = make_room(room, room->storage_dir, growth, err);
+    return status == DKV_OK ? make_room(room, room->data_dir, file_bytes, err) : status;
 }
 
 static int check_server(const struct storage_sizes *sizes, const struct kv_footprint *content,
@@ -142,5 +152,5 @@ int restore_room_check(const struct restore_room *room, const struct kv_footprin
         return check_durable(room, &sizes, content, file_bytes, err);
     status =
         sizes.is_server ? check_server(&sizes, content, err) : check_memory(&sizes, content, err);
-    return status == DKV_OK ? check_disk(room->data_dir, file_bytes, err) : status;
+    return status == DKV_OK ? make_room(room, room->data_dir, file_bytes, err) : status;
 }

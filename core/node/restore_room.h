@@ -11,7 +11,8 @@
 struct restore_room {
     struct dkv_store *store;
     const char *data_dir;
-    const char *storage_dir; /* where a durable storage has its files */
+    const char *storage_dir;      /* where a durable storage has its files */
+    struct history_disk *history; /* Its files go if their disk lacks space; may be NULL. */
 };
 
 /* As check_room of replica/backup/host.h. It blocks, on any thread. */

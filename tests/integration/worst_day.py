@@ -9,7 +9,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, quote, tests_of, wait_for
 
 MIB = 1 << 20
 VALUE = b"v" * (MIB // 2)
@@ -109,6 +109,97 @@ def test_a_member_without_disk_space_refuses_and_says_how_much_to_free():
         wait_for(lambda: not os.listdir(small.path + "/restore"))
         leave_free(small.path, (33 + int(re.search(r"(\d+) MiB", detail)[1])) * MIB)
         equal(restore(small).get("keys"), KEYS + 1)
+
+
+def history_bytes(node):
+    return int(re.search(rb"\ndkv_history_disk_bytes (\d+)", node.ask("GET", "/metrics").body)[1])
+
+
+def make_history(node, mib):
+    for _ in range(2 * mib + 1):
+        node.put("overwritten", VALUE)
+    wait_for(lambda: history_bytes(node) >= mib * MIB)
+
+
+@contextlib.contextmanager
+def log_apart(node):
+    """Moves the log to a disk of its own, so that it is not the first to lack space."""
+    node.stop()
+    log = Path(node.path, "wal")
+    moved = log.rename(node.path + "/moved")
+    with small_disk(log):
+        shutil.copytree(moved, log, dirs_exist_ok=True)
+        shutil.rmtree(moved)
+        node.cluster.start()
+        yield
+
+
+def fill(node):
+    for i in range(1000):
+        if node.ask_settled("PUT", f"/kv/fill{i}", VALUE).status == 507:
+            return
+    raise AssertionError("the storage never fills")
+
+
+def test_the_history_gives_its_space_to_the_storage():
+    cluster = Cluster(1, "lmdb", '[storage "lmdb"]\ncommit_interval = 1ms\n')
+    node = cluster.nodes[0]
+    with small_disk(node.path, 48), cluster, log_apart(node):
+        make_history(node, 4)
+        leave_free(node.path, 2 * MIB)
+        fill(node)
+        equal(os.listdir(node.path + "/history"), [])
+
+
+def test_the_history_outlasts_a_storage_at_its_own_limit():
+    with Cluster(1, "lmdb", '[storage "lmdb"]\nmap_size = 8MiB\n') as cluster:
+        node = cluster.nodes[0]
+        make_history(node, 1)
+        fill(node)
+        assert history_bytes(node) >= MIB
+
+
+def test_the_history_gives_its_space_to_a_restore():
+    cluster = Cluster(1)
+    node = cluster.nodes[0]
+    with small_disk(node.path), cluster, log_apart(node):
+        make_history(node, 6)
+        leave_free(node.path, 23 * MIB)
+        equal(restore(node).get("keys"), KEYS + 1)
+
+
+def test_the_history_gives_its_space_to_a_snapshot():
+    cluster = Cluster(1, conf="[snapshot]\nlog_size = 16MiB\n")
+    node = cluster.nodes[0]
+    with small_disk(node.path), cluster, log_apart(node):
+        make_history(node, 1)
+        leave_free(node.path, 10 * MIB)
+        for i in range(30):
+            node.put(f"k{i}", VALUE)
+        wait_for(lambda: "history.disk_full" in Path(node.path + ".log").read_text(), "the removal")
+
+
+def test_the_history_reads_redis_in_batches():
+    def round_trips():
+        info = subprocess.check_output(["redis-cli", "-h", "127.0.0.1", "-p", conf.split(":")[1].strip(), "info"])
+        return int(re.search(rb"total_reads_processed:(\d+)", info)[1])
+
+    values = {f"k{i:03}": str(i) * (100000 if 300 <= i < 308 else 1) for i in range(600)}
+    puts = [{"put": {"key": key, "value": value}} for key, value in values.items()]
+    with redis() as (conf, _), Cluster(1, "redis", conf) as cluster:
+        node = cluster.nodes[0]
+        for first in range(0, len(puts), 100):
+            equal(node.ask_settled("POST", "/txn", {"then": puts[first:first + 100]}).status, 200)
+        node.stop()
+        cluster.start()
+        before, found, page = round_trips(), {}, None
+        while page is None or "next" in page:
+            page = node.ask_settled("GET", "/history/?prefix=k" + (f"&after={quote(page['next'])}" if page else ""))
+            page = page.json()
+            found |= {change["key"]: change["value"] for change in page["changes"]}
+        equal(found, values)
+        trips = round_trips() - before
+        assert trips < len(values) / 3, trips
 
 
 def test_the_space_that_is_asked_for_holds_small_keys_in_no_order():

@@ -9,6 +9,7 @@
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 
 static struct request_write *write_at(struct list *link)
 {
@@ -65,6 +66,18 @@ static bool claim_log_space(const struct replica *r, const struct request_write 
     return true;
 }
 
+static bool lacks_log_space(const struct replica *r)
+{
+    uint64_t claimed = 0;
+
+    for (struct list *at = r->client->writes_new.next; at != &r->client->writes_new;
+         at = at->next) {
+        if (!claim_log_space(r, write_at(at), &claimed))
+            return true;
+    }
+    return false;
+}
+
 /* --- holds --- */
 
 static bool waits_for_identity(const struct replica *r)
@@ -75,7 +88,7 @@ static bool waits_for_identity(const struct replica *r)
 bool client__holds_all_writes(const struct replica *r)
 {
     return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r) ||
-           backup__blocks_writes(r) || backup__awaits_content(r);
+           backup__blocks_writes(r) || backup__awaits_content(r) || undo__is_freeing_space(r);
 }
 
 enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
@@ -231,6 +244,8 @@ bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
     while (is_restoring(r) && !list_is_empty(&r->client->writes_new))
         replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
     replica__refuse_outdated(r);
+    if (undo__is_freeing_space(r) || (lacks_log_space(r) && undo__free_space(r)))
+        return false;
     if (replica__lacks_space(r))
         refuse_for_space(r, has_reserve(r));
     if (r->storage_is_full || must_wait(r))

@@ -174,7 +174,7 @@ static bool has_damaged_file(const struct history_files *files)
 
 /* DKV_PENDING: a file has turned out damaged, and the window may still have its changes. */
 static int try_undo(struct history *history, struct history_reader *reader,
-                     struct history_undo *undo)
+                    struct history_undo *undo)
 {
     struct history_past *past = past_new(history, reader, undo->revision, undo->epoch, &undo->keys);
     size_t existing = 0, work_max = past->timeline.work + UNDO_WORK_MAX;

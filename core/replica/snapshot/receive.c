@@ -11,6 +11,7 @@
 #include "base/site.h"
 #include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
+#include "replica/undo/api.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 
@@ -181,6 +182,8 @@ static void finish_done(struct env_job *job)
         return;
     /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
     snapshot__note_damaged(r, NULL);
+    if (in->status == DKV_ENOSPC)
+        (void)undo__free_space(r);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -207,6 +210,8 @@ static void write_done(struct env_job *job)
         write_next(r);
         return;
     }
+    if (in->status == DKV_ENOSPC)
+        (void)undo__free_space(r);
     if (in->status != DKV_OK) {
         give_up(r, RELAY_REFUSED, status_text(in->status));
         return;

@@ -19,6 +19,7 @@
 #include "replica/history/disk/disk.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
+#include "replica/undo/api.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 
@@ -246,8 +247,10 @@ static void note_space(struct replica *r, int status)
     if (s->is_optional && status != DKV_OK)
         return;
     s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
-    if (status == DKV_ENOSPC)
+    if (status == DKV_ENOSPC) {
         s->noted_us = r->now_us;
+        (void)undo__free_space(r);
+    }
     if (!s->lacks_space || r->role == RAFT_LEADER || !r->config.storage_is_durable ||
         s->newest_is_bad)
         return;

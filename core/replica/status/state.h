@@ -35,7 +35,7 @@ struct status_state {
 };
 
 /* disk_full.c */
-bool replica__takes_values(const struct replica *r); /* neither log nor storage is full */
+bool replica__takes_values(const struct replica *r); /* neither log nor storage stays full */
 bool replica__majority_has_space(const struct replica *r);
 /* Those for which a leader refuses writes, as text; "" if it does not. */
 void replica__name_the_full(const struct replica *r, char *names, size_t size);

@@ -16,6 +16,11 @@ void undo__turn(struct replica *r);
 bool undo__holds_applies(const struct replica *r);
 void undo__note_message(struct replica *r, const struct raft_message *message);
 
+/* Has the files removed, because something else lacks disk space.  False: there are none. */
+bool undo__free_space(struct replica *r);
+/* The log or the storage is full, and the space of the files may end that in a moment. */
+bool undo__is_freeing_space(const struct replica *r);
+
 void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload);
 void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
 

@@ -5,7 +5,12 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { MAINTAIN_US = 1000 * 1000 };
+enum {
+    MAINTAIN_US = 1000 * 1000,
+    /* The log and the storage find freed space within this time.  Less is not worth waiting for. */
+    FREEING_US = 3 * 1000 * 1000,
+    FREED_BYTES_MIN = 1 << 20
+};
 
 void undo__open(struct replica *r)
 {
@@ -48,6 +53,55 @@ bool undo__holds_applies(const struct replica *r)
     return r->config.history_disk != NULL && history_awaits_files(r->config.history);
 }
 
+static uint64_t disk_bytes(const struct replica *r)
+{
+    struct history_reach reach = {0};
+
+    if (r->config.history_disk != NULL)
+        history_get_reach(r->config.history, &reach);
+    return reach.disk_bytes;
+}
+
+static bool is_storage_full(const struct replica *r)
+{
+    return r->storage_is_full || r->refuses_values != NULL;
+}
+
+static enum undo_shortage find_shortage(const struct replica *r)
+{
+    if (wal_is_full(r->wal) || r->now_us < r->undo->space_wanted_until_us)
+        return SHORTAGE_DISK;
+    if (!is_storage_full(r))
+        return SHORTAGE_NONE;
+    return r->undo->shortage == SHORTAGE_DISK ? SHORTAGE_DISK : SHORTAGE_STORAGE;
+}
+
+bool undo__free_space(struct replica *r)
+{
+    if (disk_bytes(r) == 0)
+        return false;
+    r->undo->space_wanted_until_us = r->now_us + FREEING_US;
+    return true;
+}
+
+bool undo__is_freeing_space(const struct replica *r)
+{
+    if (r->config.history_disk == NULL || (!wal_is_full(r->wal) && !is_storage_full(r)))
+        return false;
+    return find_shortage(r) > r->undo->shortage || r->now_us < r->undo->freeing_until_us;
+}
+
+static void maintain(const struct replica *r, struct undo_job *w)
+{
+    bool is_tight = w->shortage == SHORTAGE_DISK || history_disk_is_tight(r->config.history_disk);
+    uint64_t before = disk_bytes(r);
+
+    if (is_tight && w->shortage == SHORTAGE_STORAGE)
+        w->shortage = SHORTAGE_DISK;
+    history_disk_maintain(r->config.history_disk, w->shortage == SHORTAGE_DISK);
+    w->has_freed_space = is_tight && disk_bytes(r) + FREED_BYTES_MIN <= before;
+}
+
 static void work(struct env_job *job)
 {
     struct undo_state *s = container_of(job, struct undo_state, writer.job);
@@ -57,7 +111,7 @@ static void work(struct env_job *job)
     if (w->differs)
         history_disk_distrust(disk);
     if (w->maintains)
-        history_disk_maintain(disk, w->is_disk_full);
+        maintain(s->replica, w);
     if (w->phase == FETCH_RECEIVED)
         w->import_status = history_disk_import(disk, &s->fetch.chunk);
     if (w->phase == FETCH_HOPELESS)
@@ -72,6 +126,9 @@ static void done(struct env_job *job)
 
     (void)replica__now(r);
     s->writer.is_running = false;
+    s->shortage = s->writer.shortage;
+    if (s->writer.has_freed_space)
+        s->freeing_until_us = r->now_us + FREEING_US;
     undo__take_result(r, &s->writer);
     r->needs_turn = true;
 }
@@ -80,8 +137,8 @@ static void run_writer(struct replica *r)
 {
     struct undo_state *s = r->undo;
     uint64_t reset_floor = history_reset_floor(r->config.history);
-    bool is_disk_full = wal_is_full(r->wal);
-    bool maintains = r->now_us >= s->maintain_us || is_disk_full != s->writer.is_disk_full;
+    enum undo_shortage shortage = find_shortage(r);
+    bool maintains = r->now_us >= s->maintain_us || shortage != s->shortage;
 
     if (!maintains && s->fetch.phase < FETCH_RECEIVED && reset_floor == s->reset_floor &&
         !history_disk_is_due(r->config.history_disk))
@@ -92,7 +149,7 @@ static void run_writer(struct replica *r)
     s->writer = (struct undo_job){.job = {.work = work, .done = done},
                                   .is_running = true,
                                   .maintains = maintains,
-                                  .is_disk_full = is_disk_full,
+                                  .shortage = shortage,
                                   .differs = r->differs,
                                   .phase = s->fetch.phase};
     r->env->ops->submit(r->env, ENV_QUEUE_HISTORY, &s->writer.job);

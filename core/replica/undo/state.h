@@ -39,16 +39,25 @@ struct undo_fetch {
     size_t turn; /* counts through the peers */
     raft_id peer;
     uint64_t ticket;
+    unsigned timeouts;
     uint64_t due_us;      /* of the next request, or of the answer */
     uint64_t progress_us; /* Patience counts from here. */
     struct history_chunk chunk;
+};
+
+enum undo_shortage {
+    SHORTAGE_NONE,
+    SHORTAGE_STORAGE, /* It is full, perhaps by its own limit or on another disk. */
+    SHORTAGE_DISK
 };
 
 /* The writer's one job.  While it runs, it owns these fields, and those of a fetch that waits. */
 struct undo_job {
     struct env_job job;
     bool is_running;
-    bool maintains, is_disk_full, differs;
+    bool maintains, differs;
+    enum undo_shortage shortage;
+    bool has_freed_space;
     enum fetch_phase phase;
     int import_status;
     bool has_gap;
@@ -59,7 +68,9 @@ struct undo_state {
     struct replica *replica;
     struct undo_job writer;
     uint64_t maintain_us, expire_us;
-    uint64_t reset_floor; /* as the last job saw it */
+    uint64_t reset_floor;        /* as the last job saw it */
+    enum undo_shortage shortage; /* as the last job found it */
+    uint64_t space_wanted_until_us, freeing_until_us;
     struct undo_fetch fetch;
     struct undo_export exports[UNDO_EXPORTS_MAX];
 

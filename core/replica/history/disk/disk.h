@@ -52,6 +52,8 @@ void history_disk_sync(struct history_disk *disk);
 /* About once a second: syncs, and removes what is damaged, compacted or beyond the limits.  A full
  * disk gets all the space back. */
 void history_disk_maintain(struct history_disk *disk, bool is_disk_full);
+/* Whether the files' disk has next to nothing free. */
+bool history_disk_is_tight(const struct history_disk *disk);
 
 /* --- gaps --- */
 

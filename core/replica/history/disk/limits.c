@@ -12,7 +12,8 @@ enum {
     FILES_WANTED_MAX = 2048,
     FILES_MAX = 8192,
     FILE_BYTES_MAX = 32 << 20, /* A start copies one file, and sealing sorts one in memory. */
-    BUDGET_MIN = 16 << 10
+    BUDGET_MIN = 16 << 10,
+    TIGHT_BYTES = 4 << 20 /* A storage that lacks space may still leave a little. */
 };
 
 static uint64_t used_bytes(const struct history_disk *d)
@@ -193,6 +194,12 @@ void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
     purge_compacted(disk);
     find_expired(disk);
     disk__unlock(disk);
+}
+
+bool history_disk_is_tight(const struct history_disk *disk)
+{
+    return disk->config.free_bytes != NULL &&
+           disk->config.free_bytes(disk->config.ctx) < TIGHT_BYTES;
 }
 
 void history_disk_set_max_bytes(struct history_disk *disk, uint64_t max_bytes)
