@@ -31,7 +31,7 @@ enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };
 /* A node that is alone has nothing to wait for. */
 static void keep_damaged(struct replica *r)
 {
-    if (r->peers_count < 2) {
+    if (replica__has_nobody_to_ask(r)) {
         replica__fail(r, EXIT_CODE_DAMAGE,
                       "the storage is damaged (%s), and this node has neither all of its log nor a "
                       "snapshot to rebuild it from.  Put back a copy of the whole data directory",

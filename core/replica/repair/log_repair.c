@@ -15,7 +15,7 @@ enum { PATIENCE_ELECTIONS = 5, TELL_US = 60 * 1000 * 1000 };
 /* --- damage is found --- */
 
 /* A log that was cut may only seem to have no other members. */
-static bool has_nobody_to_ask(const struct replica *r)
+bool replica__has_nobody_to_ask(const struct replica *r)
 {
     return r->peers_count == 1 && r->peers[0].member.id == r->config.self && !r->is_recovering;
 }
@@ -223,7 +223,7 @@ static void go_on_without(struct replica *r)
         r->repair->log.forget = applied;
     if (needed == 0 || r->lacks_content)
         return;
-    if (has_nobody_to_ask(r))
+    if (replica__has_nobody_to_ask(r))
         stop_at(r, needed, "keep the data directory and see what dkvd --check-recovery says of it");
     else if (needed <= r->commit_index && has_source)
         fetch_content(r, wal_hole_until(r->wal, r->commit_index));

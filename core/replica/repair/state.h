@@ -91,4 +91,7 @@ void replica__content_differs(struct replica *r); /* from that of the majority *
 void replica__ask_for_content(struct replica *r);           /* the leader, for a snapshot */
 bool replica__has_content(const struct replica_peer *peer); /* as it has said */
 
+/* This node is the only member.  A joining node may know just one member too, but another. */
+bool replica__has_nobody_to_ask(const struct replica *r);
+
 #endif

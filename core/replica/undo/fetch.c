@@ -66,6 +66,17 @@ static void rule_out_peer(struct replica *r)
     start_over(r, 0);
 }
 
+/* A peer answers on its own connection, which may not be up yet after this node's start.  So the
+ * first request for a file is repeated soon, and the wait grows for a link that is merely slow. */
+static uint64_t answer_us(const struct undo_fetch *f)
+{
+    enum { DOUBLINGS = 4 };
+
+    if (f->chunk.offset != 0 || f->timeouts >= DOUBLINGS)
+        return ANSWER_US;
+    return (uint64_t)ANSWER_US >> (DOUBLINGS - f->timeouts);
+}
+
 static void ask(struct replica *r)
 {
     struct undo_fetch *f = &r->undo->fetch;
@@ -78,7 +89,7 @@ static void ask(struct replica *r)
     buf_add_u64(&r->frame, f->gap.through);
     buf_add_u64(&r->frame, f->chunk.offset);
     f->phase = FETCH_ASKED;
-    f->due_us = r->now_us + ANSWER_US;
+    f->due_us = r->now_us + answer_us(f);
     if (f->peer == 0 || !replica__send(r, f->peer, FRAME_HISTORY_WANTED, &r->frame))
         start_over(r, r->config.heartbeat_us);
 }
@@ -96,8 +107,10 @@ void undo__fetch(struct replica *r)
     }
     if (r->now_us < f->due_us)
         return;
-    if (f->phase == FETCH_ASKED)
+    if (f->phase == FETCH_ASKED) {
+        f->timeouts++;
         start_over(r, 0);
+    }
     if (is_hopeless(r))
         f->phase = FETCH_HOPELESS;
     else
@@ -184,6 +197,8 @@ void undo__take_result(struct replica *r, const struct undo_job *job)
     if (job->has_gap && f->has_gap && job->gap.base == f->gap.base &&
         job->gap.through == f->gap.through)
         return;
+    if (!job->has_gap)
+        f->timeouts = 0;
     f->has_gap = job->has_gap;
     f->gap = job->gap;
     f->lacking_count = 0;

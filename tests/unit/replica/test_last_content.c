@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "replica/history/files.h"
+#include "replica/internal.h"
 #include "replicas.h"
 
 static void find_damage(struct replicas *all, uint32_t n)
@@ -129,6 +131,47 @@ static void test_a_snapshot_is_read_before_anything_relies_on_it(void **state)
     assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);
 }
 
+/* So it is for a joining node before it has the entry that adds it. */
+static void test_damage_is_kept_if_the_only_known_member_is_another(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t leader = replicas_leader(all), n = (leader + 1) % 3;
+    struct replica *r;
+
+    if (all->nodes[n].replica->peers[0].member.id == all->members[n].id)
+        n = (leader + 2) % 3;
+    r = all->nodes[n].replica;
+    replicas_fill(all, leader, "k", 5 * LOG_SIZE);
+    r->peers_count = 1;
+    find_damage(all, n);
+    r->peers_count = 3;
+    assert_false(r->is_failed);
+    assert_nothing_is_lost(all, 5 * LOG_SIZE / FILL_VALUE);
+}
+
+static void test_a_lost_answer_delays_the_history_only_briefly(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n;
+
+    for (n = 0; n < all->count; n++) {
+        replicas_kill(all, n);
+        all->nodes[n].window_bytes = 64 << 10;
+        all->nodes[n].history_bytes = 1 << 20;
+        replicas_start(all, n);
+    }
+    (void)replicas_leave_one_behind(all, &n);
+    all->drops[FRAME_HISTORY] = true;
+    all->sent[FRAME_HISTORY_WANTED] = 0;
+    replicas_start(all, n);
+    for (int i = 0; i < 1000 && all->sent[FRAME_HISTORY_WANTED] == 0; i++)
+        replicas_run(all, T_US / 10);
+    assert_int_equal(history_files_check(all->nodes[n].history, 10), HISTORY_EFETCHING);
+    all->drops[FRAME_HISTORY] = false;
+    replicas_run(all, 1000 * 1000);
+    assert_int_equal(history_files_check(all->nodes[n].history, 10), DKV_OK);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, replicas_setup, replicas_teardown)
 
 int main(void)
@@ -138,6 +181,8 @@ int main(void)
         WITH(test_two_nodes_find_damage_at_one_time),
         WITH(test_a_leader_does_not_count_on_a_node_that_has_just_come),
         WITH(test_a_snapshot_is_read_before_anything_relies_on_it),
+        WITH(test_a_lost_answer_delays_the_history_only_briefly),
+        WITH(test_damage_is_kept_if_the_only_known_member_is_another),
     };
 
     return cmocka_run_group_tests_name("last content", tests, NULL, NULL);
