@@ -17,6 +17,7 @@ enum { INCARNATION = 5, TURNS_MAX = 1000 };
 /* The fixture stands for the threads of the daemon and for its directory. */
 struct env *__wrap_daemon_env_base(struct daemon_env *env);
 struct fs *__wrap_datadir_fs(struct datadir *dir);
+const char *__wrap_datadir_path(const struct datadir *dir);
 
 struct env *__wrap_daemon_env_base(struct daemon_env *env)
 {
@@ -26,6 +27,12 @@ struct env *__wrap_daemon_env_base(struct daemon_env *env)
 struct fs *__wrap_datadir_fs(struct datadir *dir)
 {
     return ((struct node_fixture *)dir)->fs;
+}
+
+const char *__wrap_datadir_path(const struct datadir *dir)
+{
+    (void)dir;
+    return "/nonexistent";
 }
 
 /* --- start and stop, in the order of core/node/node.c --- */
