@@ -9,10 +9,16 @@ tests_unit_replica_test_replica_LDADD = $(UNIT_LIBS)
 replica_restores = tests/sim/restores.h tests/sim/restores.c $(replica_world)
 
 check_PROGRAMS += tests/unit/replica/test_archive
-tests_unit_replica_test_archive_SOURCES = tests/unit/replica/test_archive.c tests/unit/replica/archive_founding.c \
+tests_unit_replica_test_archive_SOURCES = tests/unit/replica/test_archive.c \
     tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)
 tests_unit_replica_test_archive_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_archive_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_archive_founding
+tests_unit_replica_test_archive_founding_SOURCES = tests/unit/replica/test_archive_founding.c \
+    tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)
+tests_unit_replica_test_archive_founding_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_archive_founding_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_backup
 tests_unit_replica_test_backup_SOURCES = tests/unit/replica/test_backup.c $(replica_restores)

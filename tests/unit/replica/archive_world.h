@@ -49,6 +49,4 @@ uint64_t keys_at(enum archive_goal goal, uint64_t at);
 uint64_t refused_at(enum archive_goal goal, uint64_t at, const char *text);
 void assert_contains(const char *text, const char *part);
 
-int run_founding_tests(void);
-
 #endif

@@ -372,5 +372,5 @@ int main(void)
         TEST(test_ticks_are_uploaded_every_ten_minutes),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL) + run_founding_tests();
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

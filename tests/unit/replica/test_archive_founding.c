@@ -141,7 +141,7 @@ static void test_a_parent_that_goes_on_must_be_chosen(void **state)
     assert_true(run(10000, 2));
 }
 
-int run_founding_tests(void)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_no_founding_loses_a_key_or_lowers_a_revision),
