@@ -95,10 +95,8 @@ static void test_a_load_yields(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH(test_large_deletes_yield),
-        WITH(test_an_expiry_goes_on_where_it_has_yielded),
-        WITH(test_empty_ranges_yield),
-        WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
+        WITH(test_large_deletes_yield), WITH(test_an_expiry_goes_on_where_it_has_yielded),
+        WITH(test_empty_ranges_yield),  WITH(test_a_stop_at_any_yield_leaves_no_part_of_an_entry),
         WITH(test_a_load_yields),
     };
 
