@@ -1,10 +1,11 @@
 """Maintenance, members and health, with and without a leader."""
 import hashlib
+import concurrent.futures
 import json
 import signal
 
 import tap
-from client import Gateway, Grpc, Status, etcd_error, prefix
+from client import CLIENTV3, Gateway, Grpc, Status, etcd_error, prefix
 from messages import pb
 from nodes import Cluster, created, numbered
 from tap import check, equal, wait_for
@@ -144,6 +145,28 @@ def snapshot(cluster):
         watch.close()
         return None if isinstance(answer, Status) or answer.compact_revision else answer
     equal([event.kv.key for event in wait_for(watch_from_header).events][:1], [b"after"])
+
+
+@check("cluster")
+def leader_changed(cluster):
+    """a read that outlasts the leader fails for clientv3, which retries it, and succeeds for others"""
+    def outcomes():
+        leader = wait_for(lambda: next((node for node in cluster.nodes if node.state()["role"] == "leader"), None))
+        follower = next(node for node in cluster.nodes if node is not leader)
+        settled(follower, "Put", key=b"read")
+        with Grpc(follower.address, CLIENTV3) as clientv3:
+            clientv3.call("Status")
+            leader.signal(signal.SIGSTOP)
+            try:
+                calls = [client.stream("Range", pb.RangeRequest(key=key))
+                         for client in (clientv3, follower.grpc) for key in (b"read", b"absent")]
+                with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+                    return list(pool.map(lambda call: call.finish()[1], calls))
+            finally:
+                leader.signal(signal.SIGCONT)
+
+    # On a busy machine the election can precede the reads, or outlast them.
+    wait_for(lambda: outcomes() == [etcd_error(14, "leader changed")] * 2 + [Status(0, "")] * 2)
 
 
 @check("cluster")

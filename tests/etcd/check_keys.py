@@ -62,6 +62,23 @@ def range_stream_revision(node):
 
 
 @check("keys")
+def range_stream_compacted(node):
+    """a Compact ends a running RangeStream only if it is above the stream's revision"""
+    node.put_all(numbered(b"overtaken/", 3), bytes(600_000))
+    for is_above in False, True:
+        revision = node.grpc.call("Put", key=b"elsewhere").header.revision
+        with Connection(node.address, window=1000) as connection:
+            request = pb.RangeRequest(**prefix(b"overtaken/"), revision=revision)
+            stream = connection.open("RangeStream", framed(request))
+            connection.read_until(lambda: stream.data)
+            later = node.grpc.call("Put", key=b"elsewhere").header.revision
+            node.grpc.call("Compact", revision=later if is_above else revision)
+            connection.grant(stream.number, WINDOW_LARGE)
+            equal((connection.finish(stream).status().code, len(records_of(stream.messages()))),
+                  (11, 2) if is_above else (0, 3))
+
+
+@check("keys")
 def range_stream_refusals(node):
     """RangeStream refuses other orders and revision filters with status 12"""
     for fields in ({"sort_order": "DESCEND"}, {"sort_order": "ASCEND", "sort_target": "MOD"}, {"min_mod_revision": 1},

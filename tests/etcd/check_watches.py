@@ -2,11 +2,11 @@
 import signal
 
 import tap
-from client import etcd_error, prefix
+from client import CLIENTV3, Grpc, etcd_error, prefix
 from messages import pb
 from nodes import Cluster, created, numbered
 from raw import WINDOW_LARGE, Connection, framed
-from tap import check, equal
+from tap import check, equal, wait_for
 
 PROGRESS = pb.WatchRequest(progress_request={})
 COMPACTED = etcd_error(11, "mvcc: required revision has been compacted")
@@ -33,6 +33,28 @@ def fragments(node):
     assert all(part.events and part.ByteSize() <= FRAGMENT_MAX for part in parts)
     whole.close()
     split.close()
+
+
+@check("watches")
+def batches(node):
+    """a backlog comes in one answer for clientv3 or in fragments, and else in answers of 1 MiB"""
+    keys = numbered(b"batch/", 5)
+    revisions = [node.grpc.call("Put", key=key, value=bytes(400_000)).header.revision for key in keys]
+
+    def shape(client, fragment):
+        stream, answers = created(client.watch(**prefix(b"batch/"), start_revision=revisions[0], fragment=fragment)), []
+        while keys[-1] not in keys_of(answers):
+            answers.append(stream.receive())
+        stream.close()
+        equal(keys_of(answers), keys)
+        assert all(each.fragment or each.header.revision == each.events[-1].kv.mod_revision for each in answers)
+        return [(len(answer.events), answer.fragment) for answer in answers]
+
+    # On a busy machine a batch can be sent early because of its age.
+    with Grpc(node.address, CLIENTV3) as clientv3:
+        wait_for(lambda: shape(clientv3, False) == [(5, False)])
+    wait_for(lambda: shape(node.grpc, True) == [(2, True), (2, True), (1, False)])
+    wait_for(lambda: shape(node.grpc, False) == [(2, False), (2, False), (1, False)])
 
 
 @check("watches")

@@ -14,6 +14,8 @@ from messages import pb
 
 # As lib_patience of the shell scripts: no wait is shorter, because the machine may be busy.
 PATIENCE = float(os.environ.get("TEST_PATIENCE", 120))
+# The metadata by which a server knows the Go client.
+CLIENTV3 = {"client-api-version": "3.7"}
 # The status of gRPC, and that of HTTP which the gateway makes of it.
 HTTP_STATUS = {3: 400, 5: 404, 7: 403, 8: 429, 9: 412, 11: 400, 12: 501, 14: 503, 16: 401}
 

@@ -40,7 +40,7 @@ core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h
 core/api/etcd/server.h base/ api/etcd/module.h service/service.h
-core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h
+core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h api/buf_move.h
 core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/revisions.h service/rights.h service/service.h service/txn.h service/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/archive.h event2/buffer.h service/revisions.h service/lock.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h access/guard.h service/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h

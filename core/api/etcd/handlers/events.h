@@ -1,9 +1,11 @@
-/* The changes of one revision as a WatchResponse.  On the thread of the server. */
+/* The events and the end of a watch as WatchResponses.  On the thread of the server. */
 #ifndef API_ETCD_HANDLERS_EVENTS_H
 #define API_ETCD_HANDLERS_EVENTS_H
 
 #include "api/etcd/wire/rpc.h"
 #include "api/watch_encoder.h"
+
+enum { NO_WATCH_ID = -1 };
 
 /* The options of a watch that decide what its events are. */
 enum {
@@ -25,5 +27,26 @@ bool events_pack(struct watch_encoder *encoder, struct service_changes *changes,
 /* Sends them in one response, or in fragments.  The call may end here. */
 void events_send(struct rpc *rpc, int64_t watch_id, uint64_t revision, struct events events,
                  bool may_fragment);
+
+/* Whole revisions of a watch that catches up, which become one response.  Its header has the last of
+ * them, so a client that resumes from a header skips nothing.  An empty batch is zeroed. */
+struct events_batch {
+    int64_t watch_id;
+    bool may_fragment;
+    uint64_t revision, deadline_us;
+    size_t bytes;
+    struct evbuffer *fragments; /* NULL while all is in `tail` */
+    struct buf tail;
+};
+
+/* First sends a batch that is full or another watch's.  False: the events were not taken. */
+bool events_batch_add(struct rpc *rpc, struct events_batch *batch, int64_t watch_id,
+                      uint64_t revision, struct events events, bool may_fragment);
+/* Empties the batch, also after the end of the call. */
+void events_batch_send(struct rpc *rpc, struct events_batch *batch);
+
+/* `reason` may be NULL.  NO_WATCH_ID refuses a watch that was never created. */
+void events_send_canceled(struct rpc *rpc, int64_t id, bool is_compacted, const char *reason);
+void events_cancel_for(struct rpc *rpc, int64_t id, int status);
 
 #endif

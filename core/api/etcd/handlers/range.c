@@ -213,6 +213,16 @@ static void read_records(struct rpc *rpc)
     service_read_range(&rpc->op, &read->range, on_records);
 }
 
+static void continue_stream(struct rpc *rpc)
+{
+    const struct range_read *read = rpc->state;
+
+    if (read->revision < service_compacted_revision(rpc->op.service))
+        rpc_end(rpc, SERVICE_ECOMPACTED);
+    else
+        read_records(rpc);
+}
+
 static void on_key(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
@@ -220,6 +230,23 @@ static void on_key(struct service_op *op, int status)
     if (status == DKV_OK && !read->rpc->has_ended)
         read->rest = !take_record(&read->range, read->keys.key, op->record);
     on_selected(op, status == DKV_OK || status == DKV_ENOENT ? read->status : status);
+}
+
+static uint64_t leader_of(const struct rpc *rpc)
+{
+    struct service_header known;
+
+    service_header(rpc->op.service, &known);
+    return known.leader_id;
+}
+
+/* After the barrier.  False: the call has ended or begins again. */
+static bool may_read_at(struct rpc *rpc, uint64_t revision)
+{
+    if (rpc->read_leader_id == 0 || rpc->read_leader_id == leader_of(rpc))
+        return rpc_read_goes_on(rpc, revision);
+    rpc_fail(rpc, GRPC_UNAVAILABLE, "etcdserver: leader changed");
+    return false;
 }
 
 static void on_readable(struct service_op *op, int status)
@@ -230,8 +257,7 @@ static void on_readable(struct service_op *op, int status)
     if (status == DKV_OK && !op->is_write && request->revision > 0 &&
         (uint64_t)request->revision < service_compacted_revision(op->service))
         status = SERVICE_ECOMPACTED;
-    if (!read_goes_on(read, status) ||
-        (!op->is_write && !rpc_read_goes_on(read->rpc, op->revision)))
+    if (!read_goes_on(read, status) || (!op->is_write && !may_read_at(read->rpc, op->revision)))
         return;
     read->newest = op->revision;
     read->revision = request->revision > 0 ? (uint64_t)request->revision : op->revision;
@@ -303,7 +329,7 @@ static void respond(struct range_read *read)
 
 static void begin(struct rpc *rpc, enum service_consistency consistency)
 {
-    static const struct rpc_hooks hooks = {.has_room = read_records, .fini = fini};
+    static const struct rpc_hooks hooks = {.has_room = continue_stream, .fini = fini};
 
     (void)rpc_add_state(rpc, sizeof(struct range_read), &hooks);
     range_read(rpc, rpc->request, consistency, respond);
@@ -332,7 +358,7 @@ static void on_got(struct service_op *op, int status)
         begin(rpc, SERVICE_STALE);
         return;
     }
-    if (!rpc_read_goes_on(rpc, op->revision))
+    if (!may_read_at(rpc, op->revision))
         return;
     (void)etcd_key_value(message_slice(request->key), op->record, &kv);
     response.header = rpc_header(
@@ -358,6 +384,9 @@ void etcd_range(struct rpc *rpc)
 
     if (!rpc_goes_on(rpc, selection_check(request)))
         return;
+    /* clientv3 retries after `leader changed`.  Other clients would pass the error on. */
+    if (rpc->is_clientv3 && !request->serializable)
+        rpc->read_leader_id = leader_of(rpc);
     if (!is_plain_get(rpc, request))
         begin(rpc, consistency_of(request));
     else if (rpc_goes_on(rpc, service_authorize(&rpc->op, ACCESS_READ, key)))

@@ -3,7 +3,6 @@
  * They share the op of the call, and have no queue: a stream whose client is slow pauses them.  Each
  * response may end the call, whose watches are then freed over the next turns. */
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -20,7 +19,6 @@
 #include "service/watch.h"
 
 enum {
-    NO_WATCH_ID = -1,
     /* Each of the stream's watches may add one revision to an output that is full. */
     OUTPUT_BYTES_MAX = 16 << 20,
     PROGRESS_REQUESTS_MAX = 64,
@@ -52,7 +50,8 @@ struct stream {
     uint64_t asked_input;     /* the same for the barrier that is under way */
     uint64_t notice_revision; /* of the newest progress notice */
 
-    struct list in_awaiting; /* while progress requests wait */
+    struct events_batch batch;
+    struct list in_awaiting; /* while progress requests or a batch wait */
     unsigned progress_requests;
     uint64_t progress_revision; /* that all watches must have reached */
 };
@@ -112,8 +111,15 @@ static void move_to(struct list *watches, struct watch *watch)
     list_push(watches, &watch->in_stream);
 }
 
+static void send_batch_of(struct stream *s, const struct watch *watch)
+{
+    if (s->batch.watch_id == watch->id)
+        events_batch_send(s->rpc, &s->batch);
+}
+
 static void remove_watch(struct stream *s, struct watch *watch)
 {
+    send_batch_of(s, watch);
     kv_table_remove(&s->watches, &watch->link);
     list_remove(&watch->in_stream);
     service_watch_cancel(&watch->base);
@@ -148,6 +154,7 @@ static void send_notice(struct stream *s, int64_t id, uint64_t revision)
     Pb__Header header;
     Pb__WatchResponse notice = response_for(s->rpc, id, revision, &header);
 
+    events_batch_send(s->rpc, &s->batch);
     s->notice_revision = revision;
     rpc_send(s->rpc, &notice, NULL);
 }
@@ -191,6 +198,20 @@ static size_t answer_progress(struct stream *s)
     return steps;
 }
 
+static void await_flush(struct stream *s)
+{
+    if (!s->rpc->has_ended && list_is_empty(&s->in_awaiting))
+        list_push(&s->rpc->server->awaiting_progress, &s->in_awaiting);
+}
+
+static bool is_batch_due(const struct stream *s)
+{
+    const struct watch *watch = s->batch.bytes > 0 ? find(s, s->batch.watch_id) : NULL;
+
+    return watch != NULL && (service_watch_is_synced(&watch->base) ||
+                             s->rpc->server->now_us >= s->batch.deadline_us);
+}
+
 void etcd_watch_answer_progress(struct etcd_server *server)
 {
     struct list awaiting;
@@ -200,13 +221,17 @@ void etcd_watch_answer_progress(struct etcd_server *server)
     for (size_t steps = 0; !list_is_empty(&awaiting);) {
         struct stream *s = container_of(list_pop(&awaiting), struct stream, in_awaiting);
 
+        if (is_batch_due(s)) {
+            steps += 1 + s->batch.tail.len / RPC_SHORT_RESPONSE_BYTES;
+            events_batch_send(s->rpc, &s->batch);
+        }
         /* etcd does not answer for a stream without watches either. */
         if (s->watches.count == 0)
             s->progress_requests = 0;
-        else
+        else if (s->progress_requests > 0)
             steps += answer_progress(s);
-        if (s->progress_requests > 0)
-            list_push(&server->awaiting_progress, &s->in_awaiting);
+        if (s->progress_requests > 0 || s->batch.bytes > 0)
+            await_flush(s);
         if (steps >= STEP_WATCHES) {
             etcd_server_want_turn(server);
             break;
@@ -222,10 +247,9 @@ static void request_progress(struct stream *s)
 
     if (s->watches.count == 0)
         return;
-    if (list_is_empty(&s->in_awaiting)) {
+    if (s->progress_requests == 0)
         s->progress_revision = service_newest_revision(server->service);
-        list_push(&server->awaiting_progress, &s->in_awaiting);
-    }
+    await_flush(s);
     s->progress_requests += s->progress_requests < PROGRESS_REQUESTS_MAX;
 }
 
@@ -244,17 +268,25 @@ static enum service_delivery on_changes(struct service_watch *base, struct servi
 {
     struct watch *watch = watch_of(base);
     struct stream *s = stream_of(watch);
+    bool may_fragment = (base->options & MAY_FRAGMENT) != 0;
     struct events events;
 
     if (s->rpc->has_ended)
         return SERVICE_TAKEN_PAUSE;
     if (watch->encoder.fragments == NULL && !has_room(s->rpc, changes->bytes)) {
+        send_batch_of(s, watch);
         move_to(&s->unchecked, watch);
         return SERVICE_NOT_TAKEN;
     }
     if (!events_pack(&watch->encoder, changes, base->options % EVENTS_FORMS, &events))
         return SERVICE_UNFINISHED;
-    events_send(s->rpc, watch->id, changes->revision, events, (base->options & MAY_FRAGMENT) != 0);
+    if (!service_watch_is_synced(base) &&
+        events_batch_add(s->rpc, &s->batch, watch->id, changes->revision, events, may_fragment)) {
+        await_flush(s);
+    } else {
+        send_batch_of(s, watch);
+        events_send(s->rpc, watch->id, changes->revision, events, may_fragment);
+    }
     watch_encoder_reset(&watch->encoder);
     if (s->rpc->has_ended || !rpc_is_output_full(s->rpc))
         return SERVICE_TAKEN;
@@ -275,40 +307,6 @@ static void resume(struct rpc *rpc)
     }
     if (!list_is_empty(&s->paused))
         rpc_await_room(rpc);
-}
-
-static uint64_t first_possible_revision(const struct service *service)
-{
-    uint64_t first = service_oldest_revision(service) + 1;
-    uint64_t compacted = service_compacted_revision(service);
-
-    return compacted > first ? compacted : first;
-}
-
-/* `reason` may be NULL.  NO_WATCH_ID refuses a watch that was never created. */
-static void send_canceled(struct rpc *rpc, int64_t id, bool is_compacted, const char *reason)
-{
-    Pb__Header header;
-    Pb__WatchResponse response = response_for(rpc, id, 0, &header);
-
-    response.created = id == NO_WATCH_ID;
-    response.canceled = true;
-    if (is_compacted)
-        response.compact_revision = (int64_t)first_possible_revision(rpc->op.service);
-    if (reason != NULL)
-        response.cancel_reason = message_borrow(reason);
-    rpc_send(rpc, &response, NULL);
-}
-
-/* clientv3 compares the reason with the text of Go's error. */
-static void cancel_for(struct rpc *rpc, int64_t id, int status)
-{
-    struct etcd_error error = rpc_error_of(rpc, status);
-    char reason[RPC_TEXT_MAX];
-
-    (void)snprintf(reason, sizeof(reason), "rpc error: code = %s desc = %s",
-                   etcd_code_name(error.code), error.text);
-    send_canceled(rpc, id, false, reason);
 }
 
 /* After `no leader` a client gives up its watches, and after `server stopped` it resumes them. */
@@ -332,9 +330,9 @@ static void on_ended(struct service_watch *base, int status)
     if (s->rpc->has_ended)
         return;
     if (status == SERVICE_ECOMPACTED)
-        send_canceled(s->rpc, id, true, NULL);
+        events_send_canceled(s->rpc, id, true, NULL);
     else if (status == SERVICE_EFORBIDDEN)
-        cancel_for(s->rpc, id, status);
+        events_cancel_for(s->rpc, id, status);
     else if (status != DKV_ECANCELED || s->watches.count == 0)
         end_stream(s->rpc, status);
     end_if_exhausted(s);
@@ -399,7 +397,7 @@ static void start(struct stream *s, const Pb__WatchCreate *request, struct kv_ra
     response.created = true;
     rpc_send(s->rpc, &response, NULL);
     if (status == SERVICE_ECOMPACTED)
-        send_canceled(s->rpc, response.watch_id, true, NULL);
+        events_send_canceled(s->rpc, response.watch_id, true, NULL);
 }
 
 /* In etcd's words; NULL if the request is valid. */
@@ -496,9 +494,9 @@ static bool create(struct stream *s, Pb__WatchCreate *request)
     if (status == SERVICE_ETOKENS_BEHIND) {
         end_stream(rpc, status);
     } else if (status != DKV_OK) {
-        cancel_for(rpc, NO_WATCH_ID, status);
+        events_cancel_for(rpc, NO_WATCH_ID, status);
     } else if (fault != NULL) {
-        send_canceled(rpc, NO_WATCH_ID, false, fault);
+        events_send_canceled(rpc, NO_WATCH_ID, false, fault);
     } else {
         return start_or_wait(s, request, keys);
     }
@@ -514,7 +512,7 @@ static void cancel(struct stream *s, int64_t id)
     if (watch == NULL)
         return;
     remove_watch(s, watch);
-    send_canceled(s->rpc, id, false, NULL);
+    events_send_canceled(s->rpc, id, false, NULL);
 }
 
 static void free_some(struct service_op *op, int status)
@@ -543,7 +541,7 @@ static void fini(struct rpc *rpc)
 {
     struct stream *s = rpc->state;
 
-    dkv_assert(s->watches.count == 0);
+    dkv_assert(s->watches.count == 0 && s->batch.bytes == 0);
     kv_table_fini(&s->watches);
 }
 

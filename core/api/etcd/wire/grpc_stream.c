@@ -269,6 +269,8 @@ static void take_header(struct rpc *rpc, struct dkv_slice name, struct dkv_slice
         headers->has_bad_timeout = !rpc_set_timeout(rpc, value, 0);
     } else if (slice_is(name, "grpc-encoding")) {
         rpc->encoding = encoding_of(value);
+    } else if (slice_is(name, "client-api-version")) {
+        rpc->is_clientv3 = true;
     } else if (slice_is(name, "hasleader")) {
         rpc->requires_leader = slice_is(value, "true");
     }

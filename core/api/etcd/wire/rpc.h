@@ -96,6 +96,7 @@ struct rpc {
     int32_t stream_id;
     bool has_begun_response;
     bool requires_leader; /* the metadata `hasleader` */
+    bool is_clientv3;     /* the metadata `client-api-version` */
     enum rpc_encoding encoding;
 
     /* The handler's. */
@@ -105,6 +106,7 @@ struct rpc {
     size_t state_bytes;                   /* of a response that is being built */
     int http_status;                      /* for a page of the gateway; 0: that of `code` */
     uint64_t input_received, input_taken; /* bytes, since the call began */
+    uint64_t read_leader_id;              /* whose loss fails the read; 0: none */
 
     enum grpc_code code; /* once has_ended */
     bool has_ended, has_input_ended, is_busy, is_in_flight, awaits_room, is_closed, is_released;
