@@ -16,6 +16,8 @@ done
 for dir in /usr/include "$arch"; do
     [ ! -d "$dir/openssl" ] || ln -sf "$dir"/openssl/* "$headers/openssl"
 done
+# Debian's musl lacks crypt.h, and that of libxcrypt needs three macros of glibc.
+sed -E '/sys\/cdefs\.h/d; s/__(BEGIN_DECLS|END_DECLS|THROW)//' /usr/include/crypt.h >"$headers/crypt.h"
 
 # Unit tests and their fixtures need cmocka, and `make` does not build them.
 {
