@@ -16,6 +16,7 @@
 #include "tools/check_recovery.h"
 #include "node/core_dumps.h"
 #include "node/first_token.h"
+#include "node/jwt_file.h"
 #include "tools/health_probe.h"
 #include "node/node.h"
 #include "node/plain_peers.h"
@@ -46,6 +47,7 @@ static int load_whole(const struct cmdline *cmdline, struct conf **conf_out)
     conf_check_plugins(*conf_out, plugins_kind);
     status = plugins_check(*conf_out, &err);
     (void)first_token_read(*conf_out, &hash);
+    jwt_file_check(*conf_out);
     if (code == EXIT_CODE_OK && cmdline->action == CMDLINE_CHECK_CONFIG)
         check_config_places(*conf_out); /* a start finds out by itself */
     conf_report(*conf_out, stderr);

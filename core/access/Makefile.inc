@@ -2,6 +2,7 @@ libdkvcore_a_SOURCES += \
     core/access/board.h core/access/board.c \
     core/access/change.h core/access/change.c \
     core/access/edit.h core/access/edit.c \
+    core/access/jwt.h core/access/jwt.c \
     core/access/password.h core/access/password.c \
     core/access/role.h core/access/role.c \
     core/access/users.h core/access/users.c \

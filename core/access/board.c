@@ -4,7 +4,9 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "access/jwt.h"
 #include "access/users.h"
+#include "base/assert.h"
 #include "base/mem.h"
 
 struct access_board {
@@ -32,6 +34,7 @@ void access_board_free(struct access_board **board)
         return;
     *board = NULL;
     access_table_unref(b->state.table);
+    jwt_key_free(&b->state.jwt_key);
     (void)pthread_mutex_destroy(&b->lock);
     free(b);
 }
@@ -65,6 +68,14 @@ void access_board_set_mode(struct access_board *board, bool is_on, const struct 
     board->state.has_first = first != NULL;
     if (first != NULL)
         board->state.first = *first;
+    unlock_changed(board);
+}
+
+void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key)
+{
+    (void)pthread_mutex_lock(&board->lock);
+    dkv_assert(board->state.jwt_key == NULL);
+    board->state.jwt_key = key;
     unlock_changed(board);
 }
 

@@ -17,6 +17,7 @@ struct access_state {
     bool has_first;
     struct access_hash first;   /* of access.token_file: all rights, on this node */
     struct access_table *table; /* NULL: no tokens */
+    struct jwt_key *jwt_key;    /* NULL: JWTs are refused */
 };
 
 struct access_board *access_board_new(void);
@@ -26,6 +27,8 @@ void access_board_free(struct access_board **board); /* when nobody looks any mo
  * were taken back long ago would be valid for a moment. */
 void access_board_put_table(struct access_board *board, struct access_table *table);
 void access_board_set_mode(struct access_board *board, bool is_on, const struct access_hash *first);
+/* Takes the key.  It is set only once, because guards borrow it. */
+void access_board_set_jwt_key(struct access_board *board, struct jwt_key *key);
 void access_board_set_whole(struct access_board *board, bool is_whole);
 void access_board_presume_enabled(struct access_board *board);
 /* Both are about the table alone. */

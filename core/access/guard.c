@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "access/jwt.h"
 #include "access/users.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -25,6 +26,8 @@ struct access_guard {
     struct access_state state;
     uint64_t key[2];
     struct slot slots[SLOTS];
+    struct jwt_verifier *verifier; /* NULL until the first JWT */
+    bool was_busy;
 };
 
 /* Stored leases and receipts have this name. */
@@ -49,6 +52,7 @@ void access_guard_free(struct access_guard **guard)
     if (*guard == NULL)
         return;
     access_table_unref((*guard)->state.table);
+    free((*guard)->verifier);
     free(*guard);
     *guard = NULL;
 }
@@ -156,6 +160,46 @@ const struct access_token *access_guard_by_user(const struct access_guard *guard
         access_users_find(access_table_users(guard->state.table), name);
 
     return user != NULL && guard->state.is_whole ? &user->token : NULL;
+}
+
+/* The auth revision is one more than the number of changes. */
+static bool is_current(const struct access_guard *guard, const struct jwt_claims *claims,
+                       int64_t now_s)
+{
+    return claims->not_before_s <= now_s && (claims->expires_s == 0 || now_s < claims->expires_s) &&
+           (claims->revision == 0 ||
+            (uint64_t)claims->revision > access_table_users(guard->state.table)->changes);
+}
+
+const struct access_token *access_guard_by_bearer(struct access_guard *guard, struct dkv_slice text,
+                                                  int64_t now_s)
+{
+    struct jwt_claims claims;
+    enum jwt_verdict verdict;
+
+    guard->was_busy = false;
+    if (guard->state.jwt_key == NULL || !jwt_is_shaped(text))
+        return access_guard_by_secret(guard, text, now_s);
+    if (guard->verifier == NULL)
+        guard->verifier = jwt_verifier_new(guard->state.jwt_key);
+    verdict = jwt_verify(guard->verifier, text);
+    guard->was_busy = verdict == JWT_BUSY;
+    if (verdict != JWT_SIGNED || !jwt_read_claims(text, &claims) ||
+        !is_current(guard, &claims, now_s))
+        return NULL;
+    return access_guard_by_user(guard, claims.user);
+}
+
+bool access_guard_was_busy(const struct access_guard *guard)
+{
+    return guard->was_busy;
+}
+
+int64_t access_guard_bearer_expiry(struct dkv_slice text)
+{
+    struct jwt_claims claims;
+
+    return jwt_read_claims(text, &claims) ? claims.expires_s : 0;
 }
 
 const char *access_guard_name_of(const struct access_token *token)

@@ -31,6 +31,13 @@ const struct access_token *access_guard_by_secret(struct access_guard *guard, st
 const struct access_token *access_guard_by_certificate(struct access_guard *guard, const char *name,
                                                        int64_t now_s);
 const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name);
+/* Takes a secret or a JWT. */
+const struct access_token *access_guard_by_bearer(struct access_guard *guard, struct dkv_slice text,
+                                                  int64_t now_s);
+/* Whether the last bearer token was a JWT that there was no time to verify. */
+bool access_guard_was_busy(const struct access_guard *guard);
+/* When the bearer token expires with which a user was admitted; 0: never. */
+int64_t access_guard_bearer_expiry(struct dkv_slice text);
 /* What people call it: the name of its user, "root" for the first token, or its own. */
 const char *access_guard_name_of(const struct access_token *token);
 bool access_guard_is_first(const struct access_token *token); /* that of access.token_file */

@@ -169,6 +169,8 @@ const struct conf_key conf_schema[] = {
     {KEY("access", "token_file", TEXT), .fallback = "\"\"", .flags = RELOADABLE,
      FIELD(access.token_file),
      .help = "A file with a token that has all rights here; dkvd --make-token FILE makes it."},
+    {KEY("access", "jwt_key_file", TEXT), .fallback = "\"\"", FIELD(access.jwt_key_file),
+     .help = "A PEM public key or certificate; JWTs signed with its key stand for users."},
 
     {KEY("peer", "listen", ADDRESS), .sample = "10.0.0.1:8300", FIELD(peer.listen),
      .help = "Address for the other nodes. Default: all, at this node's port in cluster.peers or "

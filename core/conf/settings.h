@@ -87,7 +87,8 @@ enum settings_access_mode { SETTINGS_ACCESS_OFF, SETTINGS_ACCESS_TOKEN };
 
 struct settings_access {
     enum settings_access_mode mode;
-    const char *token_file; /* "": none */
+    const char *token_file;   /* "": none */
+    const char *jwt_key_file; /* "": none */
 };
 
 /* What the data directory says about earlier starts. */

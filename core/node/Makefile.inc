@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/node/daemon_env.h core/node/daemon_env.c \
     core/node/descriptors.h core/node/descriptors.c \
     core/node/first_token.h core/node/first_token.c \
+    core/node/jwt_file.h core/node/jwt_file.c \
     core/tools/health_probe.h core/tools/health_probe.c \
     core/node/node.h core/node/node.c core/node/node_private.h \
     core/node/node_access.c core/node/node_cluster.c \

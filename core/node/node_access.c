@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "datadir/auth_mark.h"
 #include "node/first_token.h"
+#include "node/jwt_file.h"
 #include "node/node_private.h"
 
 struct node_access {
@@ -102,9 +103,10 @@ int node__open_access(struct node *n, struct dkv_error *err)
     if (n->access->mark.is_set)
         access_board_presume_enabled(n->life->access);
     has_first = first_token_read(n->conf, &hash);
+    access_board_set_jwt_key(n->life->access, jwt_file_read(n->conf));
     if (conf_failed(n->conf))
         return dkv_error_set(err, DKV_EINVAL,
-                             "access.token_file cannot be read any more; see dkvd --check-config");
+                             "a file of [access] cannot be read any more; see dkvd --check-config");
     access_board_set_mode(n->life->access, n->settings->access.mode == SETTINGS_ACCESS_TOKEN,
                           has_first ? &hash : NULL);
     tell_open(n);

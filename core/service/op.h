@@ -107,6 +107,7 @@ struct service_op {
     bool is_free;                      /* The request needs no authentication. */
     const struct access_token *caller; /* valid as long as the guard has `caller_version` */
     uint64_t caller_version;
+    int64_t caller_expires_s;   /* of its token or JWT; 0: never */
     bool tokens_changed;        /* since admission; each operation then checks its keys again */
     uint64_t tokens_revision;   /* of the table in which the caller was found; 0: in none */
     unsigned rights;            /* those that were checked */

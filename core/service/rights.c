@@ -28,7 +28,7 @@ static const struct access_token *find_caller_at(const struct service_op *op, in
     const struct access_token *token;
 
     if (shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_MALFORMED)
-        return access_guard_by_secret(guard_of(op), shown.secret, now_s);
+        return access_guard_by_bearer(guard_of(op), shown.secret, now_s);
     token = access_guard_by_certificate(guard_of(op), shown.certificate, now_s);
     if (token != NULL)
         return token;
@@ -36,9 +36,20 @@ static const struct access_token *find_caller_at(const struct service_op *op, in
                                 shown.common_name != NULL ? shown.common_name : shown.certificate);
 }
 
+static int64_t expiry_of_caller(const struct service_op *op)
+{
+    struct service_credentials shown;
+
+    if (op->caller->user == NULL)
+        return op->caller->expires_s;
+    shown = op->front_end->credentials(op);
+    return shown.kind == CREDENTIALS_TOKEN ? access_guard_bearer_expiry(shown.secret) : 0;
+}
+
 static void find_caller(struct service_op *op)
 {
     op->caller = find_caller_at(op, clock_wall_s());
+    op->caller_expires_s = op->caller == NULL ? 0 : expiry_of_caller(op);
     op->tokens_revision = access_guard_revision_of(guard_of(op), op->caller);
 }
 
@@ -118,6 +129,8 @@ static int refuse_caller(const struct service_op *op)
 
     if ((shown.kind == CREDENTIALS_TOKEN || shown.kind == CREDENTIALS_CERTIFICATE) &&
         access_guard_may_lack(guard_of(op)))
+        return SERVICE_ETOKENS_BEHIND;
+    if (shown.kind == CREDENTIALS_TOKEN && access_guard_was_busy(guard_of(op)))
         return SERVICE_ETOKENS_BEHIND;
     /* It may also have missed `auth disable`. */
     if (access_guard_may_lack(guard_of(op)) && is_closed_by_table(guard_of(op)))
@@ -218,7 +231,7 @@ int service_refresh_caller(struct service_op *op)
 
         return needs_token ? check_late_caller(op) : DKV_OK;
     }
-    if (has_caller(op) && op->caller->expires_s != 0 && op->caller->expires_s <= clock_wall_s()) {
+    if (has_caller(op) && op->caller_expires_s != 0 && op->caller_expires_s <= clock_wall_s()) {
         op->caller = NULL;
         op->tokens_changed = true;
     }

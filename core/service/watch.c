@@ -30,7 +30,7 @@ int service_watch_authorize(struct service_watch *watch, const struct kv_range *
     if (status != DKV_OK)
         return status;
     watch->checked_version = (uint32_t)op->caller_version;
-    expires_s = op->is_free ? 0 : op->caller->expires_s;
+    expires_s = op->is_free ? 0 : op->caller_expires_s;
     watch->expires_s = expires_s < UINT32_MAX ? (uint32_t)expires_s : UINT32_MAX;
     return DKV_OK;
 }

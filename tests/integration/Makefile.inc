@@ -86,6 +86,8 @@ if ETCD_MODULE
 dist_check_SCRIPTS += tests/integration/etcd_rolling.sh
 dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
 dist_check_SCRIPTS += tests/integration/history_reads.sh tests/integration/archive_users.sh
+dist_check_SCRIPTS += tests/integration/signed_tokens.sh
+EXTRA_DIST += tests/integration/signed_tokens.py
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
     tests/integration/users.sh \
     tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh

@@ -130,7 +130,7 @@ static json_t *self_json(const struct service_op *op)
         json_array_append_new(rules, rule_text(&caller->rules[i]));
     self = json_pack("{s:s,s:s,s:o,s:o}", "access", "token", "name", access_guard_name_of(caller),
                      "rules", rules, "expires",
-                     caller->expires_s == 0 ? json_null() : time_text(caller->expires_s));
+                     op->caller_expires_s == 0 ? json_null() : time_text(op->caller_expires_s));
     if (caller->user != NULL)
         add_roles(self, caller->user);
     return self;

@@ -525,7 +525,7 @@ void rpc_recycle(struct etcd_server *server)
         next = at->next;
         list_remove(at);
         server->rpc_count--;
-        explicit_bzero(rpc->secret, rpc->secret_len);
+        rpc_wipe_secret(rpc);
         free(rpc->state);
         free(rpc->certificate);
         free(rpc->common_name);

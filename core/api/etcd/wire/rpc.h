@@ -20,7 +20,8 @@ enum {
     RPC_FIRST_WINDOW_BYTES = 16 << 10,
     RPC_OUTPUT_HIGH = 256 << 10, /* A stream pauses while so much of it is unsent. */
     RPC_SHORT_RESPONSE_BYTES = 4 << 10,
-    RPC_SECRET_MAX = 256,
+    RPC_SECRET_INLINE = 256,
+    RPC_SECRET_MAX = 4096,
     RPC_TEXT_MAX = 256
 };
 
@@ -116,6 +117,7 @@ struct rpc {
     bool is_handled;    /* The handler has got the request, which may have had an effect. */
     enum service_credentials_kind secret_kind;
     size_t secret_len;
+    char *long_secret;               /* holds what does not fit into `secret`, such as a JWT */
     char *certificate, *common_name; /* copies, if the call may park; else NULL */
     struct buf input;                /* that waits, from input_offset on */
     size_t input_offset;
@@ -133,7 +135,7 @@ struct rpc {
     struct service_op op;
     struct evbuffer *output;
     struct message_arena arena;
-    char secret[RPC_SECRET_MAX];
+    char secret[RPC_SECRET_INLINE];
     char text[RPC_TEXT_MAX]; /* of the error */
 };
 
@@ -165,6 +167,7 @@ struct rpc *rpc_new(struct etcd_server *server, const struct rpc_transport *tran
                     void *channel, struct rpc_share *share);
 /* Takes a token, with or without "Bearer ". */
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret);
+void rpc_wipe_secret(struct rpc *rpc);
 /* Takes a value of grpc-timeout, of which passed_us have passed.  False: it is malformed. */
 bool rpc_set_timeout(struct rpc *rpc, struct dkv_slice timeout, uint64_t passed_us);
 #define RPC_BAD_TIMEOUT "grpc-timeout takes up to 8 digits and one of the units H, M, S, m, u and n"

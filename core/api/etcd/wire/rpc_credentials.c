@@ -3,6 +3,7 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "base/mem.h"
+#include "base/mem.h"
 
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
@@ -12,7 +13,10 @@ struct service_credentials rpc__credentials(const struct service_op *op)
 
     if (rpc->secret_kind != CREDENTIALS_NONE)
         return (struct service_credentials){
-            rpc->secret_kind, {rpc->secret, rpc->secret_len}, "", NULL};
+            rpc->secret_kind,
+            {rpc->long_secret != NULL ? rpc->long_secret : rpc->secret, rpc->secret_len},
+            "",
+            NULL};
     if (transport == NULL && rpc->certificate != NULL)
         return (struct service_credentials){.kind = CREDENTIALS_CERTIFICATE,
                                             .certificate = rpc->certificate,
@@ -21,6 +25,16 @@ struct service_credentials rpc__credentials(const struct service_op *op)
         .kind = name[0] != '\0' ? CREDENTIALS_CERTIFICATE : CREDENTIALS_NONE,
         .certificate = name,
         .common_name = name[0] != '\0' ? transport->common_name(rpc) : NULL};
+}
+
+void rpc_wipe_secret(struct rpc *rpc)
+{
+    if (rpc->long_secret != NULL)
+        mem_free_secret(rpc->long_secret, rpc->secret_len);
+    else
+        explicit_bzero(rpc->secret, rpc->secret_len);
+    rpc->long_secret = NULL;
+    rpc->secret_len = 0;
 }
 
 void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
@@ -35,10 +49,13 @@ void rpc_set_secret(struct rpc *rpc, struct dkv_slice secret)
     if (secret.len == 0)
         return;
     if (rpc->secret_len > 0)
-        explicit_bzero(rpc->secret, rpc->secret_len);
+        rpc_wipe_secret(rpc);
     rpc->secret_len = secret.len - skipped <= RPC_SECRET_MAX ? secret.len - skipped : 0;
     rpc->secret_kind = rpc->secret_len > 0 ? CREDENTIALS_TOKEN : CREDENTIALS_MALFORMED;
-    memcpy(rpc->secret, (const char *)secret.data + skipped, rpc->secret_len);
+    if (rpc->secret_len > RPC_SECRET_INLINE)
+        rpc->long_secret = xmalloc(rpc->secret_len);
+    memcpy(rpc->long_secret != NULL ? rpc->long_secret : rpc->secret,
+           (const char *)secret.data + skipped, rpc->secret_len);
 }
 
 /* A waiter deletes its key after its connection has closed, and needs its rights for that. */
