@@ -3,7 +3,6 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "base/mem.h"
-#include "base/mem.h"
 
 struct service_credentials rpc__credentials(const struct service_op *op)
 {
