@@ -49,7 +49,7 @@ static uint64_t size_with(const struct kv_footprint *content, uint64_t overhead)
     return content->key_bytes + content->value_bytes + content->records * overhead;
 }
 
-static int check_disk(const char *path, uint64_t bytes, struct dkv_error *err)
+static int check_disk(const char *path, uint64_t bytes, uint64_t reclaimable, struct dkv_error *err)
 {
     uint64_t needed = bytes + bytes / 16 + MIB, available;
     struct statvfs disk;
@@ -57,7 +57,7 @@ static int check_disk(const char *path, uint64_t bytes, struct dkv_error *err)
     /* Some file systems report no size at all. */
     if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
         return DKV_OK;
-    available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    available = (uint64_t)disk.f_bavail * disk.f_frsize + reclaimable;
     if (needed <= available)
         return DKV_OK;
     return dkv_error_set(err, DKV_ENOSPC,
@@ -75,10 +75,14 @@ static bool share_a_disk(const char *path, const char *other_path)
 static int make_room(const struct restore_room *room, const char *path, uint64_t bytes,
                      struct dkv_error *err)
 {
-    if (room->history != NULL && check_disk(path, bytes, &(struct dkv_error){0}) != DKV_OK &&
-        share_a_disk(path, room->data_dir))
+    uint64_t reclaimable = share_a_disk(path, room->data_dir) ? room->history_bytes : 0;
+    int status = check_disk(path, bytes, reclaimable, err);
+
+    if (status != DKV_OK || room->history == NULL || reclaimable == 0)
+        return status;
+    if (check_disk(path, bytes, 0, &(struct dkv_error){0}) != DKV_OK)
         history_disk_maintain(room->history, true);
-    return check_disk(path, bytes, err);
+    return check_disk(path, bytes, 0, err);
 }
 
 /* The limit is for one content, so the old one does not count. */

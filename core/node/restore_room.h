@@ -13,6 +13,7 @@ struct restore_room {
     const char *data_dir;
     const char *storage_dir;      /* where a durable storage has its files */
     struct history_disk *history; /* Its files go if their disk lacks space; may be NULL. */
+    uint64_t history_bytes;       /* These count as free. */
 };
 
 /* As check_room of replica/backup/host.h. It blocks, on any thread. */

@@ -165,6 +165,8 @@ def test_the_history_gives_its_space_to_a_restore():
     with small_disk(node.path), cluster, log_apart(node):
         make_history(node, 6)
         leave_free(node.path, 23 * MIB)
+        equal(restore(node, backup()[:-1]).get("keys"), None)
+        assert history_bytes(node) >= 5 * MIB and os.listdir(node.path + "/history")
         equal(restore(node).get("keys"), KEYS + 1)
 
 

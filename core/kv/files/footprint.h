@@ -10,6 +10,7 @@ struct kv_footprint {
     /* In a B-tree whose leaves are full, and which keeps each large value in pages of its own. */
     uint64_t leaf_bytes, overflow_bytes;
     bool is_unordered; /* The keys do not come in ascending order; the caller sets it. */
+    bool is_partial;   /* More records will follow; the caller sets it. */
 };
 
 static inline void kv_footprint_add(struct kv_footprint *sum, uint64_t key_len, uint64_t value_len)

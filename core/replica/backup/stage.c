@@ -138,6 +138,7 @@ static int write_if_it_fits(struct backup_stage *s, struct fs *fs)
     struct dkv_error shortage = {0};
     int status;
 
+    s->footprint.is_partial = !s->is_last;
     if (backup__check_room(s->replica, &s->footprint, s->unwritten + s->piece.len, &shortage) !=
         DKV_OK)
         s->shortage = shortage;
