@@ -67,6 +67,15 @@ void kv_changes_peek(const struct blob *changes, size_t offset, struct kv_change
     change_out->has_new = get_u32(at + 16) > 0;
 }
 
+void kv_changes_prefetch(const struct blob *changes, size_t offset)
+{
+    const uint8_t *at = changes->bytes + HEADER_BYTES + offset;
+
+    __builtin_prefetch(changes);
+    __builtin_prefetch(at);
+    __builtin_prefetch(at + CHANGE_HEADER_BYTES);
+}
+
 static size_t old_size(const struct kv_change *change)
 {
     return change->has_old ? kv_record_size(&change->old_record) : 0;

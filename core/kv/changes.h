@@ -32,6 +32,8 @@ size_t kv_changes_count(const struct blob *changes);
 bool kv_changes_next(const struct blob *changes, size_t *offset, struct kv_change *change_out);
 /* The change at such an offset, without its records. */
 void kv_changes_peek(const struct blob *changes, size_t offset, struct kv_change *change_out);
+/* Loads what kv_changes_peek will read into the processor's cache. */
+void kv_changes_prefetch(const struct blob *changes, size_t offset);
 
 struct kv_changes_encoder {
     struct blob *blob; /* with one reference, which is the caller's */

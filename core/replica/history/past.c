@@ -14,42 +14,64 @@ struct history_past {
     struct history_keys keys;
     uint64_t revision;
     struct timeline timeline;
-    struct buf key;     /* that was given last */
-    struct span **heap; /* by the key of their entry, and then by its revision */
-    size_t heap_count;
+    /* Spans at the same key form a group, led by the one with the earliest change.  The groups are in
+     * descending order.  Spans mostly have the same keys, so this compares far less than a heap. */
+    struct span **groups;
+    size_t count;
 };
 
-static bool precedes(const struct span *a, const struct span *b)
+static struct span *first_group(const struct history_past *past)
 {
-    int order = kv_key_compare(a->entry.key, b->entry.key);
-
-    return order < 0 || (order == 0 && a->entry.revision < b->entry.revision);
+    return past->groups[past->count - 1];
 }
 
-static void sift_down(struct history_past *past, size_t at)
+static bool is_beyond_keys(const struct history_past *past, const struct span *span)
 {
-    for (size_t child = 2 * at + 1; child < past->heap_count; at = child, child = 2 * at + 1) {
-        struct span *parent = past->heap[at];
+    return kv_key_compare(span->entry.key, past->keys.last) > 0;
+}
 
-        if (child + 1 < past->heap_count && precedes(past->heap[child + 1], past->heap[child]))
-            child++;
-        if (!precedes(past->heap[child], parent))
+static void join_group(struct span **group, struct span *span)
+{
+    struct span **at = span->entry.revision < (*group)->entry.revision ? group : &(*group)->next;
+
+    span->next = *at;
+    *at = span;
+}
+
+/* A binary search that begins with the likeliest group. */
+static void insert(struct history_past *past, struct span *span)
+{
+    size_t low = 0, high = past->count;
+
+    while (low < high) {
+        size_t middle = high == past->count ? high - 1 : low + (high - low) / 2;
+        int order = kv_key_compare(span->entry.key, past->groups[middle]->entry.key);
+
+        if (order == 0) {
+            join_group(&past->groups[middle], span);
             return;
-        past->heap[at] = past->heap[child];
-        past->heap[child] = parent;
+        }
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
     }
+    if (is_beyond_keys(past, span))
+        return;
+    for (size_t i = past->count++; i > low; i--)
+        past->groups[i] = past->groups[i - 1];
+    span->next = NULL;
+    past->groups[low] = span;
 }
 
-/* Moves on to a change after the revision.  False: the span has passed the last of the keys. */
+/* Moves on to a change after the revision.  False: the span has none for the keys. */
 static bool skip_older(const struct history_past *past, struct span *span)
 {
-    while (kv_key_compare(span->entry.key, past->keys.last) <= 0) {
-        if (span->entry.revision > past->revision)
-            return true;
-        if (!span_skip(span, past->revision))
-            break;
+    while (span->entry.revision <= past->revision) {
+        if (is_beyond_keys(past, span) || !span_skip(span, past->revision))
+            return false;
     }
-    return false;
+    return true;
 }
 
 static bool is_one_key(const struct history_keys *keys)
@@ -67,37 +89,31 @@ static struct history_past *past_new(struct history *history, struct history_rea
     *past = (struct history_past){.keys = *keys, .revision = revision};
     timeline_open(t, history, reader, revision, epoch, &past->keys);
     if (t->count > 0)
-        past->heap = (struct span **)xreallocarray(NULL, t->count, sizeof(struct span *));
-    for (size_t i = 0; i < t->count && !(past->heap_count > 0 && is_one_key(keys)); i++) {
+        past->groups = (struct span **)xreallocarray(NULL, t->count, sizeof(struct span *));
+    for (size_t i = 0; i < t->count && !(past->count > 0 && is_one_key(keys)); i++) {
         struct span *span = &t->spans[i];
 
         if (span_seek(span, keys->first, keys->skips_first ? UINT64_MAX : revision) &&
             skip_older(past, span))
-            past->heap[past->heap_count++] = span;
+            insert(past, span);
     }
-    for (size_t i = past->heap_count / 2; i-- > 0;)
-        sift_down(past, i);
     return past;
 }
 
-/* Leaves the key on top of the heap behind, in all spans. */
+/* Leaves the first key behind, in all spans. */
 static void pass_key(struct history_past *past)
 {
-    struct dkv_slice key = past->heap[0]->entry.key;
+    struct span *span = first_group(past), *next;
 
-    if (is_one_key(&past->keys)) {
-        past->heap_count = 0;
+    past->count--;
+    if (is_one_key(&past->keys))
         return;
-    }
-    buf_reset(&past->key);
-    buf_add(&past->key, key.data, key.len);
-    key.data = past->key.data;
-    do {
+    for (; span != NULL; span = next) {
+        next = span->next;
         past->timeline.work += MERGE_WORK;
-        if (!span_skip(past->heap[0], UINT64_MAX) || !skip_older(past, past->heap[0]))
-            past->heap[0] = past->heap[--past->heap_count];
-        sift_down(past, 0);
-    } while (past->heap_count > 0 && kv_key_compare(past->heap[0]->entry.key, key) == 0);
+        if (span_skip(span, UINT64_MAX) && skip_older(past, span))
+            insert(past, span);
+    }
 }
 
 /* --- within the window --- */
@@ -119,9 +135,9 @@ bool history_past_next(struct history_past *past, struct kv_change *change_out)
 {
     bool is_read;
 
-    if (past->heap_count == 0)
+    if (past->count == 0)
         return false;
-    is_read = span_read(past->heap[0], past->heap[0]->entry.place, change_out);
+    is_read = span_read(first_group(past), first_group(past)->entry.place, change_out);
     dkv_assert(is_read);
     pass_key(past);
     return true;
@@ -140,8 +156,7 @@ void history_past_close(struct history_past **past)
         return;
     *past = NULL;
     (void)timeline_close(&p->timeline);
-    buf_fini(&p->key);
-    free((void *)p->heap);
+    free((void *)p->groups);
     free(p);
 }
 
@@ -182,13 +197,13 @@ static int try_undo(struct history *history, struct history_reader *reader,
 
     dkv_assert(undo->limit > 0);
     history_undo_fini(undo);
-    while (past->timeline.status == DKV_OK && past->heap_count > 0 && existing < undo->limit &&
+    while (past->timeline.status == DKV_OK && past->count > 0 && existing < undo->limit &&
            undo->arena.bytes + undo->changes.len < BUDGET_STEP && past->timeline.work < work_max) {
-        existing += past->heap[0]->entry.has_old;
-        add_change(undo, past->heap[0]);
+        existing += first_group(past)->entry.has_old;
+        add_change(undo, first_group(past));
         pass_key(past);
     }
-    undo->is_cut = past->heap_count > 0;
+    undo->is_cut = past->count > 0;
     status = past->timeline.status;
     if (status == HISTORY_EFETCHING && has_damaged_file(&past->timeline.files))
         status = DKV_PENDING;

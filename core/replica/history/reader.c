@@ -4,11 +4,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/txn.h"
 #include "replica/history/disk/format.h"
 #include "replica/history/private.h"
 
 /* Most blocks end a little after HISTORY_BLOCK_BYTES. */
-enum { BLOCK_READ_BYTES = HISTORY_BLOCK_BYTES + 512 };
+enum { BLOCK_READ_BYTES = HISTORY_BLOCK_BYTES + 512, PAGES_READ_BYTES = 6 * BLOCK_READ_BYTES };
 /* Beyond one for each reader.  More could take the descriptors that are reserved for the log. */
 enum { OPEN_FILES_MAX = 32 };
 
@@ -258,6 +259,11 @@ static int load_page(struct history_cursor *c, size_t number)
 
     if (number == pages->count)
         return DKV_ENOENT;
+    /* A list reads one page after another. */
+    if (c->page.count == 0 || number != c->page_number + 1)
+        c->buffer.read_ahead = BLOCK_READ_BYTES;
+    else if (c->buffer.read_ahead < PAGES_READ_BYTES)
+        c->buffer.read_ahead += BLOCK_READ_BYTES;
     c->page.count = c->row = 0;
     c->page_number = number;
     status =
@@ -308,6 +314,18 @@ int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uin
             return status;
         row = history_table_search(&cursor->page, key, after);
     }
+    cursor->row = row;
+    return current_entry(cursor, entry_out);
+}
+
+int history_cursor_next_key(struct history_cursor *cursor, struct history_entry *entry_out)
+{
+    struct dkv_slice key = history_table_row(&cursor->page, cursor->row).key;
+    size_t row = history_table_end_of_run(&cursor->page, cursor->row);
+
+    if (row == cursor->page.count ||
+        kv_key_compare(history_table_row(&cursor->page, row).key, key) <= 0)
+        return history_cursor_seek(cursor, key, UINT64_MAX, entry_out);
     cursor->row = row;
     return current_entry(cursor, entry_out);
 }

@@ -44,6 +44,8 @@ int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uin
                         struct history_entry *entry_out);
 /* Only after DKV_OK. */
 int history_cursor_next(struct history_cursor *cursor, struct history_entry *entry_out);
+/* As history_cursor_next, but passes the other changes of the same key. */
+int history_cursor_next_key(struct history_cursor *cursor, struct history_entry *entry_out);
 
 /* Reads the change at an entry's place, which is borrowed until the reader's next call of this
  * function.  A change from a file has `has_new`, but its new_record is empty. */

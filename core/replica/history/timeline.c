@@ -70,11 +70,24 @@ static bool seek_in_segment(struct span *span, size_t low, size_t high, struct d
     return move_in_segment(span, low);
 }
 
+/* In key order a segment's changes lie far apart, so each one would miss the cache. */
+static void prefetch(const struct span *span, size_t position)
+{
+    struct segment_place place;
+
+    if (position >= span->index->count)
+        return;
+    place = span->index->places[position];
+    kv_changes_prefetch(span->view.segment->blobs[place.blob], place.offset);
+}
+
 /* A galloping search, because most keys have few changes in a segment. */
 static bool skip_in_segment(struct span *span, struct dkv_slice key, uint64_t after)
 {
     size_t low = span->position + 1, high = low, count = span->index->count;
 
+    prefetch(span, low + 1);
+    prefetch(span, low + 2);
     for (size_t step = 1; move_in_segment(span, high) && is_before(&span->entry, key, after);
          step *= 2) {
         span->timeline->work += BUDGET_VISIT;
@@ -114,6 +127,8 @@ bool span_skip(struct span *span, uint64_t after)
     struct dkv_slice key = span->entry.key;
 
     dkv_assert(span->entry.revision <= after);
+    if (span->file != NULL && after == UINT64_MAX)
+        return note_status(span->timeline, history_cursor_next_key(span->cursor, &span->entry));
     if (span->file != NULL)
         return note_status(span->timeline,
                            history_cursor_seek(span->cursor, key, after, &span->entry));

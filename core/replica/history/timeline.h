@@ -12,6 +12,7 @@ struct span {
     struct timeline *timeline;
     uint64_t after, through;    /* Its index may also show changes outside of these. */
     struct history_entry entry; /* at the cursor */
+    struct span *next;          /* in a merge: another one at the same key */
 
     struct history_file *file; /* NULL for a segment */
     struct history_cursor *cursor;

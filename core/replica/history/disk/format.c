@@ -296,6 +296,17 @@ struct history_row history_table_row(const struct history_table *table, size_t i
                                 .value = get_u64(at + 8)};
 }
 
+size_t history_table_end_of_run(const struct history_table *table, size_t i)
+{
+    uint32_t key_offset;
+
+    dkv_assert(i < table->count);
+    key_offset = get_u32(table->rows + i * ROW_BYTES + 16);
+    while (i < table->count && get_u32(table->rows + i * ROW_BYTES + 16) == key_offset)
+        i++;
+    return i;
+}
+
 size_t history_table_search(const struct history_table *table, struct dkv_slice key,
                             uint64_t revision)
 {

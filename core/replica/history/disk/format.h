@@ -129,6 +129,8 @@ struct history_table {
 /* The table borrows from the payload. */
 int history_table_decode(struct decoder payload, struct history_table *table_out);
 struct history_row history_table_row(const struct history_table *table, size_t i);
+/* The first row after i that does not share the bytes of its key, or the count. */
+size_t history_table_end_of_run(const struct history_table *table, size_t i);
 /* The first row after this key and revision; table->count if there is none. */
 size_t history_table_search(const struct history_table *table, struct dkv_slice key,
                             uint64_t revision);
