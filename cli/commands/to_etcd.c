@@ -35,7 +35,7 @@ static void show(const struct ctl *ctl, const struct load_result *result)
         printf("%" PRId64 "\n", result->revision);
     else
         say("Wrote %" PRIu64 " key%s and %" PRIu64 " lease%s; etcd is at revision %" PRId64 ".\n"
-            "Keys have new revisions and versions, and no history. Leases begin their TTL anew.",
+            "Keys have new revisions and versions, and no history. Leases begin their TTL again.",
             result->keys, human_plural(result->keys), result->leases, human_plural(result->leases),
             result->revision);
     warn_of_losses(result);

@@ -285,7 +285,7 @@ static int compare_creation(const void *a, const void *b)
 }
 
 /* A grant in etcd has one figure for the time that is left and for each renewal, so a lease begins
- * its TTL anew.  No client of etcd renews the lease of a key's own TTL, which gets what is left. */
+ * its TTL again.  No client of etcd renews the lease of a key's own TTL, which gets what is left. */
 static int64_t ttl_s_of(const struct kv_lease *lease, uint64_t clock_ms)
 {
     uint64_t left_ms = lease->deadline_ms > clock_ms ? lease->deadline_ms - clock_ms : 1;

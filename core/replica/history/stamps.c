@@ -36,7 +36,7 @@ void history__stamp(struct history *h, const struct blob *changes)
 
     if (now_ms == 0)
         return;
-    /* Stamps are searched by time, so they stand still while a clock that was set back catches up. */
+    /* Stamps are searched by time, so they pause while a clock that was set back catches up. */
     stamp.from_ms = stamp.until_ms = h->quiet_ms = history__max(now_ms, h->quiet_ms);
     if (now_ms > atomic_load(&h->late_ms))
         stamp.from_ms = history__min(atomic_load(&h->current_ms), now_ms);
@@ -83,7 +83,7 @@ const struct history_stamp *history__next_stamp(const struct history *h, uint64_
     return i < count_of(h) ? &stamps_of(h)[i] : NULL;
 }
 
-/* A file knows better than the window, which stamps a change anew when the log is applied again. */
+/* A file knows better than the window, which stamps a change again when the log is replayed. */
 struct history_file *history__find_stamp(const struct history *h, uint64_t revision,
                                          uint64_t time_ms, struct history_stamp *stamp_out)
 {
