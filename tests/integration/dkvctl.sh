@@ -6,7 +6,7 @@ set -u
 . "$(dirname "$0")/dkvctl_lib.sh"
 need_tool jq tar
 
-cluster_new 3 memory '[cluster]' 'value_max = 64KiB'
+cluster_new 3 memory '[cluster]' 'value_max = 64KiB' 'key_max = 500B'
 cluster_start
 wait_for 60 all_ready || give_up "three nodes are ready"
 export DKVCTL_ENDPOINTS=${http[1]},${http[2]},${http[3]} TMPDIR=$work
@@ -43,7 +43,7 @@ awk 'BEGIN { print "key,value"; while (length(large) < 40000) large = large "012
     for (i = 1; i <= 2500; i++) { print "row/" i "," i; if (i % 100 == 0) print "same," (i % 300 ? i : large) } }' >rows.csv
 expect 1 'line 2527: the row has no value' import - < <(cat rows.csv && echo bad)
 expect 9 'line 2527: ' import - < <(cat rows.csv && printf 'big,%070000d\n' 0)
-expect 9 'line 2527: ' import - < <(cat rows.csv && printf '%04097d,1\n' 0)
+expect 9 'line 2527: ' import - < <(cat rows.csv && printf '%0600d,1\n' 0)
 expect 1 keys-only import - <<<'{"kvs":[{"key":"YQ==","mod_revision":2}]}'
 expect 0 '{"count":0}' count -o json row/
 expect 0 'Imported 2525 keys' import rows.csv
