@@ -157,7 +157,7 @@ packages_for() {
     lint) echo eslint node-typescript tidy node-css-tree && packages_of gofmt=golang-go ;;
     esac
     case $1 in
-    main | gcc | asan | tsan | etcd37 | nemeses | mutants) echo etcd-server python3-etcd3 python3-grpcio python3-hpack ;;
+    main | gcc | asan | tsan | etcd37 | nemeses | mutants) echo etcd-server etcd-client python3-etcd3 python3-grpcio python3-hpack ;;
     esac
     case $1 in
     main | gcc | asan | tsan | archive) echo python3-swift ;;
