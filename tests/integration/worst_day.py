@@ -166,7 +166,8 @@ def test_the_history_gives_its_space_to_a_restore():
         make_history(node, 6)
         leave_free(node.path, 23 * MIB)
         equal(restore(node, backup()[:-1]).get("keys"), None)
-        assert history_bytes(node) >= 5 * MIB and os.listdir(node.path + "/history")
+        assert "history.disk_full" not in Path(node.path + ".log").read_text()
+        wait_for(lambda: not os.listdir(node.path + "/restore"))
         equal(restore(node).get("keys"), KEYS + 1)
 
 
