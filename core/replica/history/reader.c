@@ -162,7 +162,10 @@ static int read_block(struct history_reader *r, struct history_file *file,
 
     if (status == DKV_OK)
         status = history_block_read(buffer, handle, offset, file->bytes, block_out);
-    return status == DKV_OK ? DKV_OK : fail(file, status);
+    if (status == DKV_OK)
+        return DKV_OK;
+    (void)fail(file, status);
+    return HISTORY_EFETCHING;
 }
 
 static int read_cached(struct history_reader *r, struct cached_block *cached,
