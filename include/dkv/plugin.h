@@ -30,7 +30,8 @@
  * 1.0  dkv 0.2.0.  Plugins built for dkv 0.1 carry the same number, and are refused.
  * 1.1  dkv 0.3.0: dkv_storage_ops.check and .limits, DKV_EINVAL from explain(), dkv_transport_args.uses,
  *      DKV_ROLE_GRPC_SERVER and DKV_CAP_GRPC
- * 1.2  dkv 0.4.0: dkv_host.before_commit, DKV_PLUGIN_ARCHIVE and dkv/archive.h
+ * 1.2  dkv 0.4.0: dkv_host.before_commit, dkv_storage_ops.scan_keys and .descriptors,
+ *      DKV_PLUGIN_ARCHIVE and dkv/archive.h
  */
 #define DKV_ABI_MAJOR    1u
 #define DKV_ABI_MINOR    2u

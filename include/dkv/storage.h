@@ -66,6 +66,10 @@ struct dkv_scan {
     uint64_t limit; /* of keys; 0 = no limit */
 };
 
+/* scan_keys() emits at least this much of each value.  The daemon keeps a key's revisions, version and
+ * lease there, which a list of keys shows. */
+#define DKV_VALUE_HEAD_BYTES 48u
+
 /* How many keys begin with a prefix (len 0: all), and the highest revision among them; 0 and 0 if there
  * is none.  Both together say whether anything has changed: as long as they are the same, so are the
  * keys with the prefix and their values. */
@@ -292,6 +296,16 @@ struct dkv_storage_ops {
      * that a cluster may be configured for, with options that check() has accepted.  open() may declare
      * more, for data from before the limits were lowered.  Both are 0 (no limit) on entry. */
     void (*limits)(const void *options, uint32_t *key_max_out, uint64_t *value_max_out);
+
+    /* Optional; since 1.2; needs DKV_CAP_SCAN.  Everything that is said of scan() holds, but a value
+     * may be cut anywhere after its first DKV_VALUE_HEAD_BYTES, so a store need not read the rest.
+     * Damage to a key or to the emitted bytes, and a lost key, are DKV_ECORRUPT as in scan(); damage to
+     * the rest of a value may go unnoticed.  Without this slot the daemon calls scan(). */
+    int (*scan_keys)(struct dkv_reader *reader, struct dkv_scan *scan);
+    /* Optional; since 1.2; any thread.  The most file descriptors that the store has open at once, with
+     * options that check() has accepted.  The daemon keeps them from its clients.  A store that needs
+     * no more than 16, and one for each reader, need not say so. */
+    uint32_t (*descriptors)(const void *options);
 };
 
 #endif

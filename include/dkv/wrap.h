@@ -99,6 +99,15 @@ static inline int dkv_wrap_scan(struct dkv_reader *base, struct dkv_scan *scan)
     return inner->store->ops->scan == NULL ? DKV_ENOTSUP : inner->store->ops->scan(inner, scan);
 }
 
+/* Not for a decorator that changes values, or that has a scan() of its own which this would bypass. */
+static inline int dkv_wrap_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    struct dkv_reader *inner = dkv_wrap_reader_inner(base);
+
+    return inner->store->ops->scan_keys == NULL ? dkv_wrap_scan(base, scan)
+                                                : inner->store->ops->scan_keys(inner, scan);
+}
+
 static inline int dkv_wrap_apply(struct dkv_store *base, struct dkv_apply *apply)
 {
     return dkv_wrap_inner(base)->ops->apply(dkv_wrap_inner(base), apply);

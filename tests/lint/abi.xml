@@ -389,7 +389,7 @@
         <var-decl name='end' type-id='type-id-1' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_storage_ops' size-in-bits='1472' is-struct='yes' visibility='default' id='type-id-69'>
+    <class-decl name='dkv_storage_ops' size-in-bits='1600' is-struct='yes' visibility='default' id='type-id-69'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-28' visibility='default'/>
       </data-member>
@@ -462,10 +462,16 @@
       <data-member access='public' layout-offset-in-bits='1408'>
         <var-decl name='limits' type-id='type-id-90' visibility='default'/>
       </data-member>
+      <data-member access='public' layout-offset-in-bits='1472'>
+        <var-decl name='scan_keys' type-id='type-id-75' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1536'>
+        <var-decl name='descriptors' type-id='type-id-91' visibility='default'/>
+      </data-member>
     </class-decl>
-    <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-91'>
+    <class-decl name='dkv_store' size-in-bits='512' is-struct='yes' visibility='default' id='type-id-92'>
       <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='ops' type-id='type-id-92' visibility='default'/>
+        <var-decl name='ops' type-id='type-id-93' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
         <var-decl name='host' type-id='type-id-29' visibility='default'/>
@@ -483,7 +489,7 @@
         <var-decl name='reserved' type-id='type-id-26' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_store_args' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-93'>
+    <class-decl name='dkv_store_args' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-94'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-28' visibility='default'/>
       </data-member>
@@ -500,7 +506,7 @@
         <var-decl name='inner' type-id='type-id-63' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='256'>
-        <var-decl name='home' type-id='type-id-94' visibility='default'/>
+        <var-decl name='home' type-id='type-id-95' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
         <var-decl name='cluster' type-id='type-id-31' visibility='default'/>
@@ -509,7 +515,7 @@
         <var-decl name='node' type-id='type-id-31' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_summary' size-in-bits='576' is-struct='yes' visibility='default' id='type-id-95'>
+    <class-decl name='dkv_summary' size-in-bits='576' is-struct='yes' visibility='default' id='type-id-96'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='op' type-id='type-id-21' visibility='default'/>
       </data-member>
@@ -523,9 +529,9 @@
         <var-decl name='revision' type-id='type-id-22' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-96'>
+    <class-decl name='dkv_transport' size-in-bits='448' is-struct='yes' visibility='default' id='type-id-97'>
       <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='ops' type-id='type-id-97' visibility='default'/>
+        <var-decl name='ops' type-id='type-id-98' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
         <var-decl name='host' type-id='type-id-29' visibility='default'/>
@@ -540,7 +546,7 @@
         <var-decl name='reserved' type-id='type-id-26' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport_args' size-in-bits='320' is-struct='yes' visibility='default' id='type-id-98'>
+    <class-decl name='dkv_transport_args' size-in-bits='320' is-struct='yes' visibility='default' id='type-id-99'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-28' visibility='default'/>
       </data-member>
@@ -560,7 +566,7 @@
         <var-decl name='node' type-id='type-id-31' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='dkv_transport_ops' size-in-bits='640' is-struct='yes' visibility='default' id='type-id-99'>
+    <class-decl name='dkv_transport_ops' size-in-bits='640' is-struct='yes' visibility='default' id='type-id-100'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='size' type-id='type-id-28' visibility='default'/>
       </data-member>
@@ -568,170 +574,171 @@
         <var-decl name='reserved' type-id='type-id-28' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='open' type-id='type-id-100' visibility='default'/>
+        <var-decl name='open' type-id='type-id-101' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
-        <var-decl name='close' type-id='type-id-101' visibility='default'/>
+        <var-decl name='close' type-id='type-id-102' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='192'>
-        <var-decl name='wrap' type-id='type-id-102' visibility='default'/>
+        <var-decl name='wrap' type-id='type-id-103' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='256'>
-        <var-decl name='peer' type-id='type-id-103' visibility='default'/>
+        <var-decl name='peer' type-id='type-id-104' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
-        <var-decl name='explain' type-id='type-id-104' visibility='default'/>
+        <var-decl name='explain' type-id='type-id-105' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='384'>
-        <var-decl name='reload' type-id='type-id-105' visibility='default'/>
+        <var-decl name='reload' type-id='type-id-106' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='448'>
-        <var-decl name='flush' type-id='type-id-106' visibility='default'/>
+        <var-decl name='flush' type-id='type-id-107' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='512'>
-        <var-decl name='end' type-id='type-id-106' visibility='default'/>
+        <var-decl name='end' type-id='type-id-107' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='576'>
-        <var-decl name='expires' type-id='type-id-107' visibility='default'/>
+        <var-decl name='expires' type-id='type-id-108' visibility='default'/>
       </data-member>
     </class-decl>
-    <typedef-decl name='__int32_t' type-id='type-id-18' id='type-id-108'/>
-    <typedef-decl name='__int64_t' type-id='type-id-19' id='type-id-109'/>
-    <typedef-decl name='__uint16_t' type-id='type-id-110' id='type-id-111'/>
-    <typedef-decl name='__uint32_t' type-id='type-id-112' id='type-id-113'/>
-    <typedef-decl name='__uint64_t' type-id='type-id-4' id='type-id-114'/>
-    <typedef-decl name='dkv_archive_data_fn' type-id='type-id-115' id='type-id-116'/>
-    <typedef-decl name='dkv_archive_name_fn' type-id='type-id-117' id='type-id-118'/>
-    <typedef-decl name='int32_t' type-id='type-id-108' id='type-id-40'/>
-    <typedef-decl name='int64_t' type-id='type-id-109' id='type-id-54'/>
+    <typedef-decl name='__int32_t' type-id='type-id-18' id='type-id-109'/>
+    <typedef-decl name='__int64_t' type-id='type-id-19' id='type-id-110'/>
+    <typedef-decl name='__uint16_t' type-id='type-id-111' id='type-id-112'/>
+    <typedef-decl name='__uint32_t' type-id='type-id-113' id='type-id-114'/>
+    <typedef-decl name='__uint64_t' type-id='type-id-4' id='type-id-115'/>
+    <typedef-decl name='dkv_archive_data_fn' type-id='type-id-116' id='type-id-117'/>
+    <typedef-decl name='dkv_archive_name_fn' type-id='type-id-118' id='type-id-119'/>
+    <typedef-decl name='int32_t' type-id='type-id-109' id='type-id-40'/>
+    <typedef-decl name='int64_t' type-id='type-id-110' id='type-id-54'/>
     <typedef-decl name='size_t' type-id='type-id-4' id='type-id-24'/>
-    <typedef-decl name='uint16_t' type-id='type-id-111' id='type-id-58'/>
-    <typedef-decl name='uint32_t' type-id='type-id-113' id='type-id-28'/>
-    <typedef-decl name='uint64_t' type-id='type-id-114' id='type-id-22'/>
+    <typedef-decl name='uint16_t' type-id='type-id-112' id='type-id-58'/>
+    <typedef-decl name='uint32_t' type-id='type-id-114' id='type-id-28'/>
+    <typedef-decl name='uint64_t' type-id='type-id-115' id='type-id-22'/>
     <union-decl name='__anonymous_union__' size-in-bits='64' is-anonymous='yes' visibility='default' id='type-id-60'>
       <data-member access='public'>
-        <var-decl name='storage' type-id='type-id-92' visibility='default'/>
+        <var-decl name='storage' type-id='type-id-93' visibility='default'/>
       </data-member>
       <data-member access='public'>
-        <var-decl name='transport' type-id='type-id-97' visibility='default'/>
+        <var-decl name='transport' type-id='type-id-98' visibility='default'/>
       </data-member>
       <data-member access='public'>
-        <var-decl name='archive' type-id='type-id-119' visibility='default'/>
+        <var-decl name='archive' type-id='type-id-120' visibility='default'/>
       </data-member>
     </union-decl>
     <type-decl name='unnamed-enum-underlying-type-32' is-anonymous='yes' size-in-bits='32' alignment-in-bits='32' id='type-id-11'/>
-    <type-decl name='unsigned int' size-in-bits='32' id='type-id-112'/>
+    <type-decl name='unsigned int' size-in-bits='32' id='type-id-113'/>
     <type-decl name='unsigned long int' size-in-bits='64' id='type-id-4'/>
-    <type-decl name='unsigned short int' size-in-bits='16' id='type-id-110'/>
+    <type-decl name='unsigned short int' size-in-bits='16' id='type-id-111'/>
     <array-type-def dimensions='1' type-id='type-id-30' size-in-bits='128' id='type-id-52'>
-      <subrange length='2' type-id='type-id-4' id='type-id-120'/>
+      <subrange length='2' type-id='type-id-4' id='type-id-121'/>
     </array-type-def>
     <array-type-def dimensions='1' type-id='type-id-30' size-in-bits='256' id='type-id-26'>
-      <subrange length='4' type-id='type-id-4' id='type-id-121'/>
+      <subrange length='4' type-id='type-id-4' id='type-id-122'/>
     </array-type-def>
-    <pointer-type-def type-id='type-id-122' size-in-bits='64' id='type-id-47'/>
-    <pointer-type-def type-id='type-id-123' size-in-bits='64' id='type-id-124'/>
+    <pointer-type-def type-id='type-id-123' size-in-bits='64' id='type-id-47'/>
     <pointer-type-def type-id='type-id-124' size-in-bits='64' id='type-id-125'/>
-    <qualified-type-def type-id='type-id-2' const='yes' id='type-id-126'/>
-    <pointer-type-def type-id='type-id-126' size-in-bits='64' id='type-id-31'/>
-    <pointer-type-def type-id='type-id-127' size-in-bits='64' id='type-id-85'/>
-    <qualified-type-def type-id='type-id-31' const='yes' id='type-id-128'/>
-    <pointer-type-def type-id='type-id-128' size-in-bits='64' id='type-id-55'/>
-    <qualified-type-def type-id='type-id-27' const='yes' id='type-id-129'/>
-    <pointer-type-def type-id='type-id-129' size-in-bits='64' id='type-id-130'/>
-    <qualified-type-def type-id='type-id-32' const='yes' id='type-id-131'/>
-    <pointer-type-def type-id='type-id-131' size-in-bits='64' id='type-id-119'/>
-    <qualified-type-def type-id='type-id-44' const='yes' id='type-id-132'/>
-    <pointer-type-def type-id='type-id-132' size-in-bits='64' id='type-id-29'/>
-    <qualified-type-def type-id='type-id-50' const='yes' id='type-id-133'/>
-    <pointer-type-def type-id='type-id-133' size-in-bits='64' id='type-id-23'/>
-    <qualified-type-def type-id='type-id-53' const='yes' id='type-id-134'/>
-    <pointer-type-def type-id='type-id-134' size-in-bits='64' id='type-id-59'/>
-    <qualified-type-def type-id='type-id-57' const='yes' id='type-id-135'/>
-    <pointer-type-def type-id='type-id-135' size-in-bits='64' id='type-id-136'/>
-    <qualified-type-def type-id='type-id-69' const='yes' id='type-id-137'/>
-    <pointer-type-def type-id='type-id-137' size-in-bits='64' id='type-id-92'/>
-    <qualified-type-def type-id='type-id-93' const='yes' id='type-id-138'/>
-    <pointer-type-def type-id='type-id-138' size-in-bits='64' id='type-id-139'/>
-    <qualified-type-def type-id='type-id-98' const='yes' id='type-id-140'/>
-    <pointer-type-def type-id='type-id-140' size-in-bits='64' id='type-id-141'/>
-    <qualified-type-def type-id='type-id-99' const='yes' id='type-id-142'/>
-    <pointer-type-def type-id='type-id-142' size-in-bits='64' id='type-id-97'/>
-    <pointer-type-def type-id='type-id-20' size-in-bits='64' id='type-id-143'/>
-    <pointer-type-def type-id='type-id-25' size-in-bits='64' id='type-id-144'/>
-    <pointer-type-def type-id='type-id-144' size-in-bits='64' id='type-id-145'/>
-    <pointer-type-def type-id='type-id-116' size-in-bits='64' id='type-id-146'/>
-    <pointer-type-def type-id='type-id-118' size-in-bits='64' id='type-id-147'/>
-    <pointer-type-def type-id='type-id-39' size-in-bits='64' id='type-id-148'/>
-    <pointer-type-def type-id='type-id-41' size-in-bits='64' id='type-id-149'/>
-    <pointer-type-def type-id='type-id-49' size-in-bits='64' id='type-id-150'/>
-    <pointer-type-def type-id='type-id-21' size-in-bits='64' id='type-id-151'/>
-    <pointer-type-def type-id='type-id-56' size-in-bits='64' id='type-id-152'/>
-    <pointer-type-def type-id='type-id-42' size-in-bits='64' id='type-id-153'/>
-    <pointer-type-def type-id='type-id-62' size-in-bits='64' id='type-id-154'/>
-    <pointer-type-def type-id='type-id-154' size-in-bits='64' id='type-id-155'/>
-    <pointer-type-def type-id='type-id-64' size-in-bits='64' id='type-id-156'/>
-    <pointer-type-def type-id='type-id-156' size-in-bits='64' id='type-id-157'/>
-    <pointer-type-def type-id='type-id-65' size-in-bits='64' id='type-id-158'/>
-    <pointer-type-def type-id='type-id-66' size-in-bits='64' id='type-id-159'/>
-    <pointer-type-def type-id='type-id-67' size-in-bits='64' id='type-id-160'/>
-    <pointer-type-def type-id='type-id-160' size-in-bits='64' id='type-id-161'/>
-    <pointer-type-def type-id='type-id-68' size-in-bits='64' id='type-id-162'/>
-    <pointer-type-def type-id='type-id-91' size-in-bits='64' id='type-id-63'/>
-    <pointer-type-def type-id='type-id-63' size-in-bits='64' id='type-id-163'/>
-    <pointer-type-def type-id='type-id-95' size-in-bits='64' id='type-id-164'/>
+    <pointer-type-def type-id='type-id-125' size-in-bits='64' id='type-id-126'/>
+    <qualified-type-def type-id='type-id-2' const='yes' id='type-id-127'/>
+    <pointer-type-def type-id='type-id-127' size-in-bits='64' id='type-id-31'/>
+    <pointer-type-def type-id='type-id-128' size-in-bits='64' id='type-id-85'/>
+    <qualified-type-def type-id='type-id-31' const='yes' id='type-id-129'/>
+    <pointer-type-def type-id='type-id-129' size-in-bits='64' id='type-id-55'/>
+    <qualified-type-def type-id='type-id-27' const='yes' id='type-id-130'/>
+    <pointer-type-def type-id='type-id-130' size-in-bits='64' id='type-id-131'/>
+    <qualified-type-def type-id='type-id-32' const='yes' id='type-id-132'/>
+    <pointer-type-def type-id='type-id-132' size-in-bits='64' id='type-id-120'/>
+    <qualified-type-def type-id='type-id-44' const='yes' id='type-id-133'/>
+    <pointer-type-def type-id='type-id-133' size-in-bits='64' id='type-id-29'/>
+    <qualified-type-def type-id='type-id-50' const='yes' id='type-id-134'/>
+    <pointer-type-def type-id='type-id-134' size-in-bits='64' id='type-id-23'/>
+    <qualified-type-def type-id='type-id-53' const='yes' id='type-id-135'/>
+    <pointer-type-def type-id='type-id-135' size-in-bits='64' id='type-id-59'/>
+    <qualified-type-def type-id='type-id-57' const='yes' id='type-id-136'/>
+    <pointer-type-def type-id='type-id-136' size-in-bits='64' id='type-id-137'/>
+    <qualified-type-def type-id='type-id-69' const='yes' id='type-id-138'/>
+    <pointer-type-def type-id='type-id-138' size-in-bits='64' id='type-id-93'/>
+    <qualified-type-def type-id='type-id-94' const='yes' id='type-id-139'/>
+    <pointer-type-def type-id='type-id-139' size-in-bits='64' id='type-id-140'/>
+    <qualified-type-def type-id='type-id-99' const='yes' id='type-id-141'/>
+    <pointer-type-def type-id='type-id-141' size-in-bits='64' id='type-id-142'/>
+    <qualified-type-def type-id='type-id-100' const='yes' id='type-id-143'/>
+    <pointer-type-def type-id='type-id-143' size-in-bits='64' id='type-id-98'/>
+    <pointer-type-def type-id='type-id-20' size-in-bits='64' id='type-id-144'/>
+    <pointer-type-def type-id='type-id-25' size-in-bits='64' id='type-id-145'/>
+    <pointer-type-def type-id='type-id-145' size-in-bits='64' id='type-id-146'/>
+    <pointer-type-def type-id='type-id-117' size-in-bits='64' id='type-id-147'/>
+    <pointer-type-def type-id='type-id-119' size-in-bits='64' id='type-id-148'/>
+    <pointer-type-def type-id='type-id-39' size-in-bits='64' id='type-id-149'/>
+    <pointer-type-def type-id='type-id-41' size-in-bits='64' id='type-id-150'/>
+    <pointer-type-def type-id='type-id-49' size-in-bits='64' id='type-id-151'/>
+    <pointer-type-def type-id='type-id-21' size-in-bits='64' id='type-id-152'/>
+    <pointer-type-def type-id='type-id-56' size-in-bits='64' id='type-id-153'/>
+    <pointer-type-def type-id='type-id-42' size-in-bits='64' id='type-id-154'/>
+    <pointer-type-def type-id='type-id-62' size-in-bits='64' id='type-id-155'/>
+    <pointer-type-def type-id='type-id-155' size-in-bits='64' id='type-id-156'/>
+    <pointer-type-def type-id='type-id-64' size-in-bits='64' id='type-id-157'/>
+    <pointer-type-def type-id='type-id-157' size-in-bits='64' id='type-id-158'/>
+    <pointer-type-def type-id='type-id-65' size-in-bits='64' id='type-id-159'/>
+    <pointer-type-def type-id='type-id-66' size-in-bits='64' id='type-id-160'/>
+    <pointer-type-def type-id='type-id-67' size-in-bits='64' id='type-id-161'/>
+    <pointer-type-def type-id='type-id-161' size-in-bits='64' id='type-id-162'/>
+    <pointer-type-def type-id='type-id-68' size-in-bits='64' id='type-id-163'/>
+    <pointer-type-def type-id='type-id-92' size-in-bits='64' id='type-id-63'/>
+    <pointer-type-def type-id='type-id-63' size-in-bits='64' id='type-id-164'/>
     <pointer-type-def type-id='type-id-96' size-in-bits='64' id='type-id-165'/>
-    <pointer-type-def type-id='type-id-165' size-in-bits='64' id='type-id-166'/>
-    <pointer-type-def type-id='type-id-167' size-in-bits='64' id='type-id-94'/>
-    <pointer-type-def type-id='type-id-168' size-in-bits='64' id='type-id-33'/>
-    <pointer-type-def type-id='type-id-169' size-in-bits='64' id='type-id-70'/>
-    <pointer-type-def type-id='type-id-170' size-in-bits='64' id='type-id-100'/>
-    <pointer-type-def type-id='type-id-171' size-in-bits='64' id='type-id-37'/>
-    <pointer-type-def type-id='type-id-172' size-in-bits='64' id='type-id-36'/>
-    <pointer-type-def type-id='type-id-173' size-in-bits='64' id='type-id-38'/>
-    <pointer-type-def type-id='type-id-174' size-in-bits='64' id='type-id-35'/>
-    <pointer-type-def type-id='type-id-175' size-in-bits='64' id='type-id-61'/>
-    <pointer-type-def type-id='type-id-176' size-in-bits='64' id='type-id-74'/>
-    <pointer-type-def type-id='type-id-177' size-in-bits='64' id='type-id-75'/>
-    <pointer-type-def type-id='type-id-178' size-in-bits='64' id='type-id-87'/>
-    <pointer-type-def type-id='type-id-179' size-in-bits='64' id='type-id-83'/>
-    <pointer-type-def type-id='type-id-180' size-in-bits='64' id='type-id-82'/>
-    <pointer-type-def type-id='type-id-181' size-in-bits='64' id='type-id-79'/>
-    <pointer-type-def type-id='type-id-182' size-in-bits='64' id='type-id-76'/>
-    <pointer-type-def type-id='type-id-183' size-in-bits='64' id='type-id-77'/>
-    <pointer-type-def type-id='type-id-184' size-in-bits='64' id='type-id-78'/>
-    <pointer-type-def type-id='type-id-185' size-in-bits='64' id='type-id-72'/>
-    <pointer-type-def type-id='type-id-186' size-in-bits='64' id='type-id-81'/>
-    <pointer-type-def type-id='type-id-187' size-in-bits='64' id='type-id-106'/>
-    <pointer-type-def type-id='type-id-188' size-in-bits='64' id='type-id-103'/>
-    <pointer-type-def type-id='type-id-189' size-in-bits='64' id='type-id-105'/>
-    <pointer-type-def type-id='type-id-190' size-in-bits='64' id='type-id-102'/>
-    <pointer-type-def type-id='type-id-191' size-in-bits='64' id='type-id-89'/>
-    <pointer-type-def type-id='type-id-192' size-in-bits='64' id='type-id-107'/>
-    <pointer-type-def type-id='type-id-193' size-in-bits='64' id='type-id-46'/>
-    <pointer-type-def type-id='type-id-28' size-in-bits='64' id='type-id-194'/>
-    <pointer-type-def type-id='type-id-22' size-in-bits='64' id='type-id-195'/>
-    <pointer-type-def type-id='type-id-196' size-in-bits='64' id='type-id-34'/>
-    <pointer-type-def type-id='type-id-197' size-in-bits='64' id='type-id-51'/>
-    <pointer-type-def type-id='type-id-198' size-in-bits='64' id='type-id-73'/>
-    <pointer-type-def type-id='type-id-199' size-in-bits='64' id='type-id-84'/>
-    <pointer-type-def type-id='type-id-200' size-in-bits='64' id='type-id-80'/>
-    <pointer-type-def type-id='type-id-201' size-in-bits='64' id='type-id-71'/>
-    <pointer-type-def type-id='type-id-202' size-in-bits='64' id='type-id-86'/>
-    <pointer-type-def type-id='type-id-203' size-in-bits='64' id='type-id-88'/>
-    <pointer-type-def type-id='type-id-204' size-in-bits='64' id='type-id-101'/>
-    <pointer-type-def type-id='type-id-205' size-in-bits='64' id='type-id-104'/>
-    <pointer-type-def type-id='type-id-206' size-in-bits='64' id='type-id-207'/>
-    <pointer-type-def type-id='type-id-208' size-in-bits='64' id='type-id-45'/>
-    <pointer-type-def type-id='type-id-209' size-in-bits='64' id='type-id-48'/>
-    <pointer-type-def type-id='type-id-210' size-in-bits='64' id='type-id-90'/>
-    <pointer-type-def type-id='type-id-211' size-in-bits='64' id='type-id-30'/>
-    <class-decl name='bufferevent' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-123'/>
-    <class-decl name='event_base' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-167'/>
-    <type-decl name='variadic parameter type' id='type-id-212'/>
-    <type-decl name='void' id='type-id-211'/>
+    <pointer-type-def type-id='type-id-97' size-in-bits='64' id='type-id-166'/>
+    <pointer-type-def type-id='type-id-166' size-in-bits='64' id='type-id-167'/>
+    <pointer-type-def type-id='type-id-168' size-in-bits='64' id='type-id-95'/>
+    <pointer-type-def type-id='type-id-169' size-in-bits='64' id='type-id-33'/>
+    <pointer-type-def type-id='type-id-170' size-in-bits='64' id='type-id-70'/>
+    <pointer-type-def type-id='type-id-171' size-in-bits='64' id='type-id-101'/>
+    <pointer-type-def type-id='type-id-172' size-in-bits='64' id='type-id-37'/>
+    <pointer-type-def type-id='type-id-173' size-in-bits='64' id='type-id-36'/>
+    <pointer-type-def type-id='type-id-174' size-in-bits='64' id='type-id-38'/>
+    <pointer-type-def type-id='type-id-175' size-in-bits='64' id='type-id-35'/>
+    <pointer-type-def type-id='type-id-176' size-in-bits='64' id='type-id-61'/>
+    <pointer-type-def type-id='type-id-177' size-in-bits='64' id='type-id-74'/>
+    <pointer-type-def type-id='type-id-178' size-in-bits='64' id='type-id-75'/>
+    <pointer-type-def type-id='type-id-179' size-in-bits='64' id='type-id-87'/>
+    <pointer-type-def type-id='type-id-180' size-in-bits='64' id='type-id-83'/>
+    <pointer-type-def type-id='type-id-181' size-in-bits='64' id='type-id-82'/>
+    <pointer-type-def type-id='type-id-182' size-in-bits='64' id='type-id-79'/>
+    <pointer-type-def type-id='type-id-183' size-in-bits='64' id='type-id-76'/>
+    <pointer-type-def type-id='type-id-184' size-in-bits='64' id='type-id-77'/>
+    <pointer-type-def type-id='type-id-185' size-in-bits='64' id='type-id-78'/>
+    <pointer-type-def type-id='type-id-186' size-in-bits='64' id='type-id-72'/>
+    <pointer-type-def type-id='type-id-187' size-in-bits='64' id='type-id-81'/>
+    <pointer-type-def type-id='type-id-188' size-in-bits='64' id='type-id-107'/>
+    <pointer-type-def type-id='type-id-189' size-in-bits='64' id='type-id-104'/>
+    <pointer-type-def type-id='type-id-190' size-in-bits='64' id='type-id-106'/>
+    <pointer-type-def type-id='type-id-191' size-in-bits='64' id='type-id-103'/>
+    <pointer-type-def type-id='type-id-192' size-in-bits='64' id='type-id-89'/>
+    <pointer-type-def type-id='type-id-193' size-in-bits='64' id='type-id-108'/>
+    <pointer-type-def type-id='type-id-194' size-in-bits='64' id='type-id-91'/>
+    <pointer-type-def type-id='type-id-195' size-in-bits='64' id='type-id-46'/>
+    <pointer-type-def type-id='type-id-28' size-in-bits='64' id='type-id-196'/>
+    <pointer-type-def type-id='type-id-22' size-in-bits='64' id='type-id-197'/>
+    <pointer-type-def type-id='type-id-198' size-in-bits='64' id='type-id-34'/>
+    <pointer-type-def type-id='type-id-199' size-in-bits='64' id='type-id-51'/>
+    <pointer-type-def type-id='type-id-200' size-in-bits='64' id='type-id-73'/>
+    <pointer-type-def type-id='type-id-201' size-in-bits='64' id='type-id-84'/>
+    <pointer-type-def type-id='type-id-202' size-in-bits='64' id='type-id-80'/>
+    <pointer-type-def type-id='type-id-203' size-in-bits='64' id='type-id-71'/>
+    <pointer-type-def type-id='type-id-204' size-in-bits='64' id='type-id-86'/>
+    <pointer-type-def type-id='type-id-205' size-in-bits='64' id='type-id-88'/>
+    <pointer-type-def type-id='type-id-206' size-in-bits='64' id='type-id-102'/>
+    <pointer-type-def type-id='type-id-207' size-in-bits='64' id='type-id-105'/>
+    <pointer-type-def type-id='type-id-208' size-in-bits='64' id='type-id-209'/>
+    <pointer-type-def type-id='type-id-210' size-in-bits='64' id='type-id-45'/>
+    <pointer-type-def type-id='type-id-211' size-in-bits='64' id='type-id-48'/>
+    <pointer-type-def type-id='type-id-212' size-in-bits='64' id='type-id-90'/>
+    <pointer-type-def type-id='type-id-213' size-in-bits='64' id='type-id-30'/>
+    <class-decl name='bufferevent' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-124'/>
+    <class-decl name='event_base' is-struct='yes' visibility='default' is-declaration-only='yes' id='type-id-168'/>
+    <type-decl name='variadic parameter type' id='type-id-214'/>
+    <type-decl name='void' id='type-id-213'/>
     <function-decl name='dkv_abi' mangled-name='dkv_abi' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='dkv_abi'>
-      <parameter type-id='type-id-136' name='plugin'/>
+      <parameter type-id='type-id-137' name='plugin'/>
       <parameter type-id='type-id-10' name='numbers'/>
       <parameter type-id='type-id-17' name='status'/>
       <parameter type-id='type-id-15' name='kind'/>
@@ -741,246 +748,250 @@
       <parameter type-id='type-id-16' name='role'/>
       <return type-id='type-id-18'/>
     </function-decl>
-    <function-type size-in-bits='64' id='type-id-122'>
+    <function-type size-in-bits='64' id='type-id-123'>
       <parameter type-id='type-id-30'/>
       <return type-id='type-id-1'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-115'>
+    <function-type size-in-bits='64' id='type-id-116'>
       <parameter type-id='type-id-30'/>
       <parameter type-id='type-id-43'/>
       <return type-id='type-id-1'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-117'>
+    <function-type size-in-bits='64' id='type-id-118'>
       <parameter type-id='type-id-30'/>
       <parameter type-id='type-id-31'/>
       <parameter type-id='type-id-22'/>
       <return type-id='type-id-1'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-127'>
+    <function-type size-in-bits='64' id='type-id-128'>
       <parameter type-id='type-id-63'/>
       <return type-id='type-id-31'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-168'>
-      <parameter type-id='type-id-130'/>
-      <parameter type-id='type-id-145'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
     <function-type size-in-bits='64' id='type-id-169'>
-      <parameter type-id='type-id-139'/>
-      <parameter type-id='type-id-163'/>
-      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-131'/>
+      <parameter type-id='type-id-146'/>
+      <parameter type-id='type-id-149'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-170'>
-      <parameter type-id='type-id-141'/>
-      <parameter type-id='type-id-166'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-174'>
-      <parameter type-id='type-id-144'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-43'/>
-      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-140'/>
+      <parameter type-id='type-id-164'/>
+      <parameter type-id='type-id-149'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-171'>
-      <parameter type-id='type-id-144'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-147'/>
-      <parameter type-id='type-id-30'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-172'>
-      <parameter type-id='type-id-144'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-146'/>
-      <parameter type-id='type-id-30'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-173'>
-      <parameter type-id='type-id-144'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-142'/>
+      <parameter type-id='type-id-167'/>
+      <parameter type-id='type-id-149'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-175'>
-      <parameter type-id='type-id-153'/>
+      <parameter type-id='type-id-145'/>
+      <parameter type-id='type-id-31'/>
       <parameter type-id='type-id-43'/>
-      <parameter type-id='type-id-43'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-172'>
+      <parameter type-id='type-id-145'/>
+      <parameter type-id='type-id-31'/>
+      <parameter type-id='type-id-31'/>
+      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-30'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-173'>
+      <parameter type-id='type-id-145'/>
+      <parameter type-id='type-id-31'/>
+      <parameter type-id='type-id-147'/>
+      <parameter type-id='type-id-30'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-174'>
+      <parameter type-id='type-id-145'/>
+      <parameter type-id='type-id-31'/>
+      <parameter type-id='type-id-149'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-176'>
       <parameter type-id='type-id-154'/>
-      <parameter type-id='type-id-149'/>
+      <parameter type-id='type-id-43'/>
+      <parameter type-id='type-id-43'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-177'>
-      <parameter type-id='type-id-154'/>
-      <parameter type-id='type-id-159'/>
+      <parameter type-id='type-id-155'/>
+      <parameter type-id='type-id-150'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-178'>
-      <parameter type-id='type-id-154'/>
-      <parameter type-id='type-id-164'/>
+      <parameter type-id='type-id-155'/>
+      <parameter type-id='type-id-160'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-179'>
-      <parameter type-id='type-id-156'/>
-      <parameter type-id='type-id-151'/>
+      <parameter type-id='type-id-155'/>
+      <parameter type-id='type-id-165'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-180'>
-      <parameter type-id='type-id-156'/>
-      <parameter type-id='type-id-158'/>
+      <parameter type-id='type-id-157'/>
+      <parameter type-id='type-id-152'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-181'>
-      <parameter type-id='type-id-160'/>
-      <parameter type-id='type-id-162'/>
+      <parameter type-id='type-id-157'/>
+      <parameter type-id='type-id-159'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-182'>
-      <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-143'/>
+      <parameter type-id='type-id-161'/>
+      <parameter type-id='type-id-163'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-183'>
       <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-150'/>
+      <parameter type-id='type-id-144'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-184'>
       <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-161'/>
+      <parameter type-id='type-id-151'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-185'>
       <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-94'/>
-      <parameter type-id='type-id-155'/>
-      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-162'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-186'>
       <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-22'/>
-      <parameter type-id='type-id-157'/>
+      <parameter type-id='type-id-95'/>
+      <parameter type-id='type-id-156'/>
+      <parameter type-id='type-id-149'/>
       <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-192'>
-      <parameter type-id='type-id-165'/>
-      <return type-id='type-id-54'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-187'>
-      <parameter type-id='type-id-165'/>
-      <parameter type-id='type-id-124'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-188'>
-      <parameter type-id='type-id-165'/>
-      <parameter type-id='type-id-124'/>
-      <parameter type-id='type-id-152'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-189'>
-      <parameter type-id='type-id-165'/>
-      <parameter type-id='type-id-141'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-190'>
-      <parameter type-id='type-id-165'/>
-      <parameter type-id='type-id-94'/>
-      <parameter type-id='type-id-18'/>
-      <parameter type-id='type-id-18'/>
-      <parameter type-id='type-id-31'/>
-      <parameter type-id='type-id-125'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-18'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-191'>
-      <parameter type-id='type-id-30'/>
-      <parameter type-id='type-id-148'/>
+      <parameter type-id='type-id-63'/>
+      <parameter type-id='type-id-22'/>
+      <parameter type-id='type-id-158'/>
       <return type-id='type-id-18'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-193'>
+      <parameter type-id='type-id-166'/>
+      <return type-id='type-id-54'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-188'>
+      <parameter type-id='type-id-166'/>
+      <parameter type-id='type-id-125'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-189'>
+      <parameter type-id='type-id-166'/>
+      <parameter type-id='type-id-125'/>
+      <parameter type-id='type-id-153'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-190'>
+      <parameter type-id='type-id-166'/>
+      <parameter type-id='type-id-142'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-191'>
+      <parameter type-id='type-id-166'/>
+      <parameter type-id='type-id-95'/>
+      <parameter type-id='type-id-18'/>
+      <parameter type-id='type-id-18'/>
+      <parameter type-id='type-id-31'/>
+      <parameter type-id='type-id-126'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-192'>
+      <parameter type-id='type-id-30'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-18'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-194'>
+      <parameter type-id='type-id-30'/>
+      <return type-id='type-id-28'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-195'>
       <parameter type-id='type-id-30'/>
       <return type-id='type-id-22'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-196'>
-      <parameter type-id='type-id-144'/>
-      <return type-id='type-id-211'/>
-    </function-type>
-    <function-type size-in-bits='64' id='type-id-197'>
-      <parameter type-id='type-id-151'/>
-      <parameter type-id='type-id-18'/>
-      <return type-id='type-id-211'/>
-    </function-type>
     <function-type size-in-bits='64' id='type-id-198'>
-      <parameter type-id='type-id-154'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-145'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-199'>
-      <parameter type-id='type-id-156'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-152'/>
+      <parameter type-id='type-id-18'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-200'>
-      <parameter type-id='type-id-160'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-155'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-201'>
-      <parameter type-id='type-id-63'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-157'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-202'>
-      <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-161'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-203'>
       <parameter type-id='type-id-63'/>
-      <parameter type-id='type-id-207'/>
-      <parameter type-id='type-id-30'/>
-      <return type-id='type-id-211'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-204'>
-      <parameter type-id='type-id-165'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-63'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-205'>
-      <parameter type-id='type-id-165'/>
-      <parameter type-id='type-id-124'/>
-      <parameter type-id='type-id-148'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-63'/>
+      <parameter type-id='type-id-209'/>
+      <parameter type-id='type-id-30'/>
+      <return type-id='type-id-213'/>
     </function-type>
     <function-type size-in-bits='64' id='type-id-206'>
+      <parameter type-id='type-id-166'/>
+      <return type-id='type-id-213'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-207'>
+      <parameter type-id='type-id-166'/>
+      <parameter type-id='type-id-125'/>
+      <parameter type-id='type-id-149'/>
+      <return type-id='type-id-213'/>
+    </function-type>
+    <function-type size-in-bits='64' id='type-id-208'>
       <parameter type-id='type-id-30'/>
       <parameter type-id='type-id-31'/>
       <parameter type-id='type-id-22'/>
-      <return type-id='type-id-211'/>
+      <return type-id='type-id-213'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-208'>
+    <function-type size-in-bits='64' id='type-id-210'>
       <parameter type-id='type-id-30'/>
       <parameter type-id='type-id-18'/>
       <parameter type-id='type-id-31'/>
       <parameter is-variadic='yes'/>
-      <return type-id='type-id-211'/>
+      <return type-id='type-id-213'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-210'>
+    <function-type size-in-bits='64' id='type-id-212'>
       <parameter type-id='type-id-30'/>
-      <parameter type-id='type-id-194'/>
-      <parameter type-id='type-id-195'/>
-      <return type-id='type-id-211'/>
+      <parameter type-id='type-id-196'/>
+      <parameter type-id='type-id-197'/>
+      <return type-id='type-id-213'/>
     </function-type>
-    <function-type size-in-bits='64' id='type-id-209'>
+    <function-type size-in-bits='64' id='type-id-211'>
       <parameter type-id='type-id-30'/>
       <parameter type-id='type-id-22'/>
-      <return type-id='type-id-211'/>
+      <return type-id='type-id-213'/>
     </function-type>
   </abi-instr>
 </abi-corpus>
