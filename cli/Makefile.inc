@@ -1,5 +1,6 @@
 # dkvctl, the command-line client.  All but main.c is one library, which the tests link too.
-cli_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir) $(JANSSON_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS)
+cli_cppflags = $(AM_CPPFLAGS) -I$(top_srcdir) $(JANSSON_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) \
+    -DDKV_SYSCONF_DIR='"$(sysconfdir)/dkv"'
 CLI_LIBS = libdkvctl.a libdkvcore.a $(CURL_LIBS) $(JANSSON_LIBS) $(XXHASH_LIBS) $(CRYPTO_LIBS)
 
 noinst_LIBRARIES += libdkvctl.a
@@ -16,7 +17,7 @@ libdkvctl_a_SOURCES = \
     cli/commands/lease.c cli/commands/list.c cli/commands/lock.c cli/commands/members.c \
     cli/commands/new_file.c cli/commands/new_file.h cli/commands/snapshot.c cli/commands/status.c \
     cli/commands/tar.c cli/commands/tar.h cli/commands/token.c cli/commands/txn.c cli/commands/watch.c \
-    cli/commands/archive.c \
+    cli/commands/archive.c cli/args/config.c cli/args/config.h \
     cli/etcd/changes.c cli/etcd/changes.h cli/etcd/copy.c cli/etcd/copy.h cli/etcd/gateway.c \
     cli/etcd/gateway.h \
     cli/client/login.c cli/client/login.h cli/commands/users.c cli/etcd/users.c cli/etcd/users.h \

@@ -21,6 +21,8 @@ static int refuse(const struct args *args)
     struct buf text = {0};
 
     say_error(CTL_USAGE, "%s", args->error);
+    if (args->config.error[0] != '\0')
+        return CTL_USAGE;
     if (args->command != NULL) {
         buf_add_text(&text, "Usage: ");
         help_usage(&text, args->command);
@@ -85,6 +87,8 @@ int main(int argc, char **argv)
     exit = dispatch(ctl, (const char *const *)argv + 1, argc > 0 ? (size_t)argc - 1 : 0);
     if (fflush(stdout) != 0 || ferror(stdout))
         exit = say_error(exit_of_errno(errno), "cannot write the output: %s", strerror(errno));
+    if ((exit == CTL_DENIED || exit == CTL_UNREACHABLE) && ctl->args.config.hint[0] != '\0')
+        say("%s", ctl->args.config.hint);
     client_close(&ctl->client);
     args_fini(&ctl->args);
     free(ctl);

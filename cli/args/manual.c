@@ -116,6 +116,7 @@ static void add_environment(struct buf *to)
     static const char *const variables[][2] = {
         {"DKVCTL_TOKEN", "The access token itself, if no file is named."},
         {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
+        {"XDG_CONFIG_HOME", "Replaces ~/.config."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},
         {"TMPDIR", "Where import keeps the checked keys. Default: /var/tmp."},
         {"http_proxy, https_proxy, no_proxy", "As for curl. Loopback never goes through a proxy."}};
@@ -129,6 +130,16 @@ static void add_environment(struct buf *to)
     }
 }
 
+static void add_files(struct buf *to)
+{
+    buf_add_text(to, ".SH FILES\n");
+    add_tag(to, "~/.config/dkv/dkvctl.conf, /etc/dkv/dkvctl.conf");
+    add_text(to, "Without --config, the first that exists is read. Its lines are NAME = VALUE, for "
+                 "endpoints, cacert, cert, key, token, token_file, user, password_file, timeout "
+                 "and output. Paths are relative to the file. Flags and variables override it. "
+                 "Its CA and credentials are not used with endpoints that it does not list.");
+}
+
 void help_manual(struct buf *to)
 {
     buf_add_text(to, head);
@@ -140,6 +151,7 @@ void help_manual(struct buf *to)
     for (int i = 0; i < FLAG_FIRST_LOCAL; i++)
         add_flag(to, &flags[i]);
     add_environment(to);
+    add_files(to);
     buf_add_text(to, ".SH EXIT STATUS\n");
     for (int i = 0; i < CTL_EXIT_COUNT; i++) {
         buf_addf(to, ".TP\n.B %d\n", i);

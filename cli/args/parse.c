@@ -208,19 +208,48 @@ static bool bind_flags(struct parser *parser)
     return true;
 }
 
-static bool bind_defaults(struct args *args)
+static bool bind_variables(struct args *args)
 {
     for (int id = 0; id < FLAG_COUNT; id++) {
-        const struct flag *flag = &flags[id];
-        const char *value = flag->variable == NULL ? NULL : getenv(flag->variable);
+        const char *name = flags[id].variable, *value = name == NULL ? NULL : getenv(name);
 
-        if (args->text[id] != NULL)
+        if (args->text[id] == NULL && value != NULL && value[0] != '\0' &&
+            !set_flag(args, id, value, name))
+            return false;
+    }
+    return true;
+}
+
+static bool bind_config(struct args *args)
+{
+    struct config *config = &args->config;
+
+    /* Some of these commands talk to etcd, which must not get dkv's credentials. */
+    if (args->command->is_offline)
+        return true;
+    if (!config_load(config, args->text[FLAG_CONFIG]))
+        return fail(args, "%s", config->error);
+    config_yield(config, args->text);
+    for (int id = 0; id < FLAG_FIRST_LOCAL; id++) {
+        char origin[320];
+
+        if (config->values[id] == NULL)
             continue;
-        if (value != NULL && value[0] != '\0') {
-            if (!set_flag(args, id, value, flag->variable))
-                return false;
-        } else if (flag->fallback != NULL) {
-            dkv_assert(set_flag(args, id, flag->fallback, flag->name));
+        snprintf(origin, sizeof(origin), "%.280s:%u: %.20s", config->path, config->lines[id],
+                 flags[id].name);
+        if (!set_flag(args, id, config->values[id], origin))
+            return false;
+    }
+    return true;
+}
+
+static bool bind_defaults(struct args *args)
+{
+    if (!bind_variables(args) || !bind_config(args))
+        return false;
+    for (int id = 0; id < FLAG_COUNT; id++) {
+        if (args->text[id] == NULL && flags[id].fallback != NULL) {
+            dkv_assert(set_flag(args, id, flags[id].fallback, flags[id].name));
             args->has[id] = false;
         }
     }
@@ -363,6 +392,7 @@ bool args_parse(struct args *args, const char *const *words, size_t count)
 
 void args_fini(struct args *args)
 {
+    config_fini(&args->config);
     free(args->operands);
     args->operands = NULL;
 }

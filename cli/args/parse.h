@@ -1,8 +1,10 @@
-/* The command line and the DKVCTL_ variables, checked against the table.  It prints nothing. */
+/* The command line, the DKVCTL_ variables and the configuration file, checked against the table.
+ * It prints nothing. */
 #ifndef CLI_ARGS_PARSE_H
 #define CLI_ARGS_PARSE_H
 
 #include "base/buf.h"
+#include "cli/args/config.h"
 #include "cli/args/table.h"
 
 struct args {
@@ -10,9 +12,10 @@ struct args {
     const char *family;            /* the first word of a command, if only that was given */
     const char **operands;         /* the last is NULL */
     size_t count;
-    bool has[FLAG_COUNT]; /* given, or set in the environment; for a switch, that it is on */
+    bool has[FLAG_COUNT]; /* set in any of these ways; for a switch, that it is on */
     const char *text[FLAG_COUNT];
     uint64_t number[FLAG_COUNT]; /* durations in microseconds; a choice as its index */
+    struct config config;        /* only the settings that are in effect */
     char error[512];
 };
 

@@ -22,6 +22,9 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
 
 /* clang-format off */
 const struct flag flags[FLAG_COUNT] = {
+    [FLAG_CONFIG] = {"config", TYPE_FILE, "FILE",
+        "A file with endpoints and credentials, instead of ~/.config/dkv/dkvctl.conf or "
+        "/etc/dkv/dkvctl.conf.", .variable = "DKVCTL_CONFIG"},
     [FLAG_ENDPOINTS] = {"endpoints", TYPE_TEXT, "URL[,URL]",
         "Nodes to try in turn. HOST:PORT means http://, or https:// with --cacert or --cert.",
         .fallback = "127.0.0.1:8500", .variable = "DKVCTL_ENDPOINTS"},

@@ -58,6 +58,16 @@ static const char *normalize(const char *text, bool is_bare, struct endpoint *en
     return wrong;
 }
 
+bool endpoint_next(const char **list, struct dkv_slice *text_out)
+{
+    static const char separators[] = ", \t\n";
+
+    *list += strspn(*list, separators);
+    *text_out = (struct dkv_slice){*list, strcspn(*list, separators)};
+    *list += text_out->len;
+    return text_out->len > 0;
+}
+
 const char *endpoint_parse(struct dkv_slice text, bool is_secure, struct endpoint *endpoint_out)
 {
     char url[ENDPOINT_SIZE];

@@ -12,6 +12,8 @@ struct endpoint {
     char url[ENDPOINT_SIZE];
 };
 
+/* Moves past the next item of a list with commas or white space.  False at its end. */
+bool endpoint_next(const char **list, struct dkv_slice *text_out);
 /* Takes a URL, HOST:PORT or HOST; `is_secure` gives the last two their scheme.  Returns NULL, or
  * what is wrong. */
 const char *endpoint_parse(struct dkv_slice text, bool is_secure, struct endpoint *endpoint_out);

@@ -18,31 +18,39 @@ static int add_endpoints(struct client *client)
     const struct args *args = client->args;
     bool is_secure = args->has[FLAG_CACERT] || args->has[FLAG_CERT];
     const char *at = args->text[FLAG_ENDPOINTS];
+    struct dkv_slice text;
 
-    for (at += strspn(at, ", \t\n"); *at != '\0'; at += strspn(at, ", \t\n")) {
-        struct dkv_slice text = {at, strcspn(at, ", \t\n")};
+    while (endpoint_next(&at, &text)) {
         const char *wrong;
 
         if (client->count == ENDPOINTS_MAX)
             return say_error(CTL_USAGE, "there are more than %d endpoints", ENDPOINTS_MAX);
         wrong = endpoint_parse(text, is_secure, &client->endpoints[client->count++]);
         /* What precedes an @ may be a password. */
-        if (wrong != NULL && memchr(at, '@', text.len) != NULL)
+        if (wrong != NULL && memchr(text.data, '@', text.len) != NULL)
             return say_error(CTL_USAGE, "endpoint %zu %s", client->count, wrong);
         if (wrong != NULL)
-            return say_error(CTL_USAGE, "the endpoint \"%.*s\" %s", (int)text.len, at, wrong);
-        at += text.len;
+            return say_error(CTL_USAGE, "the endpoint \"%.*s\" %s", (int)text.len,
+                             (const char *)text.data, wrong);
     }
     return client->count > 0 ? CTL_OK : say_error(CTL_USAGE, "--endpoints names no node");
+}
+
+static int refuse_file(const struct args *args, int id)
+{
+    if (args->config.values[id] != NULL)
+        return say_error(CTL_USAGE, "%s:%u: cannot read %s: %s", args->config.path,
+                         args->config.lines[id], args->text[id], strerror(errno));
+    return say_error(CTL_USAGE, "--%s: cannot read %s: %s", flags[id].name, args->text[id],
+                     strerror(errno));
 }
 
 static int check_files(const struct args *args)
 {
     for (int id = 0; id < FLAG_FIRST_LOCAL; id++) {
-        if (flags[id].type == TYPE_FILE && id != FLAG_PASSWORD_FILE && args->has[id] &&
-            access(args->text[id], R_OK) != 0)
-            return say_error(CTL_USAGE, "--%s: cannot read %s: %s", flags[id].name, args->text[id],
-                             strerror(errno));
+        if (flags[id].type == TYPE_FILE && id != FLAG_PASSWORD_FILE && id != FLAG_CONFIG &&
+            args->has[id] && access(args->text[id], R_OK) != 0)
+            return refuse_file(args, id);
     }
     if (args->has[FLAG_PASSWORD_FILE] && !args->has[FLAG_USER])
         return say_error(CTL_USAGE, "--password-file needs --user");
@@ -105,17 +113,20 @@ bool client_set_etcd_token(struct client *client, const char *token)
 static int read_token(struct client *client)
 {
     const char *path = client->args->text[FLAG_TOKEN_FILE], *variable = getenv("DKVCTL_TOKEN");
+    const char *setting = client->args->config.values[CONFIG_TOKEN];
     char text[TOKEN_FILE_MAX];
     FILE *file;
     size_t len;
 
+    if (setting != NULL)
+        return set_token(client, slice_of_text(setting), "token in the configuration file");
     if (path == NULL && variable != NULL && variable[0] != '\0')
         return set_token(client, slice_of_text(variable), "DKVCTL_TOKEN");
     if (path == NULL)
         return CTL_OK;
     file = fopen(path, "re");
     if (file == NULL)
-        return say_error(CTL_USAGE, "--token-file: cannot read %s: %s", path, strerror(errno));
+        return refuse_file(client->args, FLAG_TOKEN_FILE);
     len = fread(text, 1, sizeof(text), file);
     (void)fclose(file);
     return set_token(client, (struct dkv_slice){text, len}, path);

@@ -154,6 +154,12 @@ static void endpoints_are_normalized(void **state)
     assert_false(endpoint_of_member("", "b.example:8300", true, &member));
 }
 
+static int ignore_users_file(void **state)
+{
+    (void)state;
+    return setenv("DKVCTL_CONFIG", "/dev/null", 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,7 +170,7 @@ int main(void)
         cmocka_unit_test(the_manual_page_matches_the_table),
         cmocka_unit_test(endpoints_are_normalized),
     };
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, ignore_users_file, NULL);
 
     args_fini(&args);
     buf_fini(&text);

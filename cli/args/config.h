@@ -1,0 +1,27 @@
+/* The configuration file, which gives defaults for global flags (docs/dkvctl.md).  It prints
+ * nothing. */
+#ifndef CLI_ARGS_CONFIG_H
+#define CLI_ARGS_CONFIG_H
+
+#include "cli/args/table.h"
+
+/* A setting has the number of its flag.  The token has no flag, because command lines are public. */
+enum { CONFIG_TOKEN = FLAG_FIRST_LOCAL, CONFIG_SETTINGS };
+
+/* It starts zeroed, and owns its strings. */
+struct config {
+    char *path; /* NULL if there is no file */
+    bool is_named;
+    char *values[CONFIG_SETTINGS]; /* NULL if not set; paths are resolved */
+    unsigned lines[CONFIG_SETTINGS];
+    char error[512];
+    char hint[512]; /* why a file was not used, in case a node refuses the client; or empty */
+};
+
+/* Reads the named file or, for NULL, the first default one that exists.  False with `error`. */
+bool config_load(struct config *config, const char *path);
+/* Drops the settings that must not be combined with the flags and variables in `given`. */
+void config_yield(struct config *config, const char *const given[FLAG_COUNT]);
+void config_fini(struct config *config);
+
+#endif
