@@ -237,6 +237,17 @@ int storage_check_limits(const struct storage *storage, const struct storage_con
     return DKV_OK;
 }
 
+uint64_t storage_descriptors(const struct storage *storage)
+{
+    uint64_t count = 0;
+
+    for (const struct storage *s = storage; s != NULL; s = s->inner) {
+        if (s->plugin->storage.descriptors != NULL)
+            count += s->plugin->storage.descriptors(s->options);
+    }
+    return count;
+}
+
 int storage_open(struct storage *storage, const struct storage_config *config,
                  struct dkv_error *err)
 {

@@ -36,5 +36,7 @@ void storage_close(struct storage **storage);
  * opening it.  A plugin without limits() passes, and is checked when it is opened. */
 int storage_check_limits(const struct storage *storage, const struct storage_config *config,
                          struct dkv_error *err);
+/* The file descriptors that the plugins of a loaded storage declare, in all. */
+uint64_t storage_descriptors(const struct storage *storage);
 
 #endif
