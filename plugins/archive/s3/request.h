@@ -18,7 +18,7 @@ struct s3_request {
     struct dkv_slice body;
 };
 
-/* Reads the credentials anew each time.  The caller calls http_response_fini, also after an error. */
+/* Rereads the credentials each time.  The caller calls http_response_fini, also after an error. */
 int request_run(struct s3_client *client, const struct s3_request *request,
                 struct http_response *response_out, struct dkv_error *err);
 
