@@ -148,6 +148,15 @@ static int call_scan(void *inner, struct dkv_op *op)
                : reader->store->ops->scan(reader, (struct dkv_scan *)op);
 }
 
+static int call_scan_keys(void *inner, struct dkv_op *op)
+{
+    struct dkv_reader *reader = inner;
+
+    return reader->store->ops->scan_keys == NULL
+               ? call_scan(inner, op)
+               : reader->store->ops->scan_keys(reader, (struct dkv_scan *)op);
+}
+
 static int call_summary(void *inner, struct dkv_op *op)
 {
     struct dkv_reader *reader = inner;
@@ -245,6 +254,11 @@ static int delay_scan(struct dkv_reader *base, struct dkv_scan *scan)
     return reader_add(base, &scan->read.op, call_scan);
 }
 
+static int delay_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return reader_add(base, &scan->read.op, call_scan_keys);
+}
+
 static int delay_summary(struct dkv_reader *base, struct dkv_summary *summary)
 {
     return reader_add(base, &summary->op, call_summary);
@@ -282,6 +296,7 @@ static const struct dkv_storage_ops operations = {
     .reader_close = delay_reader_close,
     .get = delay_get,
     .scan = delay_scan,
+    .scan_keys = delay_scan_keys,
     .apply = delay_apply,
     .applied = dkv_wrap_applied,
     .sync = delay_sync,

@@ -117,6 +117,7 @@ static const struct dkv_storage_ops operations = {
     .reader_close = dkv_wrap_reader_close,
     .get = dkv_wrap_get,
     .scan = dkv_wrap_scan,
+    .scan_keys = dkv_wrap_scan_keys,
     .apply = faulty_apply,
     .applied = dkv_wrap_applied,
     .sync = faulty_sync,

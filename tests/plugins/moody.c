@@ -232,6 +232,7 @@ static const struct dkv_storage_ops operations = {
     .reader_close = moody_reader_close,
     .get = moody_get,
     .scan = dkv_wrap_scan,
+    .scan_keys = dkv_wrap_scan_keys,
     .apply = moody_apply,
     .applied = moody_applied,
     .sync = dkv_wrap_sync,

@@ -184,6 +184,7 @@ static const struct dkv_storage_ops cache_ops = {
     .reader_close = cache_reader_close,
     .get = cache_get,
     .scan = cache_scan,
+    .scan_keys = cache_scan_keys,
     .apply = cache_apply,
     .applied = cache_applied,
     .sync = cache_sync,

@@ -152,7 +152,8 @@ static void scan_done(struct dkv_op *op, int status)
     outer->done(outer, status);
 }
 
-int cache_scan(struct dkv_reader *base, struct dkv_scan *scan)
+static int scan_pass(struct dkv_reader *base, struct dkv_scan *scan,
+                     int (*inner_scan)(struct dkv_reader *, struct dkv_scan *))
 {
     struct passed_scan *p = malloc(sizeof(*p));
     int status;
@@ -162,10 +163,20 @@ int cache_scan(struct dkv_reader *base, struct dkv_scan *scan)
     *p = (struct passed_scan){.inner = *scan, .outer = scan, .store = cache_of(base->store)};
     p->inner.read = (struct dkv_read){
         .op = {.done = scan_done, .deadline_ms = scan->read.op.deadline_ms}, .emit = scan_emit};
-    status = dkv_wrap_scan(base, &p->inner);
+    status = inner_scan(base, &p->inner);
     if (status != DKV_PENDING)
         free(p);
     return cache_heard(cache_of(base->store), status);
+}
+
+int cache_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_pass(base, scan, dkv_wrap_scan);
+}
+
+int cache_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_pass(base, scan, dkv_wrap_scan_keys);
 }
 
 struct passed_summary {

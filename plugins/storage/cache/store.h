@@ -102,6 +102,7 @@ int cache_reader_open(struct dkv_store *base, struct event_base *loop,
 void cache_reader_close(struct dkv_reader *base);
 int cache_get(struct dkv_reader *base, struct dkv_get *get);
 int cache_scan(struct dkv_reader *base, struct dkv_scan *scan);
+int cache_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
 int cache_summary(struct dkv_reader *base, struct dkv_summary *summary);
 
 /* write.c */

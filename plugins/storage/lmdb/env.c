@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -321,6 +322,15 @@ static int databases_create(struct env *env, struct dkv_error *err)
     return code == 0 ? DKV_OK : open_failed(env, code, err);
 }
 
+/* A mapping aligns each set with a cache line, and takes no memory until there are large values. */
+static void *known_keys_map(void)
+{
+    void *table = mmap(NULL, ENV_KNOWN_KEYS * sizeof(uint64_t), PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+    return table == MAP_FAILED ? NULL : table;
+}
+
 /* LMDB does not say where its map is, but `anchor` is the file offset of a record that it shows. */
 static int map_locate(struct env *env, MDB_txn *txn, uint64_t anchor)
 {
@@ -342,7 +352,7 @@ static int map_locate(struct env *env, MDB_txn *txn, uint64_t anchor)
     env->map_bytes = info.me_mapsize;
     env->page_size = stat.ms_psize;
     env->free_bits = calloc(bitmap_words(env->map_bytes / env->page_size), sizeof(uint64_t));
-    env->known_keys = calloc(ENV_KNOWN_KEYS, sizeof(uint64_t));
+    env->known_keys = known_keys_map();
     return env->free_bits != NULL && env->known_keys != NULL ? 0 : ENOMEM;
 }
 
@@ -471,7 +481,8 @@ void env_close(struct env *env)
     if (env->lock_fd >= 0)
         (void)close(env->lock_fd);
     free(env->free_bits);
-    free(env->known_keys);
+    if (env->known_keys != NULL)
+        (void)munmap((void *)env->known_keys, ENV_KNOWN_KEYS * sizeof(uint64_t));
     env->free_bits = env->known_keys = NULL;
     env->mdb = NULL;
     env->lock_fd = -1;

@@ -273,6 +273,7 @@ static const struct dkv_storage_ops operations = {
     .reader_close = lmdb_reader_close,
     .get = lmdb_get,
     .scan = lmdb_scan,
+    .scan_keys = lmdb_scan_keys,
     .apply = lmdb_apply,
     .applied = lmdb_applied,
     .sync = lmdb_sync_op,

@@ -270,7 +270,7 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
     }
     if (merge->file_row == NULL)
         return DKV_ENOENT;
-    if (!row_verify_value(merge->cursor.view, merge->file_row))
+    if (!merge->is_keys_only && !row_verify_value(merge->cursor.view, merge->file_row))
         return DKV_ECORRUPT;
     merge->is_row_taken = true;
     *key_out = merge->file_key;
@@ -287,6 +287,9 @@ int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice 
         return DKV_ECORRUPT;
     status = next(merge, key_out, value_out);
     guard_leave(&guard);
+    /* Only this much was verified with the key. */
+    if (status == DKV_OK && merge->is_keys_only && value_out->len > DKV_VALUE_HEAD_BYTES)
+        value_out->len = DKV_VALUE_HEAD_BYTES;
     return status;
 }
 

@@ -28,6 +28,7 @@ struct merge {
     struct dkv_slice file_key;
     bool is_row_taken; /* the cursor has to move before the next step */
     struct dkv_slice prefix;
+    bool is_keys_only; /* set after merge_note(): values are cut to their heads */
 };
 
 void merge_note(struct merge *merge, const struct lmdb_store *store);

@@ -202,7 +202,7 @@ static int walk(struct merge *merge, struct dkv_scan *scan)
     return DKV_OK;
 }
 
-int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
+static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys_only)
 {
     struct lmdb_reader *reader = (struct lmdb_reader *)base;
     struct lmdb_store *store = store_of(base->store);
@@ -212,6 +212,7 @@ int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
 
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
+    merge.is_keys_only = is_keys_only;
     atomic_store_explicit(&store->current->was_scanned, true, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
@@ -227,4 +228,14 @@ int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
     if (code == 0)
         view_reset(&reader->view);
     return status;
+}
+
+int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_run(base, scan, false);
+}
+
+int lmdb_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_run(base, scan, true);
 }

@@ -10,19 +10,42 @@ static uint64_t key_digest(struct dkv_slice key)
     return XXH3_64bits(key.data, key.len);
 }
 
-static _Atomic uint64_t *known_slot(const struct env *env, uint64_t digest)
+/* The table of verified heads is set-associative.  The top bits of an entry depend on the key alone,
+ * so that a new value takes the place of the old one.  A race loses an entry, which is harmless. */
+enum { WAYS = 8, TAG_SHIFT = 52 };
+
+static _Atomic uint64_t *known_set(const struct env *env, uint64_t digest)
 {
-    return &env->known_keys[digest % ENV_KNOWN_KEYS];
+    return &env->known_keys[digest % (ENV_KNOWN_KEYS / WAYS) * WAYS];
 }
 
-static void remember(const struct env *env, uint64_t digest, uint64_t checksum, size_t size)
+static uint64_t known_entry(uint64_t digest, struct dkv_slice stored)
 {
-    _Atomic uint64_t *slot = known_slot(env, digest);
+    uint64_t hash = XXH3_64bits_withSeed(stored.data, VALUE_HEADER + DKV_VALUE_HEAD_BYTES, digest);
 
-    /* Reading first keeps the cache line shared between the threads that read a hot key. */
-    if (size >= LARGE_BYTES &&
-        atomic_load_explicit(slot, memory_order_relaxed) != (digest ^ checksum))
-        atomic_store_explicit(slot, digest ^ checksum, memory_order_relaxed);
+    return digest ^ (hash >> (64 - TAG_SHIFT));
+}
+
+static void remember(const struct env *env, uint64_t digest, struct dkv_slice stored)
+{
+    static _Thread_local unsigned evictions;
+    _Atomic uint64_t *set = known_set(env, digest);
+    uint64_t entry;
+    unsigned way;
+
+    if (stored.len < VALUE_HEADER + LARGE_BYTES)
+        return;
+    entry = known_entry(digest, stored);
+    for (way = 0; way < WAYS; way++) {
+        uint64_t found = atomic_load_explicit(&set[way], memory_order_relaxed);
+
+        /* Not writing keeps the cache line shared between the threads that read a hot key. */
+        if (found == entry)
+            return;
+        if (found == 0 || found >> TAG_SHIFT == entry >> TAG_SHIFT)
+            break;
+    }
+    atomic_store_explicit(&set[way < WAYS ? way : evictions++ % WAYS], entry, memory_order_relaxed);
 }
 
 void value_seal(const struct env *env, void *stored, struct dkv_slice key, struct dkv_slice value)
@@ -33,7 +56,7 @@ void value_seal(const struct env *env, void *stored, struct dkv_slice key, struc
     memcpy(stored, &checksum, sizeof(checksum));
     if (value.len != 0)
         memcpy((char *)stored + VALUE_HEADER, value.data, value.len);
-    remember(env, digest, checksum, value.len);
+    remember(env, digest, (struct dkv_slice){stored, VALUE_HEADER + value.len});
 }
 
 bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_slice stored)
@@ -48,17 +71,21 @@ bool value_is_intact(const struct env *env, struct dkv_slice key, struct dkv_sli
     checksum = XXH3_64bits_withSeed(value.data, value.len, digest);
     if (checksum != load_u64(stored.data))
         return false;
-    remember(env, digest, checksum, value.len);
+    remember(env, digest, stored);
     return true;
 }
 
 bool value_key_is_known(const struct env *env, struct dkv_slice key, struct dkv_slice stored)
 {
-    uint64_t digest;
+    uint64_t digest, entry;
 
     if (stored.len < VALUE_HEADER + LARGE_BYTES)
         return false;
     digest = key_digest(key);
-    return atomic_load_explicit(known_slot(env, digest), memory_order_relaxed) ==
-           (digest ^ load_u64(stored.data));
+    entry = known_entry(digest, stored);
+    for (unsigned way = 0; way < WAYS; way++) {
+        if (atomic_load_explicit(&known_set(env, digest)[way], memory_order_relaxed) == entry)
+            return true;
+    }
+    return false;
 }

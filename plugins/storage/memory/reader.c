@@ -25,10 +25,20 @@ static bool has_prefix(const struct entry *entry, struct dkv_slice prefix)
            (prefix.len == 0 || memcmp(entry->bytes, prefix.data, prefix.len) == 0);
 }
 
+static int emit(struct dkv_scan *scan, const struct entry *entry, size_t value_max)
+{
+    struct dkv_slice value = entry_value(entry);
+
+    if (value.len > value_max)
+        value.len = value_max;
+    return scan->read.emit(&scan->read, entry_key(entry), value);
+}
+
 /* Emits what `index` sees, until `limit` keys in all are out or SCAN_SLICE were looked at.  Gives the entry
  * that comes last then; NULL: that was all. */
 static const struct entry *scan_slice(const struct order *order, struct dkv_scan *scan,
-                                      struct dkv_slice after, uint64_t index, uint64_t *emitted)
+                                      size_t value_max, struct dkv_slice after, uint64_t index,
+                                      uint64_t *emitted)
 {
     struct order_at at;
 
@@ -39,9 +49,7 @@ static const struct entry *scan_slice(const struct order *order, struct dkv_scan
         if (entry == NULL || !has_prefix(entry, scan->prefix))
             return NULL;
         seen = entry_seen(entry, index);
-        if (seen != NULL &&
-            (scan->read.emit(&scan->read, entry_key(seen), entry_value(seen)) != 0 ||
-             ++*emitted == scan->limit))
+        if (seen != NULL && (emit(scan, seen, value_max) != 0 || ++*emitted == scan->limit))
             return NULL;
         if (i == SCAN_SLICE)
             return entry;
@@ -49,7 +57,7 @@ static const struct entry *scan_slice(const struct order *order, struct dkv_scan
 }
 
 /* A short list needs no view, because nothing changes while it is made.  DKV_PENDING: there is no order. */
-static int scan_now(struct memory_store *s, struct dkv_scan *scan)
+static int scan_now(struct memory_store *s, struct dkv_scan *scan, size_t value_max)
 {
     struct dkv_slice after = scan->after;
     const struct entry *last;
@@ -65,7 +73,7 @@ static int scan_now(struct memory_store *s, struct dkv_scan *scan)
     while (status == DKV_OK) {
         uint64_t index = view == NULL ? table->applied : view->in_table.index;
 
-        last = scan_slice(table->order, scan, after, index, &emitted);
+        last = scan_slice(table->order, scan, value_max, after, index, &emitted);
         if (last == NULL)
             break;
         if (view == NULL && (view = memory_view_pin(s)) == NULL) {
@@ -152,7 +160,7 @@ static bool is_late(const struct memory_store *s, const struct dkv_op *op)
 static int try_again(struct memory_reader *reader, struct dkv_op *op)
 {
     struct memory_store *s = (struct memory_store *)reader->base.store;
-    int status = op->plugin[1] == NULL ? scan_now(s, (struct dkv_scan *)op)
+    int status = op->plugin[1] == NULL ? scan_now(s, (struct dkv_scan *)op, SIZE_MAX)
                                        : summary_now(s, (struct dkv_summary *)op);
 
     return status == DKV_PENDING && is_late(s, op) ? DKV_EUNAVAIL : status;
@@ -216,11 +224,19 @@ static int wait_for_order(struct memory_reader *reader, struct dkv_op *op, bool 
 
 int memory_scan(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    int status = scan_now((struct memory_store *)base->store, scan);
+    int status = scan_now((struct memory_store *)base->store, scan, SIZE_MAX);
 
     return status != DKV_PENDING
                ? status
                : wait_for_order((struct memory_reader *)base, &scan->read.op, false);
+}
+
+/* A scan that waits for the order emits whole values, which the ABI allows. */
+int memory_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    int status = scan_now((struct memory_store *)base->store, scan, DKV_VALUE_HEAD_BYTES);
+
+    return status != DKV_PENDING ? status : memory_scan(base, scan);
 }
 
 int memory_summary(struct dkv_reader *base, struct dkv_summary *summary)

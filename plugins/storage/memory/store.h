@@ -85,6 +85,7 @@ int memory_reader_open(struct dkv_store *base, struct event_base *loop,
                        struct dkv_reader **reader_out, struct dkv_error *err);
 void memory_reader_close(struct dkv_reader *base);
 int memory_scan(struct dkv_reader *base, struct dkv_scan *scan);
+int memory_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
 int memory_summary(struct dkv_reader *base, struct dkv_summary *summary);
 
 /* Sees to it that the present table gets an order, if it has none.  The caller holds `ordering`. */
@@ -112,7 +113,7 @@ void memory_restore_abort(struct dkv_restore *base);
         .snapshot_read = memory_snapshot_read, .snapshot_close = memory_snapshot_close,            \
         .restore_open = memory_restore_open, .restore_write = memory_restore_write,                \
         .restore_commit = memory_restore_commit, .restore_abort = memory_restore_abort,            \
-        .summary = memory_summary, .stats = memory_stats,                                          \
+        .summary = memory_summary, .stats = memory_stats, .scan_keys = memory_scan_keys,           \
     }
 
 #endif
