@@ -9,7 +9,7 @@ dkv_plugin_check_SOURCES = tests/conformance/suite/main.c tests/conformance/suit
     tests/conformance/storage/db.c tests/conformance/storage/db.h \
     tests/conformance/storage/case_async.c tests/conformance/storage/case_basic.c \
     tests/conformance/storage/case_durable.c tests/conformance/storage/case_leaks.c \
-    tests/conformance/storage/case_long.c \
+    tests/conformance/storage/case_long.c tests/conformance/storage/case_damage.c \
     tests/conformance/storage/disk.c tests/conformance/storage/disk.h \
     tests/conformance/storage/case_restore.c tests/conformance/storage/case_scan.c \
     tests/conformance/storage/case_long_keys.c \

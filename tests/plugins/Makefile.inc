@@ -62,3 +62,7 @@ tests_plugins_buggy_so_SOURCES = tests/plugins/buggy.c
 tests_plugins_buggy_so_CFLAGS = $(PLUGIN_CFLAGS)
 tests_plugins_buggy_so_LDFLAGS = $(PLUGIN_LINK)
 tests_plugins_buggy_so_LDADD = $(LIBEVENT_LIBS)
+EXTRA_PROGRAMS += tests/plugins/pooled.so
+tests_plugins_pooled_so_SOURCES = tests/plugins/pooled.c
+tests_plugins_pooled_so_CFLAGS = $(PLUGIN_CFLAGS)
+tests_plugins_pooled_so_LDFLAGS = $(PLUGIN_LINK)

@@ -25,14 +25,23 @@ enum bug {
     INLINE_DONE,   /* done() from within the call */
     FORGETS,       /* now and then a get is never answered */
     LEAKS,         /* a descriptor for each reader */
-    SLUGGISH       /* apply() takes its time while a snapshot is open */
+    SLUGGISH,      /* apply() takes its time while a snapshot is open */
+    SLOW_VOLATILE, /* NOT_DURABLE, and so slow to open that early kills find nothing written */
+    MANY_FILES,    /* each batch opens descriptors */
+    SHORT_HEAD,    /* a scan of keys cuts values a byte too early; over a synchronous store */
+    KEYS_LIMIT,    /* SCAN_LIMIT in a scan of keys */
+    DAMAGE_GET,    /* a damaged record is absent */
+    DAMAGE_SCAN,   /* it is the end of a scan */
+    DAMAGE_KEYS,   /* it is the end of a scan of keys */
+    DAMAGE_VIEW    /* it is the end of a snapshot */
 };
 
-static const char *const names[] = {"none",          "scan-order",    "scan-limit",  "lost-delete",
-                                    "last-put-lost", "key-ends-at-0", "loose-limit", "stale-index",
-                                    "repeats",       "torn-batch",    "late-view",   "lost-pair",
-                                    "restore-adds",  "eager-restore", "not-durable", "inline-done",
-                                    "forgets",       "leaks",         "sluggish",    NULL};
+static const char *const names[] = {
+    "none",         "scan-order",    "scan-limit",  "lost-delete", "last-put-lost", "key-ends-at-0",
+    "loose-limit",  "stale-index",   "repeats",     "torn-batch",  "late-view",     "lost-pair",
+    "restore-adds", "eager-restore", "not-durable", "inline-done", "forgets",       "leaks",
+    "sluggish",     "slow-volatile", "many-files",  "short-head",  "keys-limit",    "damage-get",
+    "damage-scan",  "damage-keys",   "damage-view", NULL};
 
 struct buggy_options {
     int64_t bug;
@@ -61,12 +70,19 @@ static int buggy_open(const struct dkv_store_args *args, struct dkv_store **stor
                       struct dkv_error *err)
 {
     struct buggy_store *store = calloc(1, sizeof(*store));
+    struct dkv_index inner = {.index = 0};
 
     (void)err;
     if (store == NULL)
         return DKV_ENOMEM;
     dkv_wrap_init(&store->wrap, args);
     store->bug = (enum bug)((const struct buggy_options *)args->options)->bug;
+    (void)dkv_wrap_applied(&store->wrap.base, &inner);
+    store->applied = store->before = store->inner_applied = inner.index;
+    if (store->bug == SLOW_VOLATILE) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+        store->bug = NOT_DURABLE;
+    }
     if (store->bug == NOT_DURABLE)
         store->wrap.base.caps |= DKV_CAP_DURABLE;
     if (store->bug == INLINE_DONE || store->bug == FORGETS)
@@ -136,6 +152,8 @@ static int buggy_apply(struct dkv_store *base, struct dkv_apply *apply)
 
     if (apply->index <= store->applied && store->bug != REPEATS)
         return DKV_OK;
+    if (store->bug == MANY_FILES && event_base_new() == NULL)
+        return DKV_ENOMEM;
     if (store->bug == SLUGGISH && store->snapshots > 0)
         (void)nanosleep(&(struct timespec){.tv_nsec = 60000000}, NULL);
     status = store->bug == TORN_BATCH ? apply_torn(store, apply) : apply_changed(store, apply);
@@ -156,6 +174,8 @@ static int buggy_applied(struct dkv_store *base, struct dkv_index *index)
 
 static int buggy_sync(struct dkv_store *base, struct dkv_index *index)
 {
+    if ((dkv_wrap_inner(base)->caps & DKV_CAP_DURABLE) != 0)
+        return dkv_wrap_sync(base, index);
     index->index = bug_of(base) == NOT_DURABLE ? store_of(base)->applied : 0;
     return DKV_OK;
 }
@@ -168,6 +188,11 @@ static int buggy_reader_open(struct dkv_store *base, struct event_base *loop,
     return dkv_wrap_reader_open(base, loop, reader_out, err);
 }
 
+static int hide_damage(int status, bool hides, int instead)
+{
+    return hides && status == DKV_ECORRUPT ? instead : status;
+}
+
 static int buggy_get(struct dkv_reader *base, struct dkv_get *get)
 {
     if (bug_of(base->store) == FORGETS && get->key.len == 6)
@@ -176,7 +201,7 @@ static int buggy_get(struct dkv_reader *base, struct dkv_get *get)
         get->read.op.done(&get->read.op, dkv_wrap_get(base, get));
         return DKV_PENDING;
     }
-    return dkv_wrap_get(base, get);
+    return hide_damage(dkv_wrap_get(base, get), bug_of(base->store) == DAMAGE_GET, DKV_ENOENT);
 }
 
 /* Holds the first key of a scan back until after the second. */
@@ -248,7 +273,33 @@ static int buggy_scan(struct dkv_reader *base, struct dkv_scan *scan)
         return scan_reordered(base, scan);
     if (bug_of(base->store) == SCAN_LIMIT && scan->limit != 0)
         scan->limit++;
-    return dkv_wrap_scan(base, scan);
+    return hide_damage(dkv_wrap_scan(base, scan), bug_of(base->store) == DAMAGE_SCAN, DKV_OK);
+}
+
+struct cutting {
+    struct dkv_scan scan;
+    struct dkv_read *caller;
+};
+
+static int cutting_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct dkv_read *caller = ((struct cutting *)read)->caller;
+
+    if (value.len >= DKV_VALUE_HEAD_BYTES)
+        value.len = DKV_VALUE_HEAD_BYTES - 1;
+    return caller->emit(caller, key, value);
+}
+
+static int buggy_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    struct cutting cutting = {.scan = *scan, .caller = &scan->read};
+
+    cutting.scan.read.emit = cutting_emit;
+    if (bug_of(base->store) == SHORT_HEAD)
+        return dkv_wrap_scan_keys(base, &cutting.scan);
+    if (bug_of(base->store) == KEYS_LIMIT && scan->limit != 0)
+        scan->limit++;
+    return hide_damage(dkv_wrap_scan_keys(base, scan), bug_of(base->store) == DAMAGE_KEYS, DKV_OK);
 }
 
 static int buggy_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_out)
@@ -296,6 +347,11 @@ static int buggy_snapshot_read(struct dkv_snapshot *base, struct dkv_snapshot_re
         status = view_again((struct dkv_wrap_snapshot *)base);
         if (status != DKV_OK)
             return status;
+    }
+    if (bug_of(base->store) == DAMAGE_VIEW) {
+        if (dkv_wrap_snapshot_read(base, read) == DKV_ECORRUPT)
+            read->end = true;
+        return DKV_OK;
     }
     if (bug_of(base->store) != LOST_PAIR)
         return dkv_wrap_snapshot_read(base, read);
@@ -359,6 +415,7 @@ static const struct dkv_storage_ops operations = {
     .reader_close = dkv_wrap_reader_close,
     .get = buggy_get,
     .scan = buggy_scan,
+    .scan_keys = buggy_scan_keys,
     .apply = buggy_apply,
     .applied = buggy_applied,
     .sync = buggy_sync,

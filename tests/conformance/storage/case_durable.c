@@ -1,29 +1,32 @@
-/* Stores that survive their process: closed, killed, out of space. */
-#include <dirent.h>
+/* Stores that survive their process: closed, killed, out of space.
+ *
+ * A process that has had the store open never forks: its child would lack the threads that a library
+ * starts once for the whole process.  So children also verify what a crash has left. */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/rng.h"
 #include "db.h"
 #include "disk.h"
+#include "suite_run.h"
+
+enum stage { STARTED, OPENED, SYNCED, STAGES };
 
 /* What a process that may be killed leaves behind.  The workload is made again from the seed. */
 struct shared {
     _Atomic uint64_t begun;   /* stored before apply() or restore_commit() is called */
     _Atomic uint64_t durable; /* what sync() has promised */
     _Atomic bool is_restored;
+    _Atomic enum stage stage; /* of the process that writes */
 };
 
-enum { RESTORED = 1000000 };
+enum { RESTORED = 1000000, POLL_US = 500 };
 
 static struct shared *shared_new(void)
 {
@@ -34,23 +37,31 @@ static struct shared *shared_new(void)
     return shared;
 }
 
-/* True if it was killed.  Ends the case if the child has failed by itself. */
-static bool run_killed(void (*work)(struct shared *), struct shared *shared, useconds_t kill_after)
+static pid_t child_start(void (*work)(struct shared *), struct shared *shared)
 {
-    int status;
-    pid_t pid;
+    pid_t pid = run_fork();
 
-    (void)fflush(stdout);
-    pid = fork();
     CHECK(pid >= 0);
     if (pid == 0) {
         work(shared);
         _exit(0);
     }
-    if (kill_after != 0) {
-        (void)usleep(kill_after);
-        (void)kill(pid, SIGKILL);
-    }
+    return pid;
+}
+
+static bool child_has_ended(pid_t pid)
+{
+    siginfo_t info = {0};
+
+    CHECK(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0);
+    return info.si_pid != 0;
+}
+
+/* True if it was killed.  Ends the case if the child has failed by itself. */
+static bool child_wait(pid_t pid)
+{
+    int status;
+
     while (waitpid(pid, &status, 0) < 0)
         CHECK(errno == EINTR);
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
@@ -60,6 +71,32 @@ static bool run_killed(void (*work)(struct shared *), struct shared *shared, use
     if (WEXITSTATUS(status) != 0)
         suite_fail(__FILE__, __LINE__, "the child has failed");
     return false;
+}
+
+static void run_to_end(void (*work)(struct shared *), struct shared *shared)
+{
+    CHECK(!child_wait(child_start(work, shared)));
+}
+
+/* For a child that disk.c may kill, or that kills itself. */
+static void run_to_crash(void (*work)(struct shared *), struct shared *shared)
+{
+    (void)child_wait(child_start(work, shared));
+}
+
+/* Kills the child some time after it has reached a stage.  False if it had ended by then. */
+static bool run_killed(void (*work)(struct shared *), struct shared *shared, enum stage stage,
+                       useconds_t delay_us)
+{
+    pid_t pid;
+
+    shared->stage = STARTED;
+    pid = child_start(work, shared);
+    while (shared->stage < stage && !child_has_ended(pid))
+        (void)usleep(POLL_US);
+    (void)usleep(delay_us);
+    (void)kill(pid, SIGKILL);
+    return child_wait(pid);
 }
 
 static struct model model_at(uint64_t seed, uint64_t index)
@@ -105,6 +142,7 @@ static void apply_some(struct shared *shared, uint64_t batches)
 
     db_open(&db);
     model = model_at(suite.seed, db_applied(&db));
+    shared->stage = OPENED;
     for (uint64_t last = model.index + batches; model.index < last;) {
         shared->begun = model.index + 1;
         db_run(&db, &model, suite.seed, model.index + 1);
@@ -112,6 +150,7 @@ static void apply_some(struct shared *shared, uint64_t batches)
             CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
             CHECK(durable >= model.index);
             shared->durable = durable;
+            shared->stage = SYNCED;
         }
     }
     db_close(&db);
@@ -127,8 +166,16 @@ static void work_little(struct shared *shared)
     apply_some(shared, 60);
 }
 
+static struct model restored_model(void)
+{
+    struct model model = model_at(suite.seed + 1, 60);
+
+    model.index = RESTORED;
+    return model;
+}
+
 /* What is opened now is the state after one index, and not an older one than was promised. */
-static void expect_prefix(const struct shared *shared)
+static void work_verify(struct shared *shared)
 {
     struct model model;
     uint64_t applied;
@@ -136,12 +183,13 @@ static void expect_prefix(const struct shared *shared)
 
     db_open(&db);
     applied = db_applied(&db);
-    if (applied < shared->durable || applied > shared->begun)
-        suite_fail(__FILE__, __LINE__,
-                   "it came back at index %" PRIu64 ", but %" PRIu64 " was durable and %" PRIu64
-                   " the last one begun",
-                   applied, shared->durable, shared->begun);
-    model = model_at(suite.seed, applied);
+    if (applied != RESTORED && shared->is_restored)
+        FAIL("it came back at index %" PRIu64 ", without a restore that it had committed", applied);
+    if (applied != RESTORED && (applied < shared->durable || applied > shared->begun))
+        FAIL("it came back at index %" PRIu64 ", but %" PRIu64 " was durable and %" PRIu64
+             " the last one begun",
+             applied, shared->durable, shared->begun);
+    model = applied == RESTORED ? restored_model() : model_at(suite.seed, applied);
     db_expect_model(&db, &model);
     model_clear(&model);
     db_close(&db);
@@ -166,29 +214,38 @@ static void killed_at_random(void)
 
     rng_init(&rng, suite.seed);
     for (uint64_t i = 0; i < times; i++) {
+        enum stage stage;
+
         if (i % LIVES == 0) {
             db_forget();
             shared->begun = shared->durable = 0;
         }
-        kills += run_killed(work_apply, shared, 1 + (useconds_t)rng_below(&rng, 40000));
-        expect_prefix(shared);
+        /* Timed from the start alone, all kills might hit a slow store before it writes. */
+        stage = (enum stage)(i % STAGES);
+        kills += run_killed(work_apply, shared, stage, (useconds_t)rng_below(&rng, 20000));
+        run_to_end(work_verify, shared);
     }
     suite_note("killed %" PRIu64 " times in %" PRIu64 ", now at index %" PRIu64, kills, times,
                shared->durable);
     CHECK(kills > 0);
+    CHECK(shared->durable > 0);
+}
+
+static uint64_t count_changes(void (*work)(struct shared *))
+{
+    db_forget();
+    disk_count();
+    run_to_crash(work, shared_new());
+    if (disk_counted() == 0)
+        suite_skip("it changes no file by a call that the suite sees");
+    return disk_counted();
 }
 
 /* Calls `each` for some numbers from 1 to the count of file changes that `work` makes. */
 static void at_points_of(void (*work)(struct shared *), void (*each)(uint64_t point))
 {
-    struct shared *shared = shared_new();
-    uint64_t points, step;
+    uint64_t points = count_changes(work), step;
 
-    disk_count();
-    CHECK(!run_killed(work, shared, 0));
-    points = disk_counted();
-    if (points == 0)
-        suite_skip("it changes no file by a call that the suite sees");
     step = suite.is_long ? 1 : 1 + points / (SUITE_SANITIZED ? 12 : 60);
     suite_note("%" PRIu64 " changes of files, every %" PRIu64 ". is a point", points, step);
     for (uint64_t point = 1; point <= points; point += step) {
@@ -199,15 +256,20 @@ static void at_points_of(void (*work)(struct shared *), void (*each)(uint64_t po
     disk_count();
 }
 
-static void kill_apply_at(uint64_t point)
+static void crash_and_verify(void (*work)(struct shared *))
 {
     struct shared *shared = shared_new();
 
-    disk_kill_at(point);
-    (void)run_killed(work_little, shared, 0);
+    run_to_crash(work, shared);
     disk_count();
-    expect_prefix(shared);
+    run_to_end(work_verify, shared);
     (void)munmap(shared, sizeof(*shared));
+}
+
+static void kill_apply_at(uint64_t point)
+{
+    disk_kill_at(point);
+    crash_and_verify(work_little);
 }
 
 static void killed_at_each_point(void)
@@ -218,11 +280,10 @@ static void killed_at_each_point(void)
 /* From 20 batches to a content of another kind. */
 static void work_restore(struct shared *shared)
 {
-    struct model model = {.index = 0}, restored = model_at(suite.seed + 1, 60);
+    struct model model = {.index = 0}, restored = restored_model();
     uint64_t durable;
     struct db db;
 
-    restored.index = RESTORED;
     db_open(&db);
     shared->begun = 20;
     db_run(&db, &model, suite.seed, 20);
@@ -235,26 +296,8 @@ static void work_restore(struct shared *shared)
 
 static void kill_restore_at(uint64_t point)
 {
-    struct shared *shared = shared_new();
-    struct model restored;
-    struct db db;
-
     disk_kill_at(point);
-    (void)run_killed(work_restore, shared, 0);
-    disk_count();
-    db_open(&db);
-    if (db_applied(&db) == RESTORED) {
-        restored = model_at(suite.seed + 1, 60);
-        restored.index = RESTORED;
-        db_expect_model(&db, &restored);
-        model_clear(&restored);
-        db_close(&db);
-    } else {
-        CHECK(!shared->is_restored);
-        db_close(&db);
-        expect_prefix(shared);
-    }
-    (void)munmap(shared, sizeof(*shared));
+    crash_and_verify(work_restore);
 }
 
 static void restore_killed(void)
@@ -262,57 +305,56 @@ static void restore_killed(void)
     at_points_of(work_restore, kill_restore_at);
 }
 
-/* Killed, and what was not synced is gone: all, some or none of it. */
-static void lose_power(void (*work)(struct shared *), uint64_t round)
+/* Killed, and what was not synced is gone: all or some of it.  Point 0 is the end of the work. */
+static void lose_power(void (*work)(struct shared *), uint64_t point, bool loses_all, uint64_t seed)
 {
     struct shared *shared = shared_new();
-    struct model restored;
-    struct db db;
 
     db_forget();
     if (!disk_record())
         suite_skip("no memory for a journal of what is written");
-    disk_kill_at(3 + round * 7 % 45);
-    (void)run_killed(work, shared, 0);
+    disk_kill_at(point);
+    run_to_crash(work, shared);
     disk_count();
-    disk_lose(round % 2 == 0, suite.seed + round);
-    db_open(&db);
-    if (db_applied(&db) == RESTORED) {
-        restored = model_at(suite.seed + 1, 60);
-        restored.index = RESTORED;
-        db_expect_model(&db, &restored);
-        model_clear(&restored);
-        db_close(&db);
-    } else {
-        CHECK(!shared->is_restored);
-        db_close(&db);
-        expect_prefix(shared);
-    }
+    disk_lose(loses_all, seed);
+    run_to_end(work_verify, shared);
     (void)munmap(shared, sizeof(*shared));
 }
 
 /* Closing could sync what restore_commit() has not. */
 static void work_restore_only(struct shared *shared)
 {
-    struct model restored = model_at(suite.seed + 1, 60);
+    struct model restored = restored_model();
     struct db db;
 
-    restored.index = RESTORED;
     db_open(&db);
     db_restore(&db, &restored);
     shared->is_restored = true;
     (void)kill(getpid(), SIGKILL);
 }
 
+/* Each round takes a random point of its own part of the work. */
+static void lose_power_in(void (*work)(struct shared *), uint64_t rounds)
+{
+    uint64_t points = count_changes(work);
+    struct rng rng;
+
+    rng_init(&rng, suite.seed);
+    lose_power(work, 0, true, 0);
+    for (uint64_t round = 0; round < rounds; round++) {
+        uint64_t point = 1 + (round * points + rng_below(&rng, points)) / rounds;
+
+        lose_power(work, point, round % 2 == 0, rng_next(&rng));
+    }
+}
+
 static void power_fails(void)
 {
-    uint64_t rounds = suite.is_long ? 1000 : SUITE_SANITIZED ? 16 : 60;
+    uint64_t rounds = suite.is_long ? 250 : SUITE_SANITIZED ? 3 : 14;
 
-    for (uint64_t round = 0; round < rounds; round++)
-        lose_power(round % 4 == 2   ? work_restore
-                   : round % 4 == 3 ? work_restore_only
-                                    : work_little,
-                   round);
+    lose_power_in(work_restore_only, rounds);
+    lose_power_in(work_restore, rounds);
+    lose_power_in(work_little, 2 * rounds);
 }
 
 static int failing_error;
@@ -389,13 +431,8 @@ static void work_until_failure(struct shared *shared)
 
 static void fail_from(uint64_t point)
 {
-    struct shared *shared = shared_new();
-
     disk_fail_from(point, failing_error);
-    (void)run_killed(work_until_failure, shared, 0);
-    disk_count();
-    expect_prefix(shared);
-    (void)munmap(shared, sizeof(*shared));
+    crash_and_verify(work_until_failure);
 }
 
 static void disk_fails(void)
@@ -404,75 +441,18 @@ static void disk_fails(void)
 
     for (size_t i = 0; i < 3; i++) {
         failing_error = errors[i];
-        db_forget();
         at_points_of(work_until_failure, fail_from);
     }
-}
-
-static void each_file(const char *folder, void (*fn)(const char *path))
-{
-    DIR *dir = opendir(folder);
-    const struct dirent *entry;
-    char path[4300];
-    struct stat st;
-
-    CHECK(dir != NULL);
-    while ((entry = readdir(dir)) != NULL) {
-        (void)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
-        if (entry->d_name[0] == '.' || lstat(path, &st) != 0)
-            continue;
-        if (S_ISDIR(st.st_mode))
-            each_file(path, fn);
-        else
-            fn(path);
-    }
-    (void)closedir(dir);
-}
-
-static void overwrite(const char *path)
-{
-    char nonsense[65536];
-    struct stat st;
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-
-    CHECK(fd >= 0 && fstat(fd, &st) == 0);
-    memset(nonsense, 0xa5, sizeof(nonsense));
-    for (off_t at = 0; at < st.st_size; at += (off_t)sizeof(nonsense))
-        CHECK(pwrite(fd, nonsense, sizeof(nonsense), at) == (ssize_t)sizeof(nonsense));
-    (void)close(fd);
-}
-
-static void foreign_content(void)
-{
-    struct model model = {.index = 0};
-    struct dkv_error err = {0};
-    char folder[4200];
-    uint64_t durable;
-    struct db db;
-    int status;
-
-    db_open(&db);
-    db_run(&db, &model, suite.seed, 30);
-    CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
-    db_close(&db);
-    (void)snprintf(folder, sizeof(folder), "%s/store", suite.folder);
-    each_file(folder, overwrite);
-    status = db_try_open(&db, &err);
-    if (status == DKV_OK)
-        suite_fail(__FILE__, __LINE__, "files full of nonsense were opened as a store");
-    CHECK(status < 0 && err.text[0] != '\0');
-    suite_note("%s", err.text);
-    model_clear(&model);
 }
 
 static void work_second(struct shared *shared)
 {
     struct dkv_error err = {0};
     struct db db;
-    int status = db_try_open(&db, &err);
 
-    (void)shared;
-    if (status == DKV_OK)
+    while (shared->stage != OPENED)
+        (void)usleep(POLL_US);
+    if (db_try_open(&db, &err) == DKV_OK)
         suite_fail(__FILE__, __LINE__, "a second process could open the store");
     CHECK(err.text[0] != '\0');
 }
@@ -482,13 +462,17 @@ static void locks(void)
     struct shared *shared = shared_new();
     struct dkv_error err = {0};
     struct db db, second;
+    pid_t other;
 
-    while (!run_killed(work_apply, shared, 5000))
+    while (!run_killed(work_apply, shared, OPENED, 0))
         continue;
+    shared->stage = STARTED;
+    other = child_start(work_second, shared);
     db_open(&db); /* what the killed one has left does not matter */
     if (db_try_open(&second, &err) == DKV_OK)
         suite_fail(__FILE__, __LINE__, "the store could be opened twice");
-    (void)run_killed(work_second, shared, 0);
+    shared->stage = OPENED;
+    CHECK(!child_wait(other));
     CHECK_STATUS(db_put(&db, 1000000, "k", "v"), DKV_OK); /* and took no harm */
     db_expect(&db, "k", "v");
     db_close(&db);
@@ -506,7 +490,6 @@ const struct suite_case durable_cases[] = {
      DKV_CAP_DURABLE},
     {37, "when changes of files fail it answers so, stays a prefix and opens again", disk_fails,
      DKV_CAP_DURABLE},
-    {38, "what is not a store is refused with a text", foreign_content, DKV_CAP_DURABLE},
     {39, "a killed process does not keep the store locked, a living one does", locks,
      DKV_CAP_DURABLE},
     {47, "killed in a restore it has the old content or the new", restore_killed, DKV_CAP_DURABLE},

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "db.h"
+#include "plugin/storage.h"
 
 /* Descriptors, without those of libraries, which the loader keeps. */
 static unsigned count_files(void)
@@ -22,18 +23,6 @@ static unsigned count_files(void)
         count += len < 3 || strcmp(target + len - 3, ".so") != 0;
     }
     (void)closedir(dir);
-    return count;
-}
-
-static unsigned count_threads(void)
-{
-    DIR *dir = opendir("/proc/self/task");
-    unsigned count = 0;
-
-    while (dir != NULL && readdir(dir) != NULL)
-        count++;
-    if (dir != NULL)
-        (void)closedir(dir);
     return count;
 }
 
@@ -90,7 +79,30 @@ static void no_leaks(void)
     CHECK(SUITE_SANITIZED || memory_kb() < before + GROWTH_KB);
 }
 
+/* Many stores start a new file at each sync. */
+static void few_descriptors(void)
+{
+    enum { UNDECLARED = 16, READER = 1, EVENT_LOOP = 4, BATCHES = 40 };
+    uint64_t before = count_files() + EVENT_LOOP, allowed, durable;
+    struct model model = {.index = 0};
+    struct db db;
+
+    db_open(&db);
+    allowed = storage_descriptors(db.storage) + UNDECLARED + READER;
+    while (model.index < BATCHES) {
+        db_run(&db, &model, suite.seed, model.index + 1);
+        if ((suite.caps & DKV_CAP_DURABLE) != 0)
+            CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
+    }
+    db_expect_model(&db, &model);
+    if (count_files() > before + allowed)
+        FAIL("it has more than %" PRIu64 " files open; declare them with descriptors()", allowed);
+    model_clear(&model);
+    db_close(&db);
+}
+
 const struct suite_case leak_cases[] = {
+    {36, "it has no more files open than it declares", few_descriptors, 0},
     {40, "opening and closing leaks no descriptor, no thread and no memory", no_leaks, 0},
     {0, NULL, NULL, 0},
 };

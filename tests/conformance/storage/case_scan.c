@@ -8,7 +8,7 @@
 struct walk {
     const struct model *model;
     size_t next, end; /* the pair that must come, and the one after the last */
-    bool is_ordered;
+    bool is_ordered, is_keys_only;
     unsigned char *seen;
     uint64_t stop_after, count;
 };
@@ -22,7 +22,10 @@ static int step(void *ctx, struct dkv_slice key, struct dkv_slice value)
     if (pair == NULL)
         suite_fail(__FILE__, __LINE__, "the scan gave a key that is not there");
     at = (size_t)(pair - walk->model->pairs);
-    CHECK(slice_compare(pair->value, value) == 0);
+    if (walk->is_keys_only)
+        CHECK(slice_is_head_of(value, pair->value));
+    else
+        CHECK(slice_compare(pair->value, value) == 0);
     if (walk->is_ordered && at != walk->next)
         suite_fail(__FILE__, __LINE__, "the scan gave pair %zu of the model, not %zu", at,
                    walk->next);
@@ -38,11 +41,13 @@ static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
            slice_compare((struct dkv_slice){key.data, prefix.len}, prefix) == 0;
 }
 
-void db_expect_range(struct db *db, const struct model *model, const struct scan_range *range,
-                     uint64_t stop)
+static void expect_range(struct db *db, const struct model *model, const struct scan_range *range,
+                         uint64_t stop, bool is_keys_only)
 {
-    struct walk walk = {
-        .model = model, .is_ordered = (db->store->caps & DKV_CAP_ORDERED) != 0, .stop_after = stop};
+    struct walk walk = {.model = model,
+                        .is_ordered = (db->store->caps & DKV_CAP_ORDERED) != 0,
+                        .is_keys_only = is_keys_only,
+                        .stop_after = stop};
     uint64_t count = 0, most = range->limit;
 
     walk.seen = calloc(model->count + 1, 1);
@@ -58,9 +63,21 @@ void db_expect_range(struct db *db, const struct model *model, const struct scan
         most = stop;
     if (most != 0 && most < count)
         count = most;
-    CHECK_STATUS(read_scan(db->reader, db->home, range, step, &walk), DKV_OK);
+    suite_trail(is_keys_only ? "scan_keys" : "scan");
+    if (is_keys_only)
+        CHECK_STATUS(read_scan_keys(db->reader, db->home, range, step, &walk), DKV_OK);
+    else
+        CHECK_STATUS(read_scan(db->reader, db->home, range, step, &walk), DKV_OK);
     CHECK_EQ(walk.count, count);
     free(walk.seen);
+}
+
+void db_expect_range(struct db *db, const struct model *model, const struct scan_range *range,
+                     uint64_t stop)
+{
+    expect_range(db, model, range, stop, false);
+    if (db->store->ops->scan_keys != NULL)
+        expect_range(db, model, range, stop, true);
 }
 
 static void full_scan(void)
@@ -123,6 +140,35 @@ static void ranges(void)
         range.prefix.len = rng_below(&rng, range.prefix.len + 1);
         db_expect_range(&db, &model, &range, rng_below(&rng, 8));
     }
+    model_clear(&model);
+    db_close(&db);
+}
+
+/* A store may keep the heads apart from the values, so each way of writing is followed by a scan. */
+static void keys_only(void)
+{
+    struct scan_range all = {.limit = 0};
+    struct model model = {.index = 0};
+    uint64_t durable;
+    struct db db;
+
+    db_open(&db);
+    if (db.store->ops->scan_keys == NULL)
+        suite_skip("the plugin has no scan_keys()");
+    for (uint64_t index = 60; index <= 180; index += 60) {
+        db_run(&db, &model, suite.seed, index);
+        expect_range(&db, &model, &all, 0, true);
+        if ((suite.caps & DKV_CAP_DURABLE) == 0)
+            continue;
+        CHECK_STATUS(db_sync(&db, &durable), DKV_OK);
+        expect_range(&db, &model, &all, 0, true);
+        db_reopen(&db);
+        expect_range(&db, &model, &all, 0, true);
+    }
+    model_clear(&model);
+    workload_advance(&model, suite.seed + 1, 60);
+    db_restore(&db, &model);
+    expect_range(&db, &model, &all, 0, true);
     model_clear(&model);
     db_close(&db);
 }
@@ -206,5 +252,7 @@ const struct suite_case scan_cases[] = {
      DKV_CAP_SCAN | DKV_CAP_ORDERED},
     {18, "page by page each key comes once, while all of them are written again", pages,
      DKV_CAP_SCAN | DKV_CAP_ORDERED},
+    {19, "a scan of keys gives the head of each value, also after a restart and a restore",
+     keys_only, DKV_CAP_SCAN},
     {0, NULL, NULL, 0},
 };

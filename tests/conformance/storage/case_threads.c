@@ -10,7 +10,7 @@
 #include "base/rng.h"
 #include "db.h"
 
-enum { READERS = 8, GROUP = 16, VALUE_BYTES = 64, LONG_SECONDS = 60 };
+enum { READERS = 8, GROUP = 16, VALUE_BYTES = DKV_VALUE_HEAD_BYTES, LONG_SECONDS = 60 };
 
 struct stage {
     struct dkv_store *store;
@@ -183,7 +183,10 @@ static void turn_atomic(struct stage *stage, struct dkv_reader *reader, struct e
         struct scan_range range = {.prefix = slice_of("group-")};
         struct group_seen seen = {.count = 0};
 
-        CHECK_STATUS(read_scan(reader, base, &range, take_member, &seen), DKV_OK);
+        if (rng_below(rng, 2) == 0)
+            CHECK_STATUS(read_scan_keys(reader, base, &range, take_member, &seen), DKV_OK);
+        else
+            CHECK_STATUS(read_scan(reader, base, &range, take_member, &seen), DKV_OK);
         CHECK_EQ(seen.count, GROUP);
         CHECK(seen.first >= after);
     }

@@ -3,6 +3,7 @@
 #include <event2/event.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/error.h"
 #include "base/mem.h"
@@ -13,7 +14,7 @@
 enum { CLUSTER_KEY_MAX = 500, CLUSTER_VALUE_MAX = 1 << 20 };
 
 /* "delay(memory)" is an instance "delay" that wraps an instance "memory". */
-static int open_spec(struct db *db, const char *spec, struct dkv_error *err)
+static int open_spec(struct db *db, const char *spec, bool is_anew, struct dkv_error *err)
 {
     char folder[4200];
     const char *environment[] = {folder, NULL};
@@ -22,7 +23,8 @@ static int open_spec(struct db *db, const char *spec, struct dkv_error *err)
     struct storage_config config = {.key_max = CLUSTER_KEY_MAX,
                                     .value_max = CLUSTER_VALUE_MAX,
                                     .cluster = "00000000000000000000000000000000",
-                                    .node = suite.node};
+                                    .node = suite.node,
+                                    .is_anew = is_anew};
     int status;
 
     (void)snprintf(folder, sizeof(folder), "DKV_PLUGIN_PATH=%s", plugin_folder());
@@ -45,7 +47,7 @@ static int open_spec(struct db *db, const char *spec, struct dkv_error *err)
 
 int db_try_open(struct db *db, struct dkv_error *err)
 {
-    return open_spec(db, suite.spec, err);
+    return open_spec(db, suite.spec, false, err);
 }
 
 static void open_reader(struct db *db)
@@ -61,7 +63,7 @@ void db_open_other(struct db *db, const char *spec)
 {
     struct dkv_error err = {0};
 
-    if (open_spec(db, spec, &err) != DKV_OK)
+    if (open_spec(db, spec, false, &err) != DKV_OK)
         suite_fail(__FILE__, __LINE__, "open %s: %s", spec, err.text);
     open_reader(db);
 }
@@ -69,6 +71,15 @@ void db_open_other(struct db *db, const char *spec)
 void db_open(struct db *db)
 {
     db_open_other(db, suite.spec);
+}
+
+void db_open_empty(struct db *db)
+{
+    struct dkv_error err = {0};
+
+    if (open_spec(db, suite.spec, true, &err) != DKV_OK)
+        FAIL("open with DKV_OPEN_ANEW: %s", err.text);
+    open_reader(db);
 }
 
 void db_close(struct db *db)
@@ -88,10 +99,11 @@ void db_reopen(struct db *db)
 
 void db_forget(void)
 {
-    char command[4200];
+    char path[4200];
 
-    (void)snprintf(command, sizeof(command), "rm -rf '%s'/store/*", suite.folder);
-    CHECK_EQ((uint64_t)system(command), 0);
+    (void)snprintf(path, sizeof(path), "%s/store", suite.folder);
+    remove_tree(path);
+    CHECK(mkdir(path, 0700) == 0);
     suite_rename_node();
 }
 
@@ -258,8 +270,9 @@ int read_get(struct dkv_reader *reader, struct event_base *base, struct dkv_slic
     return call.status;
 }
 
-int read_scan(struct dkv_reader *reader, struct event_base *base, const struct scan_range *range,
-              int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
+static int scan_with(int (*scan)(struct dkv_reader *, struct dkv_scan *), struct dkv_reader *reader,
+                     struct event_base *base, const struct scan_range *range,
+                     int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
 {
     struct call call;
 
@@ -267,8 +280,24 @@ int read_scan(struct dkv_reader *reader, struct event_base *base, const struct s
     call.as.scan.prefix = range->prefix;
     call.as.scan.after = range->after;
     call.as.scan.limit = range->limit;
-    call_returned(&call, reader->store, reader->store->ops->scan(reader, &call.as.scan));
+    call_returned(&call, reader->store, scan(reader, &call.as.scan));
     return call_wait(&call, base);
+}
+
+int read_scan(struct dkv_reader *reader, struct event_base *base, const struct scan_range *range,
+              int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
+{
+    return scan_with(reader->store->ops->scan, reader, base, range, visit, ctx);
+}
+
+int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
+                   const struct scan_range *range,
+                   int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
+{
+    const struct dkv_storage_ops *ops = reader->store->ops;
+
+    return scan_with(ops->scan_keys != NULL ? ops->scan_keys : ops->scan, reader, base, range,
+                     visit, ctx);
 }
 
 struct expected {

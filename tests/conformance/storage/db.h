@@ -46,6 +46,8 @@ struct call {
 /* Of suite.conf_path and suite.folder. */
 void db_open(struct db *db);
 int db_try_open(struct db *db, struct dkv_error *err);
+/* With DKV_OPEN_ANEW. */
+void db_open_empty(struct db *db);
 /* Another storage than the one under test, such as "memory". */
 void db_open_other(struct db *db, const char *spec);
 void db_close(struct db *db);
@@ -83,13 +85,17 @@ struct scan_range {
 };
 int read_scan(struct dkv_reader *reader, struct event_base *base, const struct scan_range *range,
               int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
+/* With scan_keys(), or with scan() if the store lacks that, as the daemon does. */
+int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
+                   const struct scan_range *range,
+                   int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
 
 /* value NULL: the key must be absent. */
 void db_expect(struct db *db, const char *key, const char *value);
 void db_expect_pair(struct db *db, struct dkv_slice key, const struct dkv_slice *value);
 /* Every key by get, all by scan and by snapshot as far as the store has them, and the index. */
 void db_expect_model(struct db *db, const struct model *model);
-/* The scan of one range, which emit() ends at the pair number `stop`; 0: never. */
+/* Both scans of one range, which emit() ends at the pair number `stop`; 0: never. */
 void db_expect_range(struct db *db, const struct model *model, const struct scan_range *range,
                      uint64_t stop);
 /* All that a scan gives, sorted. */

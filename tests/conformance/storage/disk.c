@@ -140,10 +140,25 @@ static uint64_t gather(unsigned char *to, const struct iovec *parts, int count)
     return len;
 }
 
+static void path_of(int fd, char path_out[PATH_BYTES])
+{
+    char link[64];
+    ssize_t len;
+
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    len = readlink(link, path_out, PATH_BYTES - 1);
+    path_out[len < 0 ? 0 : len] = '\0';
+}
+
+static void journal_lock(void)
+{
+    while (atomic_flag_test_and_set(&journal->is_locked))
+        (void)sched_yield();
+}
+
 /* Before the write.  A file that is written through to the disk has nothing to lose. */
 static void record(int fd, const struct iovec *parts, int count, off_t at)
 {
-    char link[64];
     struct change *c;
     struct stat st;
     ssize_t len;
@@ -151,8 +166,9 @@ static void record(int fd, const struct iovec *parts, int count, off_t at)
     if (journal == NULL || !journal->is_on || (fcntl(fd, F_GETFL) & O_DSYNC) != 0 ||
         fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
         return;
-    while (atomic_flag_test_and_set(&journal->is_locked))
-        (void)sched_yield();
+    if ((fcntl(fd, F_GETFL) & O_APPEND) != 0)
+        at = st.st_size;
+    journal_lock();
     c = change_at(journal->used);
     *c = (struct change){.device = st.st_dev,
                          .inode = st.st_ino,
@@ -161,9 +177,7 @@ static void record(int fd, const struct iovec *parts, int count, off_t at)
                          .old_size = (uint64_t)st.st_size};
     if (journal->used + sizeof(*c) + 2 * c->len + sizeof(*journal) + 4096 > JOURNAL_BYTES)
         abort();
-    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    len = readlink(link, c->path, PATH_BYTES - 1);
-    c->path[len < 0 ? 0 : len] = '\0';
+    path_of(fd, c->path);
     len = pread(fd, c->bytes, c->len, at);
     c->old_len = len < 0 ? 0 : (uint64_t)len;
     (void)gather(c->bytes + c->old_len, parts, count);
@@ -186,6 +200,38 @@ static void synced(int fd, uint64_t end)
     }
 }
 
+/* A rename syncs nothing, so changes can still be lost under the new name of a file or directory. */
+static void follow_rename(const char *from, const char *to)
+{
+    size_t len = strlen(from);
+
+    for (uint64_t at = 0; at < journal->used; at += change_size(change_at(at))) {
+        char *path = change_at(at)->path, moved[PATH_BYTES];
+
+        if (strncmp(path, from, len) == 0 && (path[len] == '\0' || path[len] == '/') &&
+            snprintf(moved, sizeof(moved), "%s%s", to, path + len) < PATH_BYTES)
+            memcpy(path, moved, sizeof(moved));
+    }
+}
+
+static int rename_recorded(int from_dir, const char *from, int to_dir, const char *to)
+{
+    bool is_recording = journal != NULL && journal->is_on;
+    int fd = is_recording ? openat(from_dir, from, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1, result;
+    char before[PATH_BYTES], after[PATH_BYTES];
+
+    if (fd < 0)
+        return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, 0);
+    journal_lock();
+    path_of(fd, before);
+    result = (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, 0);
+    path_of(fd, after);
+    follow_rename(before, after);
+    atomic_flag_clear(&journal->is_locked);
+    (void)close(fd);
+    return result;
+}
+
 static uint64_t journal_end(void)
 {
     return journal == NULL ? 0 : journal->used;
@@ -193,8 +239,13 @@ static uint64_t journal_end(void)
 
 static void put_back(const struct change *c, bool is_old)
 {
-    int fd = open(c->path, O_WRONLY | O_CLOEXEC);
+    struct stat st;
+    int fd;
 
+    /* Another file may have taken the name. */
+    if (stat(c->path, &st) != 0 || st.st_ino != c->inode)
+        return;
+    fd = open(c->path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return;
     if (is_old) {
@@ -318,5 +369,10 @@ EXPORTED(int, msync, void *at, size_t len, int flags)
 
 EXPORTED(int, rename, const char *from, const char *to)
 {
-    return may_pass() ? (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0) : -1;
+    return may_pass() ? rename_recorded(AT_FDCWD, from, AT_FDCWD, to) : -1;
+}
+
+EXPORTED(int, renameat, int from_dir, const char *from, int to_dir, const char *to)
+{
+    return may_pass() ? rename_recorded(from_dir, from, to_dir, to) : -1;
 }

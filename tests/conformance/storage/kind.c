@@ -2,7 +2,7 @@
  *
  * The numbers are those of a longer list of what a replicated store needs.  Missing here is what one plugin
  * alone can't show, such as replicas that stay equal (tests/integration/backends.sh), and what only the
- * plugin's own tests know how to do, such as damage to its files (tests/conformance/test_lmdb_damage.c). */
+ * plugin's own tests know how to do, such as damage to its pages (tests/conformance/test_lmdb_damage.c). */
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -13,11 +13,12 @@
 
 extern const struct suite_case basic_cases[], scan_cases[], thread_cases[], async_cases[],
     durable_cases[], leak_cases[], snapshot_cases[], restore_cases[], summary_cases[], long_cases[],
-    long_key_cases[];
+    long_key_cases[], damage_cases[];
 
 static const struct suite_case *const groups[] = {
-    basic_cases,    scan_cases,    thread_cases,  async_cases, durable_cases,  leak_cases,
-    snapshot_cases, restore_cases, summary_cases, long_cases,  long_key_cases, NULL,
+    basic_cases,  scan_cases,     thread_cases,   async_cases,   durable_cases,
+    damage_cases, leak_cases,     snapshot_cases, restore_cases, summary_cases,
+    long_cases,   long_key_cases, NULL,
 };
 
 static uint64_t now_us(void)

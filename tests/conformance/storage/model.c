@@ -16,6 +16,13 @@ int slice_compare(struct dkv_slice a, struct dkv_slice b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
+bool slice_is_head_of(struct dkv_slice head, struct dkv_slice value)
+{
+    if (head.len >= DKV_VALUE_HEAD_BYTES && head.len < value.len)
+        value.len = head.len;
+    return slice_compare(head, value) == 0;
+}
+
 struct dkv_slice slice_of(const char *text)
 {
     return (struct dkv_slice){text, strlen(text)};

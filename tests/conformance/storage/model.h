@@ -35,6 +35,8 @@ void model_sort(struct model *m);
 void model_expect_equal(const struct model *got, const struct model *want, const char *what);
 
 int slice_compare(struct dkv_slice a, struct dkv_slice b);
+/* Whether scan_keys() may emit `head` for this value. */
+bool slice_is_head_of(struct dkv_slice head, struct dkv_slice value);
 struct dkv_slice slice_of(const char *text);
 
 /* Batch `index` of a workload; always the same for the same seed. */

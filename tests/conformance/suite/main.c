@@ -1,6 +1,5 @@
 /* dkv-plugin-check PLUGIN [option=value...]: does this plugin keep what include/dkv says? */
 #include <errno.h>
-#include <ftw.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <malloc.h>
@@ -47,19 +46,6 @@ static void usage(FILE *to)
         to);
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    (void)st;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
-static void folder_remove(void)
-{
-    (void)nftw(suite.folder, remove_one, 16, FTW_DEPTH | FTW_PHYS);
-}
-
 /* Of the next case. */
 static void folder_make(void)
 {
@@ -81,7 +67,7 @@ static bool probe(void)
 
     folder_make();
     run_child(kind->probe, CASE_SECONDS, &result);
-    folder_remove();
+    remove_tree(suite.folder);
     memcpy(&probed, result.reason, sizeof(probed));
     suite.caps = probed.caps;
     suite.is_slow = probed.is_slow != 0;
@@ -128,7 +114,7 @@ static bool run_case(const struct suite_case *c, unsigned at)
     disk_count();
     folder_make();
     run_child(run_running, suite.is_long ? LONG_CASE_SECONDS : CASE_SECONDS, &result);
-    folder_remove();
+    remove_tree(suite.folder);
     if (result.outcome == RUN_SKIPPED) {
         printf("ok %u - %u: %s # SKIP %s\n", at, c->number, c->sentence, result.reason);
         return true;
@@ -232,12 +218,13 @@ int main(int argc, char **argv)
     (void)snprintf(conf, sizeof(conf), "%s/dkv.conf", scratch);
     suite.folder = folder;
     suite.conf_path = conf;
+    run_init(scratch);
     disk_init();
     kind = plugins_find(scratch, argv[at], argv + at + 1, argc - at - 1);
     if (kind != NULL) {
         suite_write_conf(NULL);
         failed = run_all();
     }
-    (void)nftw(scratch, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    remove_tree(scratch);
     return failed;
 }

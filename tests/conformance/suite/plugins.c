@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "conf/schema.h"
 #include "plugin/loader.h"
+#include "suite_run.h"
 
 static const char *section;
 static char **given;
@@ -69,21 +70,55 @@ static char *spec_of(const char *name)
     return xstrdup(name);
 }
 
-static uint32_t kind_of(const char *spec)
+/* Loads each plugin of "a(b(c))", and returns the kind of the first, or 0 if that does not load. */
+static uint32_t load_chain(void)
 {
-    char *name = xstrdup(spec);
-    struct plugin *plugin = NULL;
-    struct dkv_error err = {0};
+    char *names = xstrdup(suite.spec), *rest = names, *name;
     uint32_t kind = 0;
 
-    name[strcspn(name, "(")] = '\0';
-    if (plugin_load(plugin_folder(), name, 0, &plugin, &err) == DKV_OK)
-        kind = plugin->descriptor->kind;
-    else
-        fprintf(stderr, "%s\n", err.text);
-    plugin_free(&plugin);
-    free(name);
+    names[strcspn(names, ")")] = '\0';
+    while ((name = strsep(&rest, "(")) != NULL) {
+        struct plugin *plugin = NULL;
+        struct dkv_error err = {0};
+        int status = plugin_load(plugin_folder(), name, 0, &plugin, &err);
+
+        if (name == names && status == DKV_OK)
+            kind = plugin->descriptor->kind;
+        else if (name == names)
+            fprintf(stderr, "%s\n", err.text);
+        plugin_free(&plugin);
+    }
+    free(names);
     return kind;
+}
+
+struct loaded {
+    uint32_t kind, new_threads;
+};
+
+static void try_loading(void)
+{
+    unsigned threads = count_threads();
+    struct loaded loaded = {.kind = load_chain()};
+
+    loaded.new_threads = count_threads() - threads;
+    run_report(&loaded, sizeof(loaded));
+}
+
+/* Loading the libraries here saves each child the time, but a child would lack their threads. */
+static uint32_t find_kind(void)
+{
+    enum { LOAD_SECONDS = 300 };
+    struct run_result result;
+    struct loaded loaded;
+
+    run_child(try_loading, LOAD_SECONDS, &result);
+    if (result.outcome != RUN_OK) {
+        fprintf(stderr, "%s: the process that loaded it has failed\n", suite.spec);
+        return 0;
+    }
+    memcpy(&loaded, result.reason, sizeof(loaded));
+    return loaded.kind != 0 && loaded.new_threads == 0 ? load_chain() : loaded.kind;
 }
 
 const struct suite_kind *plugins_find(const char *scratch, const char *plugin, char **options,
@@ -99,7 +134,7 @@ const struct suite_kind *plugins_find(const char *scratch, const char *plugin, c
     given_count = options_count;
     suite.spec = spec_of(name);
     free(name);
-    number = kind_of(suite.spec);
+    number = find_kind();
     if (number == 0)
         return NULL;
     kind = number == DKV_PLUGIN_TRANSPORT ? &transport_kind

@@ -71,6 +71,9 @@ void suite_rename_node(void);
 uint64_t memory_kb(void);
 /* Returns the size of the files below a directory. */
 uint64_t disk_kb(const char *path);
+void remove_tree(const char *path);
+/* Returns a number that grows by one with each thread of this process. */
+unsigned count_threads(void);
 
 void suite_fail(const char *file, int line, const char *fmt, ...) DKV_PRINTF(3, 4)
     __attribute__((noreturn));

@@ -1,6 +1,8 @@
-/* Runs cases in child processes; between suite.c and main.c only. */
+/* Runs cases in child processes, none of which outlives the checker. */
 #ifndef SUITE_RUN_H
 #define SUITE_RUN_H
+
+#include <sys/types.h>
 
 #include "suite.h"
 
@@ -15,6 +17,13 @@ struct run_result {
 void run_report_skip(const char *reason);
 /* Gives bytes (of a probe) to the parent instead of a reason. */
 void run_report(const void *bytes, size_t len);
+
+/* From now on SIGHUP, SIGINT and SIGTERM make run_child() kill the case, remove the directory
+ * `scratch`, which is borrowed, and end the checker. */
+void run_init(const char *scratch);
+
+/* As fork(), but the child is killed when the calling thread ends. */
+pid_t run_fork(void);
 
 /* Runs fn in a process of its own that has `seconds`. */
 void run_child(void (*fn)(void), unsigned seconds, struct run_result *result_out);
