@@ -3,26 +3,40 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"sync"
+	"syscall"
+	"unsafe"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 const (
 	prefix = "/bench/"
-	// So many keys in a row have different values.
-	distinctValues = 1 << 16
+	// Values repeat only after so many bytes, which is beyond the window of any compressor in use.
+	poolBytes = 64 << 20
+	sizeMax   = 8 << 20
 )
 
-// A dataset has one incompressible value for each key, which is the same in every process.
+// The pool lies outside Go's heap, where it would change the pace of garbage collection.
+var randomPool = sync.OnceValue(func() string {
+	pool, err := syscall.Mmap(-1, 0, poolBytes+sizeMax, syscall.PROT_READ|syscall.PROT_WRITE,
+		syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
+	if err != nil {
+		panic(err)
+	}
+	rand.NewChaCha8([32]byte{}).Read(pool)
+	return unsafe.String(&pool[0], len(pool))
+})
+
+// A dataset has one random value for each key, which is the same in every process. Values do not
+// overlap, so that many of them together do not compress either.
 type dataset struct {
 	pool string
 	size int
 }
 
 func newDataset(size int) dataset {
-	pool := make([]byte, distinctValues+size)
-	rand.NewChaCha8([32]byte{}).Read(pool)
-	return dataset{string(pool), size}
+	return dataset{randomPool(), size}
 }
 
 // keyOf returns a key of 16 bytes. Keys sort as their numbers do.
@@ -31,7 +45,7 @@ func keyOf(number int) string {
 }
 
 func (d dataset) valueOf(number int) string {
-	return d.pool[number%distinctValues:][:d.size]
+	return d.pool[number*d.size%poolBytes:][:d.size]
 }
 
 func (d dataset) check(number int, kv *mvccpb.KeyValue) error {

@@ -90,7 +90,7 @@ func parseOptions() (command, options) {
 	flag.Parse()
 	run := commands[flag.Arg(0)]
 	if run == nil || flag.NArg() != 2 || min(o.keys, o.size, o.inFlight, o.watches, o.leases, o.batch) < 1 ||
-		o.duration <= 0 || o.rate < 0 || o.page < 0 {
+		o.duration <= 0 || o.rate < 0 || o.page < 0 || o.size > sizeMax {
 		flag.Usage()
 		os.Exit(64)
 	}
