@@ -25,12 +25,39 @@ def met:
 
 def verdict: if .met == null then "" elif .met then ": met" else ": MISSED" end;
 
-to_entries | group_by(.value.row) | sort_by(.[0].key) | map(
-  map(.value)
-  | {figure: .[0].row, target: .[0].target, dkv: (ours | median), peer: (theirs | median),
-     peer_name: (map(select(.who != "dkv").peer)[0] // ""),
-     ratio: (group_by(.round) | map(ours[0] as $a | theirs[0] | select($a != null and . > 0) | $a / .) | median),
-     dkv_values: ours, peer_values: theirs}
-  | .met = met
-  | .markdown = "| \([.figure, (.dkv | number), .peer_name, (.peer | number), (.ratio | number),
-                      .target + verdict] | join(" | ")) |")
+def line: "| \(join(" | ")) |";
+
+def summary:
+  {figure: .[0].row, target: .[0].target, dkv: (ours | median), peer: (theirs | median),
+   peer_name: (map(select(.who != "dkv").peer)[0] // ""),
+   ratio: (group_by(.round) | map(ours[0] as $a | theirs[0] | select($a != null and . > 0) | $a / .) | median),
+   dkv_values: ours, peer_values: theirs}
+  | .met = met;
+
+def plain_row:
+  summary
+  | .head = (["figure", "dkv", "compared with", "its figure", "ratio", "target"] | line)
+  | .markdown = ([.figure, (.dkv | number), .peer_name, (.peer | number), (.ratio | number),
+                  .target + verdict] | line);
+
+def wide_line:
+  .head = (["row", "one operation", "dkv, a second", "etcd", "ratio", "server CPU, µs: dkv", "etcd"] | line)
+  | .markdown = ([.figure, .work, (.dkv, .peer | number),
+                  (.ratio | number) + (if .met == false then ": MISSED" else "" end),
+                  (.dkv_cpu_us, .peer_cpu_us | number)] | line);
+
+def wide_row:
+  summary + {work: .[0].work}
+  + (map(.value = .cpu_us) | {dkv_cpu_us: (ours | median), peer_cpu_us: (theirs | median)})
+  + (map(.value = .client_cpu_us) | {dkv_client_cpu_us: (ours | median), peer_client_cpu_us: (theirs | median)})
+  | wide_line;
+
+def geometric_mean($target):
+  map(select(.work and .target != "" and .ratio).ratio | log) | select(length > 1)
+  | {figure: "geometric mean", work: "of \(length) rows", ratio: (add / length | exp), target: $target}
+  | .met = met | wide_line;
+
+(map(.mean_target // empty)[0]) as $mean_target
+| to_entries | group_by(.value.row) | sort_by(.[0].key)
+| map(map(.value) | if .[0].work then wide_row else plain_row end)
+| . + [geometric_mean($mean_target)]

@@ -106,10 +106,7 @@ report() {
     touch "$work/results"
     table=$(jq -s -f "$bench_dir/figures.jq" "$work/results") || exit 1
     [ -z "$json" ] || printf '%s\n' "$table" >"$json"
-    echo '| figure | dkv | compared with | its figure | ratio | target |'
-    echo '|---|---|---|---|---|---|'
-    jq -r '.[].markdown' <<<"$table"
-    echo
+    jq -r 'group_by(.head)[] | .[0].head, (.[0].head | gsub("[^|]+"; "---")), .[].markdown, ""' <<<"$table"
     echo "Medians of $rounds round(s) on $(nproc) CPUs. A ratio is dkv's figure divided by the other, within a round."
     [ "${#footnotes[@]}" = 0 ] || printf '%s\n' "${footnotes[@]}"
     if [ -n "$missing" ]; then

@@ -11,6 +11,8 @@ set -u -o pipefail
 . "$bench_dir/peers_grpc.sh"
 # shellcheck source=tests/bench/peers_native.sh
 . "$bench_dir/peers_native.sh"
+# shellcheck source=tests/bench/peers_wide.sh
+. "$bench_dir/peers_wide.sh"
 
 usage() {
     cat <<'TEXT'
@@ -21,9 +23,10 @@ starts new servers on loopback and on the same disk, and sends all requests to t
 answer or an error leaves the figure unmeasured. docs/benchmarks.md has the results.
 
   --only A,B...     these figures, of those below
+  --rows REGEXP     of wide, only the rows whose names match, such as '^lease/|/get-'
   --rounds N        3; the order of dkv and its peer changes with each
-  --seconds S       of each measurement (2)
-  --warmup S        before each measurement (0.5)
+  --seconds S       of each measurement (2; in wide 0.4)
+  --warmup S        before each measurement (0.5; in wide 0.1)
   --keys N          10000; a fifth of them in the mix, and a tenth for values of 100 kB
   --kills N         for failover (20)
   --disk-seconds S  for disk (60)
@@ -48,6 +51,9 @@ Only when named:
   h2-write5k, h2-write100k              h2load with larger values
   disk                                  bytes written for each byte of 5 kB values
   rest                                  the REST API against etcd's JSON gateway; idle memory
+  wide                                  a table of its own, with the methods and options of etcd's
+                                        API and clients on all nodes; the rows of a group, such as
+                                        lease/, share a cluster
 
 etcd and clientv3 are built from the modules in tests/bench/etcd/go.mod. With an older Go, h2load
 runs against the system's etcd. ETCD, REDIS_SERVER, REDIS_BENCHMARK, DKVD, LOAD and HTTP_BENCH name
@@ -55,11 +61,13 @@ other programs; TEST_TMP another disk than that of /var/tmp.
 TEXT
 }
 
-only=grpc,native rounds='' seconds=2 warmup=0.5 keys=10000 kills='' disk_seconds=60
+only=grpc,native rounds='' seconds='' warmup='' rows='' keys=10000 kills='' disk_seconds=60
 quick='' strict='' json='' yes=''
-take_options 'only= rounds= seconds= warmup= keys= kills= disk-seconds= quick strict json= yes' "$@"
+take_options 'only= rows= rounds= seconds= warmup= keys= kills= disk-seconds= quick strict json= yes' "$@"
 [ -z "$quick" ] || rounds=${rounds:-1} kills=${kills:-10}
 rounds=${rounds:-3} kills=${kills:-20}
+wide_seconds=${seconds:-0.4} wide_warmup=${warmup:-0.1}
+seconds=${seconds:-2} warmup=${warmup:-0.5}
 check_options count keys kills
 check_options seconds warmup
 check_options duration disk-seconds
@@ -91,7 +99,7 @@ build_dkv() {
     export DKV_PLUGIN_PATH=$lib_builddir/tests/plugindir
 }
 
-[[ -x $DKVD && -x $LOAD && -x $HTTP_BENCH ]] || build_dkv
+[[ -x $DKVD && ($only == wide || -x $LOAD && -x $HTTP_BENCH) ]] || build_dkv
 [[ "${figures[*]} " =~ ^((redis|http|fdatasync|failover)\ )*$ ]] || grpc_tools
 make_work
 run_rounds

@@ -7,6 +7,7 @@ store=''       # dkv or etcd
 endpoints=()   # HOST:PORT of each node, from 1
 endpoint=''    # that of the leader
 etcd_peers=()
+certs='' # a folder of make-certs turns TLS on, for clients and between nodes
 
 # Builds the client and the etcd of go.mod. An older Go leaves Debian's etcd, and h2load as the only client.
 grpc_tools() {
@@ -40,18 +41,26 @@ store_new() {
     [ "$store" = etcd ] || cluster_new "$nodes" lmdb '# segment_size has its default' "$@"
     for ((i = 1; i <= nodes; i++)); do
         endpoints[i]=127.0.0.1:$((base + i - 1))
-        etcd_peers[i]=n$i=http://127.0.0.1:$((base + nodes + i - 1))
-        [ "$store" = etcd ] || printf '[etcd]\nlisten = %s\n' "${endpoints[i]}" >>"$work/n$i.conf"
+        etcd_peers[i]=n$i=http${certs:+s}://127.0.0.1:$((base + nodes + i - 1))
+        [ "$store" = etcd ] || dkv_settings "$i" >>"$work/n$i.conf"
     done
     store_start
 }
 
+dkv_settings() {
+    printf '[etcd]\nlisten = %s\n' "${endpoints[$1]}"
+    [ -z "$certs" ] || printf '%s\n' '[transport]' 'plugin = tls' '[transport "tls"]' \
+        "cert = $certs/n$1.pem" "key = $certs/n$1.key" "ca = $certs/ca.pem"
+}
+
 # Both stores sync each write before they answer. Only etcd's quota differs from its defaults.
 etcd_start() {
-    local client=http://${endpoints[$1]} url=${etcd_peers[$1]#*=} IFS=,
+    local client=http${certs:+s}://${endpoints[$1]} url=${etcd_peers[$1]#*=} tls=() IFS=,
+    [ -z "$certs" ] || tls=(--{,peer-}cert-file="$certs/n$1.pem" --{,peer-}key-file="$certs/n$1.key"
+        --peer-trusted-ca-file="$certs/ca.pem" --peer-client-cert-auth)
     "$ETCD" --name "n$1" --data-dir "$work/n$1" --listen-client-urls "$client" \
         --advertise-client-urls "$client" --listen-peer-urls "$url" --initial-advertise-peer-urls "$url" \
-        --initial-cluster "${etcd_peers[*]}" --quota-backend-bytes $((8 << 30)) \
+        --initial-cluster "${etcd_peers[*]}" --quota-backend-bytes $((8 << 30)) "${tls[@]}" \
         >>"$work/n$1.log" 2>&1 </dev/null &
     pids[$1]=$!
 }
@@ -70,7 +79,7 @@ store_has_settled() {
     endpoint=''
     kill -0 "${pids[@]:1:nodes}" 2>/dev/null || return 0
     for ((i = 1; i <= nodes; i++)); do
-        [[ $(get "${endpoints[i]}" /health) == *'"health":"true"'* ]] || return 1
+        [[ $(store_curl "${endpoints[i]}" /health) == *'"health":"true"'* ]] || return 1
     done
     for ((i = 1; i <= nodes; i++)); do
         leads "${endpoints[i]}" || continue
@@ -80,8 +89,13 @@ store_has_settled() {
     return 1
 }
 
+# store_curl HOST:PORT PATH [OPTION...]
+store_curl() {
+    curl -s -m 30 ${certs:+--cacert "$certs/ca.pem"} "${@:3}" "http${certs:+s}://$1$2"
+}
+
 leads() {
-    curl -s -m 30 -d '{}' "http://$1/v3/maintenance/status" |
+    store_curl "$1" /v3/maintenance/status -d '{}' |
         jq -en 'input | .leader != null and .leader == .header.member_id' >/dev/null 2>&1
 }
 

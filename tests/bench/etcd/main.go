@@ -18,6 +18,7 @@ import (
 )
 
 const usage = `usage: client [OPTION...] COMMAND HOST:PORT
+       client wide -help
 
   fill     writes each key once
   put      writes random keys
@@ -133,6 +134,10 @@ func main() {
 	// 100 it would collect garbage hundreds of times a second.
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(2 << 30)
+	if len(os.Args) > 1 && os.Args[1] == "wide" {
+		wideMain(os.Args[2:])
+		return
+	}
 	if err := execute(parseOptions()); err != nil {
 		fmt.Fprintln(os.Stderr, "client:", err)
 		if errors.Is(err, errTooLarge) {
