@@ -20,6 +20,8 @@ libdkvcore_a_SOURCES += \
     core/api/native/leases.c \
     core/api/native/list.c \
     core/api/native/lock.c \
+    core/api/native/locks.c \
+    core/api/native/backups.c \
     core/api/native/long_poll.c \
     core/api/native/members.h core/api/native/members.c \
     core/api/native/metrics.c \

@@ -22,6 +22,7 @@ libdkvcore_a_SOURCES += \
     core/replica/backup/download.c \
     core/replica/backup/folder.c \
     core/replica/backup/folder.h \
+    core/replica/backup/list.c \
     core/replica/backup/founding.c core/replica/backup/survivor.c \
     core/replica/backup/frames.c \
     core/replica/backup/host.h \

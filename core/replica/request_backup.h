@@ -15,7 +15,8 @@ enum backup_step {
     BACKUP_READ,    /* gives the next piece of a backup of what this node has applied */
     BACKUP_WRITE,   /* takes the next piece of a file to restore */
     BACKUP_RESTORE, /* takes the last piece, and ends when this node has the new content */
-    BACKUP_ABORT
+    BACKUP_ABORT,
+    BACKUP_LIST /* gives a page of this node's saved backups, and has no session */
 };
 
 enum backup_tokens {                            /* append-only: on the wire */
@@ -29,6 +30,22 @@ struct backup_counts {
     uint64_t leased_keys; /* Locks are among them. */
 };
 
+enum { BACKUP_NAME_MAX = 240, BACKUP_LIST_MAX = 1000 };
+
+/* A file in backup.dir, as its name describes it. */
+struct backup_entry {
+    char name[BACKUP_NAME_MAX], path[BACKUP_PATH_MAX];
+    uint64_t time_s, revision;
+    uint64_t bytes;          /* UINT64_MAX: the node cannot open it. */
+    bool is_replaced;        /* It has the content from before a restore. */
+    bool has_other_identity; /* or none, as 0.3 wrote it */
+};
+
+struct backup_page {
+    char after[BACKUP_NAME_MAX]; /* empty for the first page */
+    size_t limit;
+};
+
 struct request_backup {
     struct request head;
     enum backup_step step;
@@ -37,9 +54,11 @@ struct request_backup {
      * the end. After BACKUP_WRITE it is empty. */
     struct buf data;
     enum backup_tokens tokens; /* in, for BACKUP_RESTORE */
+    /* In, for BACKUP_LIST. `data` gets each struct backup_entry, the newest first. */
+    struct backup_page page;
 
     /* Out. */
-    bool is_last;               /* BACKUP_READ: the session is over */
+    bool is_last;               /* BACKUP_READ: the session is over; BACKUP_LIST: no page follows */
     struct kv_backup_info info; /* BACKUP_READ: all but size and checksum; BACKUP_RESTORE: all */
     uint64_t revision;          /* BACKUP_RESTORE: that of the restore */
     struct backup_counts restored, replaced;

@@ -14,6 +14,7 @@ libdkvcore_a_SOURCES += \
     core/service/txn_source.h core/service/txn_source.c core/service/txn_receipt.c core/service/txn_results.c \
     core/service/list.c \
     core/service/lock.h core/service/lock.c \
+    core/service/lock_list.h core/service/lock_list.c \
     core/service/lock_lease.h core/service/lock_lease.c \
     core/service/lock_queue.h core/service/lock_queue.c \
     core/service/watch.h core/service/watch_private.h core/service/watch.c \

@@ -25,7 +25,8 @@ static bool is_stopping(const struct service *service)
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
     struct service_backend *backend = op->service->backend;
-    enum needs needs = step == BACKUP_READ ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
+    enum needs needs =
+        step == BACKUP_READ || step == BACKUP_LIST ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
     int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
 
     backup->request.why[0] = '\0';
@@ -67,6 +68,14 @@ void service_backup_next(struct service_op *op, struct service_backup *backup,
     dkv_assert(backup->is_open);
     service__begin(op, done);
     ask(op, backup, BACKUP_READ);
+}
+
+void service_backup_list(struct service_op *op, struct service_backup *backup,
+                         service_done_fn *done)
+{
+    dkv_assert(backup->request.session == 0);
+    service__begin(op, done);
+    ask(op, backup, BACKUP_LIST);
 }
 
 void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,

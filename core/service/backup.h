@@ -1,7 +1,7 @@
 /* Backup and restore of the whole content, piece by piece (replica/request_backup.h).
  *
  * The operations follow the contract of op.h, on the thread of the service. The op was admitted with
- * NEEDS_BACKUP to save or NEEDS_ADMIN_OF_ALL to restore.
+ * NEEDS_BACKUP to save or list, or NEEDS_ADMIN_OF_ALL to restore.
  * It is admitted again for each piece, so a revoked token ends a transfer. */
 #ifndef SERVICE_BACKUP_H
 #define SERVICE_BACKUP_H
@@ -22,6 +22,10 @@ struct service_backup {
 void service_backup_begin(struct service_op *op, struct service_backup *backup,
                           enum service_consistency consistency, service_done_fn *done);
 void service_backup_next(struct service_op *op, struct service_backup *backup,
+                         service_done_fn *done);
+
+/* Puts request.page of this node's saved backups into request.data. It needs no leader. */
+void service_backup_list(struct service_op *op, struct service_backup *backup,
                          service_done_fn *done);
 
 /* Takes the next piece of a file from request.data. The last one, which may be empty, ends when the

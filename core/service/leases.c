@@ -80,6 +80,8 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
                                                              service_is_admin_of_all(op));
     if (lease->is_foreign && !lease->is_public)
         return SERVICE_ENOT_OWNER;
+    buf_reset(&lease->owner);
+    buf_add(&lease->owner, stored.owner.data, stored.owner.len);
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
     lease->remaining_ms =
@@ -379,6 +381,7 @@ void service_lease_list(struct service_op *op, struct service_lease *lease, serv
 
 void service_lease_fini(struct service_lease *lease)
 {
+    buf_fini(&lease->owner);
     service_txn_fini(&lease->txn);
     service_range_fini(&lease->range);
 }

@@ -25,6 +25,7 @@ struct service_lease {
     uint64_t ttl_ms;       /* in for grant; out for the others but revoke */
     uint64_t remaining_ms; /* out for read and list */
     uint64_t revision;     /* out for list: of the last write of its record */
+    struct buf owner;      /* out for read and list; empty if it has none */
     /* Grant and revoke: the front end may set its idempotency key and awaits_apply, and reads its
      * result. */
     struct service_txn txn;
@@ -36,7 +37,7 @@ struct service_lease {
      * the keys are wanted.  List: the caller gets all leases, and needs read on all their keys. */
     bool is_public;
 
-    /* List: begins after `id`, and calls item() with the first four fields set. */
+    /* List: begins after `id`, and calls item() with the first five fields set. */
     void (*item)(struct service_lease *lease);
     uint64_t limit; /* 0: none */
     bool has_more;  /* out: after `id` */

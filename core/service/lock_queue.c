@@ -123,7 +123,7 @@ static void wake_first(const struct lock_queue *queue)
 
 /* --- scans --- */
 
-static void start_scan(struct service_op *op, struct lock_scan *scan, service_done_fn *done)
+void lock_scan_start(struct service_op *op, struct lock_scan *scan, service_done_fn *done)
 {
     struct dkv_slice prefix = kv_lease_key(scan->gate_key, scan->name.gate);
 
@@ -134,9 +134,8 @@ static void start_scan(struct service_op *op, struct lock_scan *scan, service_do
     service_read_range(op, &scan->range, done);
 }
 
-/* The id, or 0 if the record is no ticket of this lock. */
-static uint64_t ticket_in(const struct lock_scan *scan, struct dkv_slice key,
-                          const struct kv_record *record)
+uint64_t lock_scan_ticket_in(const struct lock_scan *scan, struct dkv_slice key,
+                             const struct kv_record *record)
 {
     struct kv_lease lease;
 
@@ -148,7 +147,7 @@ static uint64_t ticket_in(const struct lock_scan *scan, struct dkv_slice key,
 static bool stop_at_ticket(struct service_range *range, struct dkv_slice key,
                            const struct kv_record *record)
 {
-    return ticket_in(container_of(range, struct lock_scan, range), key, record) == 0;
+    return lock_scan_ticket_in(container_of(range, struct lock_scan, range), key, record) == 0;
 }
 
 void lock_queue_find_ticket(struct service_op *op, struct lock_scan *scan, service_done_fn *done)
@@ -157,14 +156,14 @@ void lock_queue_find_ticket(struct service_op *op, struct lock_scan *scan, servi
 
     scan->range.item = stop_at_ticket;
     scan->range.expected = GATE_AND_TICKET;
-    start_scan(op, scan, done);
+    lock_scan_start(op, scan, done);
 }
 
 static bool load_ticket(struct service_range *range, struct dkv_slice key,
                         const struct kv_record *record)
 {
     struct lock_queue *queue = container_of(range, struct lock_queue, scan.range);
-    uint64_t id = ticket_in(&queue->scan, key, record);
+    uint64_t id = lock_scan_ticket_in(&queue->scan, key, record);
 
     if (id != 0)
         (void)add_ticket(queue, (struct ticket){record->create_revision, id});
@@ -195,7 +194,7 @@ static void load(struct lock_queue *queue)
         return;
     queue->state = QUEUE_LOADING;
     buf_reset(&queue->tickets);
-    start_scan(&queue->op, &queue->scan, on_loaded);
+    lock_scan_start(&queue->op, &queue->scan, on_loaded);
 }
 
 /* --- following the history window --- */

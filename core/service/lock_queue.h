@@ -34,6 +34,12 @@ struct lock_scan {
     uint8_t gate_key[KV_LEASE_KEY_BYTES];
 };
 
+/* Gives range.item the leases among which the lock's tickets are, as service_read_range does. */
+void lock_scan_start(struct service_op *op, struct lock_scan *scan, service_done_fn *done);
+/* The id, or 0 if the record is no ticket of this lock. */
+uint64_t lock_scan_ticket_in(const struct lock_scan *scan, struct dkv_slice key,
+                             const struct kv_record *record);
+
 /* For a request that has not joined.  It ends as service_read_range does, and range.has_more then says
  * whether this node's storage has a ticket of the lock. */
 void lock_queue_find_ticket(struct service_op *op, struct lock_scan *scan, service_done_fn *done);

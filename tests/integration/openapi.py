@@ -226,6 +226,7 @@ def test_leases_and_locks(api):
     fence = api.ask(200, "POST", "/lock/%FF?lease=" + lease, b"x").json()["fence"]
     api.ask(409, "POST", "/lock/%FF?ttl=1s&wait=1ms")
     api.ask(409, "POST", "/lock/%FF?ttl=1s&ticket=0123456789abcdef&keep=1")
+    assert api.ask(200, "GET", "/locks?prefix=&limit=1").json()["locks"]
     api.ask(200, "GET", "/leases?limit=1")
     api.ask(200, "GET", "/leases/" + lease)
     api.ask(200, "POST", f"/leases/{lease}/renew")
@@ -297,6 +298,7 @@ def test_backups(api):
     backup = api.ask(200, "GET", "/snapshot").body
     api.ask(400, "PUT", "/snapshot", backup[:-1])
     api.ask(200, "PUT", "/snapshot?tokens=keep", backup)
+    assert any([api.ask(200, "GET", "/backups", node=node).json()["backups"] for node in api.cluster.nodes])
     api.ask(410, "GET", "/kv/?revision=1")
     api.ask(410, "GET", "/watch?prefix=&since=1")
 

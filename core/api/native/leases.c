@@ -41,6 +41,11 @@ static void add_lease(struct lease_state *s, bool with_remaining)
              s->lease.ttl_ms);
     if (with_remaining)
         buf_addf(&s->answer, ",\"remaining_ms\":%" PRIu64, s->lease.remaining_ms);
+    if (with_remaining && s->lease.owner.len > 0) {
+        buf_add_u8(&s->answer, ',');
+        json_bytes_add(&s->answer, "owner",
+                       (struct dkv_slice){s->lease.owner.data, s->lease.owner.len});
+    }
 }
 
 static void send_answer(struct call *call, unsigned status, const char *end)
@@ -156,17 +161,10 @@ static void grant(struct call *call, struct lease_state *s)
 static void list(struct call *call, struct lease_state *s)
 {
     static const char *const parameters[] = {"after", "limit", NULL};
-    bool has_limit;
 
     if (!call_check_query(call, parameters) || !params_take_lease_id(call, "after", &s->lease.id) ||
-        !params_take_number(call, "limit", &s->lease.limit, &has_limit))
+        !params_take_limit(call, PAGE_ITEMS, &s->lease.limit))
         return;
-    if (!has_limit)
-        s->lease.limit = PAGE_ITEMS;
-    if (s->lease.limit < 1 || s->lease.limit > PAGE_ITEMS) {
-        reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
-        return;
-    }
     s->lease.item = add_item;
     buf_add_text(&s->answer, "{\"leases\":[");
     service_lease_list(&call->op, &s->lease, list_done);

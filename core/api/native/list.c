@@ -115,17 +115,6 @@ static bool take_limit(struct call *call, struct list_state *s)
     return !is_bad && s->page.limit >= 1 && s->page.limit <= PAGE_ITEMS;
 }
 
-static bool take_after(struct call *call, struct list_state *s)
-{
-    bool is_bad = false;
-
-    if (call_query(call, "after_b64").data != NULL)
-        is_bad = !params_decode_base64(call, "after_b64", &s->page.after);
-    else
-        (void)call_query_decoded(call, "after", &s->page.after, &is_bad);
-    return !is_bad && s->page.after.len <= KV_KEY_BYTES_MAX;
-}
-
 static bool take_separator(struct call *call, struct list_state *s)
 {
     struct buf *separator = &s->page.separator;
@@ -195,7 +184,6 @@ void route_list(struct call *call, struct dkv_slice rest)
                                              "leases", "time",        NULL};
     struct list_state *s;
     struct dkv_slice keys;
-    bool is_bad = false;
 
     (void)rest;
     if (!may_list(call))
@@ -216,13 +204,8 @@ void route_list(struct call *call, struct dkv_slice rest)
         reply_problem(call, &problem_bad_query, "keys takes 1, keys without values, or 0");
         return;
     }
-    (void)call_query_decoded(call, "prefix", &s->page.prefix, &is_bad);
-    if (is_bad || s->page.prefix.len > KV_KEY_BYTES_MAX || !take_after(call, s)) {
-        reply_problem(call, &problem_bad_query,
-                      "prefix and after take a percent-encoded key, after_b64 a cursor as next_b64 "
-                      "gave it");
+    if (!params_take_bounds(call, &s->page.prefix, &s->page.after))
         return;
-    }
     if (!take_limit(call, s)) {
         reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
         return;

@@ -163,3 +163,40 @@ bool params_take_idempotency_key(struct call *call, struct dkv_slice *key_out)
                   IDEMPOTENCY_KEY_BYTES_MAX);
     return false;
 }
+
+bool params_take_limit(struct call *call, uint64_t max, uint64_t *limit_out)
+{
+    bool is_there;
+
+    if (!params_take_number(call, "limit", limit_out, &is_there))
+        return false;
+    if (!is_there)
+        *limit_out = max;
+    if (*limit_out >= 1 && *limit_out <= max)
+        return true;
+    reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %" PRIu64, max);
+    return false;
+}
+
+static bool decode_key(const struct call *call, const char *name, struct buf *to)
+{
+    bool is_bad = false;
+
+    (void)call_query_decoded(call, name, to, &is_bad);
+    return !is_bad;
+}
+
+bool params_take_bounds(struct call *call, struct buf *prefix_out, struct buf *after_out)
+{
+    bool is_good = call_query(call, "after_b64").data != NULL
+                       ? params_decode_base64(call, "after_b64", after_out)
+                       : decode_key(call, "after", after_out);
+
+    if (is_good && decode_key(call, "prefix", prefix_out) && prefix_out->len <= KV_KEY_BYTES_MAX &&
+        after_out->len <= KV_KEY_BYTES_MAX)
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "prefix and after take a percent-encoded key, after_b64 a cursor as next_b64 "
+                  "gave it");
+    return false;
+}

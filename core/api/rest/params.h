@@ -31,6 +31,11 @@ bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_o
 /* ?lease= or ?ttl=, but not both. */
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out);
 
+/* ?limit= of a page, which is `max` if absent. */
+bool params_take_limit(struct call *call, uint64_t max, uint64_t *limit_out);
+/* ?prefix=, and ?after= or ?after_b64=, of a page of keys. */
+bool params_take_bounds(struct call *call, struct buf *prefix_out, struct buf *after_out);
+
 /* Appends the bytes of a parameter in base64.  False, without an answer, if it has none. */
 bool params_decode_base64(const struct call *call, const char *name, struct buf *to);
 

@@ -60,6 +60,7 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest); /* /key… */
 void route_hraftd_join(struct call *call, struct dkv_slice rest);
 void route_hraftd_status(struct call *call, struct dkv_slice rest);
 
+void route_backups(struct call *call, struct dkv_slice rest);
 void route_archive_flush(struct call *call, struct dkv_slice rest);
 void route_users(struct call *call, struct dkv_slice rest); /* /access/users… */
 void route_roles(struct call *call, struct dkv_slice rest); /* /access/roles… */
@@ -80,6 +81,7 @@ enum { ROUTE_WAIT_MAX_MS = 10 * 60 * 1000 };
 
 void route_watch(struct call *call, struct dkv_slice rest); /* /watch */
 void route_lock(struct call *call, struct dkv_slice rest);  /* /lock/{key} */
+void route_locks(struct call *call, struct dkv_slice rest); /* /locks */
 /* GET /kv/{key}?wait=, once the key is taken and authorized. */
 void route_long_poll(struct call *call, enum service_consistency consistency);
 

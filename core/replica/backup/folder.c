@@ -7,7 +7,7 @@
 
 #define DIGITS "0123456789"
 
-enum { DAY_S = 24 * 60 * 60, TIME_TEXT = sizeof("20270131T235959Z") };
+enum { DAY_S = 24 * 60 * 60, TIME_TEXT = sizeof("20270131T235959Z"), REVISION_DIGITS_MAX = 19 };
 
 /* --- times in names; the C library's calendar is not available to pure code --- */
 
@@ -79,7 +79,8 @@ void folder__name(const struct backup_folder *folder, const struct kv_backup_inf
                    is_replaced_content ? ".replaced" : "");
 }
 
-static bool is_scheduled(const struct backup_folder *folder, const char *name)
+bool folder__parse_name(const struct backup_folder *folder, const char *name,
+                        struct backup_entry *entry_out)
 {
     size_t prefix_len = strlen(folder->prefix);
     const char *at;
@@ -90,12 +91,27 @@ static bool is_scheduled(const struct backup_folder *folder, const char *name)
     if (strspn(at, DIGITS) != 8 || at[8] != 'T' || strspn(at + 9, DIGITS) != 6 ||
         strncmp(at + 15, "Z-", 2) != 0)
         return false;
+    *entry_out = (struct backup_entry){.time_s = parse_time(at), .has_other_identity = true};
+    (void)snprintf(entry_out->name, sizeof(entry_out->name), "%s", name);
     at += TIME_TEXT;
-    if (strncmp(at, folder->owner, BACKUP_OWNER_LEN) != 0 ||
-        strncmp(at + BACKUP_OWNER_LEN, "-r", 2) != 0)
+    if (strcspn(at, "-") == BACKUP_OWNER_LEN && at[BACKUP_OWNER_LEN] == '-') {
+        entry_out->has_other_identity = strncmp(at, folder->owner, BACKUP_OWNER_LEN) != 0;
+        at += BACKUP_OWNER_LEN + 1;
+    }
+    if (*at++ != 'r' || strspn(at, DIGITS) > REVISION_DIGITS_MAX)
         return false;
-    at += BACKUP_OWNER_LEN + 2;
-    return strcmp(at + strspn(at, DIGITS), ".backup") == 0;
+    entry_out->revision = number_at(at, strspn(at, DIGITS));
+    at += strspn(at, DIGITS);
+    entry_out->is_replaced = strcmp(at, ".replaced.backup") == 0;
+    return entry_out->is_replaced || strcmp(at, ".backup") == 0;
+}
+
+static bool is_scheduled(const struct backup_folder *folder, const char *name)
+{
+    struct backup_entry entry;
+
+    return folder__parse_name(folder, name, &entry) && !entry.is_replaced &&
+           !entry.has_other_identity;
 }
 
 struct survey {

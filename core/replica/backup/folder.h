@@ -10,13 +10,13 @@
 #define REPLICA_BACKUP_FOLDER_H
 
 #include "base/fs.h"
-#include "kv/files/backup.h"
+#include "replica/request_backup.h"
 
 #define BACKUP_DEFAULT_DIR "backup"
 #define STAGE_DIR          "restore"
 #define STAGE_TMP          "restore/incoming.tmp"
 
-enum { BACKUP_PREFIX_MAX = 160, BACKUP_OWNER_LEN = 12, BACKUP_NAME_MAX = 240, STAGE_PATH_MAX = 48 };
+enum { BACKUP_PREFIX_MAX = 160, BACKUP_OWNER_LEN = 12, STAGE_PATH_MAX = 48 };
 
 /* This node's part of a backup directory, which other nodes and clusters may share. */
 struct backup_folder {
@@ -31,6 +31,9 @@ struct backup_folder {
 void folder__set_prefix(struct backup_folder *folder, const char *cluster, const char *node);
 void folder__name(const struct backup_folder *folder, const struct kv_backup_info *info,
                   bool is_replaced_content, char name_out[BACKUP_NAME_MAX]);
+/* Sets all but path and size. False unless it names a backup of a node and cluster with these names. */
+bool folder__parse_name(const struct backup_folder *folder, const char *name,
+                        struct backup_entry *entry_out);
 /* Of the scheduled backups; false if there is none. */
 bool folder__find_newest(const struct backup_folder *folder, char name_out[BACKUP_NAME_MAX],
                          uint64_t *time_s_out);

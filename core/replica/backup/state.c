@@ -13,8 +13,9 @@ void backup__open(struct replica *r)
 
     r->backup = b;
     list_init(&b->requests);
+    list_init(&b->lister.requests);
     b->opened_us = r->env->ops->now_us(r->env);
-    b->stage.replica = b->sweeper.replica = b->chunks.replica = r;
+    b->stage.replica = b->sweeper.replica = b->chunks.replica = b->lister.replica = r;
     b->schedule.replica = b->install.replica = b->founding.replica = r;
 }
 
@@ -40,6 +41,7 @@ void backup__cancel(struct replica *r)
         upload__end(r, DKV_EUNCERTAIN, "this node is stopping");
     else if (b->coordinator.phase != RESTORE_NONE)
         upload__end(r, DKV_ECANCELED, "");
+    list_splice(&b->requests, &b->lister.requests);
     while ((node = list_pop(&b->requests)) != NULL)
         backup__answer(container_of(node, struct request_backup, head.link), DKV_ECANCELED, "");
 }
@@ -67,6 +69,7 @@ void backup__close(struct replica *r)
     kv_export_fini(&b->proposal.saver.source.export);
     kv_export_fini(&b->copier.source.export);
     buf_fini(&b->chunks.chunk);
+    buf_fini(&b->lister.entries);
     buf_fini(&b->founding.request.data);
     stage__close(r);
     install__close(r);
@@ -97,6 +100,8 @@ static void take_request(struct replica *r, struct request_backup *request)
         backup__answer(request, DKV_ECANCELED, "");
     } else if (request->step == BACKUP_READ) {
         download__ask(r, request);
+    } else if (request->step == BACKUP_LIST) {
+        lister__ask(r, request);
     } else if (request->step != BACKUP_ABORT) {
         upload__ask(r, request);
     } else {

@@ -85,6 +85,21 @@ struct backup_schedule {
     struct backup_view view;
 };
 
+/* Lists the backup directory for one client after another. */
+struct backup_lister {
+    struct replica *replica;
+    struct list requests; /* The job runs for the first. */
+    size_t count;
+    struct env_job job;
+
+    /* The job's own while it runs. */
+    struct backup_folder folder;
+    struct backup_page page;
+    struct buf entries;
+    bool has_more;
+    struct dkv_error err;
+};
+
 /* The one file that is being received, from a client or from a coordinator. */
 struct backup_stage {
     struct replica *replica;
@@ -231,6 +246,7 @@ struct backup_state {
     bool is_cancelled;
     struct backup_download downloads[DOWNLOADS_MAX];
     struct backup_schedule schedule;
+    struct backup_lister lister;
     struct backup_saver copier;
 
     struct backup_stage stage;
@@ -283,6 +299,9 @@ void saver__path(const struct replica *r, const char *name, char path_out[BACKUP
 
 /* schedule.c */
 void schedule__turn(struct replica *r);
+
+/* list.c */
+void lister__ask(struct replica *r, struct request_backup *request);
 
 /* stage.c */
 /* DKV_OK, or why no file can be received now. */

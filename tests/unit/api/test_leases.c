@@ -252,8 +252,8 @@ static void leases_are_listed_in_pages(void **state)
     qsort(ids, 4, sizeof(ids[0]), compare_ids);
     send_id(c, "GET /leases?limit=1&after=", ids[0], "");
     snprintf(page, sizeof(page),
-             "{'leases':[{'id':'%s','ttl_ms':30000,'remaining_ms':30000}],'next':'%s'}", ids[1],
-             ids[1]);
+             "{'leases':[{'id':'%s','ttl_ms':30000,'remaining_ms':30000,'owner':'t'}],'next':'%s'}",
+             ids[1], ids[1]);
     assert_body(c, page);
     send_id(c, "GET /leases?limit=2&after=", ids[1], "");
     assert_true(answer_has(c, ids[2]) && answer_has(c, ids[3]) && !answer_has(c, "next"));

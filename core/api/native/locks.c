@@ -1,0 +1,106 @@
+/* GET /locks: a page of the locks that are held, with their holders and waiters. */
+#include "api/rest/routes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/rest/json_bytes.h"
+#include "api/rest/params.h"
+#include "api/rest/reply.h"
+#include "base/mem.h"
+#include "service/lock_list.h"
+
+enum { PAGE_JSON_BYTES = 1 << 20 };
+
+struct locks_state {
+    struct service_lock_list list;
+    struct buf answer;
+};
+
+static void locks_state_free(struct call *call)
+{
+    struct locks_state *s = call->state;
+
+    service_lock_list_fini(&s->list);
+    buf_fini(&s->answer);
+    free(s);
+}
+
+static void add_candidate(struct buf *to, const struct lock_candidate *candidate)
+{
+    char lease[PARAMS_LEASE_TEXT_SIZE];
+
+    buf_add_u8(to, '{');
+    if (candidate->key.len > 0) {
+        json_bytes_add(to, "key", (struct dkv_slice){candidate->key.data, candidate->key.len});
+        buf_add_u8(to, ',');
+        json_bytes_add(
+            to, "value",
+            (struct dkv_slice){candidate->value.len > 0 ? (const void *)candidate->value.data : "",
+                               candidate->value.len});
+        buf_addf(to, ",\"value_bytes\":%zu,", candidate->value_bytes);
+    }
+    if (candidate->lease != 0)
+        buf_addf(to, "\"lease\":\"%s\",", params_format_lease(candidate->lease, lease));
+    buf_addf(to, "\"revision\":%" PRIu64 "}", candidate->revision);
+}
+
+static void add_lock(struct service_lock_list *list, const struct lock_report *report)
+{
+    struct buf *to = &container_of(list, struct locks_state, list)->answer;
+
+    json_bytes_separate(to);
+    buf_add_u8(to, '{');
+    json_bytes_add(to, "name", report->name);
+    buf_addf(to, ",\"kind\":\"%s\",\"holder\":", report->kind == LOCK_KIND_ETCD ? "etcd" : "dkv");
+    add_candidate(to, &report->candidates[0]);
+    buf_addf(to, ",\"waiter_count\":%" PRIu64 ",\"waiters\":[", report->total - 1);
+    for (size_t i = 1; i < report->count; i++) {
+        json_bytes_separate(to);
+        add_candidate(to, &report->candidates[i]);
+    }
+    buf_add_text(to, "]}");
+    list->is_full = to->len >= PAGE_JSON_BYTES;
+}
+
+static void on_listed(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    struct locks_state *s = call->state;
+
+    if (!call_succeeded(call, status))
+        return;
+    buf_add_text(&s->answer, s->list.has_more ? "]," : "]");
+    if (s->list.has_more)
+        json_bytes_add(&s->answer, "next", s->list.last);
+    buf_add_text(&s->answer, "}\n");
+    reply_text(call, 200, "application/json", s->answer.data, s->answer.len);
+}
+
+static bool may_show(struct call *call, const struct service_lock_list *list)
+{
+    struct dkv_slice prefix = {list->prefix.data, list->prefix.len};
+
+    return call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_LIST, prefix)) &&
+           call_succeeded(call, service_authorize_prefix(&call->op, ACCESS_READ, prefix));
+}
+
+void route_locks(struct call *call, struct dkv_slice rest)
+{
+    static const char *const parameters[] = {"prefix", "after", "after_b64", "limit", NULL};
+    struct locks_state *s = xcalloc(1, sizeof(*s));
+
+    (void)rest;
+    call->state = s;
+    call->cleanup = locks_state_free;
+    s->list.item = add_lock;
+    buf_add_text(&s->answer, "{\"locks\":[");
+    if (call->request->method != HTTP_GET)
+        reply_method_not_allowed(call, "GET");
+    else if (call_has_condition(call))
+        reply_problem(call, &problem_bad_header, "a list has no ETag, and takes no condition");
+    else if (call_check_query(call, parameters) &&
+             params_take_bounds(call, &s->list.prefix, &s->list.after) &&
+             params_take_limit(call, LOCK_LIST_MAX, &s->list.limit) && may_show(call, &s->list))
+        service_lock_list(&call->op, &s->list, on_listed);
+}
