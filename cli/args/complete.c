@@ -147,7 +147,8 @@ void complete_words(struct buf *to, const char *const *words, size_t count)
     size_t given_count = 0, used;
 
     for (size_t i = 0; i + 1 < count; i++) {
-        int id = args_is_flag(words[i]) ? args_find_flag(NULL, words[i]) : -1;
+        const struct command *command = args_find_command(given, given_count, &used);
+        int id = args_is_flag(words[i]) ? args_find_flag(command, words[i]) : -1;
 
         if (strcmp(words[i], "--") == 0) {
             buf_add_text(to, ":files\n");

@@ -118,7 +118,8 @@ static void add_environment(struct buf *to)
         {"DKVCTL_PASSWORD", "The password of --user, if no file is named."},
         {"XDG_CONFIG_HOME", "Replaces ~/.config."},
         {"NO_COLOR", "If it is not empty, nothing is colored."},
-        {"TMPDIR", "Where import keeps the checked keys. Default: /var/tmp."},
+        {"TMPDIR",
+         "Where import keeps the checked keys, and restore a piped backup. Default: /var/tmp."},
         {"http_proxy, https_proxy, no_proxy", "As for curl. Loopback never goes through a proxy."}};
 
     buf_add_text(to, ".SH ENVIRONMENT\n");

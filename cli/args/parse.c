@@ -12,7 +12,7 @@
 #include "conf/units.h"
 
 struct given {
-    const char *word, *value;
+    const char *word, *value; /* A bare switch has no value. */
 };
 
 struct parser {
@@ -202,7 +202,9 @@ static bool bind_flags(struct parser *parser)
             return fail(args, "get reads one key; use \"dkvctl list --values PREFIX\"");
         if (args->command != NULL && !command_takes(args->command, id))
             return fail(args, "%s does not take %s", args->command->name, origin);
-        if (!set_flag(args, id, given->value, origin))
+        if (given->value == NULL && flags[id].type != TYPE_SWITCH)
+            return fail(args, "write %s %s after the command", origin, flags[id].value);
+        if (!set_flag(args, id, given->value != NULL ? given->value : "1", origin))
             return false;
     }
     return true;
@@ -275,7 +277,7 @@ static bool split(struct parser *parser, const char *const *words, size_t count)
             parser->separator = args->count;
             continue;
         }
-        id = args_find_flag(NULL, words[i]);
+        id = args_find_flag(args_find_command(args->operands, args->count, &used), words[i]);
         given.value = args_attached_value(words[i]);
         if (id < 0 ||
             (flags[id].type == TYPE_SWITCH && words[i][1] != '-' && given.value != NULL)) {
@@ -284,8 +286,8 @@ static bool split(struct parser *parser, const char *const *words, size_t count)
         }
         if (given.value == NULL && flags[id].type != TYPE_SWITCH && i + 1 == count)
             return fail(args, "%s needs a value: %s", words[i], flags[id].value);
-        if (given.value == NULL)
-            given.value = flags[id].type == TYPE_SWITCH ? "1" : words[++i];
+        if (given.value == NULL && flags[id].type != TYPE_SWITCH)
+            given.value = words[++i];
         parser->given[parser->given_count++] = given;
     }
     return true;
@@ -354,6 +356,21 @@ static bool bind_command(struct parser *parser)
     return true;
 }
 
+/* The first -- may instead protect a key that begins with a dash, and a second one then follows. */
+static bool check_optional_command(struct parser *parser, size_t position)
+{
+    struct args *args = parser->args;
+    const char **rest = args->operands + position;
+
+    if (args->count == position || parser->separator == position)
+        return true;
+    if (strcmp(rest[0], "--") != 0)
+        return fail(args, "\"%s\" is one operand too many; write -- between the key and a command",
+                    rest[0]);
+    memmove(rest, rest + 1, (args->count-- - position) * sizeof(*rest));
+    return true;
+}
+
 static bool check_operands(struct parser *parser)
 {
     struct args *args = parser->args;
@@ -362,6 +379,8 @@ static bool check_operands(struct parser *parser)
     for (const char *word = args->command->operands; *word != '\0'; word += strspn(word, " ")) {
         int len = (int)strcspn(word, " ");
 
+        if (strncmp(word, "[--", 3) == 0)
+            return check_optional_command(parser, position);
         if (word[0] == '-' && parser->separator != position)
             return fail(args, "write -- after the name and before the command");
         if (word[0] != '-' && word[0] != '[' && position >= args->count)

@@ -84,6 +84,7 @@ const struct flag flags[FLAG_COUNT] = {
         .fallback = "auto"},
     [FLAG_ENCODING] = {"encoding", TYPE_TEXT, "NAME",
         .help = "The encoding of a file that is not Unicode, such as windows-1252."},
+    [FLAG_ADD_PREFIX] = {"prefix", TYPE_TEXT, "PREFIX", .help = "Put this before each key."},
     [FLAG_DRY_RUN] = {"dry-run", TYPE_SWITCH, .help = "Only check the file; this needs no node."},
     [FLAG_WATCH] = {"watch", TYPE_SWITCH, .help = "Repeat every two seconds.", .letter = 'w'},
     [FLAG_PEER] = {"peer", TYPE_TEXT, "HOST:PORT",
@@ -168,12 +169,15 @@ const struct command commands[] = {
      .example = "dkvctl compact --time 7d"},
 
     {.group = "Watches, transactions and leases",
-     .name = "watch", .operands = "KEY", .run = run_watch,
+     .name = "watch", .operands = "KEY [-- COMMAND...]", .run = run_watch,
      .flags = FLAG(PREFIX) | FLAG(SINCE) | FLAG(EVENTS),
-     .summary = "Print changes as they happen",
+     .summary = "Print changes as they happen, or run a command for each",
      .details = "If the node fails, the watch resumes on the next endpoint, and no change is lost "
                 "or repeated. It fails if no node has the missed changes any more. -o json "
-                "prints one object for each change, and -o raw only the new values.",
+                "prints one object for each change, and -o raw only the new values. COMMAND "
+                "gets the value on standard input, and DKVCTL_WATCH_KEY, DKVCTL_WATCH_KEY_B64, "
+                "DKVCTL_WATCH_TYPE (put or delete) and DKVCTL_WATCH_REVISION. If it fails, the "
+                "watch ends with its exit code.",
      .example = "dkvctl watch --prefix services/"},
     {.name = "txn", .operands = "[FILE]", .run = run_txn,
      .summary = "Run a transaction",
@@ -188,6 +192,9 @@ const struct command commands[] = {
     {.name = "lease revoke", .operands = "ID", .run = run_lease_revoke,
      .summary = "End a lease, and delete its keys",
      .details = "It asks first if the lease has keys."},
+    {.name = "lease show", .operands = "ID", .run = run_lease_show,
+     .summary = "Show a lease with its owner and keys",
+     .details = "-o raw prints only the keys."},
     {.name = "lease list", .operands = "", .run = run_lease_list,
      .summary = "List leases"},
     {.name = "lock", .operands = "NAME -- COMMAND...", .run = run_lock,
@@ -207,7 +214,7 @@ const struct command commands[] = {
      .details = "The export shows one revision. It has neither leases nor tokens; a snapshot has.",
      .example = "dkvctl export config/ > config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
-     .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN) | FLAG(IGNORE_ROOM),
+     .flags = FLAG(FORMAT) | FLAG(ENCODING) | FLAG(DRY_RUN) | FLAG(IGNORE_ROOM) | FLAG(ADD_PREFIX),
      .summary = "Set the keys of a file",
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
                 "key and value, or the JSON of consul kv export or etcdctl get -w json. The whole "
@@ -252,8 +259,13 @@ const struct command commands[] = {
      .name = "snapshot save", .operands = "FILE", .run = run_snapshot_save, .flags = FLAG(STALE),
      .summary = "Save a backup of the running cluster",
      .details = "An older file of that name is replaced only when the new one is verified and on "
-                "disk.",
+                "disk. With - it writes to standard output, and the exit code says whether the "
+                "backup is complete.",
      .example = "dkvctl snapshot save /var/backups/dkv.snap"},
+    {.name = "snapshot list", .operands = "", .run = run_snapshot_list,
+     .summary = "List the backups that the members have saved",
+     .details = "It shows each member's files in its backup.dir, the newest first, and needs no "
+                "leader."},
     {.name = "snapshot verify", .operands = "FILE", .run = run_snapshot_verify, .is_offline = true,
      .summary = "Check a backup, and describe it",
      .details = "It needs no node."},
@@ -261,7 +273,8 @@ const struct command commands[] = {
      .flags = FLAG(WITH_TOKENS),
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members. It keeps its tokens too, "
-                "unless it never had any. The leader first saves the content that is replaced."},
+                "unless it never had any. The leader first saves the content that is replaced. "
+                "With - it reads standard input, and needs --yes."},
     {.name = "snapshot from-etcd", .operands = "URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
      .flags = FLAG(KEY_MAX) | FLAG(VALUE_MAX),

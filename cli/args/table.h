@@ -44,6 +44,7 @@ enum flag_id {
     FLAG_WAIT,
     FLAG_FORMAT,
     FLAG_ENCODING,
+    FLAG_ADD_PREFIX,
     FLAG_DRY_RUN,
     FLAG_WATCH,
     FLAG_PEER,
@@ -75,7 +76,8 @@ enum flag_type {
     TYPE_SIZE
 };
 
-/* Flags of different commands may have one name, if all or none of them are switches. */
+/* Flags of different commands may have one name.  Before the command, the first of them decides
+ * whether a value follows. */
 struct flag {
     const char *name;
     enum flag_type type;

@@ -5,8 +5,16 @@
 #include <sys/stat.h>
 
 #include "cli/commands/commands.h"
+#include "cli/import/spool.h"
 
 enum { READ_BYTES = 256 * 1024 };
+
+int backup_file_refuse_copy(const char *path)
+{
+    return say_error(exit_of_errno(errno),
+                     "cannot keep a copy of %s in %s: %s; set TMPDIR to another directory",
+                     input_name(path), spool_directory(), strerror(errno));
+}
 
 int backup_file_read(FILE *file, const char *path, const struct backup_pass *pass,
                      struct kv_backup_info *info_out)
@@ -21,11 +29,14 @@ int backup_file_read(FILE *file, const char *path, const struct backup_pass *pas
 
     progress_start(&progress, pass->label, NULL,
                    fstat(fileno(file), &facts) == 0 ? (uint64_t)facts.st_size : 0);
-    while (status == DKV_OK && !feof(file) && !ferror(file)) {
+    while (status == DKV_OK && exit == CTL_OK && !feof(file)) {
         size_t len = fread(buf_reserve(&piece, READ_BYTES), 1, READ_BYTES, file);
 
         if (ferror(file))
             exit = say_error(CTL_FAILED, "cannot read %s: %s", input_name(path), strerror(errno));
+        else if (pass->copy != NULL &&
+                 (fwrite(piece.data, 1, len, pass->copy) != len || fflush(pass->copy) != 0))
+            exit = backup_file_refuse_copy(path);
         status = kv_backup_read(reader, piece.data, len, &error);
         size += len;
         progress_update(&progress, size);

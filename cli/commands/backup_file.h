@@ -11,13 +11,16 @@ struct backup_pass {
     /* Optional.  DKV_ECANCELED ends the pass with CTL_FAILED, and without a message. */
     kv_backup_record_fn *each;
     void *context;
+    FILE *copy; /* Optional: a spool (import/spool.h), which gets all that is read. */
 };
 
-/* Both return the exit code, and have said why they failed.  `path` is only for messages. */
+/* All return the exit code, and have said why they failed.  `path` is only for messages. */
 
 /* Reads and verifies the rest of the file. */
 int backup_file_read(FILE *file, const char *path, const struct backup_pass *pass,
                      struct kv_backup_info *info_out);
+/* For the errno of a spool. */
+int backup_file_refuse_copy(const char *path);
 /* Refuses a pipe. */
 int backup_file_rewind(FILE *file, const char *path);
 

@@ -22,6 +22,7 @@ int run_history(struct ctl *ctl), run_revert(struct ctl *ctl), run_compact(struc
 int run_watch(struct ctl *ctl), run_txn(struct ctl *ctl), run_lock(struct ctl *ctl);
 int run_lease_grant(struct ctl *ctl), run_lease_renew(struct ctl *ctl);
 int run_lease_revoke(struct ctl *ctl), run_lease_list(struct ctl *ctl);
+int run_lease_show(struct ctl *ctl);
 int run_import(struct ctl *ctl);
 int run_status(struct ctl *ctl), run_health(struct ctl *ctl), run_slowlog(struct ctl *ctl);
 int run_members_list(struct ctl *ctl), run_members_add(struct ctl *ctl);
@@ -30,7 +31,7 @@ int run_members_promote(struct ctl *ctl), run_members_demote(struct ctl *ctl);
 int run_leader(struct ctl *ctl), run_leader_transfer(struct ctl *ctl);
 int run_snapshot_save(struct ctl *ctl), run_snapshot_verify(struct ctl *ctl);
 int run_snapshot_restore(struct ctl *ctl), run_snapshot_from_etcd(struct ctl *ctl);
-int run_snapshot_to_etcd(struct ctl *ctl);
+int run_snapshot_to_etcd(struct ctl *ctl), run_snapshot_list(struct ctl *ctl);
 int run_archive_flush(struct ctl *ctl);
 int run_token_create(struct ctl *ctl), run_token_list(struct ctl *ctl);
 int run_token_revoke(struct ctl *ctl);

@@ -29,6 +29,7 @@ struct import {
     struct import_reader reader;
     FILE *spool; /* NULL with --dry-run */
     int spool_error;
+    struct buf key; /* with --prefix */
     struct extreme longest_key, longest_value;
     struct kv_footprint footprint;
     bool has_control_keys;
@@ -61,7 +62,18 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
                       uint64_t line)
 {
     struct import *import = reader->context;
+    const char *prefix = import->ctl->args.text[FLAG_ADD_PREFIX];
 
+    if (prefix != NULL) {
+        buf_reset(&import->key);
+        buf_add_text(&import->key, prefix);
+        buf_add(&import->key, key.data, key.len);
+        key = slice_of_buf(&import->key);
+    }
+    if (key.len > IMPORT_KEY_MAX)
+        return source_fail(&reader->source, line,
+                           "with --prefix the key has %zu bytes; no cluster takes more than %d",
+                           key.len, IMPORT_KEY_MAX);
     if (key.len > import->longest_key.key.len)
         set_extreme(&import->longest_key, key, 0, line);
     if (value.len > import->longest_value.value_len)
@@ -226,10 +238,14 @@ static void show(const struct import *import, double seconds)
 int run_import(struct ctl *ctl)
 {
     uint64_t start_us = clock_now_us();
-    FILE *file = input_open(ctl->args.operands[0]);
+    const char *prefix = ctl->args.text[FLAG_ADD_PREFIX];
     struct import *import;
+    FILE *file;
     int exit;
 
+    if (prefix != NULL && slice_find_control(slice_of_text(prefix)) != NULL)
+        return say_error(CTL_USAGE, "--prefix has a control character");
+    file = input_open(ctl->args.operands[0]);
     if (file == NULL)
         return CTL_FAILED;
     import = xcalloc(1, sizeof(*import));
@@ -247,6 +263,7 @@ int run_import(struct ctl *ctl)
         show(import, (double)(clock_now_us() - start_us) / 1e6);
     if (import->spool != NULL)
         (void)fclose(import->spool);
+    buf_fini(&import->key);
     buf_fini(&import->longest_key.key);
     buf_fini(&import->longest_value.key);
     free(import);

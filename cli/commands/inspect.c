@@ -24,34 +24,7 @@ static int ask_node(struct ctl *ctl, struct call *call, const json_t *node, cons
     return exit;
 }
 
-static void warn_of_failures(const json_t *survey)
-{
-    const json_t *failures = json_object_get(survey, "failures");
-
-    for (size_t i = 0; i < json_array_size(failures); i++) {
-        const json_t *failure = json_array_get(failures, i);
-
-        if (field_find_named(json_object_get(survey, "nodes"), field_text(failure, "name")) == NULL)
-            say_warning("%s is left out: %s", field_text(failure, "endpoint"),
-                        field_text(failure, "error"));
-    }
-}
-
 /* --- slowlog --- */
-
-static void merge_entries(json_t *all, const json_t *entries, const json_t *node)
-{
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        json_t *entry = json_array_get(entries, i);
-        size_t at = json_array_size(all);
-
-        while (at > 0 && strcmp(field_text(json_array_get(all, at - 1), "time"),
-                                field_text(entry, "time")) < 0)
-            at--;
-        json_object_set(entry, "node", json_object_get(node, "name"));
-        json_array_insert(all, at, entry);
-    }
-}
 
 static void add_entry(struct grid *grid, const json_t *entry)
 {
@@ -104,7 +77,7 @@ int run_slowlog(struct ctl *ctl)
         const json_t *node = json_array_get(nodes, i);
 
         if (ask_node(ctl, &call, node, "/slowlog") == CTL_OK) {
-            merge_entries(entries, json_object_get(call.json, "entries"), node);
+            survey_merge_entries(entries, json_object_get(call.json, "entries"), node);
             answers++;
         } else {
             exit =
@@ -112,7 +85,7 @@ int run_slowlog(struct ctl *ctl)
         }
     }
     if (answers > 0) {
-        warn_of_failures(survey);
+        survey_warn_of_failures(survey);
         print_entries(ctl, entries);
     }
     call_fini(&call);
@@ -184,7 +157,7 @@ static int write_bundle(struct bundle *bundle, const json_t *survey, const char 
     add_json(bundle, "status.json", report);
     json_decref(report);
     add_json(bundle, "failures.json", json_object_get(survey, "failures"));
-    warn_of_failures(survey);
+    survey_warn_of_failures(survey);
     for (size_t i = 0; i < json_array_size(nodes); i++)
         add_node(bundle, json_array_get(nodes, i));
     if (bundle->errors.len > 0)

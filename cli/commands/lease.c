@@ -86,6 +86,54 @@ int run_lease_revoke(struct ctl *ctl)
     return exit;
 }
 
+static void show_summary(const json_t *lease)
+{
+    static const char *const titles[] = {"ID", ">TTL", ">REMAINING", "OWNER", ">KEYS", NULL};
+    struct grid grid;
+
+    grid_init(&grid, titles, false);
+    grid_add_text(&grid, field_text(lease, "id"));
+    grid_add_text(&grid, milliseconds(lease, "ttl_ms").text);
+    grid_add_text(&grid, milliseconds(lease, "remaining_ms").text);
+    grid_add_text(&grid, field_exists(lease, "owner") ? field_text(lease, "owner") : "-");
+    grid_add(&grid, "%" PRIu64, keys_of(lease));
+    grid_finish(&grid);
+    if (keys_of(lease) > 0)
+        putchar('\n');
+}
+
+static void show_keys(const json_t *keys)
+{
+    struct buf bytes = {0};
+
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const json_t *key = json_array_get(keys, i);
+
+        if (json_is_string(key))
+            print_line((struct dkv_slice){json_string_value(key), json_string_length(key)});
+        else if (field_bytes(key, "key", &bytes))
+            print_line(slice_of_buf(&bytes));
+    }
+    buf_fini(&bytes);
+}
+
+int run_lease_show(struct ctl *ctl)
+{
+    struct call call = {0};
+    int exit = address_lease(ctl, &call);
+
+    if (exit == CTL_OK)
+        exit = client_do(&ctl->client, &call);
+    if (exit == CTL_OK && ctl->output == OUTPUT_TABLE)
+        show_summary(call.json);
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(call.json);
+    else if (exit == CTL_OK)
+        show_keys(json_object_get(call.json, "keys"));
+    call_fini(&call);
+    return exit;
+}
+
 static void show_page(const struct ctl *ctl, struct grid *grid, const json_t *leases, size_t *count)
 {
     for (size_t i = 0; i < json_array_size(leases); i++, ++*count) {

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "access/timestamp.h"
 #include "base/clock.h"
@@ -9,6 +10,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
 #include "cli/etcd/copy.h"
+#include "cli/import/spool.h"
 #include "kv/files/backup.h"
 
 /* The cluster copies the file to a majority, saves its content and loads the file before it
@@ -142,6 +144,25 @@ static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct ba
 
 typedef int fetch_fn(struct ctl *ctl, struct download *download, struct backup *backup_out);
 
+static int save_to_output(struct ctl *ctl)
+{
+    struct download download = {.file = {.fd = STDOUT_FILENO}};
+    struct backup backup = {0};
+    int exit;
+
+    if (term_is_terminal(stdout))
+        return say_error(CTL_USAGE, "a backup is binary; redirect standard output, or name a file");
+    exit = fetch_from_dkv(ctl, &download, &backup);
+    if (download.file.error != 0)
+        return say_error(exit_of_errno(download.file.error), "cannot write the output: %s",
+                         strerror(download.file.error));
+    if (exit == CTL_OK && ctl->output == OUTPUT_TABLE)
+        say("Wrote and verified %" PRIu64 " key%s at revision %" PRIu64 ", %s.", backup.info.keys,
+            human_plural(backup.info.keys), backup.info.revision,
+            human_size((double)backup.size).text);
+    return exit;
+}
+
 static int save(struct ctl *ctl, const char *path, fetch_fn *fetch)
 {
     uint64_t start_us = clock_now_us();
@@ -163,7 +184,9 @@ static int save(struct ctl *ctl, const char *path, fetch_fn *fetch)
 
 int run_snapshot_save(struct ctl *ctl)
 {
-    return save(ctl, ctl->args.operands[0], fetch_from_dkv);
+    const char *path = ctl->args.operands[0];
+
+    return strcmp(path, "-") == 0 ? save_to_output(ctl) : save(ctl, path, fetch_from_dkv);
 }
 
 int run_snapshot_from_etcd(struct ctl *ctl)
@@ -179,9 +202,9 @@ int run_snapshot_from_etcd(struct ctl *ctl)
 
 /* --- verify --- */
 
-static int verify(FILE *file, const char *path, struct backup *backup_out)
+static int verify(FILE *file, const char *path, FILE *copy, struct backup *backup_out)
 {
-    const struct backup_pass pass = {.label = "Verifying"};
+    const struct backup_pass pass = {.label = "Verifying", .copy = copy};
     int exit = backup_file_read(file, path, &pass, &backup_out->info);
 
     backup_out->size = backup_out->info.bytes;
@@ -197,7 +220,7 @@ int run_snapshot_verify(struct ctl *ctl)
 
     if (file == NULL)
         return CTL_FAILED;
-    exit = verify(file, path, &backup);
+    exit = verify(file, path, NULL, &backup);
     input_close(file);
     if (exit == CTL_OK)
         print_backup(ctl, &backup);
@@ -293,22 +316,35 @@ static int upload(struct ctl *ctl, FILE *file, uint64_t size)
     return exit;
 }
 
+static int restore(struct ctl *ctl, FILE *file, const char *path)
+{
+    /* A backup is verified before it is sent, and a pipe can be read only once. */
+    bool is_pipe = fseek(file, 0, SEEK_SET) != 0;
+    FILE *copy = is_pipe ? spool_open() : NULL;
+    struct backup backup = {0};
+    int exit;
+
+    if (is_pipe && copy == NULL)
+        return backup_file_refuse_copy(path);
+    exit = verify(file, path, copy, &backup);
+    if (exit == CTL_OK)
+        exit = confirm_restore(ctl, &backup);
+    if (exit == CTL_OK)
+        exit = upload(ctl, is_pipe ? copy : file, backup.size);
+    if (copy != NULL)
+        (void)fclose(copy);
+    return exit;
+}
+
 int run_snapshot_restore(struct ctl *ctl)
 {
     const char *path = ctl->args.operands[0];
     FILE *file = input_open(path);
-    struct backup backup = {0};
     int exit;
 
     if (file == NULL)
         return CTL_FAILED;
-    exit = backup_file_rewind(file, path);
-    if (exit == CTL_OK)
-        exit = verify(file, path, &backup);
-    if (exit == CTL_OK)
-        exit = confirm_restore(ctl, &backup);
-    if (exit == CTL_OK)
-        exit = upload(ctl, file, backup.size);
+    exit = restore(ctl, file, path);
     input_close(file);
     return exit;
 }

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/hook.h"
 
 enum {
     HEARTBEAT_US = 5000000,
@@ -18,6 +19,7 @@ struct watch {
     uint64_t position; /* all changes up to this revision are printed */
     bool has_position, has_begun, is_interrupted, is_complete;
     uint64_t events;
+    int command_exit;
     size_t refusals; /* nodes in a row that lack the position */
     json_t *problem; /* with which the node has ended the stream */
 };
@@ -50,6 +52,22 @@ static void print_event(struct watch *watch, uint64_t revision, json_t *event)
     grid_finish(&grid);
 }
 
+static void take_event(struct watch *watch, uint64_t revision, json_t *event)
+{
+    const char *const *command = watch->ctl->args.operands + 1;
+
+    watch->events++;
+    if (command[0] == NULL) {
+        print_event(watch, revision, event);
+        return;
+    }
+    watch->command_exit = hook_run(command, revision, event);
+    if (watch->command_exit != CTL_OK)
+        say_error(CTL_FAILED,
+                  "%s has failed with exit code %d; --since %" PRIu64 " repeats this revision",
+                  command[0], watch->command_exit, revision - 1);
+}
+
 static void take_revision(struct watch *watch, const json_t *line)
 {
     const struct args *args = &watch->ctl->args;
@@ -67,11 +85,12 @@ static void take_revision(struct watch *watch, const json_t *line)
     watch->refusals = 0;
     if (watch->has_position && revision <= watch->position)
         return;
-    for (size_t i = 0; i < json_array_size(events); i++, watch->events++)
-        print_event(watch, revision, json_array_get(events, i));
+    for (size_t i = 0; i < json_array_size(events) && watch->command_exit == CTL_OK; i++)
+        take_event(watch, revision, json_array_get(events, i));
     watch->position = revision;
     watch->has_position = true;
-    watch->is_complete = args->has[FLAG_EVENTS] && watch->events >= args->number[FLAG_EVENTS];
+    watch->is_complete = watch->command_exit != CTL_OK ||
+                         (args->has[FLAG_EVENTS] && watch->events >= args->number[FLAG_EVENTS]);
 }
 
 static bool take_line(struct watch *watch)
@@ -182,5 +201,5 @@ int run_watch(struct ctl *ctl)
     buf_fini(&watch.line);
     buf_fini(&watch.bytes);
     json_decref(watch.problem);
-    return exit;
+    return exit != CTL_OK ? exit : watch.command_exit;
 }

@@ -400,7 +400,7 @@ static int check_count(struct load *load)
 static int read_file(struct load *load, FILE *file, const char *path, const char *label,
                      kv_backup_record_fn *each)
 {
-    const struct backup_pass pass = {label, each, load};
+    const struct backup_pass pass = {.label = label, .each = each, .context = load};
     int exit = backup_file_rewind(file, path);
 
     if (exit == CTL_OK)

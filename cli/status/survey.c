@@ -184,3 +184,30 @@ int survey_check(const json_t *survey)
     }
     return exit;
 }
+
+void survey_warn_of_failures(const json_t *survey)
+{
+    const json_t *failures = json_object_get(survey, "failures");
+
+    for (size_t i = 0; i < json_array_size(failures); i++) {
+        const json_t *failure = json_array_get(failures, i);
+
+        if (field_find_named(json_object_get(survey, "nodes"), field_text(failure, "name")) == NULL)
+            say_warning("%s is left out: %s", field_text(failure, "endpoint"),
+                        field_text(failure, "error"));
+    }
+}
+
+void survey_merge_entries(json_t *all, const json_t *entries, const json_t *node)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *entry = json_array_get(entries, i);
+        size_t at = json_array_size(all);
+
+        while (at > 0 && strcmp(field_text(json_array_get(all, at - 1), "time"),
+                                field_text(entry, "time")) < 0)
+            at--;
+        json_object_set(entry, "node", json_object_get(node, "name"));
+        json_array_insert(all, at, entry);
+    }
+}

@@ -16,5 +16,9 @@
 json_t *survey_take(struct client *client);
 /* CTL_OK if a node has answered.  Otherwise it says why none has, and returns the exit code. */
 int survey_check(const json_t *survey);
+/* Names the nodes that have not answered. */
+void survey_warn_of_failures(const json_t *survey);
+/* Gives each entry the field "node", and inserts it into `all` by its "time", the newest first. */
+void survey_merge_entries(json_t *all, const json_t *entries, const json_t *node);
 
 #endif

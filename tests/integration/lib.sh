@@ -19,6 +19,8 @@ lib_find_build() {
 lib_builddir=${DKV_BUILDDIR:-$(lib_find_build)}
 DKVD=${DKVD:-$lib_builddir/dkvd}
 DKVCTL=${DKVCTL:-$lib_builddir/dkvctl}
+# The developer's own file may name a real cluster.
+export DKVCTL_CONFIG=/dev/null
 LOAD=${LOAD:-$lib_builddir/tests/bench/load/load}
 # make alone leaves each plugin in its folder; make check gathers them in one folder.
 lib_find_plugins() {

@@ -89,6 +89,10 @@ static void mistakes_are_named(void **state)
         {"put a b --if-revision -1", "is negative"},
         {"get a -o yaml", "none of table|json|raw"},
         {"get a --timeout", "needs a value"},
+        {"watch a ls", "write --"},
+        {"watch -- a ls", "write --"},
+        {"import a --prefix", "needs a value"},
+        {"--prefix import a", "after the command"},
         {"lock a ls", "write --"},
         {"lock a --", "COMMAND is missing"},
     };

@@ -1,0 +1,170 @@
+#include "cli/commands/hook.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "cli/exit.h"
+#include "cli/fields.h"
+#include "cli/term/term.h"
+
+#define PREFIX "DKVCTL_WATCH_"
+
+enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNALED = 128 };
+
+/* setenv would keep every value for as long as the watch runs. */
+struct environment {
+    struct buf texts;    /* the new variables, each with its zero byte */
+    struct buf pointers; /* for exec */
+};
+
+static void describe_change(struct buf *to, uint64_t revision, const json_t *event)
+{
+    struct buf key = {0};
+
+    field_bytes(event, "key", &key);
+    buf_addf(to, PREFIX "REVISION=%" PRIu64 "%c", revision, 0);
+    buf_addf(to, PREFIX "TYPE=%s%c", field_text(event, "type"), 0);
+    /* A key that is cut at a zero byte would be another key. */
+    if (strlen(text_of_buf(&key)) == key.len)
+        buf_addf(to, PREFIX "KEY=%s%c", text_of_buf(&key), 0);
+    buf_add_text(to, PREFIX "KEY_B64=");
+    text_add_base64(to, key.data, key.len);
+    buf_add_u8(to, 0);
+    buf_fini(&key);
+}
+
+static void add_pointer(struct environment *environment, const char *text)
+{
+    buf_add(&environment->pointers, (const void *)&text, sizeof(text));
+}
+
+static void link_environment(struct environment *environment)
+{
+    const char *texts = (const char *)environment->texts.data;
+
+    for (size_t i = 0; environ[i] != NULL; i++) {
+        if (strncmp(environ[i], PREFIX, strlen(PREFIX)) != 0)
+            add_pointer(environment, environ[i]);
+    }
+    for (size_t at = 0; at < environment->texts.len; at += strlen(texts + at) + 1)
+        add_pointer(environment, texts + at);
+    add_pointer(environment, NULL);
+}
+
+/* Unlike a pipe, a file in memory need not be read.  Returns -1 after it has said why. */
+static int open_value(const json_t *event)
+{
+    int fd = memfd_create("value", MFD_CLOEXEC);
+    struct buf value = {0};
+    ssize_t len = fd < 0 ? -1 : 0;
+
+    field_bytes(event, "value", &value);
+    for (size_t done = 0; len >= 0 && done < value.len; done += (size_t)len)
+        len = pwrite(fd, value.data + done, value.len - done, (off_t)done);
+    if (len < 0)
+        say_error(CTL_FAILED, "cannot pass the value to the command: %s", strerror(errno));
+    if (len < 0 && fd >= 0)
+        close(fd);
+    buf_fini(&value);
+    return len < 0 ? -1 : fd;
+}
+
+/* Returns 0 or an errno. */
+static int spawn(const char *const *argv, const struct environment *environment, int input,
+                 const sigset_t *mask, pid_t *pid_out)
+{
+    /* POSIX declares the arguments without const, but does not change them. */
+    const union {
+        const char *const *given;
+        char *const *taken;
+    } arguments = {argv};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t defaults;
+    int error;
+
+    /* libcurl ignores SIGPIPE during a transfer. */
+    sigemptyset(&defaults);
+    sigaddset(&defaults, SIGPIPE);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigdefault(&attributes, &defaults);
+    posix_spawnattr_setsigmask(&attributes, mask);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
+    posix_spawn_file_actions_init(&actions);
+    error = posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
+    if (error == 0)
+        error = posix_spawnp(pid_out, argv[0], &actions, &attributes, arguments.taken,
+                             (void *)environment->pointers.data);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
+    return error;
+}
+
+/* The signals are blocked, so one that is raised here ends dkvctl only when they are unblocked. */
+static int await_exit(pid_t pid, const sigset_t *signals)
+{
+    /* A resolver thread of libcurl may take the SIGCHLD. */
+    const struct timespec patience = {.tv_sec = 1};
+    int status = 0, received = 0;
+    siginfo_t info;
+
+    while (waitpid(pid, &status, WNOHANG) == 0) {
+        if (sigtimedwait(signals, &info, &patience) < 0 || info.si_signo == SIGCHLD)
+            continue;
+        received = info.si_signo;
+        /* The terminal has sent Ctrl-C to the command too. */
+        if (received != SIGINT || info.si_code != SI_KERNEL)
+            kill(pid, received);
+    }
+    if (received != 0)
+        (void)raise(received);
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNALED + WTERMSIG(status);
+}
+
+static int run(const char *const *argv, const struct environment *environment, int input)
+{
+    sigset_t signals, before;
+    int error, exit;
+    pid_t pid = 0;
+
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    sigaddset(&signals, SIGHUP);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGTERM);
+    /* If dkvctl had inherited an ignored SIGCHLD, the exit code would be lost. */
+    (void)signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    error = spawn(argv, environment, input, &before, &pid);
+    if (error == 0)
+        exit = await_exit(pid, &signals);
+    else
+        exit = say_error(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE,
+                         "cannot run %s: %s", argv[0], strerror(error));
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return exit;
+}
+
+int hook_run(const char *const *argv, uint64_t revision, const json_t *event)
+{
+    struct environment environment = {0};
+    int input = open_value(event), exit;
+
+    if (input < 0)
+        return CTL_FAILED;
+    describe_change(&environment.texts, revision, event);
+    link_environment(&environment);
+    exit = run(argv, &environment, input);
+    close(input);
+    buf_fini(&environment.texts);
+    buf_fini(&environment.pointers);
+    return exit;
+}
