@@ -1,6 +1,7 @@
 #include "node/descriptors.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -30,10 +31,23 @@ static void grow_table(uint64_t places)
     (void)close(fd);
 }
 
-int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
+static int refuse(uint64_t limit, uint64_t needed, uint64_t storage, struct dkv_error *err)
+{
+    char share[64] = "";
+
+    if (storage > 0)
+        (void)snprintf(share, sizeof(share), ", %llu of them for its storage",
+                       (unsigned long long)storage);
+    return dkv_error_set(err, DKV_ENOMEM,
+                         "this process may open %llu files, dkvd needs %llu at least%s; raise the "
+                         "limit (ulimit -n, or LimitNOFILE= in the unit file)",
+                         (unsigned long long)limit, (unsigned long long)needed, share);
+}
+
+int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers, uint64_t storage,
                         uint64_t *connections_out, struct dkv_error *err)
 {
-    uint64_t own = OWN + PER_MEMBER * members + PER_WORKER * workers;
+    uint64_t own = OWN + PER_MEMBER * members + PER_WORKER * workers + storage;
     uint64_t readers = PER_READER * (workers > 0 ? workers : 1), spare;
     struct rlimit limit;
 
@@ -51,11 +65,7 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers,
         return DKV_OK;
     }
     if (limit.rlim_cur < own + CLIENTS_MIN)
-        return dkv_error_set(err, DKV_ENOMEM,
-                             "this process may open %llu files, dkvd needs %llu at least; raise "
-                             "the limit (ulimit -n, or LimitNOFILE= in the unit file)",
-                             (unsigned long long)limit.rlim_cur,
-                             (unsigned long long)(own + CLIENTS_MIN));
+        return refuse(limit.rlim_cur, own + CLIENTS_MIN, storage, err);
     /* Readers hold their files only while they work, so a very low limit does not cover them all. */
     spare = limit.rlim_cur - own;
     spare -= readers < spare / 4 ? readers : spare / 4;

@@ -113,7 +113,7 @@ int node__reserve_descriptors(struct node *n, struct dkv_error *err)
     uint64_t wanted = s->http.max_connections * servers, got;
     uint64_t more = s->peer.listen.host == NULL ? 0 : NODE_MORE_MEMBERS;
     int status = descriptors_reserve(wanted, n->identity.members_count + more, s->threads.workers,
-                                     &got, err);
+                                     plugins_storage_descriptors(n->conf), &got, err);
 
     if (status != DKV_OK)
         return status;

@@ -39,6 +39,21 @@ static int check_storage(struct conf *conf, const char *name, struct dkv_error *
     return status;
 }
 
+uint64_t plugins_storage_descriptors(struct conf *conf)
+{
+    struct dkv_error err = {0};
+    struct storage *storage;
+    uint64_t count;
+
+    /* Loading would report the same mistakes again. */
+    if (conf_failed(conf) ||
+        storage_load(conf, conf_settings(conf)->storage.plugin, &storage, &err) != DKV_OK)
+        return 0;
+    count = storage_descriptors(storage);
+    storage_close(&storage);
+    return count;
+}
+
 static bool is_same(const char *name, const char *other)
 {
     return other != NULL && strcmp(name, other) == 0;

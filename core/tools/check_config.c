@@ -15,6 +15,7 @@
 #include "datadir/datadir.h"
 #include "node/addresses.h"
 #include "node/descriptors.h"
+#include "node/plugins.h"
 #include "admission/identity.h"
 
 static bool has_been_used(const struct settings *s)
@@ -152,7 +153,7 @@ static void check_resources(struct conf *conf)
         check_port(conf, "etcd.listen", &s->etcd.listen.items[i]);
     check_port(conf, "peer.listen", &s->peer.listen);
     if (descriptors_reserve(s->http.max_connections, s->cluster.peers.count, s->threads.workers,
-                            &connections, &err) != DKV_OK)
+                            plugins_storage_descriptors(conf), &connections, &err) != DKV_OK)
         conf_error(conf, conf_origin(conf, "threads.workers"), "%s", err.text);
 }
 
