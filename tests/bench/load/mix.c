@@ -38,6 +38,18 @@ static struct dkv_slice make_value(struct mix *mix)
     return (struct dkv_slice){mix->value.data, size};
 }
 
+static struct dkv_slice make_random_value(struct mix *mix)
+{
+    size_t size = mix->options->value_size;
+
+    for (size_t i = 0; i < size; i += sizeof(uint64_t)) {
+        uint64_t random = rng_next(&mix->keys.rng);
+
+        memcpy(mix->value.data + i, &random, size - i < sizeof(random) ? size - i : sizeof(random));
+    }
+    return (struct dkv_slice){mix->value.data, size};
+}
+
 static enum next next_fill(struct mix *mix, uint64_t now, uint64_t *index_out, uint64_t *intended)
 {
     if (mix->fill_next == mix->keys.count)
@@ -77,7 +89,8 @@ static enum next mix_next(void *context, struct connection *c, uint64_t now, uin
     if (o->dialect != DIALECT_FIXED)
         keyspace_key(&mix->keys, c->tag, (char *)mix->key.data);
     if (c->is_put)
-        dialect_put(o->dialect, host, key, make_value(mix), &c->out);
+        dialect_put(o->dialect, host, key,
+                    o->random_values ? make_random_value(mix) : make_value(mix), &c->out);
     else
         dialect_get(o->dialect, host, key, o->extra, &c->out);
     return NEXT_REQUEST;

@@ -15,6 +15,7 @@ enum {
     OPT_RATE,
     OPT_WARMUP,
     OPT_PREFILL,
+    OPT_RANDOM_VALUES,
     OPT_LEADER,
     OPT_LONE,
     OPT_FSYNC,
@@ -45,6 +46,7 @@ static const struct option table[] = {{"dialect", required_argument, NULL, 'D'},
                                       {"rate", required_argument, NULL, OPT_RATE},
                                       {"warmup", required_argument, NULL, OPT_WARMUP},
                                       {"prefill", no_argument, NULL, OPT_PREFILL},
+                                      {"random-values", no_argument, NULL, OPT_RANDOM_VALUES},
                                       {"leader", no_argument, NULL, OPT_LEADER},
                                       {"lone", no_argument, NULL, OPT_LONE},
                                       {"fsync", required_argument, NULL, OPT_FSYNC},
@@ -75,6 +77,7 @@ static const char help[] =
     "  --keys N --key-size N --value-size N    100000, 16, 64\n"
     "  --zipf S            popularity of keys by Zipf's law, for example 0.99 (0: uniform)\n"
     "  --prefill           write every key once before\n"
+    "  --random-values     binary values that do not compress (dkv, etcd)\n"
     "  --rate N            requests per second, timed from when each should have started\n"
     "                      (default: closed loop, each connection waits for its answer)\n"
     "  --lone              one connection, one write at a time\n"
@@ -176,6 +179,9 @@ static int take(struct options *o, int which, const char *text)
         return -1;
     case OPT_PREFILL:
         o->prefill = true;
+        return 0;
+    case OPT_RANDOM_VALUES:
+        o->random_values = true;
         return 0;
     case OPT_LEADER:
         o->leader = true;

@@ -16,7 +16,7 @@ struct options {
     enum dialect dialect;
     struct server servers[ENGINE_SERVERS_MAX];
     unsigned servers_count, connections;
-    bool leader, prefill, json, progress, tls;
+    bool leader, prefill, random_values, json, progress, tls;
     double put_share, rate, zipf, duration_s, warmup_s;
     uint64_t keys, seed;
     size_t key_size, value_size;
