@@ -3,6 +3,7 @@ include plugins/storage/trie/Makefile.inc
 include plugins/storage/cache/Makefile.inc
 include plugins/storage/lmdb/Makefile.inc
 include plugins/storage/redis/Makefile.inc
+include plugins/storage/rocksdb/Makefile.inc
 include plugins/transport/tcp/Makefile.inc
 include plugins/transport/tls/Makefile.inc
 include plugins/archive/file/Makefile.inc

@@ -190,7 +190,7 @@ const struct conf_key conf_schema[] = {
      .help = "Start without TLS between machines: nobody but the nodes can reach peer.listen."},
 
     {KEY("storage", "plugin", NAME), .flags = LIVE, .fallback = "lmdb", FIELD(storage.plugin),
-     .help = "Storage plugin: memory, trie, lmdb, redis, or cache around one of these."},
+     .help = "Storage plugin: memory, trie, lmdb, rocksdb, redis, or cache around one of these."},
 
     {KEY("transport", "plugin", NAME), .fallback = "tcp", FIELD(transport.plugin),
      .help = "Transport plugin, for clients and nodes alike: tcp, or tls."},

@@ -154,6 +154,9 @@ packages_for() {
     trixie) echo ca-certificates ;;
     esac
     case $1 in
+    gcc | lint | asan | tidy | long | nemeses | distcheck | containers | distros) echo librocksdb-dev ;;
+    esac
+    case $1 in
     lint) echo eslint node-typescript tidy node-css-tree && packages_of gofmt=golang-go ;;
     esac
     case $1 in

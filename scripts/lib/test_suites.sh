@@ -6,6 +6,7 @@
 full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench)\.sh'
 # Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
 full_only+='|/(recovery_manual|backends|plugin_outside)\.sh'
+full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.sh'
 
 # The stage main has every test program, the comparison with etcd, and these scripts.
 main_scripts='/(sim|conformance)/.*\.sh|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
@@ -17,7 +18,7 @@ main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_
 # upgrade_0.3.sh repeats upgrade_0.2.sh on another sample. recipes.sh is about the clients' programs.
 not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|storage_bench|suite_bites|backends)\.sh'
 not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
-not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis))\.sh'
+not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis|rocksdb))\.sh'
 
 has_threads='/(integration|conformance)/.*\.sh|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
 has_threads+='|/etcd/(methods|cluster)\.sh'
@@ -27,6 +28,8 @@ not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
 not_for_tsan+='|/(recovery_manual|upgrade_0\..*|volumes)\.sh'
 # On corrupted pages liblmdb follows wild pointers, from which the plugin recovers and ThreadSanitizer does not.
 not_for_tsan+='|/test_lmdb_(damage|flips)'
+# ThreadSanitizer does not see the atomics of a library that was built without it.
+not_for_tsan+='|rocksdb'
 
 # make distcheck runs the tests that read files of the tree, or install.
 in_tarball='/lint/|/fuzz/|/(plugin_outside|demo|cmdline|recovery)\.sh'

@@ -77,14 +77,15 @@ ok "dkv.conf(5) and the sample call the same keys reloadable" "$dir/wrong"
 cmp "$dir/sample" "$DKV_SRCDIR/conf/dkv.conf" >"$dir/wrong" 2>&1
 ok "conf/dkv.conf is what dkvd --print-sample-config prints" "$dir/wrong"
 
-if [ -e "${DKV_PLUGIN_PATH:?}/cache.so" ]; then
-    "$dkvd" --plugin-help cache | sed -n 's/^  \([a-z_]*\) = .*default: \([^)]*\)).*/\1 \2/p' >"$dir/a"
-    awk '/^\.Sh / { is_cache = /THE CACHE/ } !is_cache { next } /^\.It Cm / { key = $3 }
+for plugin in cache rocksdb; do
+    [ -e "${DKV_PLUGIN_PATH:?}/$plugin.so" ] || continue
+    "$dkvd" --plugin-help "$plugin" | sed -n 's/^  \([a-z_]*\) = .*default: \([^)]*\)).*/\1 \2/p' >"$dir/a"
+    awk -v plugin="$plugin" '/^\.Sh / { is_its = tolower($NF) == plugin } !is_its { next } /^\.It Cm / { key = $3 }
          is_default { print key, $2 } { is_default = /^Default:$/ }' "$docs/dkv.conf.5" >"$dir/b"
     [ -s "$dir/a" ] || exit 99
     diff "$dir/a" "$dir/b" >"$dir/wrong"
-    ok "dkv.conf(5) has the options of the cache, with their defaults" "$dir/wrong"
-fi
+    ok "dkv.conf(5) has the options of $plugin, with their defaults" "$dir/wrong"
+done
 
 # What log.level can name, and what stands in the calls.
 grep -rhoE 'log_(debug|info|warn|error|fatal|event)\(([a-zA-Z_]+, )?"[a-z]+"' "$DKV_SRCDIR/core" |

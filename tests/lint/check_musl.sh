@@ -8,7 +8,7 @@ command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not
 headers=$scratch/include
 arch=/usr/include/$(gcc -print-multiarch)
 mkdir -p "$headers/openssl"
-for name in event2 jansson.h jansson_config.h xxhash.h xxh_x86dispatch.h lmdb.h zstd.h zstd_errors.h expat.h expat_external.h expat_config.h hiredis curl nghttp2 protobuf-c zlib.h zconf.h linux asm asm-generic; do
+for name in event2 jansson.h jansson_config.h xxhash.h xxh_x86dispatch.h lmdb.h zstd.h zstd_errors.h expat.h expat_external.h expat_config.h hiredis rocksdb curl nghttp2 protobuf-c zlib.h zconf.h linux asm asm-generic; do
     for dir in /usr/include "$arch"; do
         [ ! -e "$dir/$name" ] || ln -sfn "$dir/$name" "$headers/$name"
     done
@@ -25,6 +25,7 @@ sed -E '/sys\/cdefs\.h/d; s/__(BEGIN_DECLS|END_DECLS|THROW)//' /usr/include/cryp
         -exec grep -L '<cmocka.h>' {} +
     echo tests/integration/newer_snapshot.c tests/integration/impostor.c
 } | if [ -e "$headers/hiredis" ]; then cat; else grep -v redis; fi |
+    if [ -e "$headers/rocksdb" ]; then cat; else grep -v rocksdb; fi |
     if [ -e "$builddir/core/api/etcd/etcd.pb-c.h" ]; then cat; else grep -v api/etcd/; fi |
     xargs musl-gcc -std=c11 -fsyntax-only -Werror=implicit-function-declaration -Werror=int-conversion \
         -Werror=incompatible-pointer-types -include "$builddir/config.h" -DLMDB_FAULTS \

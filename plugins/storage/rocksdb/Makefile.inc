@@ -1,0 +1,36 @@
+nobase_dist_doc_DATA += plugins/storage/rocksdb/README.md
+EXTRA_DIST += tests/bench/rocksdb.sh tests/integration/rocksdb.py \
+    tests/integration/data_rocksdb_1.tar.xz
+
+if PLUGIN_STORAGE_ROCKSDB
+plugins_PROGRAMS += plugins/storage/rocksdb/rocksdb.so
+plugins_storage_rocksdb_rocksdb_so_SOURCES = \
+    plugins/storage/rocksdb/cursor.c plugins/storage/rocksdb/cursor.h \
+    plugins/storage/rocksdb/database.c plugins/storage/rocksdb/database.h \
+    plugins/storage/rocksdb/folder.c plugins/storage/rocksdb/folder.h \
+    plugins/storage/rocksdb/get.c plugins/storage/rocksdb/maintenance.c \
+    plugins/storage/rocksdb/pool.c plugins/storage/rocksdb/pool.h \
+    plugins/storage/rocksdb/reserve.c plugins/storage/rocksdb/reserve.h \
+    plugins/storage/rocksdb/restore.c plugins/storage/rocksdb/rocksdb.c \
+    plugins/storage/rocksdb/scan.c plugins/storage/rocksdb/snapshot.c \
+    plugins/storage/rocksdb/status.c plugins/storage/rocksdb/status.h \
+    plugins/storage/rocksdb/store.c plugins/storage/rocksdb/store.h \
+    plugins/storage/rocksdb/write.c
+plugins_storage_rocksdb_rocksdb_so_CFLAGS = $(PLUGIN_CFLAGS) $(ROCKSDB_CFLAGS)
+plugins_storage_rocksdb_rocksdb_so_LDFLAGS = $(PLUGIN_LINK)
+plugins_storage_rocksdb_rocksdb_so_LDADD = $(ROCKSDB_LIBS) $(LIBEVENT_LIBS)
+
+dist_check_SCRIPTS += tests/conformance/storage_rocksdb.sh tests/integration/rocksdb.sh \
+    tests/integration/rocksdb_long.sh
+if PLUGIN_STORAGE_CACHE
+dist_check_SCRIPTS += tests/conformance/storage_cache_rocksdb.sh
+endif
+
+if HAVE_CMOCKA
+check_PROGRAMS += tests/conformance/test_rocksdb
+tests_conformance_test_rocksdb_SOURCES = tests/conformance/test_rocksdb.c \
+    $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
+tests_conformance_test_rocksdb_CFLAGS = $(plugins_storage_rocksdb_rocksdb_so_CFLAGS) $(CMOCKA_CFLAGS)
+tests_conformance_test_rocksdb_LDADD = $(plugins_storage_rocksdb_rocksdb_so_LDADD) $(CMOCKA_LIBS)
+endif
+endif

@@ -1,0 +1,370 @@
+#include "pool.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "status.h"
+
+enum {
+    /* Callers limit their operations, but a job that has timed out is no longer one of them. */
+    ABANDONED_MAX = 4096,
+    DEADLINE_CHECK_US = 500000
+};
+
+struct queue {
+    struct job *first, *last;
+    size_t count;
+};
+
+struct pool {
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    struct queue waiting;
+    bool is_closing;
+    size_t batch_max, size, started;
+    pthread_t threads[];
+};
+
+struct port {
+    pthread_mutex_t lock;
+    pthread_cond_t returned;
+    struct queue finished; /* under the lock */
+    int fd;
+
+    const struct dkv_host *host;
+    struct event *on_staged, *on_finished, *on_deadlines;
+    struct queue staged;    /* They go to their pools together, when the loop runs again. */
+    struct job *newest;     /* of all that are not released */
+    struct dkv_op *expired; /* linked by plugin[0] */
+    size_t submitted, abandoned;
+    /* A done() may close the port, which the callback that called it then frees. */
+    bool is_in_callback, is_closed;
+};
+
+static void queue_push(struct queue *queue, struct job *job)
+{
+    job->next = NULL;
+    if (queue->first == NULL)
+        queue->first = job;
+    else
+        queue->last->next = job;
+    queue->last = job;
+    queue->count++;
+}
+
+static struct job *queue_pop(struct queue *queue)
+{
+    struct job *job = queue->first;
+
+    queue->first = job->next;
+    queue->count--;
+    return job;
+}
+
+/* --- pools --- */
+
+/* Gives jobs of one port, or none if the pool closes. */
+static struct queue take_batch(struct pool *pool)
+{
+    struct queue batch = {0}, *waiting = &pool->waiting;
+    size_t share;
+    bool has_more;
+
+    pthread_mutex_lock(&pool->lock);
+    while (waiting->first == NULL && !pool->is_closing)
+        pthread_cond_wait(&pool->wake, &pool->lock);
+    share = waiting->count / pool->size + 1;
+    while (waiting->first != NULL && batch.count < share && batch.count < pool->batch_max &&
+           (batch.first == NULL || batch.first->port == waiting->first->port))
+        queue_push(&batch, queue_pop(waiting));
+    has_more = waiting->first != NULL;
+    pthread_mutex_unlock(&pool->lock);
+    if (has_more)
+        pthread_cond_signal(&pool->wake);
+    return batch;
+}
+
+/* The port may be freed as soon as its lock is released. */
+static void return_batch(struct queue *batch)
+{
+    struct port *port = batch->first->port;
+
+    pthread_mutex_lock(&port->lock);
+    if (port->finished.first == NULL)
+        (void)eventfd_write(port->fd, 1);
+    while (batch->first != NULL)
+        queue_push(&port->finished, queue_pop(batch));
+    pthread_cond_signal(&port->returned);
+    pthread_mutex_unlock(&port->lock);
+}
+
+static void *run_thread(void *pool)
+{
+    for (struct queue batch = take_batch(pool); batch.first != NULL; batch = take_batch(pool)) {
+        for (struct job *job = batch.first; job != NULL; job = job->next)
+            job->status = atomic_load(&job->is_abandoned) ? DKV_ECANCELED : job->kind->work(job);
+        return_batch(&batch);
+    }
+    return NULL;
+}
+
+int pool_open(const char *name, size_t threads, size_t batch_max, struct pool **pool_out,
+              struct dkv_error *err)
+{
+    struct pool *pool = calloc(1, sizeof(*pool) + threads * sizeof(pthread_t));
+
+    if (pool == NULL)
+        return status_set(err, DKV_ENOMEM, "out of memory");
+    pthread_mutex_init(&pool->lock, NULL);
+    pthread_cond_init(&pool->wake, NULL);
+    pool->size = threads;
+    pool->batch_max = batch_max;
+    for (; pool->started < threads; pool->started++) {
+        int code = pthread_create(&pool->threads[pool->started], NULL, run_thread, pool);
+
+        if (code != 0) {
+            pool_close(pool);
+            errno = code;
+            return status_of_errno("start the thread", name, err);
+        }
+        (void)pthread_setname_np(pool->threads[pool->started], name);
+    }
+    *pool_out = pool;
+    return DKV_OK;
+}
+
+void pool_close(struct pool *pool)
+{
+    if (pool == NULL)
+        return;
+    pthread_mutex_lock(&pool->lock);
+    pool->is_closing = true;
+    pthread_cond_broadcast(&pool->wake);
+    pthread_mutex_unlock(&pool->lock);
+    for (size_t i = 0; i < pool->started; i++)
+        pthread_join(pool->threads[i], NULL);
+    pthread_cond_destroy(&pool->wake);
+    pthread_mutex_destroy(&pool->lock);
+    free(pool);
+}
+
+/* --- ports --- */
+
+static int deliver(struct job *job, int status)
+{
+    return status == DKV_OK && job->kind->deliver != NULL ? job->kind->deliver(job) : status;
+}
+
+static int release(struct job *job, int status)
+{
+    job->kind->release(job);
+    return status;
+}
+
+static void stage(struct port *port, struct job *job)
+{
+    if (port->staged.first == NULL)
+        event_active(port->on_staged, 0, 0);
+    queue_push(&port->staged, job);
+}
+
+static void complete(struct port *port, struct job *job, int status)
+{
+    struct dkv_op *op = job->op;
+
+    if (job->older != NULL)
+        job->older->newer = job->newer;
+    if (port->newest == job)
+        port->newest = job->older;
+    else
+        job->newer->older = job->older;
+    job->kind->release(job);
+    if (op != NULL)
+        op->done(op, status);
+    else
+        port->abandoned--;
+}
+
+static void complete_expired(struct port *port)
+{
+    while (port->expired != NULL) {
+        struct dkv_op *op = port->expired;
+
+        port->expired = op->plugin[0];
+        op->done(op, DKV_EUNAVAIL);
+    }
+}
+
+static void leave_callback(struct port *port)
+{
+    port->is_in_callback = false;
+    if (port->is_closed)
+        free(port);
+}
+
+static void watch_deadlines(struct port *port)
+{
+    if (!evtimer_pending(port->on_deadlines, NULL))
+        (void)evtimer_add(port->on_deadlines, &(struct timeval){.tv_usec = DEADLINE_CHECK_US});
+}
+
+static void on_staged(evutil_socket_t fd, short what, void *arg)
+{
+    struct port *port = arg;
+
+    (void)fd;
+    (void)what;
+    port->submitted += port->staged.count;
+    while (port->staged.first != NULL) {
+        struct pool *pool = port->staged.first->pool;
+
+        pthread_mutex_lock(&pool->lock);
+        while (port->staged.first != NULL && port->staged.first->pool == pool)
+            queue_push(&pool->waiting, queue_pop(&port->staged));
+        pthread_mutex_unlock(&pool->lock);
+        pthread_cond_signal(&pool->wake);
+    }
+    watch_deadlines(port);
+}
+
+static void on_finished(evutil_socket_t fd, short what, void *arg)
+{
+    struct port *port = arg;
+    struct queue finished;
+    eventfd_t count;
+
+    (void)what;
+    (void)eventfd_read(fd, &count);
+    pthread_mutex_lock(&port->lock);
+    finished = port->finished;
+    port->finished = (struct queue){0};
+    pthread_mutex_unlock(&port->lock);
+    port->submitted -= finished.count;
+
+    port->is_in_callback = true;
+    while (finished.first != NULL && !port->is_closed) {
+        struct job *job = queue_pop(&finished);
+        int status = job->op != NULL ? deliver(job, job->status) : DKV_ECANCELED;
+
+        if (status == DKV_PENDING)
+            stage(port, job);
+        else
+            complete(port, job, status);
+    }
+    leave_callback(port);
+}
+
+static void on_deadlines(evutil_socket_t fd, short what, void *arg)
+{
+    struct port *port = arg;
+    uint64_t now_ms = port->host->now_ms(port->host->ctx);
+
+    (void)fd;
+    (void)what;
+    for (struct job *job = port->newest; job != NULL; job = job->older) {
+        if (job->op == NULL || job->op->deadline_ms == 0 || job->op->deadline_ms > now_ms)
+            continue;
+        job->op->plugin[0] = port->expired;
+        port->expired = job->op;
+        job->op = NULL;
+        atomic_store(&job->is_abandoned, true);
+        port->abandoned++;
+    }
+    if (port->newest != NULL)
+        watch_deadlines(port);
+    port->is_in_callback = true;
+    complete_expired(port);
+    leave_callback(port);
+}
+
+int port_open(struct event_base *base, const struct dkv_host *host, struct port **port_out,
+              struct dkv_error *err)
+{
+    struct port *port;
+
+    *port_out = NULL;
+    if (base == NULL)
+        return DKV_OK;
+    port = calloc(1, sizeof(*port));
+    if (port == NULL)
+        return status_set(err, DKV_ENOMEM, "out of memory");
+    port->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (port->fd < 0) {
+        free(port);
+        return status_of_errno("create", "an eventfd", err);
+    }
+    pthread_mutex_init(&port->lock, NULL);
+    pthread_cond_init(&port->returned, NULL);
+    port->host = host;
+    port->on_staged = event_new(base, -1, 0, on_staged, port);
+    port->on_finished = event_new(base, port->fd, EV_READ | EV_PERSIST, on_finished, port);
+    port->on_deadlines = evtimer_new(base, on_deadlines, port);
+    if (port->on_staged == NULL || port->on_finished == NULL || port->on_deadlines == NULL ||
+        event_add(port->on_finished, NULL) != 0) {
+        port_close(port);
+        return status_set(err, DKV_ENOMEM, "out of memory");
+    }
+    *port_out = port;
+    return DKV_OK;
+}
+
+static void free_event(struct event *event)
+{
+    if (event != NULL)
+        event_free(event);
+}
+
+void port_close(struct port *port)
+{
+    if (port == NULL)
+        return;
+    port->is_closed = true;
+    for (struct job *job = port->newest; job != NULL; job = job->older)
+        atomic_store(&job->is_abandoned, true);
+    pthread_mutex_lock(&port->lock);
+    while (port->finished.count < port->submitted)
+        pthread_cond_wait(&port->returned, &port->lock);
+    pthread_mutex_unlock(&port->lock);
+    complete_expired(port);
+    while (port->newest != NULL)
+        complete(port, port->newest, DKV_ECANCELED);
+
+    free_event(port->on_staged);
+    free_event(port->on_finished);
+    free_event(port->on_deadlines);
+    (void)close(port->fd);
+    pthread_cond_destroy(&port->returned);
+    pthread_mutex_destroy(&port->lock);
+    if (!port->is_in_callback)
+        free(port);
+}
+
+static int run_here(struct job *job)
+{
+    int status;
+
+    do
+        status = deliver(job, job->kind->work(job));
+    while (status == DKV_PENDING);
+    return release(job, status);
+}
+
+int port_run(struct port *port, struct job *job)
+{
+    if (port == NULL || job->op->done == NULL)
+        return run_here(job);
+    if (port->is_closed)
+        return release(job, DKV_ECANCELED);
+    if (port->abandoned >= ABANDONED_MAX)
+        return release(job, DKV_EUNAVAIL);
+    job->port = port;
+    job->older = port->newest;
+    if (port->newest != NULL)
+        port->newest->newer = job;
+    port->newest = job;
+    stage(port, job);
+    return DKV_PENDING;
+}

@@ -1,0 +1,3 @@
+#!/bin/sh
+# So small that entries are evicted all the time.
+exec "$(dirname "$0")/check_storage.sh" "$@" 'cache(rocksdb)' size=64K

@@ -1,0 +1,3 @@
+#!/bin/sh
+# With so little memory, most reads go to the files and RocksDB flushes by itself.
+exec "$(dirname "$0")/check_storage.sh" "$@" rocksdb cache_size=64K write_buffer=256K open_files=20

@@ -1,0 +1,559 @@
+/* What dkv-plugin-check cannot see of rocksdb: that the loop never waits, and when data is durable.
+ * The program's pread() and write() take the place of the C library's, also for RocksDB. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "storage/rocksdb/store.h"
+
+enum { PATIENCE_S = 120, BATCH_KEYS = 100, KEY_BYTES = 8, SMALL = 100, LARGE = 2000 };
+
+#define WAIT_FOR(condition)                                                                        \
+    for (time_t began = time(NULL); !(condition); run_loop())                                      \
+    assert_true(time(NULL) - began < PATIENCE_S)
+
+extern const struct dkv_plugin dkv_plugin;
+
+static const struct dkv_storage_ops *ops;
+static struct options options;
+static struct event_base *loop;
+static struct dkv_store *store;
+static struct dkv_reader *reader;
+static char folder[256];
+
+static _Atomic uint64_t clock_ms, announced;
+static atomic_bool flushes_hang, reads_hang;
+static atomic_int write_error;
+static _Thread_local unsigned own_reads;
+
+static void hang_while(atomic_bool *flag)
+{
+    while (atomic_load(flag))
+        (void)usleep(1000);
+}
+
+DKV_EXPORT ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
+{
+    own_reads++;
+    hang_while(&reads_hang);
+    return syscall(SYS_pread64, fd, buf, nbytes, offset);
+}
+
+DKV_EXPORT ssize_t write(int fd, const void *buf, size_t n)
+{
+    int error = write_error;
+
+    if (error == 0 || fd <= STDERR_FILENO)
+        return syscall(SYS_write, fd, buf, n);
+    errno = error;
+    return -1;
+}
+
+static void host_log(void *ctx, int level, const char *format, ...)
+{
+    (void)ctx;
+    (void)level;
+    (void)format;
+}
+
+static uint64_t host_now_ms(void *ctx)
+{
+    (void)ctx;
+    return clock_ms;
+}
+
+static void host_before_commit(void *ctx, uint64_t index)
+{
+    (void)ctx;
+    announced = index;
+    hang_while(&flushes_hang);
+}
+
+static void run_loop(void)
+{
+    (void)usleep(1000);
+    (void)event_base_loop(loop, EVLOOP_NONBLOCK);
+}
+
+static int open_store(void)
+{
+    static const struct dkv_host host = {.size = sizeof(host),
+                                         .log = host_log,
+                                         .now_ms = host_now_ms,
+                                         .before_commit = host_before_commit};
+    struct dkv_store_args args = {
+        .size = sizeof(args), .host = &host, .options = &options, .home = loop};
+    struct dkv_error err = {0};
+    int status = ops->open(&args, &store, &err);
+
+    return status == DKV_OK ? ops->reader_open(store, loop, &reader, &err) : status;
+}
+
+static void close_store(void)
+{
+    if (store == NULL)
+        return;
+    ops->reader_close(reader);
+    ops->close(store);
+    store = NULL;
+}
+
+static void reopen(void)
+{
+    close_store();
+    assert_int_equal(open_store(), DKV_OK);
+}
+
+static int set_up(void **state)
+{
+    const char *parent = getenv("TEST_TMP");
+
+    (void)state;
+    (void)snprintf(folder, sizeof(folder), "%s/dkv-rocksdb.XXXXXX", parent ? parent : "/var/tmp");
+    options = (struct options){.path = mkdtemp(folder),
+                               .cache_size = 8 << 20,
+                               .write_buffer = 64 << 10,
+                               .blob_min = 1024,
+                               .flush_interval_ms = UINT64_MAX,
+                               .open_files = 20,
+                               .read_threads = 2};
+    ops = dkv_plugin.ops.storage;
+    loop = event_base_new();
+    announced = 0;
+    return open_store();
+}
+
+static int remove_one(const char *path, const struct stat *file, int type, struct FTW *place)
+{
+    (void)file;
+    (void)type;
+    (void)place;
+    return remove(path);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    flushes_hang = reads_hang = false;
+    write_error = 0;
+    close_store();
+    event_base_free(loop);
+    return nftw(folder, remove_one, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+/* --- calls; a value follows from its key's number, and does not compress --- */
+
+struct call {
+    union {
+        struct dkv_op op;
+        struct dkv_get get;
+        struct dkv_scan scan;
+        struct dkv_apply apply;
+        struct dkv_index index;
+    } as;
+    int status;
+    unsigned next; /* the number of the key that has to be emitted next */
+    char key[KEY_BYTES + 1];
+};
+
+static struct call reading, writing;
+
+static struct dkv_slice make_key(unsigned number, char *to)
+{
+    (void)snprintf(to, KEY_BYTES + 1, "%08x", number);
+    return (struct dkv_slice){to, KEY_BYTES};
+}
+
+static struct dkv_slice make_value(unsigned number, size_t len, char *to)
+{
+    for (size_t i = 0; i < len; i++)
+        to[i] = (char)rand_r(&number);
+    return (struct dkv_slice){to, len};
+}
+
+static const struct dkv_mutation *make_batch(unsigned first, size_t value_len)
+{
+    static struct dkv_mutation batch[BATCH_KEYS];
+    static char keys[BATCH_KEYS][KEY_BYTES + 1], values[BATCH_KEYS][LARGE];
+
+    for (unsigned i = 0; i < BATCH_KEYS; i++)
+        batch[i] = (struct dkv_mutation){.kind = value_len != 0 ? DKV_PUT : DKV_DELETE,
+                                         .key = make_key(first + i, keys[i]),
+                                         .value = make_value(first + i, value_len, values[i])};
+    return batch;
+}
+
+static void on_done(struct dkv_op *op, int status)
+{
+    ((struct call *)op)->status = status;
+}
+
+static int on_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    unsigned number = ((struct call *)read)->next++;
+    char wanted[LARGE];
+
+    assert_int_equal(key.len, KEY_BYTES);
+    assert_memory_equal(key.data, make_key(number, wanted).data, KEY_BYTES);
+    assert_true(value.len == SMALL || value.len == LARGE);
+    assert_memory_equal(value.data, make_value(number, value.len, wanted).data, value.len);
+    return 0;
+}
+
+static int await(const struct call *call)
+{
+    WAIT_FOR(call->status != DKV_PENDING);
+    return call->status;
+}
+
+static uint64_t applied(void)
+{
+    struct dkv_index index = {0};
+
+    assert_int_equal(ops->applied(store, &index), DKV_OK);
+    return index.index;
+}
+
+/* A length of 0 deletes the keys. */
+static struct call *begin_apply(unsigned first, size_t value_len)
+{
+    writing.as.apply = (struct dkv_apply){.op.done = on_done,
+                                          .index = applied() + 1,
+                                          .mutations = make_batch(first, value_len),
+                                          .count = BATCH_KEYS};
+    writing.status = ops->apply(store, &writing.as.apply);
+    return &writing;
+}
+
+static void write_keys(unsigned count, size_t value_len)
+{
+    for (unsigned first = 0; first < count; first += BATCH_KEYS)
+        assert_int_equal(await(begin_apply(first, value_len)), DKV_OK);
+}
+
+static struct call *begin_sync(void)
+{
+    writing.as.index = (struct dkv_index){.op.done = on_done};
+    writing.status = ops->sync(store, &writing.as.index);
+    return &writing;
+}
+
+static struct call *begin_get(unsigned number, uint64_t deadline_ms)
+{
+    reading.as.get = (struct dkv_get){
+        .read = {.op = {.done = on_done, .deadline_ms = deadline_ms}, .emit = on_record},
+        .key = make_key(number, reading.key)};
+    reading.next = number;
+    reading.status = ops->get(reader, &reading.as.get);
+    return &reading;
+}
+
+static struct call *begin_scan(uint64_t limit)
+{
+    reading.as.scan =
+        (struct dkv_scan){.read = {.op.done = on_done, .emit = on_record}, .limit = limit};
+    reading.next = 0;
+    reading.status = ops->scan(reader, &reading.as.scan);
+    return &reading;
+}
+
+static struct database *current(void)
+{
+    return store_of(store)->current;
+}
+
+/* Sorted input gives a level of many files, which does not change any more. */
+static void restore_keys(unsigned count, size_t value_len)
+{
+    struct dkv_restore *restore;
+
+    assert_int_equal(ops->restore_open(store, 1, &restore), DKV_OK);
+    for (unsigned first = 0; first < count; first += BATCH_KEYS) {
+        struct dkv_restore_write part = {.puts = make_batch(first, value_len), .count = BATCH_KEYS};
+
+        assert_int_equal(ops->restore_write(restore, &part), DKV_OK);
+    }
+    assert_int_equal(ops->restore_commit(restore, &(struct dkv_op){0}), DKV_OK);
+}
+
+/* --- tests --- */
+
+static void a_flush_waits_for_the_daemon_and_a_stall_leaves_the_loop_free(void **state)
+{
+    uint64_t empty_bytes = database_file_bytes(current());
+    unsigned first = 0;
+
+    (void)state;
+    flushes_hang = true;
+    while (begin_apply(first, SMALL)->status == DKV_OK) {
+        first += BATCH_KEYS;
+        assert_true(first < 10000);
+    }
+    WAIT_FOR(announced != 0);
+    assert_int_equal(database_file_bytes(current()), empty_bytes);
+    assert_int_equal(await(begin_scan(0)), DKV_OK);
+    assert_int_equal(reading.next, first);
+    assert_int_equal(writing.status, DKV_PENDING);
+
+    flushes_hang = false;
+    assert_int_equal(await(&writing), DKV_OK);
+    assert_int_equal(await(begin_sync()), DKV_OK);
+    assert_int_equal(writing.as.index.index, applied());
+    assert_int_equal(announced, applied());
+}
+
+static bool is_announced_a_second_later(void)
+{
+    clock_ms += 1000;
+    return announced == applied();
+}
+
+static void a_timer_flushes(void **state)
+{
+    (void)state;
+    options.flush_interval_ms = 30000;
+    reopen();
+    write_keys(BATCH_KEYS, SMALL);
+    WAIT_FOR(is_announced_a_second_later());
+}
+
+static void read_cold(unsigned count, size_t value_len)
+{
+    restore_keys(count, value_len);
+    own_reads = 0;
+    for (unsigned number = 0; number < count; number += 97) {
+        assert_int_equal(await(begin_get(number, 0)), DKV_OK);
+        assert_int_equal(reading.next, number + 1);
+    }
+    assert_int_equal(await(begin_scan(0)), DKV_OK);
+    assert_int_equal(reading.next, count);
+    assert_int_equal(own_reads, 0);
+}
+
+static void the_loop_reads_no_file_even_if_there_are_more_than_stay_open(void **state)
+{
+    (void)state;
+    read_cold(12000, SMALL);
+    read_cold(1200, LARGE);
+}
+
+static void a_scan_continues_wherever_the_cache_ends(void **state)
+{
+    (void)state;
+    options.open_files = 512;
+    reopen();
+    restore_keys(3000, SMALL);
+    WAIT_FOR(database_property(current(), "rocksdb.compaction-pending") == 0);
+    for (unsigned limit = 10; limit <= 1500; limit += 10) {
+        assert_int_equal(await(begin_scan(limit)), DKV_OK);
+        assert_int_equal(reading.next, limit);
+    }
+    assert_int_equal(begin_scan(10)->status, DKV_OK);
+    assert_int_equal(begin_get(0, 0)->status, DKV_OK);
+}
+
+static void a_read_times_out_while_the_disk_hangs(void **state)
+{
+    (void)state;
+    restore_keys(BATCH_KEYS, LARGE);
+    reads_hang = true;
+    assert_int_equal(begin_get(7, clock_ms + 1)->status, DKV_PENDING);
+    clock_ms++;
+    assert_int_equal(await(&reading), DKV_EUNAVAIL);
+    reads_hang = false;
+    assert_int_equal(await(begin_get(8, 0)), DKV_OK);
+    assert_int_equal(reading.next, 9);
+}
+
+static bool finds_nothing_in_the_call(void)
+{
+    int status = begin_scan(0)->status;
+
+    assert_int_equal(await(&reading), DKV_OK);
+    assert_int_equal(reading.next, 0);
+    return status == DKV_OK;
+}
+
+static void tombstones_are_skipped_off_the_loop_and_then_compacted(void **state)
+{
+    (void)state;
+    options.write_buffer = 8 << 20;
+    reopen();
+    restore_keys(20000, SMALL);
+    assert_int_equal(await(begin_scan(0)), DKV_OK);
+    write_keys(20000, 0);
+    assert_false(finds_nothing_in_the_call());
+    WAIT_FOR(is_announced_a_second_later());
+    WAIT_FOR(database_file_bytes(current()) < 10000);
+    WAIT_FOR(finds_nothing_in_the_call());
+}
+
+static bool is_compact_after_a_write(uint64_t live_bytes)
+{
+    assert_int_equal(await(begin_apply(10000, SMALL)), DKV_OK);
+    assert_int_equal(await(begin_sync()), DKV_OK);
+    return database_file_bytes(current()) < 2 * live_bytes;
+}
+
+static void blob_files_with_a_few_live_values_are_rewritten(void **state)
+{
+    (void)state;
+    options.write_buffer = 128 << 10;
+    reopen();
+    for (unsigned first = 0; first < BATCH_KEYS; first += 5)
+        assert_int_equal(await(begin_apply(first, LARGE)), DKV_OK);
+    WAIT_FOR(is_compact_after_a_write((uint64_t)2 * BATCH_KEYS * LARGE));
+}
+
+static void fail_a_flush(int error)
+{
+    write_keys(BATCH_KEYS, SMALL);
+    write_error = error;
+    assert_int_equal(await(begin_sync()), DKV_ENOSPC);
+    WAIT_FOR(ops->full(store) != NULL);
+    assert_int_equal(await(begin_apply(0, 0)), DKV_ENOSPC);
+    assert_int_equal(await(begin_get(1, 0)), DKV_OK);
+    write_error = 0;
+}
+
+static void writes_resume_after_a_full_disk_and_sync_still_waits(void **state)
+{
+    (void)state;
+    fail_a_flush(ENOSPC);
+    WAIT_FOR(ops->full(store) == NULL);
+    write_keys(BATCH_KEYS, SMALL);
+    flushes_hang = true;
+    (void)begin_sync();
+    WAIT_FOR(announced == applied());
+    run_loop();
+    assert_int_equal(writing.status, DKV_PENDING);
+    flushes_hang = false;
+    assert_int_equal(await(&writing), DKV_OK);
+    assert_int_equal(writing.as.index.index, applied());
+}
+
+static bool is_lost_a_second_later(void)
+{
+    struct dkv_error why = {0};
+
+    clock_ms += 1000;
+    ops->explain(store, &why);
+    return why.status == DKV_ELOST;
+}
+
+static void it_asks_to_be_reopened_after_an_exceeded_quota(void **state)
+{
+    (void)state;
+    fail_a_flush(EDQUOT);
+    WAIT_FOR(is_lost_a_second_later());
+    assert_int_equal(await(begin_get(1, 0)), DKV_ELOST);
+    reopen();
+    assert_int_equal(applied(), 0);
+    write_keys(BATCH_KEYS, SMALL);
+    assert_int_equal(await(begin_sync()), DKV_OK);
+}
+
+static void a_newer_format_is_refused(void **state)
+{
+    char *text = NULL;
+
+    (void)state;
+    rocksdb_put(current()->db, current()->write_waiting, "", 0, "\2", 1, &text);
+    assert_null(text);
+    close_store();
+    assert_int_equal(open_store(), DKV_ENOTSUP);
+}
+
+static void flip(const char *path, off_t bit)
+{
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    unsigned char byte = 0;
+
+    assert_int_equal(pread(fd, &byte, 1, bit / 8), 1);
+    byte ^= (unsigned char)(1U << bit % 8);
+    assert_int_equal(pwrite(fd, &byte, 1, bit / 8), 1);
+    (void)close(fd);
+}
+
+static bool finds_damage(void)
+{
+    int status = open_store();
+
+    if (status == DKV_OK)
+        status = await(begin_get(BATCH_KEYS / 2, 0));
+    if (status == DKV_OK)
+        status = await(begin_scan(0));
+    close_store();
+    if (status == DKV_OK)
+        assert_int_equal(reading.next, BATCH_KEYS);
+    else
+        assert_int_equal(status, DKV_ECORRUPT);
+    return status != DKV_OK;
+}
+
+/* The end of a file has its indexes and its footer, and the footer has no checksum. So the flips
+ * are densest there. */
+static void flip_through(const char *suffix)
+{
+    off_t step = getenv("TEST_FULL") != NULL ? 3 : 19;
+    char pattern[PATH_MAX];
+    unsigned found = 0;
+    struct stat file;
+    glob_t files;
+
+    (void)snprintf(pattern, sizeof(pattern), "%s/db.*/*%s", folder, suffix);
+    assert_int_equal(glob(pattern, 0, NULL, &files), 0);
+    assert_int_equal(stat(files.gl_pathv[0], &file), 0);
+    for (off_t back = 1; back <= file.st_size * 8; back += back < 512 ? step : back / 3) {
+        flip(files.gl_pathv[0], file.st_size * 8 - back);
+        found += finds_damage();
+        flip(files.gl_pathv[0], file.st_size * 8 - back);
+    }
+    globfree(&files);
+    assert_true(found > 0);
+    assert_false(finds_damage());
+}
+
+static void no_flipped_bit_causes_a_wrong_answer(void **state)
+{
+    (void)state;
+    restore_keys(BATCH_KEYS, LARGE);
+    close_store();
+    flip_through(".sst");
+    flip_through(".blob");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_flush_waits_for_the_daemon_and_a_stall_leaves_the_loop_free),
+        TEST(a_timer_flushes),
+        TEST(the_loop_reads_no_file_even_if_there_are_more_than_stay_open),
+        TEST(a_scan_continues_wherever_the_cache_ends),
+        TEST(a_read_times_out_while_the_disk_hangs),
+        TEST(tombstones_are_skipped_off_the_loop_and_then_compacted),
+        TEST(blob_files_with_a_few_live_values_are_rewritten),
+        TEST(writes_resume_after_a_full_disk_and_sync_still_waits),
+        TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
+        TEST(a_newer_format_is_refused),
+        TEST(no_flipped_bit_causes_a_wrong_answer),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
