@@ -4,4 +4,4 @@ nobase_dist_doc_DATA += contrib/compose/archive.yml contrib/kubernetes/archive.y
     contrib/kubernetes/kustomization.yaml
 EXTRA_DIST += contrib/rpm/dkv.spec \
     debian/changelog debian/control debian/copyright debian/dkv-dev.install debian/dkv.install debian/rules \
-    debian/source/format
+    debian/dkv-rocksdb.install debian/source/format

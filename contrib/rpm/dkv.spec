@@ -1,6 +1,8 @@
 # Build from the tarball of `make dist`: rpmbuild -tb dkv-VERSION.tar.xz
 # The macros of systemd are optional, so that an rpmbuild without them works too.
 %{!?_unitdir: %global _unitdir %{_prefix}/lib/systemd/system}
+# `--without rocksdb` leaves that package out.
+%bcond_without rocksdb
 
 Name:           dkv
 Version:        0.4.0
@@ -15,6 +17,9 @@ BuildRequires:  pkgconfig(libxcrypt)
 BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
 BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb) pkgconfig(libzstd) pkgconfig(expat)
 BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c) pkgconfig(zlib)
+%if %{with rocksdb}
+BuildRequires:  pkgconfig(rocksdb) >= 7.8
+%endif
 Requires:       openssl
 Requires(post): systemd
 
@@ -31,11 +36,22 @@ Requires:       %{name}%{?_isa} = %{version}-%{release}
 %description devel
 The headers of dkv's plugin ABI, and the conformance suite dkv-plugin-check.
 
+%if %{with rocksdb}
+%package rocksdb
+Summary:        RocksDB storage plugin for dkv
+Requires:       %{name}%{?_isa} = %{version}-%{release}
+
+%description rocksdb
+The storage plugin rocksdb, for stores with millions of small keys or with more
+data than memory.
+%endif
+
 %prep
 %setup -q
 
 %build
-%configure --docdir=%{_datadir}/doc/dkv --with-storage-redis --with-systemdsystemunitdir=%{_unitdir}
+%configure --docdir=%{_datadir}/doc/dkv --with-storage-redis --with-systemdsystemunitdir=%{_unitdir} \
+    --with%{!?with_rocksdb:out}-storage-rocksdb
 %make_build
 
 %install
@@ -64,6 +80,9 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{_bindir}/dkvctl
 %{_sbindir}/dkvd
 %{_libdir}/dkv
+%if %{with rocksdb}
+%exclude %{_libdir}/dkv/plugins/rocksdb.so
+%endif
 %{_unitdir}/dkvd.service
 %{_prefix}/lib/sysusers.d/dkv.conf
 %{_prefix}/lib/tmpfiles.d/dkv.conf
@@ -80,6 +99,11 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{_includedir}/dkv
 %{_libdir}/pkgconfig/dkv-plugin.pc
 %{_mandir}/man1/dkv-plugin-check.1*
+
+%if %{with rocksdb}
+%files rocksdb
+%{_libdir}/dkv/plugins/rocksdb.so
+%endif
 
 %changelog
 * Mon Dec 28 2026 dkv maintainers <dkv@example.org> - 0.4.0-1

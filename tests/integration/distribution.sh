@@ -13,6 +13,7 @@ make_work
 version=${tarball##*/dkv-}
 version=${version%.tar.xz}
 is "the Debian packages have the version of the tarball" "$version" "$(dpkg-deb -f "$packages"/dkv_*.deb Version)"
+is "dkv itself does not need RocksDB" '' "$(dpkg-deb -f "$packages"/dkv_*.deb Depends | grep rocksdb)"
 is "lintian has no error and no warning" '' "$(lintian --allow-root --fail-on error,warning "$packages"/*.changes 2>&1)"
 
 # Debian's rpm knows no installed packages. Optimization would show nothing that the other builds do not.
@@ -23,7 +24,7 @@ ok "rpmbuild builds the tarball"
 
 # Distributions place libraries, units and completions differently, so only names are compared.
 names() { grep -v -E '/$|/(copyright|changelog.gz|LICENSE)$|/\.build-id|/lintian/' | sed 's|.*/||; s/\.gz$//' | sort; }
-for pair in dkv:dkv dkv-dev:dkv-devel; do
+for pair in dkv:dkv dkv-dev:dkv-devel dkv-rocksdb:dkv-rocksdb; do
     is "the RPM ${pair#*:} has the files of the Debian package ${pair%:*}" '' "$(diff \
         <(dpkg-deb --fsys-tarfile "$packages/${pair%:*}"_*.deb | tar -t | names) \
         <(rpm -q -p --dbpath "$work/rpmdb" --qf '[%{FILEMODES:perms} %{FILENAMES}\n]' \
