@@ -85,6 +85,9 @@ others() { # others NODE...
     for ((i = 1; i <= nodes; i++)); do [[ " $* " == *" $i "* ]] || echo "$i"; done | tr '\n' ' '
 }
 
+# Faults must meet flushes, compactions and reads of files. Without compression a value can be found in its file.
+rocksdb_section=('[storage "rocksdb"]' 'write_buffer = 64K' 'cache_size = 64K' 'open_files = 20' 'compression = none')
+
 # cluster_up NODES STORAGE...: node N has the Nth of these storages.
 cluster_up() {
     local i
@@ -97,6 +100,7 @@ cluster_up() {
         '[history]' 'max_size = 256KiB' 'disk_size = 256MiB'
     for ((i = 1; i <= nodes; i++)); do
         sed -i "s|^plugin = memory|plugin = ${*:(i - 1) % $# + 1:1}|; s|^data_dir = .*|data_dir = $work/disk$i/data|" "$work/n$i.conf"
+        ! grep -q '^plugin = rocksdb$' "$work/n$i.conf" || printf '%s\n' "${rocksdb_section[@]}" >>"$work/n$i.conf"
     done
     for ((i = 1; i <= nodes; i++)); do
         sed -i "s/${http[i]}/198.18.0.$i:8500/; s/${peer[i]}/198.18.0.$i:8300/" "$work"/n?.conf
@@ -129,4 +133,23 @@ told_more() { # told_more NODE EVENT COUNT
 
 has_ended() {
     ! kill -0 "${pids[$1]}" 2>/dev/null
+}
+
+# While a lease or a receipt lives, each second brings a TICK entry, so the nodes may never be seen at one index.
+# A TICK leaves the digest as it is. So it suffices that each node has applied all that any had, with one digest.
+states_converge() {
+    local i index highest=0
+    for ((i = 1; i <= nodes; i++)); do
+        index=$(wait_for 60 field applied_index "$i") || return 1
+        highest=$((index > highest ? index : highest))
+    done
+    wait_for 60 digests_agree_from "$highest"
+}
+
+digests_agree_from() { # digests_agree_from INDEX
+    local i index digest first=
+    for ((i = 1; i <= nodes; i++)); do
+        read -r index digest < <(state_of "$i") && [ -n "$digest" ] && [ "$index" -ge "$1" ] &&
+            [ "$digest" = "${first:=$digest}" ] || return 1
+    done
 }

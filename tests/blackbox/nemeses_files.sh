@@ -187,15 +187,18 @@ nemesis_unreadable_snapshot() { # a sector of the newest snapshot of such a node
     damage_snapshot spoil_snapshot
 }
 
-nemesis_flipped_storage() { # a bit flips in the file of lmdb
+# find_stored_target NODE: leaves its places in the storage's files in $work/places.
+find_stored_target() {
+    grep -rsaboF --include=data.mdb --include='*.sst' --exclude-dir=damaged "$target" "$work/n$1/store" >"$work/places"
+}
+
+nemesis_flipped_storage() { # a bit flips in the files of lmdb or rocksdb
     local node before file at
-    why="no node has lmdb"
-    node=$(node_with lmdb) || return 2
-    file=$work/n$node/store/lmdb/data.mdb
+    why="no node has lmdb or rocksdb"
+    node=$(node_with 'lmdb|rocksdb') || return 2
     before=$(told "$node" 'storage.damaged ')
-    write_targets && wait_for 60 grep -qaF "$target" "$file" && node_stop "$node" || return 1
-    grep -aboF "$target" "$file" >"$work/places"
-    while IFS=: read -r at _; do "$programs/fault" flip "$file" "$at" || return 1; done <"$work/places"
+    write_targets && wait_for 60 find_stored_target "$node" && node_stop "$node" && find_stored_target "$node" || return 1
+    while IFS=: read -r file at _; do "$programs/fault" flip "$file" "$at" || return 1; done <"$work/places"
     node_start "$node"
     has_repaired "$node" 'storage.damaged ' "$before"
 }
