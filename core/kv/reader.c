@@ -63,6 +63,11 @@ static int judge(const struct kv_reader *reader, int status)
     return verdict == DKV_OK ? status : verdict;
 }
 
+int kv_reader_verdict(const struct kv_reader *reader)
+{
+    return judge(reader, DKV_OK);
+}
+
 static int get_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
 {
     struct kv_get *get = container_of(read, struct kv_get, op.read);
@@ -126,8 +131,10 @@ static int list_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sli
     struct kv_list *list = container_of(read, struct kv_list, op.read);
     struct kv_record record;
     struct dkv_slice user_key = {(const uint8_t *)key.data + 1, key.len - 1};
+    bool is_own = *(const uint8_t *)list->op.prefix.data == KV_SPACE_OWN;
+    size_t len_max = is_own ? KV_READER_KEY_MAX : KV_KEY_BYTES_MAX;
 
-    list->status = kv_record_decode(value, &record);
+    list->status = user_key.len <= len_max ? kv_record_decode(value, &record) : DKV_ECORRUPT;
     if (list->status != DKV_OK)
         return 1;
     return list->item(list, user_key, &record);
@@ -174,7 +181,10 @@ static int list_in(struct kv_reader *reader, struct kv_list *list, uint8_t space
         list->op.after = (struct dkv_slice){NULL, 0};
     list->op.limit = limit;
     list->is_pending = true;
-    status = reader->store->ops->scan(reader->reader, &list->op);
+    if (list->keys_only && reader->store->ops->scan_keys != NULL)
+        status = reader->store->ops->scan_keys(reader->reader, &list->op);
+    else
+        status = reader->store->ops->scan(reader->reader, &list->op);
     if (status == DKV_PENDING)
         return status;
     list->is_pending = false;

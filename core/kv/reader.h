@@ -24,6 +24,8 @@ int kv_reader_open(struct dkv_store *store, struct event_base *base, atomic_int 
                    struct kv_reader **reader_out, struct dkv_error *err);
 /* Pending reads complete with DKV_ECANCELED before it returns. */
 void kv_reader_close(struct kv_reader **reader);
+/* For answers that rest on earlier reads. */
+int kv_reader_verdict(const struct kv_reader *reader);
 
 /* Caller-owned until it has completed.  found() is called at most once, before completion; the
  * record is borrowed until it returns. */
@@ -49,6 +51,7 @@ struct kv_list {
     int (*item)(struct kv_list *list, struct dkv_slice key, const struct kv_record *record);
     void (*done)(struct kv_list *list, int status);
     uint64_t deadline_ms;
+    bool keys_only; /* The values of the records may be cut short. */
     struct dkv_scan op;
     const struct kv_reader *reader;
     int status;

@@ -220,6 +220,33 @@ static bool get_record(struct kv_txn_run *run, struct dkv_slice key, struct kv_r
     return true;
 }
 
+/* Only its record tells whether a key has gone with a revoked lease. */
+static bool can_source_count(const struct kv_txn_run *run, const struct kv_txn_op *op)
+{
+    return run->count != NULL && op->range.kind != KV_RANGE_KEY && !run->has_revoked;
+}
+
+/* The source's count of the whole range, corrected by the writes so far. */
+static int count_range(struct kv_txn_run *run, const struct kv_range *range)
+{
+    const struct kv_effects *effects = run->effects;
+    uint64_t count;
+    int status = run->count(run->source, &run->pass.read, &count);
+
+    if (status != DKV_OK)
+        return status;
+    for (size_t i = kv_effects_position(effects, range->key); i < effects->write_count; i++) {
+        const struct kv_write *write = kv_effects_at(effects, i);
+
+        if (!kv_range_contains(range, write->key))
+            break;
+        count = count + write->exists - write->existed;
+        budget_spend(run->budget, BUDGET_VISIT);
+    }
+    run->op_result.count = count;
+    return DKV_OK;
+}
+
 static int run_get(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
     struct kv_source_read *read = &run->pass.read;
@@ -230,6 +257,8 @@ static int run_get(struct kv_txn_run *run, const struct kv_txn_op *op)
     while (status == DKV_OK) {
         bool only_counts = (op->flags & KV_GET_COUNT_ONLY) || run->op_result.has_more;
 
+        if (only_counts && can_source_count(run, op))
+            return end_pass(run, count_range(run, &op->range));
         read->needs_values = !only_counts && !(op->flags & KV_GET_KEYS_ONLY);
         /* One key beyond a limit tells whether there are more. */
         read->expected = only_counts || op->limit == 0 ? 0 : op->limit - run->op_result.count + 1;

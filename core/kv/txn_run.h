@@ -105,7 +105,7 @@ struct kv_txn_frame {
     size_t next; /* of the conditions, and then of the branch's operations */
 };
 
-/* The caller sets the first six fields and zeroes the rest. */
+/* The caller sets the first seven fields and zeroes the rest. */
 struct kv_txn_run {
     const struct kv_txn *txn;
     struct kv_source *source;
@@ -113,6 +113,9 @@ struct kv_txn_run {
     const struct kv_txn_visitor *visitor; /* NULL: gets are skipped */
     struct kv_effects *effects;           /* out */
     struct budget *budget;
+    /* For gets: the number of the source's keys in the range of its cursor.  It may pause the run as
+     * the source does.  If it is NULL, the run reads them all. */
+    int (*count)(struct kv_source *source, const struct kv_source_read *read, uint64_t *count_out);
 
     struct kv_txn_frame frames[KV_TXN_DEPTH_MAX];
     size_t depth;

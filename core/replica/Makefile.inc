@@ -54,6 +54,9 @@ libdkvcore_a_SOURCES += \
     core/replica/history/reader.h \
     core/replica/history/history.c \
     core/replica/history/history.h \
+    core/replica/history/counts/blocks.h core/replica/history/counts/blocks.c \
+    core/replica/history/counts/counts.h core/replica/history/counts/counts.c \
+    core/replica/history/counts/growth.c \
     core/replica/history/past.c \
     core/replica/history/past.h \
     core/replica/history/query.h core/replica/history/pass.c \

@@ -21,6 +21,7 @@ libdkvcore_a_SOURCES += \
     core/service/watch_deliver.c core/service/watch_index.h core/service/watch_index.c \
     core/service/watch_match.c core/service/watch_replay.c core/service/watch_sweep.c \
     core/service/members.h core/service/members.c \
+    core/service/read_count.h core/service/read_count.c \
     core/service/read_key.c core/service/read_range.c \
     core/service/revisions.h core/service/revisions.c \
     core/service/reads.h core/service/reads.c \

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/status.h"
-#include "service/revisions.h"
+#include "service/read_count.h"
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
  * which saves a copy of the value, so it cannot start another operation on this op.
@@ -93,6 +93,7 @@ struct service_count {
     struct service_op *op;
     service_done_fn *done;
     struct kv_summary summary;
+    struct service_range_count blocks;
     struct service_range range;
 };
 

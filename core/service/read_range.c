@@ -245,8 +245,6 @@ static void on_files_read(struct history_job *job, int status)
 
 static enum history_detail detail_of(const struct service_range *range)
 {
-    if (range->ignores_records)
-        return HISTORY_EXISTENCE;
     return range->keys_only ? HISTORY_HEADERS : HISTORY_VALUES;
 }
 
@@ -320,6 +318,7 @@ static void scan_piece(struct service_op *op)
     buf_reset(&s->piece);
     s->piece_count = s->piece_bytes = s->stored_bytes = 0;
     s->is_cut = false;
+    s->scan.keys_only = range->keys_only;
     s->scan.item = on_item;
     s->scan.done = on_scan_done;
     s->scan.deadline_ms = reads_deadline_ms(op);
@@ -332,7 +331,7 @@ static void scan_piece(struct service_op *op)
         end_piece(s, status);
 }
 
-void reads_range(struct service_op *op, struct service_range *range)
+static void begin_range(struct service_op *op, struct service_range *range)
 {
     struct range_state *s = range->state != NULL ? range->state : xcalloc(1, sizeof(*s));
 
@@ -349,7 +348,18 @@ void reads_range(struct service_op *op, struct service_range *range)
         range->expected > 0 && range->expected < PIECE_KEYS ? range->expected : PIECE_KEYS;
     set_bounds(s);
     reads_begin_past(op, range->revision);
+}
+
+void reads_range(struct service_op *op, struct service_range *range)
+{
+    begin_range(op, range);
     service__defer(op, scan_piece);
+}
+
+void reads_range_now(struct service_op *op, struct service_range *range)
+{
+    begin_range(op, range);
+    scan_piece(op);
 }
 
 void service_read_range(struct service_op *op, struct service_range *range, service_done_fn *done)

@@ -38,6 +38,8 @@ int reads_check_past(const struct service_op *op, uint64_t *epoch_out, bool *is_
 bool reads_prepare_past(struct service_op *op, void (*retry)(struct service_op *op));
 /* service_read_range within an operation that has begun. */
 void reads_range(struct service_op *op, struct service_range *range);
+/* The same for an operation that has its turn. */
+void reads_range_now(struct service_op *op, struct service_range *range);
 
 /* Ends a list or a count with the storage's status. */
 void reads_finish_list(struct service_op *op, int status);

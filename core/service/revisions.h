@@ -78,7 +78,6 @@ struct service_range {
     bool is_own;          /* `keys` are own keys; otherwise they are users' keys only */
     uint64_t revision;    /* 0: each piece shows the storage as it is then */
     bool keys_only;       /* item() gets records with empty values */
-    bool ignores_records; /* item() looks only at the keys, so it may get zeroed records. */
     uint64_t expected;    /* how many items the caller will look at; 0 if it does not know */
     /* Key and record are borrowed until it returns.  False declines this item and ends the
      * operation.  It never runs inside the storage's call, and what it was given stays true if the

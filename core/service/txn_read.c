@@ -144,6 +144,12 @@ static void on_fetched(struct service_op *op, int status)
         advance(r);
 }
 
+/* The step after the count meets an error again. */
+static void on_count_progress(struct service_op *op)
+{
+    (void)account_memory(reader_of(op));
+}
+
 static void on_turn(struct service_op *op, int status)
 {
     reader_of(op)->status = status;
@@ -207,12 +213,14 @@ void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *do
     r->t = t;
     r->done = done;
     txn_source_init(&r->source, t->op, revision);
+    r->source.total.on_progress = on_count_progress;
     r->filter = (struct kv_txn_visitor){visit_begin, visit_record, visit_end, r};
     r->run = (struct kv_txn_run){.txn = &t->txn,
                                  .source = &r->source.base,
                                  .revision = revision + (t->op->is_write ? 1 : 0),
                                  .visitor = t->visitor != NULL ? &r->filter : NULL,
                                  .effects = &r->effects,
-                                 .budget = &r->budget};
+                                 .budget = &r->budget,
+                                 .count = txn_source_count};
     advance(r);
 }

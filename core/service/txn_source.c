@@ -78,6 +78,20 @@ static int next(struct kv_source *base, const struct kv_source_read *read,
     return DKV_OK;
 }
 
+/* The run repeats the call after the fetch. */
+int txn_source_count(struct kv_source *base, const struct kv_source_read *read, uint64_t *count_out)
+{
+    struct txn_source *s = source_of(base);
+
+    if (!s->wants_total && s->revision != 0) {
+        s->wants_total = true;
+        return miss(s, read);
+    }
+    s->wants_total = false;
+    *count_out = s->total.count;
+    return DKV_OK;
+}
+
 /* Declining the last expected item ends the read within its first scan. */
 static bool on_item(struct service_range *range, struct dkv_slice key,
                     const struct kv_record *record)
@@ -100,6 +114,11 @@ void txn_source_fetch(struct txn_source *source, service_done_fn *done)
     uint64_t items = wanted->expected > 2 * source->count ? wanted->expected : 2 * source->count;
 
     clear_piece(source);
+    if (source->wants_total) {
+        source->total.keys = *wanted->range;
+        service_read_count(source->op, &source->total, done);
+        return;
+    }
     if (wanted->range->kind == KV_RANGE_KEY) {
         service_read_key(source->op, wanted->range->key, source->revision, done);
         return;
@@ -133,12 +152,14 @@ void txn_source_init(struct txn_source *source, struct service_op *op, uint64_t 
                                   .op = op,
                                   .revision = revision,
                                   .key = {"", 0},
-                                  .range = {.revision = revision, .item = on_item}};
+                                  .range = {.revision = revision, .item = on_item},
+                                  .total = {.revision = revision}};
 }
 
 void txn_source_fini(struct txn_source *source)
 {
     service_range_fini(&source->range);
+    service_range_count_fini(&source->total);
     buf_fini(&source->piece);
     kv_arena_fini(&source->kept);
 }

@@ -8,7 +8,7 @@
 
 #include "kv/machine/arena.h"
 #include "kv/txn_run.h"
-#include "service/revisions.h"
+#include "service/read_count.h"
 
 struct txn_source {
     struct kv_source base;
@@ -24,11 +24,17 @@ struct txn_source {
     struct buf piece;
     size_t offset, count; /* in the piece, and of its items */
     bool has_more;        /* after the piece */
+
+    struct service_range_count total;
+    bool wants_total; /* of the cursor's range; the next fetch counts it */
 };
 
 void txn_source_init(struct txn_source *source, struct service_op *op, uint64_t revision);
 /* The storage must not hold the op. */
 void txn_source_fini(struct txn_source *source);
+/* For kv_txn_run.count. */
+int txn_source_count(struct kv_source *base, const struct kv_source_read *read,
+                     uint64_t *count_out);
 /* An operation on the op. */
 void txn_source_fetch(struct txn_source *source, service_done_fn *done);
 /* DKV_OK, or the error of the read. */

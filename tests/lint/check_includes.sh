@@ -26,6 +26,7 @@ core/replica/members base/ replica/members/ kv/command.h replica/internal.h repl
 core/replica/repair base/ replica/history/disk/disk.h replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
 core/replica/snapshot base/ replica/undo/api.h replica/history/disk/disk.h replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
 core/replica/status base/ replica/undo/api.h replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h replica/archive/api.h
+core/replica/history/counts base/ replica/history/ kv/changes.h kv/txn.h
 core/replica/history/disk base/ replica/history/ kv/txn.h
 core/replica/undo base/ replica/undo/ kv/command.h replica/history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
@@ -33,7 +34,7 @@ core/bucket  base/ bucket/ common/archive.h conf/conf.h plugin/archive.h replica
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h replica/history/query.h replica/history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
+core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h replica/history/history.h replica/history/past.h replica/history/query.h replica/history/counts/counts.h replica/history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
 core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch.h event2/buffer.h
 core/api/rest base/ access/timestamp.h service/changelog.h service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h

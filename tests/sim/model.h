@@ -90,6 +90,7 @@ void model_check_end(struct world *w); /* long after the last request */
 
 /* window.c */
 struct history_run;
+int64_t window_model_count(const struct node *n, uint64_t revision);
 void window_check_run(struct node *n, const struct history_run *run, uint64_t after);
 void window_check(struct node *n, const struct kv_state *state); /* after a job of the storage */
 

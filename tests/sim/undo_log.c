@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "model.h"
+#include "replica/history/counts/counts.h"
 #include "replica/history/private.h"
 #include "replica/history/query.h"
 #include "replica/internal.h"
@@ -62,6 +63,22 @@ static void check_undone(struct node *n, const struct history_undo *undo)
     n->world->totals.file_reads++;
 }
 
+static void check_growth(struct node *n, struct history_reader *reader, uint64_t revision)
+{
+    struct history *history = n->host->history;
+    struct history_growth growth = {.keys = {{"t", 1}, {"u", 1}},
+                                    .after = revision,
+                                    .through = history_visible(history),
+                                    .epoch = history->epoch};
+    int status = DKV_OK;
+
+    while (status == DKV_OK && growth.after < growth.through)
+        status = history_growth_step(history, reader, &growth);
+    if (status == DKV_OK &&
+        growth.sum != window_model_count(n, growth.through) - window_model_count(n, revision))
+        world_fail(n->world, n->number, "L-8: the count at revision %llu differs", U(revision));
+}
+
 static void read_at(struct node *n, struct history_reader *reader, uint64_t revision)
 {
     struct history_undo undo = {.revision = revision,
@@ -70,10 +87,12 @@ static void read_at(struct node *n, struct history_reader *reader, uint64_t revi
                                 .limit = MODEL_KEYS};
     int status = history_undo_run(n->host->history, reader, &undo);
 
-    if (status == DKV_OK)
+    if (status == DKV_OK) {
         check_undone(n, &undo);
-    else
+        check_growth(n, reader, revision);
+    } else {
         check_refusal(n, revision, status);
+    }
     history_undo_fini(&undo);
 }
 

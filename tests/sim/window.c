@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "replica/history/counts/counts.h"
 #include "replica/history/past.h"
 
 #define U(x) ((unsigned long long)(x))
@@ -155,6 +156,40 @@ static void end_read(struct node *n)
     n->world->totals.past_reads++;
 }
 
+/* --- counts --- */
+
+int64_t window_model_count(const struct node *n, uint64_t revision)
+{
+    const struct model_version *version = model_version_at(n->world, revision);
+    int64_t count = 0;
+
+    for (uint32_t i = 0; i < MODEL_KEYS; i++)
+        count += version->keys[i].revision != 0;
+    return count;
+}
+
+/* One scan in each epoch makes the block, and from then on only the changes keep it right. */
+static void check_count(struct node *n, const struct history_status *window)
+{
+    const struct blocks_query query = {.keys = {{"t", 1}, {"", 0}}, .since_max = UINT64_MAX};
+    struct history_part part = {0};
+    struct kv_record record;
+
+    if (history_part_find(n->host->history, window->epoch, &query, &part) != DKV_OK)
+        world_fail(n->world, n->number, "L-7: an open window refuses a count");
+    if (!part.is_counted) {
+        for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+            if (model_read_stored(n, i, &record))
+                (void)history_part_add(&part, query.keys.first, model_key_name(i), record.revision);
+        }
+        history_part_keep(n->host->history, &part);
+    }
+    history_part_fini(&part);
+    if ((int64_t)part.count.keys != window_model_count(n, window->visible))
+        world_fail(n->world, n->number, "L-7: the count at revision %llu differs",
+                   U(window->visible));
+}
+
 void window_check(struct node *n, const struct kv_state *state)
 {
     struct history_status status;
@@ -175,6 +210,7 @@ void window_check(struct node *n, const struct kv_state *state)
                    "L-7: at revision %llu the window reaches from %llu to %llu",
                    U(kv_state_revision(state)), U(status.floor), U(status.visible));
     watch(n, &status);
+    check_count(n, &status);
     if (rng_below(&n->window->rng, 2) == 0)
         begin_read(n, &status);
 }

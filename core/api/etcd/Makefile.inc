@@ -13,7 +13,6 @@ libdkvetcd_a_SOURCES = \
 libdkvetcd_a_SOURCES += \
     core/api/etcd/handlers/auth.c \
     core/api/etcd/handlers/cluster.c \
-    core/api/etcd/handlers/counts.h core/api/etcd/handlers/counts.c \
     core/api/etcd/handlers/election.c \
     core/api/etcd/handlers/events.h core/api/etcd/handlers/events.c \
     core/api/etcd/handlers/hash.c \

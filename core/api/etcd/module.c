@@ -2,7 +2,6 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
-#include "api/etcd/handlers/counts.h"
 #include "api/etcd/wire/gateway.h"
 #include "api/etcd/wire/grpc.h"
 #include "api/etcd/methods.h"
@@ -105,7 +104,6 @@ static void close_server(struct etcd_server *server)
     grpc_close(server);
     rpc_close_all(server);
     gateway_flushed(server, 0);
-    rest_counts_free(&server->counts);
     event_free(server->turn);
     event_free(server->sweep);
     free(server);

@@ -65,7 +65,6 @@ struct etcd_server {
 
     struct list awaiting_progress; /* watch.c */
     size_t watch_requests;         /* watch.c; since the last flush */
-    struct rest_counts *counts;    /* counts.c; NULL until a page is read */
 };
 
 /* Asks for a turn after the loop has looked at its sockets. */

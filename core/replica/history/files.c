@@ -16,6 +16,7 @@ void history__file_unref(struct history_file *file)
     if (file == NULL || atomic_fetch_sub_explicit(&file->refs, 1, memory_order_acq_rel) != 1)
         return;
     free(atomic_load(&file->directory));
+    free(atomic_load(&file->page_growths));
     free(file);
 }
 

@@ -23,6 +23,7 @@ struct history_file {
     _Atomic uint32_t refs;
     atomic_bool is_damaged, is_removed;
     _Atomic(struct history_directory *) directory; /* The first reader loads it. */
+    _Atomic(struct page_growth *) page_growths;    /* The first count allocates them. */
 };
 
 /* References to consecutive files, the oldest first. */

@@ -230,12 +230,39 @@ static void on_append(void *ctx, struct blob *changes)
     history__unlock(h);
 }
 
+bool history__update_blocks(const struct history *h, struct blocks *blocks, uint64_t after,
+                            size_t changes_max)
+{
+    size_t changes = 0;
+
+    if (after < h->floor)
+        return false;
+    for (size_t i = find_segment(h, after); i < h->count; i++) {
+        const struct segment *segment = h->segments[i];
+
+        for (uint32_t j = segment_find(segment, segment->count, after); j < segment->count; j++) {
+            if (kv_changes_last(segment->blobs[j]) > history_visible(h))
+                return true;
+            changes += kv_changes_count(segment->blobs[j]);
+            if (changes > changes_max)
+                return false;
+            blocks_apply(blocks, segment->blobs[j], after);
+        }
+    }
+    return true;
+}
+
 static void on_publish(void *ctx, uint64_t visible)
 {
     struct history *h = ctx;
+    uint64_t before = history_visible(h);
 
-    dkv_assert(visible >= history_visible(h));
+    dkv_assert(visible >= before);
+    history__lock(h);
     atomic_store(&h->visible, visible);
+    if (blocks_len(&h->blocks) > 0 && !history__update_blocks(h, &h->blocks, before, SIZE_MAX))
+        blocks_fini(&h->blocks);
+    history__unlock(h);
     atomic_fetch_add(&h->version, 1);
 }
 
@@ -257,6 +284,7 @@ static void on_reset(void *ctx, uint64_t floor, uint64_t visible)
 
     dkv_assert(floor <= visible);
     history__lock(h);
+    blocks_fini(&h->blocks);
     drop_oldest(h, h->count);
     h->floor = h->sealed = h->complete = floor;
     h->base = h->next_base;
@@ -337,6 +365,7 @@ void history_free(struct history **history)
         history__file_unref(h->files[i]);
     free(h->files);
     buf_fini(&h->stamps);
+    blocks_fini(&h->blocks);
     free(h);
 }
 

@@ -170,8 +170,7 @@ static void add_change(struct history_undo *undo, struct span *span)
                                        .has_old = entry->has_old};
     struct dkv_slice *value = &change.old_record.value;
 
-    if (change.has_old && undo->detail != HISTORY_EXISTENCE &&
-        span_read(span, entry->place, &stored))
+    if (change.has_old && span_read(span, entry->place, &stored))
         change.old_record = stored.old_record;
     *value = undo->detail == HISTORY_VALUES && value->len > 0 ? kv_arena_copy(&undo->arena, *value)
                                                               : (struct dkv_slice){"", 0};

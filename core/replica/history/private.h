@@ -3,6 +3,7 @@
 #define REPLICA_HISTORY_PRIVATE_H
 
 #include "base/buf.h"
+#include "replica/history/counts/blocks.h"
 #include "replica/history/files.h"
 
 /* One file fills while another is sealed, and the rest absorbs a slow disk. */
@@ -25,6 +26,7 @@ struct history {
     size_t count, capacity;
     size_t bytes;
     uint64_t changes;
+    struct blocks blocks; /* at `visible` */
     struct list pins;
     struct list dropped;      /* segments, which history__unlock releases */
     uint64_t base, next_base; /* of struct kv_state */
@@ -77,6 +79,10 @@ void history__file_unref(struct history_file *file); /* NULL is fine */
 void history__files_changed(struct history *h);
 void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
                        struct history_run *run);
+/* Moves blocks from a revision on to `visible`.  False: the window lacks the changes, or they are too
+ * many, and the blocks are of no use. */
+bool history__update_blocks(const struct history *h, struct blocks *blocks, uint64_t after,
+                            size_t changes_max);
 
 /* files.c */
 /* The first intact file of this content that ends after the revision, or NULL.  Borrowed. */

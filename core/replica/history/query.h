@@ -16,8 +16,7 @@
 
 enum history_detail {
     HISTORY_VALUES,
-    HISTORY_HEADERS,  /* The records have empty values. */
-    HISTORY_EXISTENCE /* The records are zeroed, and only the indexes are read. */
+    HISTORY_HEADERS /* The records have empty values. */
 };
 
 /* The query of past.h, with copied results.  The caller owns it, and it starts zeroed. */

@@ -13,6 +13,12 @@ enum { BLOCK_READ_BYTES = HISTORY_BLOCK_BYTES + 512, PAGES_READ_BYTES = 6 * BLOC
 /* Beyond one for each reader.  More could take the descriptors that are reserved for the log. */
 enum { OPEN_FILES_MAX = 32 };
 
+/* Sums of history_cursor_growth for one page: of all its changes, and of those after the revision
+ * that was asked for last.  Threads share them, so each is one word, with a tag above the sum. */
+struct page_growth {
+    _Atomic uint64_t whole, partial;
+};
+
 struct history_directory {
     struct history_table pages, landmarks;
     uint8_t bytes[];
@@ -358,6 +364,70 @@ int history_reader_change(struct history_reader *reader, struct history_file *fi
     if (history_change_decode(&payload, change_out) != DKV_OK ||
         !covers(file, change_out->revision) || history_place(offset, inner, change_out) != place)
         return fail(file, DKV_ECORRUPT);
+    return DKV_OK;
+}
+
+/* --- growth --- */
+
+static struct page_growth *page_growths_of(struct history_file *file, size_t pages)
+{
+    struct page_growth *known = atomic_load(&file->page_growths), *made;
+
+    if (known != NULL)
+        return known;
+    made = xcalloc(pages, sizeof(*made));
+    if (atomic_compare_exchange_strong(&file->page_growths, &known, made))
+        return made;
+    free(made);
+    return known;
+}
+
+static int32_t growth_in_page(const struct history_table *page, const struct kv_range *keys,
+                              uint64_t after)
+{
+    int32_t sum = 0;
+
+    for (size_t i = 0; i < page->count; i++) {
+        struct history_row row = history_table_row(page, i);
+        int growth = ((row.value & HISTORY_HAS_NEW) != 0) - ((row.value & HISTORY_HAS_OLD) != 0);
+
+        if (growth != 0 && row.revision > after && kv_range_contains(keys, row.key))
+            sum += growth;
+    }
+    return sum;
+}
+
+int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
+                          struct dkv_slice end, uint64_t after, struct budget *budget,
+                          int64_t *sum_out)
+{
+    const struct kv_range keys = {KV_RANGE_BETWEEN, first, end};
+    struct history_file *file = cursor->file;
+    const struct history_directory *directory = directory_of(cursor->reader, file);
+    uint64_t tag = history__max(after, file->after) - file->after + 1;
+    size_t low, high;
+
+    if (directory == NULL)
+        return HISTORY_EFETCHING;
+    low = history_table_search(&directory->pages, first, 0);
+    high = end.len == 0 ? SIZE_MAX : history_table_search(&directory->pages, end, 0);
+    *sum_out = 0;
+    for (size_t i = low; i <= high && i < directory->pages.count; i++) {
+        struct page_growth *sums = &page_growths_of(file, directory->pages.count)[i];
+        _Atomic uint64_t *slot = tag == 1 ? &sums->whole : &sums->partial;
+        bool is_shared = i != low && i != high && tag <= UINT32_MAX;
+        uint64_t word = atomic_load(slot);
+
+        if (!is_shared || word >> 32 != tag) {
+            if (load_page(cursor, i) != DKV_OK)
+                return HISTORY_EFETCHING;
+            budget_spend(budget, HISTORY_BLOCK_BYTES);
+            word = tag << 32 | (uint32_t)growth_in_page(&cursor->page, &keys, after);
+            if (is_shared)
+                atomic_store(slot, word);
+        }
+        *sum_out += (int32_t)(uint32_t)word;
+    }
     return DKV_OK;
 }
 

@@ -47,6 +47,13 @@ int history_cursor_next(struct history_cursor *cursor, struct history_entry *ent
 /* As history_cursor_next, but passes the other changes of the same key. */
 int history_cursor_next_key(struct history_cursor *cursor, struct history_entry *entry_out);
 
+/* The users' keys in [first, end) that the file's changes after a revision have created, less those
+ * deleted.  An empty end is no bound.  The file remembers the sums of its pages, so a repetition
+ * reads only the two at the bounds.  The cursor needs a seek afterwards. */
+int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
+                          struct dkv_slice end, uint64_t after, struct budget *budget,
+                          int64_t *sum_out);
+
 /* Reads the change at an entry's place, which is borrowed until the reader's next call of this
  * function.  A change from a file has `has_new`, but its new_record is empty. */
 int history_reader_change(struct history_reader *reader, struct history_file *file, uint64_t place,

@@ -127,7 +127,8 @@ static void collect(const struct segment_view *view, uint64_t revision,
 
         for (size_t offset = 0, next = 0; kv_changes_next(view->segment->blobs[i], &next, &change);
              offset = next) {
-            struct sort_item item = {change.key, {i, (uint32_t)offset}};
+            int32_t growth = kv_key_is_own(change.key) ? 0 : change.has_new - change.has_old;
+            struct sort_item item = {change.key, {i, (uint32_t)offset, growth}};
 
             if (change.revision > revision && is_among(keys, change.key))
                 buf_add(items, &item, sizeof(item));
@@ -152,6 +153,8 @@ struct segment_index *segment_build_index(const struct segment_view *view, uint6
     index->count = count;
     for (size_t i = 0; i < count; i++)
         index->places[i] = items[i].place;
+    for (size_t i = 1; i < count; i++)
+        index->places[i].growth += index->places[i - 1].growth;
     buf_fini(&bytes);
     return index;
 }

@@ -14,6 +14,8 @@ struct segment_index {
     size_t count;
     struct segment_place {
         uint32_t blob, offset;
+        /* The users' keys that the changes up to this one have created, less those deleted. */
+        int32_t growth;
     } places[];
 };
 

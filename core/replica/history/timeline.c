@@ -149,9 +149,10 @@ bool span_read(struct span *span, uint64_t place, struct kv_change *change_out)
     int status;
 
     if (span->file == NULL) {
-        segment_change_at(span->view.segment,
-                          (struct segment_place){(uint32_t)(place >> 32), (uint32_t)place},
-                          change_out);
+        segment_change_at(
+            span->view.segment,
+            (struct segment_place){.blob = (uint32_t)(place >> 32), .offset = (uint32_t)place},
+            change_out);
         return true;
     }
     status = history_reader_change(t->reader, span->file, place, change_out);

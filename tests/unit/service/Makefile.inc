@@ -34,3 +34,9 @@ tests_unit_service_test_bounds_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/service/test_passwords
 tests_unit_service_test_passwords_SOURCES = tests/unit/service/test_passwords.c
 tests_unit_service_test_passwords_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_counts
+tests_unit_service_test_counts_SOURCES = tests/unit/service/test_counts.c \
+    tests/unit/service/revisions_world.c tests/unit/service/revisions_world.h
+tests_unit_service_test_counts_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_counts_LDADD = $(UNIT_LIBS)

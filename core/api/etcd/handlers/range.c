@@ -3,7 +3,6 @@
 
 #include <event2/buffer.h>
 
-#include "api/etcd/handlers/counts.h"
 #include "api/etcd/handlers/write.h"
 #include "api/etcd/methods.h"
 #include "kv/txn.h"
@@ -16,24 +15,12 @@
 enum {
     STREAM_MESSAGE_BYTES = 1 << 20,
     RANGE_RESPONSE_FIELD = 1, /* of RangeStreamResponse */
-    KEYS_PER_PROGRESS = 128,
-    REMEMBERED_REST_MIN = 64
+    KEYS_PER_PROGRESS = 128
 };
 
 static struct range_read *read_of(struct service_op *op)
 {
     return rpc_of(op)->state;
-}
-
-static struct dkv_slice slice_of(const struct buf *bytes)
-{
-    return (struct dkv_slice){bytes->len > 0 ? (const void *)bytes->data : "", bytes->len};
-}
-
-static void set_bytes(struct buf *to, struct dkv_slice bytes)
-{
-    buf_reset(to);
-    buf_add(to, bytes.data, bytes.len);
 }
 
 static int authorize(const struct range_read *read)
@@ -66,86 +53,29 @@ static void on_selected(struct service_op *op, int status)
         service_fill_turn(op->service);
         service_defer(op, on_selected);
     } else if (read_goes_on(read, authorize(read))) {
-        read->count = read->selection.taken + read->rest;
         read->done(read);
     }
 }
 
-/* --- counting the keys after a page --- */
+/* --- counting --- */
 
-static bool is_page(const struct range_read *read)
+static void note_progress(struct service_op *op)
 {
-    return read->last.len > 0 && read->request->range_end.len > 0;
-}
-
-/* With a known count, only the keys between its key and the page's last are read. */
-static bool is_known_before_page_end(const struct range_read *read)
-{
-    return read->known_key.len > 0 &&
-           kv_key_compare(slice_of(&read->known_key), slice_of(&read->last)) < 0;
-}
-
-static bool count_key(struct service_range *range, struct dkv_slice key,
-                      const struct kv_record *record)
-{
-    struct range_read *read = container_of(range, struct range_read, range);
-    const struct buf *until = is_known_before_page_end(read) ? &read->last : &read->known_key;
-
-    (void)record;
-    if (until->len > 0 && kv_key_compare(key, slice_of(until)) > 0)
-        return false;
-    if (++read->rest % KEYS_PER_PROGRESS == 0)
-        rpc_note_progress(read->rpc);
-    return true;
+    rpc_note_progress(rpc_of(op));
 }
 
 static void on_counted(struct service_op *op, int status)
 {
-    struct range_read *read = read_of(op);
-
-    if (!read_goes_on(read, status))
-        return;
-    read->rest = is_known_before_page_end(read) ? read->known_rest - read->rest
-                                                : read->known_rest + read->rest;
-    if (is_page(read) && read->rest >= REMEMBERED_REST_MIN)
-        rest_counts_keep(&read->rpc->server->counts, read->revision,
-                         message_slice(read->request->range_end), slice_of(&read->last),
-                         read->rest);
-    on_selected(op, DKV_OK);
+    read_of(op)->count = read_of(op)->total.count;
+    on_selected(op, status);
 }
 
-/* Clients spread their pages over the nodes, so the known count need not be the last page's. */
-static void count_rest(struct range_read *read)
+/* It includes the keys of the page, because the bounds of a range recur and need no scan then. */
+static void count_keys(struct range_read *read)
 {
-    struct service_range *range = &read->range;
-    ProtobufCBinaryData *range_end = &read->request->range_end;
-    const struct rest_count *known = NULL;
-
-    set_bytes(&read->last, slice_of(&range->after));
-    if (is_page(read))
-        known =
-            rest_counts_find(read->rpc->server->counts, read->revision, message_slice(*range_end));
-    if (known != NULL) {
-        set_bytes(&read->known_key, slice_of(&known->after));
-        read->known_rest = known->count;
-    } else {
-        range->expected = 0;
-    }
-    if (is_known_before_page_end(read)) {
-        ProtobufCBinaryData first = message_bytes(slice_of(&read->known_key));
-
-        range->keys = etcd_keys(&first, range_end, KV_KEY_BYTES_MAX);
-        set_bytes(&range->after, slice_of(&read->known_key));
-        /* The keys of the page itself have been counted. */
-        if (kv_key_compare(slice_of(&read->known_key), read->keys.key) < 0) {
-            range->keys =
-                (struct kv_range){KV_RANGE_BETWEEN, slice_of(&read->known_key), read->keys.key};
-            read->rest = read->selection.taken;
-        }
-    }
-    range->keys_only = range->ignores_records = true;
-    range->item = count_key;
-    service_read_range(&read->rpc->op, range, on_counted);
+    read->total = (struct service_range_count){
+        .keys = read->keys, .revision = read->revision, .on_progress = note_progress};
+    service_read_count(&read->rpc->op, &read->total, on_counted);
 }
 
 /* --- reading the records --- */
@@ -197,9 +127,10 @@ static void on_records(struct service_op *op, int status)
     if (!read_goes_on(read, status == DKV_OK ? read->status : status))
         return;
     if (!read->range.has_more) {
+        read->count = read->selection.taken;
         on_selected(op, DKV_OK);
     } else if (!is_message_full(read)) {
-        count_rest(read);
+        count_keys(read);
     } else if (read_goes_on(read, authorize(read))) {
         send_in_stream(read->rpc, read->selection.kvs);
         rpc_await_room(read->rpc);
@@ -227,8 +158,9 @@ static void on_key(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
 
+    read->count = status == DKV_OK;
     if (status == DKV_OK && !read->rpc->has_ended)
-        read->rest = !take_record(&read->range, read->keys.key, op->record);
+        (void)take_record(&read->range, read->keys.key, op->record);
     on_selected(op, status == DKV_OK || status == DKV_ENOENT ? read->status : status);
 }
 
@@ -272,7 +204,7 @@ static void on_readable(struct service_op *op, int status)
     else if (read->keys.kind == KV_RANGE_KEY)
         service_read_key(op, read->keys.key, read->revision, on_key);
     else if (request->count_only)
-        count_rest(read);
+        count_keys(read);
     else
         read_records(read->rpc);
 }
@@ -297,8 +229,7 @@ void range_read_fini(struct range_read *read)
 {
     selection_fini(&read->selection);
     service_range_fini(&read->range);
-    buf_fini(&read->last);
-    buf_fini(&read->known_key);
+    service_range_count_fini(&read->total);
     *read = (struct range_read){0};
 }
 

@@ -7,7 +7,7 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "api/etcd/handlers/selection.h"
-#include "service/revisions.h"
+#include "service/read_count.h"
 #include "service/barrier.h"
 
 struct range_read {
@@ -25,11 +25,8 @@ struct range_read {
     /* Its own. */
     struct service_range range;
     uint64_t revision;
-    int status;      /* that has made it decline a record */
-    uint64_t rest;   /* keys after the selection's last */
-    struct buf last; /* that key */
-    struct buf known_key;
-    uint64_t known_rest; /* after known_key, from an earlier page */
+    int status; /* that has made it decline a record */
+    struct service_range_count total;
 };
 
 /* The first member of rpc->state is the struct.  `request` has passed selection_check. */
