@@ -13,7 +13,11 @@ enum {
     PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
     PIECE_BYTES = 1 << 20,
     /* A storage may verify the checksums of values that nobody wants. */
-    PIECE_STORED_BYTES = 16 << 20
+    PIECE_STORED_BYTES = 16 << 20,
+    /* A full piece fills a turn, and short ones share it. */
+    SCAN_WORK = SERVICE_TURN_BYTES_MAX / 32,
+    ITEM_WORK = SERVICE_TURN_BYTES_MAX / PIECE_KEYS,
+    BYTE_WORK = SERVICE_TURN_BYTES_MAX / PIECE_BYTES
 };
 
 /* In range_state.piece, followed by the bytes of key and value. */
@@ -146,6 +150,9 @@ static bool offer(struct service_range *range, struct dkv_slice key, struct kv_r
 /* The window has users' keys and own keys in one order. */
 static bool offer_old(struct service_range *range, const struct kv_change *change)
 {
+    size_t bytes = change->key.len + (range->keys_only ? 0 : change->old_record.value.len);
+
+    service_spend(range->state->op->service, ITEM_WORK + BYTE_WORK * bytes);
     if (!change->has_old || kv_key_is_own(change->key) != range->is_own)
         return true;
     return offer(range, change->key, change->old_record);
@@ -267,6 +274,8 @@ static void end_piece(struct range_state *s, int status)
         status = SERVICE_EREPLACED;
     }
     goes_on = status == DKV_OK && merge(s, (struct later_changes){.past = past});
+    if (past != NULL)
+        service_spend(op->service, 2 * history_past_work(past));
     history_past_close(&past);
     leave_piece(s, status, goes_on);
 }
@@ -277,6 +286,7 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
 {
     struct range_state *s = container_of(scan, struct range_state, scan);
     struct piece_item item = {key, *record};
+    uint8_t *to;
 
     /* The sweep may have failed the read already. */
     if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
@@ -284,9 +294,11 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     if (s->range->keys_only)
         item.record.value.len = 0;
     s->last_item = s->piece.len;
-    buf_add(&s->piece, &item, sizeof(item));
-    buf_add(&s->piece, key.data, key.len);
-    buf_add(&s->piece, record->value.data, item.record.value.len);
+    to = buf_reserve(&s->piece, sizeof(item) + key.len + item.record.value.len);
+    memcpy(to, &item, sizeof(item));
+    memcpy(to + sizeof(item), key.data, key.len);
+    memcpy(to + sizeof(item) + key.len, record->value.data, item.record.value.len);
+    s->piece.len += sizeof(item) + key.len + item.record.value.len;
     /* One key beyond the bytes of a page shows that there is another page. */
     s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES ||
                 s->stored_bytes >= PIECE_STORED_BYTES;
@@ -312,7 +324,6 @@ static void scan_piece(struct service_op *op)
 
     if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
         return;
-    service_fill_turn(op->service);
     if (s->pieces++ == 0 && op->past.revision == 0)
         history_get_status(service_history(op->service), &s->window);
     buf_reset(&s->piece);
@@ -325,10 +336,14 @@ static void scan_piece(struct service_op *op)
     status = (range->is_own ? kv_reader_list_own : kv_reader_list)(
         op->service->backend->reader, &s->scan, kv_range_prefix(&range->keys),
         reads_slice(&s->position), s->piece_limit);
-    if (status == DKV_PENDING)
+    if (status == DKV_PENDING) {
+        service_fill_turn(op->service);
         reads_wait(op);
-    else
-        end_piece(s, status);
+        return;
+    }
+    service_spend(op->service, SCAN_WORK + ITEM_WORK * s->piece_count + BYTE_WORK * s->piece_bytes +
+                                   s->stored_bytes);
+    end_piece(s, status);
 }
 
 static void begin_range(struct service_op *op, struct service_range *range)

@@ -379,9 +379,11 @@ static void test_a_common_prefix_costs_one_seek(void **state)
         add_write(KV_OP_PUT, (struct dkv_slice){key, (size_t)len}, (struct dkv_slice){"", 0});
         apply(DKV_OK);
     }
+    /* Each scan then takes two steps. */
+    world.store->late_scans = true;
     assert_int_equal(list_folders(count_step), DKV_OK);
     assert_true(client.items == 3 && !client.list.has_more);
-    assert_in_range(steps, 3, 5);
+    assert_in_range(steps, 6, 10);
     service_op_close(&client.op);
 
     assert_int_equal(list_folders(replace_content_later), DKV_OK);

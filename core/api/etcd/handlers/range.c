@@ -15,7 +15,8 @@
 enum {
     STREAM_MESSAGE_BYTES = 1 << 20,
     RANGE_RESPONSE_FIELD = 1, /* of RangeStreamResponse */
-    KEYS_PER_PROGRESS = 128
+    KEYS_PER_PROGRESS = 128,
+    UNCOUNTED_BYTES_MAX = 4096
 };
 
 static struct range_read *read_of(struct service_op *op)
@@ -98,12 +99,17 @@ static bool take_record(struct service_range *range, struct dkv_slice key,
 {
     struct range_read *read = container_of(range, struct range_read, range);
     struct selection *selection = &read->selection;
+    size_t bytes;
 
     if (is_message_full(read) || !selection_offer(selection, key, record))
         return false;
-    rpc_set_state_bytes(read->rpc, read->other_bytes + selection_bytes(selection));
     if (selection->taken % KEYS_PER_PROGRESS == 0)
         rpc_note_progress(read->rpc);
+    bytes = read->other_bytes + selection_bytes(selection);
+    /* All threads share that account, which is too costly for each small record. */
+    if (selection->taken > 1 && bytes < read->rpc->state_bytes + UNCOUNTED_BYTES_MAX)
+        return true;
+    rpc_set_state_bytes(read->rpc, bytes);
     if (!rpc_may_hold(read->rpc, 0))
         read->status = DKV_ENOMEM;
     return read->status == DKV_OK;

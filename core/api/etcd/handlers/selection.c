@@ -189,6 +189,51 @@ static struct candidate *pop(struct selection *s)
     return top;
 }
 
+/* --- packing, which takes protobuf-c longer than the storage takes to read a record --- */
+
+enum { KVS_FIELD = 2 }; /* of RangeResponse */
+enum { KEY_FIELD = 1, CREATE_FIELD, MOD_FIELD, VERSION_FIELD, VALUE_FIELD, LEASE_FIELD };
+enum { FIELD_HEAD_MAX = 1 + VARINT_BYTES_MAX, SHORT_VALUE_BYTES = 512 };
+
+/* Writes a tag with a number or a length, and returns their size.  proto3 leaves out a zero. */
+static size_t put_head(uint8_t *to, unsigned field, unsigned wire_type, uint64_t number)
+{
+    if (number == 0)
+        return 0;
+    to[0] = (uint8_t)(field << WIRE_TYPE_BITS | wire_type);
+    return 1 + message_put_varint(to + 1, number);
+}
+
+static void pack(const struct selection *s, const struct candidate *candidate, struct evbuffer *to)
+{
+    const struct kv_record *record = &candidate->record;
+    size_t value_len = s->request->keys_only ? 0 : record->value.len, head_len, lease_len;
+    uint8_t bytes[(1 + LEASE_FIELD) * FIELD_HEAD_MAX + KV_KEY_BYTES_MAX + SHORT_VALUE_BYTES];
+    uint8_t head[FIELD_HEAD_MAX], lease[FIELD_HEAD_MAX];
+    uint8_t *first = bytes + FIELD_HEAD_MAX, *at = first;
+
+    dkv_assert(candidate->key.len <= KV_KEY_BYTES_MAX);
+    at += put_head(at, KEY_FIELD, WIRE_BYTES, candidate->key.len);
+    at = mempcpy(at, candidate->key.data, candidate->key.len);
+    at += put_head(at, CREATE_FIELD, WIRE_VARINT, record->create_revision);
+    at += put_head(at, MOD_FIELD, WIRE_VARINT, record->revision);
+    at += put_head(at, VERSION_FIELD, WIRE_VARINT, record->changes);
+    at += put_head(at, VALUE_FIELD, WIRE_BYTES, value_len);
+    lease_len = put_head(lease, LEASE_FIELD, WIRE_VARINT, record->lease);
+    head_len = put_head(head, KVS_FIELD, WIRE_BYTES, (size_t)(at - first) + value_len + lease_len);
+    first = memcpy(first - head_len, head, head_len);
+    if (value_len > SHORT_VALUE_BYTES) {
+        message_add_bytes(to, first, (size_t)(at - first));
+        message_add_bytes(to, record->value.data, value_len);
+        first = at;
+    } else if (value_len > 0) {
+        at = mempcpy(at, record->value.data, value_len);
+    }
+    if (lease_len > 0)
+        at = mempcpy(at, lease, lease_len);
+    message_add_bytes(to, first, (size_t)(at - first));
+}
+
 /* --- selecting --- */
 
 void selection_init(struct selection *selection, const Pb__RangeRequest *request)
@@ -208,18 +253,6 @@ void selection_fini(struct selection *selection)
     buf_fini(&selection->heap);
     evbuffer_free(selection->kvs);
     *selection = (struct selection){0};
-}
-
-static void pack(const struct selection *s, const struct candidate *candidate, struct evbuffer *to)
-{
-    Pb__RangeResponse response = PB__RANGE_RESPONSE__INIT;
-    Pb__KeyValue kv, *one = etcd_key_value(candidate->key, &candidate->record, &kv);
-
-    if (s->request->keys_only)
-        kv.value.len = 0;
-    response.n_kvs = 1;
-    response.kvs = &one;
-    message_add(to, &response);
 }
 
 static bool select_record(struct selection *s, const struct candidate *candidate)
