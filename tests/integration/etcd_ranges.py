@@ -88,6 +88,46 @@ def check_watch(node, start, wanted):
     assert seen == wanted, node.port
 
 
+def numbered(number):
+    return b"n/%04d" % number
+
+
+def put_numbered(numbers):
+    model.update((numbered(number), b"v") for number in numbers)
+    return [{"request_put": {"key": b64(numbered(number)), "value": b64(b"v")}}
+            for number in numbers]
+
+
+def delete_between(first, end):
+    for key in keys_in(model, first, end):
+        del model[key]
+    return {"request_delete_range": bounds(first, end)}
+
+
+def check_counts_in_txn(node, old, old_revision):
+    """Counts one range before and after the transaction's writes, and in the past."""
+    first, end = numbered(rng.randrange(400)), numbered(rng.randrange(1100, 1500))
+    at = rng.randrange(1400)
+    count = {**bounds(first, end), **rng.choice([{"count_only": True}, {"limit": 2}])}
+    before = dict(model)
+    answer = post(node, "txn", success=[
+        {"request_range": count},
+        delete_between(numbered(at), numbered(at + 30)), *put_numbered(range(at + 30, at + 50)),
+        {"request_range": count}, {"request_range": {**count, "revision": old_revision}}])
+    counts = [int(r["response_range"]["count"]) for r in answer["responses"] if "response_range" in r]
+    assert counts == [len(keys_in(content, first, end)) for content in (before, model, old)], node.port
+
+
+def check_counts_of_many_keys():
+    for first in range(12):
+        answer = post(nodes[0], "txn", success=put_numbered(range(first, 1500, 15)))
+    old = dict(model)
+    for node in nodes * 3:
+        check_counts_in_txn(node, old, answer["header"]["revision"])
+    post(nodes[0], "txn", success=[delete_between(b"n/", b"n0")])
+
+
+check_counts_of_many_keys()
 first_revision = write(120)
 for node in nodes:
     check_watch(node, first_revision, model)

@@ -22,6 +22,7 @@ redis_start
 etcd_cluster_new 5 memory '[storage "redis"]' "server = $redis_socket" '[storage "cache"]' \
     'wraps = lmdb' '[http]' 'request_timeout = 25s' '[raft]' 'election_timeout = 5s'
 for i in 2 3 4 5; do sed -i "s/^plugin = .*/plugin = ${storages[i]}/" "$work/n$i.conf"; done
+printf '[threads]\nworkers = 2\napply = on\n' >>"$work/n3.conf"
 cluster_start
 wait_for 60 all_ready || give_up "five nodes are ready"
 
@@ -36,8 +37,14 @@ content() {
     curl -fsS --noproxy '*' -d '{"key":"AA==","range_end":"AA=="}' "http://${etcd[$1]}/v3/kv/range" |
         jq -c '.kvs[]? | [.key, .value]'
 }
+counted() {
+    curl -fsS --noproxy '*' -d '{"key":"AA==","range_end":"AA==","count_only":true}' \
+        "http://${etcd[$1]}/v3/kv/range" | jq -r '.count // 0'
+}
 is_everywhere() {
-    for i in 1 2 3 4 5; do content "$i" | cmp -s - "$work/content" || return 1; done
+    for i in 1 2 3 4 5; do
+        content "$i" | cmp -s - "$work/content" && [ "$(counted "$i")" = "$count" ] || return 1
+    done
 }
 
 content 1 >"$work/content"
