@@ -56,6 +56,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Over 5 % of the calls to etcd's API on a dkv node fail.
+      - alert: DkvEtcdCallsSlow
+        expr: >-
+          histogram_quantile(0.99,
+          rate(dkv_etcd_request_duration_seconds_bucket{method=~"Range|Put|DeleteRange|Txn|LeaseGrant"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node answers calls of etcd's API slowly.
+      - alert: DkvEtcdCallsDenied
+        expr: >-
+          sum by (job, instance) (rate(dkv_etcd_requests_total{code=~"Unauthenticated|PermissionDenied"}[5m])
+          or rate(dkv_etcd_requests_total{method="Authenticate",code="InvalidArgument"}[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A dkv node keeps denying calls of etcd's API.
       - alert: DkvSlowFsync
         expr: histogram_quantile(0.99, rate(dkv_wal_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -273,3 +273,49 @@ tests:
           - exp_labels: {job: dkv, instance: n1, severity: warning}
             exp_annotations:
               summary: The archive of a dkv cluster has lost a range of revisions.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Txn",le="0.4096"}'
+        values: 0+90x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Txn",le="0.8192"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Txn",le="+Inf"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Range",le="0.4096"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Range",le="0.8192"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="Range",le="+Inf"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="HashKV",le="0.4096"}'
+        values: 0+0x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="HashKV",le="0.8192"}'
+        values: 0+100x200
+      - series: 'dkv_etcd_request_duration_seconds_bucket{job="dkv",instance="n1",method="HashKV",le="+Inf"}'
+        values: 0+100x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvEtcdCallsSlow}
+      - eval_time: 40m
+        alertname: DkvEtcdCallsSlow
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, method: Txn, severity: warning}
+            exp_annotations:
+              summary: A dkv node answers calls of etcd's API slowly.
+  - interval: 1m
+    input_series:
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n1",method="Put",code="PermissionDenied"}'
+        values: 0+4x200
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n1",method="Authenticate",code="InvalidArgument"}'
+        values: 0+4x200
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n2",method="Put",code="Unauthenticated"}'
+        values: 0+1x200
+      - series: 'dkv_etcd_requests_total{job="dkv",instance="n2",method="Put",code="InvalidArgument"}'
+        values: 0+60x200
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DkvEtcdCallsDenied}
+      - eval_time: 40m
+        alertname: DkvEtcdCallsDenied
+        exp_alerts:
+          - exp_labels: {job: dkv, instance: n1, severity: warning}
+            exp_annotations:
+              summary: A dkv node keeps denying calls of etcd's API.

@@ -37,7 +37,14 @@ printf '[backup]\ninterval = 5s\n' >>"$work/n1.conf"
 cluster_start
 wait_for 60 all_ready || give_up "the cluster starts"
 put_settled 1 key value || give_up "a write succeeds"
-get "$etcd" /version >/dev/null
+# The range without a key fails.
+for body in '{"key":"a2V5"}' '{}'; do
+    curl -s -m 120 -o /dev/null -d "$body" "http://$etcd/v3/kv/range"
+done
+while read -r name; do
+    check "$name has a panel" grep -q "$name" "$contrib/dashboard.json"
+    check "$name has an alert" grep -q "$name" "$contrib/alerts.yml"
+done < <(get "${http[1]}" /metrics | awk '$2 == "TYPE" && $3 ~ /^dkv_etcd_/ { print $3 }')
 for i in 1 2 3; do
     get "${http[i]}" /metrics >"$work/metrics"
     check "n$i is clean under promtool check metrics" quietly promtool check metrics <"$work/metrics"
