@@ -58,6 +58,7 @@ def test_pages_limits_and_rights_of_locks():
     with Cluster(1, "lmdb", tokens=True) as cluster:
         node = cluster.leader()
         lease, long = grant(node), "n" * 4096
+        equal(node.ask("GET", "/leases/" + lease).json()["owner"], "root")
         node.put("plain", "")
         for key in b"\xff", b"\xfe", long, "a/1", "a/0", f"a/0/{int(lease, 16):x}":
             node.put(key, "", "?lease=" + lease)

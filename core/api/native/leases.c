@@ -11,6 +11,7 @@
 #include "api/rest/params.h"
 #include "base/mem.h"
 #include "service/leases.h"
+#include "service/users.h"
 
 enum { PAGE_ITEMS = 1000, BODY_VALUES_MAX = 4096 };
 
@@ -32,6 +33,17 @@ static void lease_state_free(struct call *call)
 
 /* --- answers --- */
 
+/* The root token is stored under the name of its setting, and shown as in /access/self. */
+static void add_owner(struct buf *to, struct dkv_slice owner)
+{
+    static const char stored_root[] = "access.token_file";
+
+    if (owner.len == strlen(stored_root) && memcmp(owner.data, stored_root, owner.len) == 0)
+        owner = (struct dkv_slice){ACCESS_ROOT, strlen(ACCESS_ROOT)};
+    buf_add_u8(to, ',');
+    json_bytes_add(to, "owner", owner);
+}
+
 /* Leaves the object open. */
 static void add_lease(struct lease_state *s, bool with_remaining)
 {
@@ -41,11 +53,8 @@ static void add_lease(struct lease_state *s, bool with_remaining)
              s->lease.ttl_ms);
     if (with_remaining)
         buf_addf(&s->answer, ",\"remaining_ms\":%" PRIu64, s->lease.remaining_ms);
-    if (with_remaining && s->lease.owner.len > 0) {
-        buf_add_u8(&s->answer, ',');
-        json_bytes_add(&s->answer, "owner",
-                       (struct dkv_slice){s->lease.owner.data, s->lease.owner.len});
-    }
+    if (with_remaining && s->lease.owner.len > 0)
+        add_owner(&s->answer, (struct dkv_slice){s->lease.owner.data, s->lease.owner.len});
 }
 
 static void send_answer(struct call *call, unsigned status, const char *end)

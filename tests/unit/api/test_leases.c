@@ -37,7 +37,8 @@ static void a_lease_holds_its_keys_until_it_is_revoked(void **state)
     assert_has(c, id);
     (void)api_world_apply(c->world, kv_tick_encode(10000));
     assert_int_equal(send_id(c, "GET /leases/", id, ""), 200);
-    assert_has(c, "'ttl_ms':30000,'remaining_ms':20000,'keys':['a',{'key_b64':'a/8='}]}");
+    assert_has(
+        c, "'ttl_ms':30000,'remaining_ms':20000,'owner':'root','keys':['a',{'key_b64':'a/8='}]}");
     assert_int_equal(send_id(c, "POST /leases/", id, "/renew"), 200);
     assert_has(c, "','ttl_ms':30000}");
     send_id(c, "GET /leases/", id, "");
@@ -56,7 +57,7 @@ static void a_ttl_makes_a_lease_that_ends_with_its_key(void **state)
     assert_int_equal(send_to(c, "PUT /kv/a?ttl=100ms", "x"), 204);
     lease_after(c, "Dkv-Lease: ", id);
     send_id(c, "GET /leases/", id, "");
-    assert_has(c, "'ttl_ms':100,'remaining_ms':100,'keys':['a']}");
+    assert_has(c, "'ttl_ms':100,'remaining_ms':100,'owner':'root','keys':['a']}");
     assert_int_equal(send_to(c, "PUT /kv/a", "y"), 204);
     assert_int_equal(send_id(c, "GET /leases/", id, ""), 404);
 }
