@@ -81,16 +81,14 @@ static int open_value(const json_t *event)
 static int spawn(const char *const *argv, const struct environment *environment, int input,
                  const sigset_t *mask, pid_t *pid_out)
 {
-    /* POSIX declares the arguments without const, but does not change them. */
-    const union {
-        const char *const *given;
-        char *const *taken;
-    } arguments = {argv};
+    char *const *arguments;
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t defaults;
     int error;
 
+    /* POSIX declares the arguments without const, but does not change them. */
+    memcpy(&arguments, &argv, sizeof(arguments));
     /* libcurl ignores SIGPIPE during a transfer. */
     sigemptyset(&defaults);
     sigaddset(&defaults, SIGPIPE);
@@ -101,7 +99,7 @@ static int spawn(const char *const *argv, const struct environment *environment,
     posix_spawn_file_actions_init(&actions);
     error = posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
     if (error == 0)
-        error = posix_spawnp(pid_out, argv[0], &actions, &attributes, arguments.taken,
+        error = posix_spawnp(pid_out, argv[0], &actions, &attributes, arguments,
                              (void *)environment->pointers.data);
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
