@@ -25,6 +25,7 @@ include core/http/Makefile.inc
 include core/api/Makefile.inc
 include core/api/etcd/Makefile.inc
 include core/node/Makefile.inc
+include core/setup/Makefile.inc
 
 sbin_PROGRAMS += dkvd
 dkvd_SOURCES = core/main.c

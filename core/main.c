@@ -10,6 +10,7 @@
 #include "bucket/bucket.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
+#include "setup/setup.h"
 #include "tools/archive_check.h"
 #include "tools/archive_read.h"
 #include "tools/check_config.h"
@@ -192,6 +193,8 @@ static int act(struct cmdline *cmdline)
         return recover_alone(cmdline->argument, stdin, stdout);
     case CMDLINE_PLUGIN_HELP:
         return plugin_help(cmdline);
+    case CMDLINE_SETUP:
+        return setup_main(cmdline);
     case CMDLINE_MAKE_TOKEN:
         return make_token(cmdline);
     case CMDLINE_ARCHIVE_CHECK:

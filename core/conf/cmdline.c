@@ -35,6 +35,10 @@ enum {
     FLAG_REVISION,
     FLAG_TIME,
     FLAG_TIMELINE,
+    FLAG_SETUP,
+    FLAG_ROOT,
+    FLAG_ANY_HOST,
+    FLAG_KEEP_DATA,
     FLAG_MAKE_TOKEN
 };
 
@@ -45,6 +49,14 @@ static const struct flag FLAGS[] = {
      "overrule files and environment; may be repeated"},
     {"dev", FLAG_DEV, NULL, no_argument,
      "one node on the loopback interface that keeps everything in memory; needs no file"},
+    {"setup", FLAG_SETUP, "BUNDLE", required_argument,
+     "install a bundle of \"dkvctl init\", and start the service; - is standard input"},
+    {"root", FLAG_ROOT, "DIR", required_argument,
+     "with --setup: keep all files below DIR, and start nothing; needs no privileges"},
+    {"any-host", FLAG_ANY_HOST, NULL, no_argument,
+     "with --setup: accept a bundle whose host is no address of this machine, as behind NAT"},
+    {"keep-data", FLAG_KEEP_DATA, NULL, no_argument,
+     "with --setup: the data directory is this node's, although no bundle is installed"},
     {"check-config", FLAG_CHECK_CONFIG, NULL, no_argument,
      "say everything that is wrong with the configuration and exit; touches no data"},
     {"print-sample-config", FLAG_PRINT_SAMPLE, NULL, no_argument,
@@ -150,7 +162,7 @@ static int set_action(struct cmdline *cmdline, enum cmdline_action action, const
     if (cmdline->action != CMDLINE_RUN && cmdline->action != action) {
         fputs("dkvd: only one of --check-config, --print-sample-config, --dump-config, "
               "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, "
-              "--archive-check, --archive-list, --archive-extract, --help and "
+              "--archive-check, --archive-list, --archive-extract, --setup, --help and "
               "--version at a time\n",
               to);
         return EXIT_CODE_USAGE;
@@ -176,27 +188,11 @@ static void add_set(struct cmdline *cmdline, const char *set)
     cmdline->sets[cmdline->sets_count++] = set;
 }
 
-static int take_flag(struct cmdline *cmdline, int letter, const char *argument, FILE *to)
+static int take_action(struct cmdline *cmdline, int letter, const char *argument, FILE *to)
 {
     switch (letter) {
-    case 'c':
-        cmdline->config = argument;
-        return EXIT_CODE_OK;
-    case FLAG_SET:
-        add_set(cmdline, argument);
-        return EXIT_CODE_OK;
-    case FLAG_DEV:
-        cmdline->dev = true;
-        return EXIT_CODE_OK;
-    case FLAG_REVISION:
-        cmdline->revision = argument;
-        return EXIT_CODE_OK;
-    case FLAG_TIME:
-        cmdline->time = argument;
-        return EXIT_CODE_OK;
-    case FLAG_TIMELINE:
-        cmdline->timeline = argument;
-        return EXIT_CODE_OK;
+    case FLAG_SETUP:
+        return set_action(cmdline, CMDLINE_SETUP, argument, to);
     case FLAG_DUMP:
         return set_dump(cmdline, argument, to);
     case FLAG_CHECK_CONFIG:
@@ -223,6 +219,41 @@ static int take_flag(struct cmdline *cmdline, int letter, const char *argument, 
         return set_action(cmdline, CMDLINE_HELP, NULL, to);
     default:
         return set_action(cmdline, CMDLINE_VERSION, NULL, to);
+    }
+}
+
+static int take_flag(struct cmdline *cmdline, int letter, const char *argument, FILE *to)
+{
+    switch (letter) {
+    case 'c':
+        cmdline->config = argument;
+        return EXIT_CODE_OK;
+    case FLAG_SET:
+        add_set(cmdline, argument);
+        return EXIT_CODE_OK;
+    case FLAG_DEV:
+        cmdline->dev = true;
+        return EXIT_CODE_OK;
+    case FLAG_REVISION:
+        cmdline->revision = argument;
+        return EXIT_CODE_OK;
+    case FLAG_TIME:
+        cmdline->time = argument;
+        return EXIT_CODE_OK;
+    case FLAG_TIMELINE:
+        cmdline->timeline = argument;
+        return EXIT_CODE_OK;
+    case FLAG_ROOT:
+        cmdline->root = argument;
+        return EXIT_CODE_OK;
+    case FLAG_ANY_HOST:
+        cmdline->any_host = true;
+        return EXIT_CODE_OK;
+    case FLAG_KEEP_DATA:
+        cmdline->keep_data = true;
+        return EXIT_CODE_OK;
+    default:
+        return take_action(cmdline, letter, argument, to);
     }
 }
 
@@ -300,6 +331,21 @@ static int check_archive_flags(const struct cmdline *c, FILE *to)
     return EXIT_CODE_USAGE;
 }
 
+static int check_setup_flags(const struct cmdline *c, FILE *to)
+{
+    bool sets_up = c->action == CMDLINE_SETUP;
+
+    if (!sets_up && (c->root != NULL || c->any_host || c->keep_data))
+        fputs("dkvd: --root, --any-host and --keep-data need --setup\n", to);
+    else if (sets_up && (c->config != NULL || c->sets_count > 0 || c->dev))
+        fputs("dkvd: --setup takes no --config, --set or --dev; use --root, and conf.d\n", to);
+    else if (c->root != NULL && c->root[0] == '\0')
+        fputs("dkvd: --root needs DIR\n", to);
+    else
+        return EXIT_CODE_OK;
+    return EXIT_CODE_USAGE;
+}
+
 int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
 {
     struct option options[FLAGS_COUNT + 1] = {0};
@@ -311,6 +357,8 @@ int cmdline_parse(int argc, char **argv, struct cmdline *cmdline_out, FILE *to)
     status = parse_flags(argc, argv, options, &cmdline, to);
     if (status == EXIT_CODE_OK)
         status = check_archive_flags(&cmdline, to);
+    if (status == EXIT_CODE_OK)
+        status = check_setup_flags(&cmdline, to);
     if (status == EXIT_CODE_OK)
         *cmdline_out = cmdline;
     else

@@ -22,6 +22,7 @@ enum cmdline_action {
     CMDLINE_ARCHIVE_CHECK,
     CMDLINE_ARCHIVE_LIST,
     CMDLINE_ARCHIVE_EXTRACT, /* argument: the file */
+    CMDLINE_SETUP,           /* argument: the bundle */
     CMDLINE_MAKE_TOKEN       /* argument: the file, or NULL */
 };
 
@@ -30,6 +31,8 @@ struct cmdline {
     const char *argument;
     const char *config;                     /* NULL: not given */
     const char *revision, *time, *timeline; /* of the archive; NULL: not given */
+    const char *root;                       /* of --setup; NULL: not given */
+    bool any_host, keep_data;
     bool dev;
     enum conf_format dump_format;
     const char **sets; /* freed by cmdline_fini */

@@ -1,7 +1,7 @@
 libdkvcore_a_SOURCES += \
     core/wal/wal.h core/wal/wal.c core/wal/internal.h \
     core/wal/base.c \
-    core/wal/check.c \
+    core/wal/check.c core/wal/inspect.h \
     core/wal/compact.c \
     core/wal/format.h core/wal/format.c \
     core/wal/growth.c \

@@ -1,9 +1,11 @@
-/* Recovery that writes nothing, for `dkvd --check-recovery`. */
+/* Recovery that writes nothing, for `dkvd --check-recovery` and `--setup`. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/blob.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "wal/inspect.h"
 #include "wal/internal.h"
 
 static uint64_t no_time(struct env *env)
@@ -41,16 +43,23 @@ static void describe(const struct wal *w, const struct wal_recovery *r, struct b
                      "off\n");
 }
 
+static struct wal *new_reader(struct env *env, const struct wal_identity *identity, bool is_alone)
+{
+    struct wal *w = xcalloc(1, sizeof(*w));
+
+    w->config = (struct wal_config){.env = env, .identity = *identity, .is_alone = is_alone};
+    list_init(&w->jobs);
+    return w;
+}
+
 int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone, struct buf *report,
               struct wal_recovery *recovery_out)
 {
     struct env env = {.ops = &check_ops, .fs = fs};
-    struct wal *w = xcalloc(1, sizeof(*w));
+    struct wal *w = new_reader(&env, identity, is_alone);
     struct dkv_error err = {0};
     int status;
 
-    w->config = (struct wal_config){.env = &env, .identity = *identity, .is_alone = is_alone};
-    list_init(&w->jobs);
     *recovery_out = (struct wal_recovery){0};
     status = wal__recover(w, false, recovery_out, &err);
     if (status == DKV_OK)
@@ -59,4 +68,26 @@ int wal_check(struct fs *fs, const struct wal_identity *identity, bool is_alone,
         buf_addf(report, "%s\n", err.text);
     wal_close(&w);
     return status;
+}
+
+bool wal_check_all(struct fs *fs, const struct wal_identity *identity,
+                   bool (*passes)(void *ctx, const struct raft_entry *entry), void *ctx)
+{
+    struct env env = {.ops = &check_ops, .fs = fs};
+    struct wal *w = new_reader(&env, identity, true);
+    struct wal_recovery log = {0};
+    struct dkv_error err = {0};
+    bool all_pass =
+        wal__recover(w, false, &log, &err) == DKV_OK && log.base_index == 0 && !log.tail_unknown;
+
+    for (raft_index index = 1; all_pass && index <= log.last_index; index++) {
+        struct wal_read read = {.first = index, .last = index, .bytes_max = WAL_ENTRY_BYTES_MAX};
+
+        all_pass = wal__read_now(w, &read) == DKV_OK && passes(ctx, &read.entries[0]);
+        blob_unref(read.payload);
+        free(read.entries);
+    }
+    wal_recovery_fini(&log);
+    wal_close(&w);
+    return all_pass;
 }

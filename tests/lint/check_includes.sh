@@ -49,7 +49,8 @@ core/node    base/ bucket/bucket.h admission/admission.h admission/identity.h co
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
 core/tools   base/ access/timestamp.h node/archive_scratch.h replica/archive/catalogue.h bucket/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
-core/main.c  tools/ bucket/bucket.h base/ conf/ datadir/ node/ dkv/ event2/
+core/setup   base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h node/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
+core/main.c  setup/setup.h tools/ bucket/bucket.h base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE
 

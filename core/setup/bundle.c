@@ -1,0 +1,241 @@
+#include "setup/bundle.h"
+
+#include <inttypes.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "base/typed.h"
+
+#define MAGIC      "dkv bundle"
+#define DIGITS     "0123456789"
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-" DIGITS
+
+enum { FORMAT_VERSION = 1, TRAILER_LEN = sizeof("sha256 \n") - 1 + 2 * SHA256_DIGEST_LENGTH };
+
+const char *const bundle_file_names[BUNDLE_FILE_COUNT] = {
+    [BUNDLE_CONF] = "dkv.conf",
+    [BUNDLE_CTL_CONF] = "dkvctl.conf",
+    [BUNDLE_CA] = "tls/ca.pem",
+    [BUNDLE_CRL] = "tls/crl.pem",
+    [BUNDLE_CERTIFICATE] = "tls/node.pem",
+    [BUNDLE_TOKEN] = "token",
+    [BUNDLE_ARCHIVE_KEY] = "archive.key",
+    [BUNDLE_ARCHIVE_CREDENTIALS] = "archive.credentials",
+};
+
+static bool skip(const char **at, const char *prefix)
+{
+    if (strncmp(*at, prefix, strlen(prefix)) != 0)
+        return false;
+    *at += strlen(prefix);
+    return true;
+}
+
+char *bundle_normalize(struct dkv_slice bytes)
+{
+    struct buf room = {0}, text = {0};
+    struct dkv_slice trimmed = typed_trim(typed_decode(bytes, &room));
+    const uint8_t *from = trimmed.data;
+
+    for (size_t i = 0; i < trimmed.len; i++) {
+        if (from[i] != '\r')
+            buf_add_u8(&text, from[i]);
+    }
+    buf_add_u8(&text, '\n');
+    buf_fini(&room);
+    if (memchr(text.data, 0, text.len) == NULL)
+        return buf_to_text(&text);
+    buf_fini(&text);
+    return NULL;
+}
+
+static void add_trailer(struct buf *to, const void *body, size_t len)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+
+    SHA256(body, len, digest);
+    buf_add_text(to, "sha256 ");
+    for (size_t i = 0; i < sizeof(digest); i++)
+        buf_addf(to, "%02x", digest[i]);
+    buf_add_u8(to, '\n');
+}
+
+char *bundle_encode(const struct bundle *bundle)
+{
+    struct buf text = {0};
+
+    buf_addf(&text, MAGIC " %d\ncluster %s\nnode %s\nhost %s\nhosts %s\nserial %" PRIu64 "\n",
+             FORMAT_VERSION, bundle->cluster, bundle->node, bundle->host, bundle->hosts,
+             bundle->serial);
+    for (int i = 0; i < BUNDLE_FILE_COUNT; i++) {
+        const char *file = bundle->files[i];
+
+        dkv_assert(file != NULL ? strchr(file, '\r') == NULL : i >= BUNDLE_FIRST_OPTIONAL);
+        if (file != NULL)
+            buf_addf(&text, "\nfile %s %zu\n%s", bundle_file_names[i], strlen(file), file);
+    }
+    add_trailer(&text, text.data, text.len);
+    return buf_to_text(&text);
+}
+
+/* Takes the line "KEY VALUE", or nothing. */
+static bool take_text(const char **at, const char *key, const char *alphabet, char **text_out)
+{
+    const char *value = *at;
+    size_t len;
+
+    if (!skip(&value, key) || !skip(&value, " "))
+        return false;
+    len = strspn(value, alphabet);
+    if (len == 0 || value[len] != '\n')
+        return false;
+    *text_out = xstrndup(value, len);
+    *at = value + len + 1;
+    return true;
+}
+
+static bool take_number(const char **at, const char *key, uint64_t *number_out)
+{
+    char *digits;
+
+    if (!take_text(at, key, DIGITS, &digits))
+        return false;
+    *number_out = strtoull(digits, NULL, 10);
+    free(digits);
+    return true;
+}
+
+static bool parse_body(const char *at, struct bundle *bundle)
+{
+    if (!take_text(&at, "cluster", NAME_CHARS, &bundle->cluster) ||
+        !take_text(&at, "node", NAME_CHARS, &bundle->node) ||
+        !take_text(&at, "host", NAME_CHARS ":", &bundle->host) ||
+        !take_text(&at, "hosts", NAME_CHARS ":,", &bundle->hosts) ||
+        !take_number(&at, "serial", &bundle->serial))
+        return false;
+    for (int i = 0; i < BUNDLE_FILE_COUNT; i++) {
+        char key[32];
+        uint64_t len;
+
+        snprintf(key, sizeof(key), "\nfile %s", bundle_file_names[i]);
+        if (!take_number(&at, key, &len)) {
+            if (i < BUNDLE_FIRST_OPTIONAL)
+                return false;
+            continue;
+        }
+        if (len > strlen(at))
+            return false;
+        bundle->files[i] = xstrndup(at, len);
+        at += len;
+    }
+    return *at == '\0';
+}
+
+static bool has_checksum(const char *text, const char *trailer)
+{
+    struct buf wanted = {0};
+    bool is_equal;
+
+    add_trailer(&wanted, text, (size_t)(trailer - text));
+    is_equal = strcmp(buf_to_text(&wanted), trailer) == 0;
+    buf_fini(&wanted);
+    return is_equal;
+}
+
+static int parse(char *text, struct bundle *bundle, struct dkv_error *err)
+{
+    const char *body = text;
+    uint64_t version;
+    char *trailer;
+
+    if (text == NULL || !take_number(&body, MAGIC, &version))
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "is no bundle of \"dkvctl init\", or is cut short or damaged");
+    if (version != FORMAT_VERSION)
+        return dkv_error_set(err, DKV_ENOTSUP,
+                             "has version %" PRIu64 ", and this dkvd reads %d; upgrade it", version,
+                             FORMAT_VERSION);
+    trailer = strlen(body) < TRAILER_LEN ? NULL : text + strlen(text) - TRAILER_LEN;
+    if (trailer == NULL || strncmp(trailer, "sha256 ", strlen("sha256 ")) != 0)
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "is cut short: it does not end with its checksum; copy it again");
+    if (!has_checksum(text, trailer))
+        return dkv_error_set(err, DKV_ECORRUPT,
+                             "is damaged or was edited: its checksum is wrong; copy it again");
+    *trailer = '\0';
+    if (!parse_body(body, bundle))
+        return dkv_error_set(err, DKV_ECORRUPT, "has a missing, unknown or malformed part");
+    return DKV_OK;
+}
+
+int bundle_decode(struct dkv_slice bytes, struct bundle *bundle_out, struct dkv_error *err)
+{
+    char *text = bundle_normalize(bytes);
+    int status;
+
+    *bundle_out = (struct bundle){0};
+    status = parse(text, bundle_out, err);
+    free(text);
+    return status;
+}
+
+void bundle_fini(struct bundle *bundle)
+{
+    free(bundle->cluster);
+    free(bundle->node);
+    free(bundle->host);
+    free(bundle->hosts);
+    for (int i = 0; i < BUNDLE_FILE_COUNT; i++)
+        free(bundle->files[i]);
+    *bundle = (struct bundle){0};
+}
+
+void bundle_add_conf_value(struct buf *to, const char *value)
+{
+    if (value[strspn(value, NAME_CHARS ":/")] == '\0') {
+        buf_add_text(to, value);
+        return;
+    }
+    buf_add_u8(to, '"');
+    for (; *value != '\0'; value++)
+        buf_addf(to, "%s%c", *value == '"' || *value == '\\' ? "\\" : "", *value);
+    buf_add_u8(to, '"');
+}
+
+static void add_path(struct buf *to, const char *directory, const char *rest)
+{
+    struct buf path = {0};
+
+    buf_addf(&path, "%s%s", directory, rest);
+    bundle_add_conf_value(to, buf_to_text(&path));
+    buf_fini(&path);
+}
+
+void bundle_localize(struct bundle *bundle, const char *conf_dir, const char *data_dir,
+                     bool only_own_host)
+{
+    struct buf conf = {0};
+
+    for (char *rest = bundle->files[BUNDLE_CONF]; rest != NULL && *rest != '\0';) {
+        const char *line = strsep(&rest, "\n"), *equals = strstr(line, " = ");
+        const char *value = equals != NULL ? equals + strlen(" = ") : line + strlen(line);
+
+        buf_addf(&conf, "%.*s", (int)(value - line), line);
+        if (skip(&value, BUNDLE_CONF_DIR))
+            add_path(&conf, conf_dir, value);
+        else if (skip(&value, BUNDLE_DATA_DIR))
+            add_path(&conf, data_dir, value);
+        else if (only_own_host && skip(&line, "listen ") && strchr(value, ':') == NULL)
+            buf_addf(&conf, strchr(bundle->host, ':') ? "[%s]:%s" : "%s:%s", bundle->host, value);
+        else
+            buf_add_text(&conf, value);
+        buf_add_u8(&conf, '\n');
+    }
+    free(bundle->files[BUNDLE_CONF]);
+    bundle->files[BUNDLE_CONF] = buf_to_text(&conf);
+}

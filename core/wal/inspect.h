@@ -1,0 +1,11 @@
+/* Reads a whole log without changing it.  Blocking; for command-line tools. */
+#ifndef WAL_INSPECT_H
+#define WAL_INSPECT_H
+
+#include "wal/wal.h"
+
+/* Whether the log of a single node is intact, was never compacted, and has only entries that pass. */
+bool wal_check_all(struct fs *fs, const struct wal_identity *identity,
+                   bool (*passes)(void *ctx, const struct raft_entry *entry), void *ctx);
+
+#endif
