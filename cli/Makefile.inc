@@ -43,6 +43,8 @@ dkvctl_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 dkvctl_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS)
 dkvctl_LDADD = $(CLI_LIBS)
 
+include cli/init/Makefile.inc
+
 dist_man_MANS += docs/dkvctl.1
 
 bashcompletiondir = $(datadir)/bash-completion/completions

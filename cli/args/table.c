@@ -3,6 +3,8 @@
 #include <stddef.h>
 
 #include "cli/commands/commands.h"
+#include "cli/init/commands.h"
+#include "cli/init/plan.h"
 
 #define MS(n)   (UINT64_C(1000) * (n))
 #define DAYS(n) (MS(86400000) * (n))
@@ -118,6 +120,31 @@ const struct flag flags[FLAG_COUNT] = {
         .fallback = "16", .min = 1, .max = 512},
     [FLAG_SIZE] = {"size", TYPE_SIZE, "SIZE", "The size of each value.",
         .fallback = "100B", .max = 8 << 20},
+    [FLAG_DIR] = {"dir", TYPE_FILE, "DIR", "The cluster's directory.", .fallback = "./"},
+    [FLAG_TARGET] = {"target", TYPE_CHOICE, "machines|compose|kubernetes",
+        "Write bundles, the files for Compose, or Secrets.", .fallback = "machines"},
+    [FLAG_CLUSTER] = {"cluster", TYPE_TEXT, "NAME",
+        .help = "The cluster's name. The default is the last part of DIR, or dkv."},
+    [FLAG_DAYS] = {"days", TYPE_NUMBER, "N",
+        "How long certificates are valid. The directory remembers it.",
+        .fallback = "365", .min = 1, .max = PLAN_DAYS_MAX},
+    [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the page.",
+        .fallback = "8500", .min = 1, .max = UINT16_MAX},
+    [FLAG_ETCD_PORT] = {"etcd-port", TYPE_NUMBER, "PORT", "The port of etcd's API; 0 for none.",
+        .fallback = "2379", .max = UINT16_MAX},
+    [FLAG_PEER_PORT] = {"peer-port", TYPE_NUMBER, "PORT", "The port between nodes.",
+        .fallback = "8300", .min = 1, .max = UINT16_MAX},
+    [FLAG_STORAGE] = {"storage", TYPE_CHOICE, "lmdb|rocksdb|memory|trie|redis",
+        "The storage plugin.", .fallback = "lmdb"},
+    [FLAG_ARCHIVE] = {"archive", TYPE_TEXT, "URL",
+        .help = "Keep an encrypted archive in s3://BUCKET/PREFIX or file:///DIRECTORY."},
+    [FLAG_ARCHIVE_ENDPOINT] = {"archive-endpoint", TYPE_TEXT, "URL",
+        .help = "The S3 server, unless it is AWS."},
+    [FLAG_ARCHIVE_REGION] = {"archive-region", TYPE_TEXT, "NAME", .help = "The bucket's region."},
+    [FLAG_ARCHIVE_CREDENTIALS] = {"archive-credentials", TYPE_FILE, "FILE",
+        .help = "Credentials in AWS's ini format. Every node gets the whole file."},
+    [FLAG_FOR] = {"for", TYPE_CHOICE, "etcdctl|kube-apiserver|patroni",
+        .help = "Whose settings to print. The default is NAME if it is one of these, or etcdctl."},
 };
 
 const struct command commands[] = {
@@ -221,6 +248,39 @@ const struct command commands[] = {
                 "file is checked before the first write. Keys of the same name are overwritten, "
                 "and other keys stay.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},
+
+    {.group = "Setup",
+     .name = "init", .operands = "[NAME=HOST...]", .run = run_init, .is_offline = true,
+     .flags = FLAG(DIR) | FLAG(TARGET) | FLAG(CLUSTER) | FLAG(DAYS) | FLAG(HTTP_PORT) |
+              FLAG(ETCD_PORT) | FLAG(PEER_PORT) | FLAG(STORAGE) | FLAG(ARCHIVE) |
+              FLAG(ARCHIVE_ENDPOINT) | FLAG(ARCHIVE_REGION) | FLAG(ARCHIVE_CREDENTIALS),
+     .summary = "Make the files of a new cluster with TLS and tokens",
+     .details = "It writes a CA, the root token, admin.conf, and for each node a bundle for "
+                "dkvd --setup. It contacts nobody. HOST is a name or an address; further ones "
+                "after commas go into the certificate too.",
+     .example = "dkvctl init --dir prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
+    {.name = "bundle add", .operands = "NAME=HOST", .run = run_bundle_add, .is_offline = true,
+     .flags = FLAG(DIR),
+     .summary = "Make the bundle of a further node",
+     .example = "dkvctl bundle add --dir prod n4=10.0.0.4"},
+    {.name = "bundle replace", .operands = "NAME[=HOST]", .run = run_bundle_replace,
+     .is_offline = true, .flags = FLAG(DIR),
+     .summary = "Make the bundle of a machine that replaces a node",
+     .details = "It revokes the node's old certificates. No later bundle bootstraps a cluster."},
+    {.name = "bundle renew", .operands = "", .run = run_bundle_renew, .is_offline = true,
+     .flags = FLAG(DIR) | FLAG(DAYS),
+     .summary = "Renew the certificates of all nodes and clients",
+     .details = "The old ones stay valid, and running nodes take the new ones without a restart."},
+    {.name = "bundle revoke", .operands = "NAME", .run = run_bundle_revoke, .is_offline = true,
+     .flags = FLAG(DIR),
+     .summary = "Revoke the certificates of a node or a client"},
+    {.name = "bundle client", .operands = "NAME [RULE...]", .run = run_bundle_client,
+     .is_offline = true, .flags = FLAG(DIR) | FLAG(FOR),
+     .summary = "Issue a client's files, and print its settings",
+     .details = "It gives the certificate its rights in the cluster of DIR, which must run. "
+                "Without rules, a new client may read, write and list all keys, or Patroni those "
+                "below /service/, and a known one keeps its rights.",
+     .example = "dkvctl bundle client --dir prod kube-apiserver"},
 
     {.group = "Cluster",
      .name = "status", .operands = "", .run = run_status, .flags = FLAG(WATCH),

@@ -20,7 +20,6 @@ BuildRequires:  pkgconfig(libnghttp2) pkgconfig(libprotobuf-c) pkgconfig(zlib)
 %if %{with rocksdb}
 BuildRequires:  pkgconfig(rocksdb) >= 7.8
 %endif
-Requires:       openssl
 Requires(post): systemd
 
 %description

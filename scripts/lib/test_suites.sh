@@ -7,6 +7,8 @@ full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(su
 # Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
 full_only+='|/(recovery_manual|backends|plugin_outside)\.sh'
 full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.sh'
+# It repeats commands under strace, with a kill at each of their renames.
+full_only+='|/setup_machine\.sh'
 
 # The stage main has every test program, the comparison with etcd, and these scripts.
 main_scripts='/(sim|conformance)/.*\.sh|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'

@@ -18,6 +18,7 @@ EXTRA_DIST += tests/integration/dkvctl_scripts.py tests/integration/listings.py
 EXTRA_DIST += tests/integration/locks.py tests/integration/dkvctl_writes.py tests/integration/dkvctl.py
 dist_check_SCRIPTS += tests/integration/undo.sh
 EXTRA_DIST += tests/integration/undo.py
+EXTRA_DIST += tests/integration/setup_cluster.py tests/integration/bundle_1.tar.xz
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
 
@@ -39,6 +40,8 @@ dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh 
     tests/integration/dkvctl_access.sh \
     tests/integration/make_certs.sh tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
+dist_check_SCRIPTS += tests/integration/setup.sh tests/integration/setup_machine.sh \
+    tests/integration/upgrade_bundle.sh
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c
 tests_integration_impostor_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)

@@ -43,7 +43,7 @@ grep -q '^#define HAVE_ETCD' "$lib_builddir/config.h" || { ok "the rest # SKIP m
 src=$work/src
 mkdir -p "$src/scripts/lib" "$src/build-demo/tests"
 port=$(free_ports 19) || give_up "no free ports"
-cp "$lib_srcdir/scripts/make-certs" "$src/scripts/"
+ln -s "$lib_builddir/dkv-make-certs" "$src/build-demo/"
 sed -e "s/pick_ports 8500/pick_ports $port/" -e "s/pick_ports 2379/pick_ports $((port + 6))/" \
     -e 's/read -r -t 10/read -r -t 0.1/' "$lib_srcdir/scripts/demo" >"$src/scripts/demo"
 echo $((port + 3)) >"$data/peer-port"
@@ -115,7 +115,7 @@ is "the web page is at the address that it prints" 200 \
 stop_demo
 node_stop 1
 
-"$src/scripts/make-certs" --days 20 "$data/tls" n1 n2 n3 >"$work/made" || give_up "certificates that expire soon"
+"$lib_builddir/dkv-make-certs" --days 20 "$data/tls" n1 n2 n3 >"$work/made" || give_up "certificates that expire soon"
 start_demo --tls
 is "the next build is no first one" 0 "$(grep -c 'the first time' "$work/demo.log")"
 check "the data is still there" grep -q 'the last demo left 1 keys: hello is world' "$work/demo.log"

@@ -120,7 +120,7 @@ kubectl_exec() { docker exec "$network-$1" "${@:2}"; }
 
 # api ORDINAL PATH [CURL-OPTION...]: as a client of the Service, which verifies the name dkv.
 api() {
-    curl -s -f -m 10 --cacert "$work/certs/ca.pem" --resolve "dkv:8500:${address[$1]}" \
+    curl -s -f -m 10 --cacert "$work/prod/ca/ca.pem" --resolve "dkv:8500:${address[$1]}" \
         -H "Authorization: Bearer $token" "${@:3}" "https://dkv:8500$2"
 }
 
@@ -145,10 +145,14 @@ make_network >"$work/network.log" 2>&1 || give_up "a network is created"
 awk '/^<!-- run: secrets -->/ { getline; inside = 1; next } /^```/ { inside = 0 } inside' \
     "$lib_srcdir/docs/kubernetes.md" | docker run --rm -i --network none --user 0 --volume "$work:/files" \
     --workdir /files --entrypoint sh "$image" -e >"$work/secrets.log" 2>&1 || give_up "the page's commands make secrets"
+mkdir "$work/tls" "$work/token"
+while read -r secret file content; do
+    base64 -d <<<"$content" >"$work/${secret#dkv-}/$file"
+done < <(yq -r '"\(.metadata.name) \(.data | to_entries[] | "\(.key) \(.value)")"' "$work/prod/secrets.yaml")
 check "the key of the CA is not in the Secret" test ! -e "$work/tls/ca.key"
 make_secret dkv-tls "$work"/tls/* || give_up "the Secret dkv-tls is laid out"
-make_secret dkv-token "$work/root" || give_up "the Secret dkv-token is laid out"
-token=$(cat "$work/root")
+make_secret dkv-token "$work/token/root" || give_up "the Secret dkv-token is laid out"
+token=$(cat "$work/token/root")
 
 added_environment=()
 pod_start 0
@@ -161,7 +165,7 @@ check "is read through another" wait_for 60 reads 2 first
 is "a request without a token is refused" 401 "$(status_of -k "https://${address[0]}:8500/kv/first")"
 # range ORDINAL [CURL-OPTION...]: reads the key `first` through etcd's API.
 range() {
-    curl -s -m 10 --cacert "$work/certs/ca.pem" --resolve "dkv:2379:${address[$1]}" --data '{"key":"Zmlyc3Q="}' \
+    curl -s -m 10 --cacert "$work/prod/ca/ca.pem" --resolve "dkv:2379:${address[$1]}" --data '{"key":"Zmlyc3Q="}' \
         "${@:2}" https://dkv:2379/v3/kv/range
 }
 is "etcd's API has the key" 'value of first' "$(range 2 -H "Authorization: $token" | jq -r '.kvs[].value | @base64d')"

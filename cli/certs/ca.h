@@ -1,0 +1,59 @@
+/* A certificate authority in a directory, for `dkvctl init` and dkv-make-certs.
+ *
+ *   ca.pem ca.key crl.pem ca.cluster   the CA, its revocation list, and its default cluster
+ *   ca.index ca.serial ca.crlnumber    what it has signed and revoked, as `openssl ca` keeps it
+ *   NAME.pem NAME.key                  the newest certificate of a node or a client
+ *
+ * Blocking.  Each change is on disk when its function returns.  Names and hosts have passed the
+ * checks of names.h. */
+#ifndef CLI_CERTS_CA_H
+#define CLI_CERTS_CA_H
+
+#include "cli/certs/x509.h"
+#include "setup/files.h"
+
+enum { CA_NAME_SIZE = 65, CA_DAYS_MAX = 250000 };
+
+struct ca {
+    struct path directory;
+    struct x509_pair pair;
+    char cluster[CA_NAME_SIZE];
+    struct buf index;
+    int lock;
+    bool is_new;
+};
+
+/* What a certificate is for.  For a new CA, only the last three count. */
+struct ca_order {
+    const char *name;
+    enum x509_role role;
+    const char *hosts; /* beside the name and loopback; NULL: those of the previous certificate */
+    const char *cluster;
+    int days;
+    bool is_rsa;
+};
+
+/* The newest certificate of a name. */
+struct ca_holder {
+    struct x509_pair pair;
+    bool is_node, is_client;
+    char cluster[CA_NAME_SIZE]; /* empty without a certificate */
+    char *hosts;
+};
+
+/* Locks the directory.  It creates a missing CA unless `order` is NULL.  Close it in any case. */
+int ca_open(struct ca *ca, const char *directory, const struct ca_order *order,
+            struct dkv_error *err);
+void ca_close(struct ca *ca);
+
+void ca_find(const struct ca *ca, const char *name, struct ca_holder *holder_out);
+void ca_holder_fini(struct ca_holder *holder);
+bool ca_has_signed(const struct ca *ca, const char *name);
+/* Whether the newest certificate meets the order, and will still be valid in `days`. */
+bool ca_is_current(const struct ca *ca, const struct ca_order *order, int days);
+
+int ca_issue(struct ca *ca, const struct ca_order *order, struct dkv_error *err);
+/* Revokes all certificates that were issued for the name. */
+int ca_revoke(struct ca *ca, const char *name, struct dkv_error *err);
+
+#endif

@@ -1,0 +1,12 @@
+libdkvctl_a_SOURCES += \
+    cli/certs/ca.c cli/certs/ca.h cli/certs/names.c cli/certs/names.h cli/certs/x509.c cli/certs/x509.h \
+    cli/init/change.c cli/init/client.c cli/init/commands.h cli/init/directory.c cli/init/directory.h \
+    cli/init/init.c cli/init/plan.c cli/init/plan.h cli/init/publish.c cli/init/render.c cli/init/render.h
+libdkvctl_a_CFLAGS += $(CRYPTO_CFLAGS)
+
+bin_PROGRAMS += dkv-make-certs
+dkv_make_certs_SOURCES = cli/certs/main.c
+dkv_make_certs_CPPFLAGS = $(cli_cppflags)
+dkv_make_certs_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS) $(CRYPTO_CFLAGS)
+dkv_make_certs_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS)
+dkv_make_certs_LDADD = libdkvctl.a libdkvcore.a $(CRYPTO_LIBS)

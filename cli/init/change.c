@@ -1,0 +1,194 @@
+/* `dkvctl bundle add`, `replace`, `renew` and `revoke`.  They contact nobody. */
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/init/directory.h"
+
+typedef void print_next_fn(const struct directory *d, const char *name);
+
+static int finish(const struct ctl *ctl, struct directory *d, print_next_fn *print_next,
+                  const char *name)
+{
+    int exit = directory_publish(d);
+
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(d->plan);
+    else if (exit == CTL_OK)
+        print_next(d, name);
+    return exit;
+}
+
+/* The pods of the StatefulSet join by themselves. */
+static void print_admission(const struct directory *d, const char *command, const char *name)
+{
+    if (plan_is_for(d->plan, "kubernetes"))
+        return;
+    printf("Once %s runs, let it in:\n", name);
+    directory_print_command(d, command, name);
+}
+
+static void print_added(const struct directory *d, const char *name)
+{
+    printf("Made the files of %s. Install them:\n", name);
+    directory_print_install(d, name, false);
+    print_admission(d, "members add", name);
+}
+
+static int add(struct ctl *ctl, struct directory *d)
+{
+    json_t *node = plan_parse_node(d->plan, ctl->args.operands[0], &d->err);
+    const char *name = field_text(node, "name");
+    json_t *known = plan_find(d->plan, "nodes", name);
+    int exit = CTL_OK;
+
+    if (node == NULL || (known == NULL && plan_add_node(d->plan, node, &d->err) != DKV_OK))
+        exit = say_error(CTL_USAGE, "%s", d->err.text);
+    else if (known != NULL && !field_is(known, "host", field_text(node, "host")))
+        exit = say_error(CTL_FAILED,
+                         "there is a node %s at %s; \"dkvctl bundle replace\" gives its name to "
+                         "another machine",
+                         name, field_text(known, "host"));
+    else if (known != NULL)
+        json_object_update(known, node);
+    if (exit == CTL_OK)
+        exit = finish(ctl, d, print_added, name);
+    json_decref(node);
+    return exit;
+}
+
+static int check_removable(const struct directory *d, const char *name)
+{
+    if (plan_find(d->plan, "nodes", name) == NULL)
+        return say_error(CTL_NOT_FOUND, "%s has no node %s", d->path.text, name);
+    if (plan_node_count(d->plan) == 1)
+        return say_error(CTL_FAILED,
+                         "%s is the only node; if it is lost, set it up with its bundle again, and "
+                         "restore a backup",
+                         name);
+    return CTL_OK;
+}
+
+static void print_replaced(const struct directory *d, const char *name)
+{
+    printf("Made new files for %s, and revoked its old certificates. Install the files on all\n"
+           "nodes, so that the others refuse those:\n",
+           name);
+    if (plan_is_for(d->plan, "compose"))
+        directory_print_install(d, name, false);
+    directory_print_install(d, NULL, true);
+    print_admission(d, "members replace", name);
+}
+
+static int replace_node(struct ctl *ctl, struct directory *d, const char *name, json_t *moved)
+{
+    int exit = check_removable(d, name);
+
+    if (exit != CTL_OK)
+        return exit;
+    if (moved != NULL) {
+        plan_remove(d->plan, "nodes", name);
+        if (plan_add_node(d->plan, moved, &d->err) != DKV_OK)
+            return say_error(CTL_USAGE, "%s", d->err.text);
+    }
+    plan_end_bootstrap(d->plan);
+    exit = directory_report(d, ca_revoke(&d->ca, name, &d->err));
+    return exit == CTL_OK ? finish(ctl, d, print_replaced, name) : exit;
+}
+
+static int replace(struct ctl *ctl, struct directory *d)
+{
+    const char *operand = ctl->args.operands[0];
+    json_t *moved;
+    int exit;
+
+    if (strchr(operand, '=') == NULL)
+        return replace_node(ctl, d, operand, NULL);
+    moved = plan_parse_node(d->plan, operand, &d->err);
+    if (moved == NULL)
+        return say_error(CTL_USAGE, "%s", d->err.text);
+    exit = replace_node(ctl, d, field_text(moved, "name"), moved);
+    json_decref(moved);
+    return exit;
+}
+
+static void print_renewed(const struct directory *d, const char *cluster)
+{
+    printf("Renewed the certificates of %s for %" PRIu64 " days. Install them; no node restarts:\n",
+           cluster, field_u64(d->plan, "days"));
+    directory_print_install(d, NULL, true);
+    if (json_array_size(json_object_get(d->plan, "clients")) > 0)
+        printf("Give the clients their new files from %s.\n",
+               path_for_shell(directory_path(d, "clients").text).text);
+}
+
+static int renew(struct ctl *ctl, struct directory *d)
+{
+    int exit;
+
+    if (ctl->args.has[FLAG_DAYS])
+        json_object_set_new(d->plan, "days", json_integer((json_int_t)ctl->args.number[FLAG_DAYS]));
+    exit = directory_issue_all(d, true);
+    return exit == CTL_OK ? finish(ctl, d, print_renewed, field_text(d->plan, "cluster")) : exit;
+}
+
+static void print_revoked(const struct directory *d, const char *command, const char *name)
+{
+    printf("Revoked the certificates of %s. Tell the cluster, unless you have:\n", name);
+    directory_print_command(d, command, name);
+    puts("Then give the nodes the new revocation list:");
+    directory_print_install(d, NULL, true);
+}
+
+static void print_revoked_node(const struct directory *d, const char *name)
+{
+    print_revoked(d, "members remove", name);
+}
+
+static void print_revoked_client(const struct directory *d, const char *name)
+{
+    print_revoked(d, "token revoke", name);
+}
+
+static int revoke_name(struct ctl *ctl, struct directory *d)
+{
+    const char *name = ctl->args.operands[0];
+    bool is_client = plan_find(d->plan, "clients", name) != NULL;
+    int exit;
+
+    if (!is_client && plan_find(d->plan, "nodes", name) == NULL)
+        return say_error(CTL_NOT_FOUND, "%s has no node or client %s", d->path.text, name);
+    exit = is_client ? CTL_OK : check_removable(d, name);
+    if (exit == CTL_OK)
+        exit = confirm(ctl->args.has[FLAG_YES], "This revokes all certificates of %s.", name);
+    if (exit == CTL_OK)
+        exit = directory_report(d, ca_revoke(&d->ca, name, &d->err));
+    if (exit != CTL_OK)
+        return exit;
+    plan_remove(d->plan, is_client ? "clients" : "nodes", name);
+    if (is_client)
+        return finish(ctl, d, print_revoked_client, name);
+    plan_end_bootstrap(d->plan);
+    (void)unlink(path_format("%s/%s.bundle", d->path.text, name).text);
+    return finish(ctl, d, print_revoked_node, name);
+}
+
+int run_bundle_add(struct ctl *ctl)
+{
+    return directory_run(ctl, add);
+}
+
+int run_bundle_replace(struct ctl *ctl)
+{
+    return directory_run(ctl, replace);
+}
+
+int run_bundle_renew(struct ctl *ctl)
+{
+    return directory_run(ctl, renew);
+}
+
+int run_bundle_revoke(struct ctl *ctl)
+{
+    return directory_run(ctl, revoke_name);
+}

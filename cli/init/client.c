@@ -1,0 +1,195 @@
+/* `dkvctl bundle client`: a client's certificate, its rights in the cluster, and its settings. */
+#include <string.h>
+
+#include "base/text.h"
+#include "cli/init/directory.h"
+
+struct program {
+    const char *name;
+    const char *prefix; /* of the keys that it gets without rules */
+    const char *scheme;
+    void (*print)(const char *endpoints, const char *directory);
+};
+
+static void print_shell_path(const char *before, const char *directory, const char *name)
+{
+    printf("%s%s\n", before, path_for_shell(path_format("%s/%s", directory, name).text).text);
+}
+
+static void print_etcdctl(const char *endpoints, const char *directory)
+{
+    printf("export ETCDCTL_ENDPOINTS='%s'\n", endpoints);
+    print_shell_path("export ETCDCTL_CACERT=", directory, "ca.pem");
+    print_shell_path("export ETCDCTL_CERT=", directory, "client.pem");
+    print_shell_path("export ETCDCTL_KEY=", directory, "client.key");
+}
+
+static void print_apiserver(const char *endpoints, const char *directory)
+{
+    printf("--etcd-servers=%s\n", endpoints);
+    print_shell_path("--etcd-cafile=", directory, "ca.pem");
+    print_shell_path("--etcd-certfile=", directory, "client.pem");
+    print_shell_path("--etcd-keyfile=", directory, "client.key");
+}
+
+static void print_yaml_path(const char *key, const char *directory, const char *name)
+{
+    struct path path = path_format("%s/%s", directory, name);
+    struct buf quoted = {0};
+
+    text_add_json_string(&quoted, path.text, strlen(path.text));
+    printf("  %s: %s\n", key, text_of_buf(&quoted));
+    buf_fini(&quoted);
+}
+
+/* Without use_proxies, Patroni would change to the advertised addresses, which it may not reach. */
+static void print_patroni(const char *endpoints, const char *directory)
+{
+    printf("etcd3:\n  hosts: \"%s\"\n  use_proxies: true\n  protocol: https\n", endpoints);
+    print_yaml_path("cacert", directory, "ca.pem");
+    print_yaml_path("cert", directory, "client.pem");
+    print_yaml_path("key", directory, "client.key");
+}
+
+/* kube-apiserver keeps compact_rev_key outside its prefix. */
+static const struct program programs[] = {
+    {"etcdctl", "*", "https://", print_etcdctl},
+    {"kube-apiserver", "*", "https://", print_apiserver},
+    {"patroni", "/service/", "", print_patroni},
+};
+
+static const struct program *choose_program(const struct args *args)
+{
+    const char *name = args->has[FLAG_FOR] ? args->text[FLAG_FOR] : args->operands[0];
+
+    for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
+        if (strcmp(name, programs[i].name) == 0)
+            return &programs[i];
+    }
+    return &programs[0];
+}
+
+/* NULL if a rule is not UTF-8. */
+static json_t *make_rules(const struct args *args)
+{
+    const char *prefix = choose_program(args)->prefix;
+    json_t *rules;
+
+    if (args->count == 1)
+        return json_pack("[s+,s+,s+]", "allow read ", prefix, "allow write ", prefix, "allow list ",
+                         prefix);
+    rules = json_array();
+    for (size_t i = 1; i < args->count; i++) {
+        if (json_array_append_new(rules, json_string(args->operands[i])) != 0) {
+            json_decref(rules);
+            return NULL;
+        }
+    }
+    return rules;
+}
+
+static void say_rules(const json_t *token)
+{
+    char *rules = json_dumps(json_object_get(token, "rules"), 0);
+
+    say("The token %s has the rules %s.", field_text(token, "name"), rules != NULL ? rules : "[]");
+    free(rules);
+}
+
+/* A client that exists keeps its rules unless new ones are given, so a renewal never widens them. */
+static int put_token(struct ctl *ctl, struct call *call, const char *name)
+{
+    int exit = client_try(&ctl->client, call);
+
+    if (exit != CTL_OK && exit != CTL_NOT_FOUND)
+        return say_error(call_report(call),
+                         "nothing was issued: the cluster must give %s its rights", name);
+    if (exit == CTL_OK && !field_is(call->json, "certificate", name))
+        return say_error(CTL_FAILED, "the cluster has another token named %s; take another name",
+                         name);
+    if (exit == CTL_OK && ctl->args.count == 1)
+        return CTL_OK;
+    call->method = "PUT";
+    return ctl_send_json(ctl, call,
+                         json_pack("{s:o,s:s,s:O*}", "rules", make_rules(&ctl->args), "certificate",
+                                   name, "expires", json_object_get(call->json, "expires")));
+}
+
+/* Only the directory says whom to ask, because the environment may name another cluster. */
+static int grant(struct ctl *ctl, struct directory *d, const char *name)
+{
+    struct path ca = directory_path(d, "ca/ca.pem"), token = directory_path(d, DIRECTORY_TOKEN);
+    struct buf endpoints = {0};
+    struct call call = {0};
+    struct args args = {.command = ctl->args.command};
+    int exit;
+
+    plan_add_endpoints(&endpoints, d->plan, "https://", "http");
+    args.text[FLAG_ENDPOINTS] = text_of_buf(&endpoints);
+    args.text[FLAG_CACERT] = ca.text;
+    args.text[FLAG_TOKEN_FILE] = token.text;
+    args.has[FLAG_ENDPOINTS] = args.has[FLAG_CACERT] = args.has[FLAG_TOKEN_FILE] = true;
+    args.text[FLAG_TIMEOUT] = ctl->args.text[FLAG_TIMEOUT];
+    args.number[FLAG_TIMEOUT] = ctl->args.number[FLAG_TIMEOUT];
+    args.has[FLAG_DEBUG] = ctl->args.has[FLAG_DEBUG];
+    call_path(&call, "/access/tokens/", slice_of_text(name));
+    exit = client_open(&ctl->client, &args);
+    if (exit == CTL_OK)
+        exit = put_token(ctl, &call, name);
+    if (exit == CTL_OK)
+        say_rules(call.json);
+    call_fini(&call);
+    client_close(&ctl->client);
+    ctl->client = (struct client){0};
+    buf_fini(&endpoints);
+    return exit;
+}
+
+static int print_settings(const struct ctl *ctl, struct directory *d, const char *name)
+{
+    const struct program *program = choose_program(&ctl->args);
+    struct path relative = path_format("%s/clients/%s", d->path.text, name), absolute;
+    bool has_etcd = field_u64(plan_node(d->plan, 0), "etcd") != 0;
+    struct buf endpoints = {0};
+
+    if (realpath(relative.text, absolute.text) == NULL)
+        return directory_report(d, files_fail(&d->err, "find", relative.text));
+    say("Its files are in %s. If you copy them elsewhere, change the paths.", relative.text);
+    plan_add_endpoints(&endpoints, d->plan, program->scheme, has_etcd ? "etcd" : "http");
+    if (ctl->output == OUTPUT_JSON) {
+        text_make_utf8(absolute.text);
+        ctl_print_new(json_pack("{s:s,s:s,s:s}", "name", name, "directory", absolute.text,
+                                "endpoints", text_of_buf(&endpoints)));
+    } else if (has_etcd) {
+        program->print(text_of_buf(&endpoints), absolute.text);
+    } else {
+        say("This cluster does not serve etcd's API, so the setting is for dkvctl.");
+        print_shell_path("export DKVCTL_CONFIG=", absolute.text, "dkvctl.conf");
+    }
+    buf_fini(&endpoints);
+    return CTL_OK;
+}
+
+static int issue_client(struct ctl *ctl, struct directory *d)
+{
+    const char *name = ctl->args.operands[0];
+    int exit;
+
+    if (plan_check_name(name, &d->err) != DKV_OK)
+        return say_error(CTL_USAGE, "%s", d->err.text);
+    if (plan_find(d->plan, "nodes", name) != NULL)
+        return say_error(CTL_USAGE, "%s is a node; take another name", name);
+    if (plan_find(d->plan, "clients", name) == NULL)
+        field_insert_named(json_object_get(d->plan, "clients"), json_pack("{s:s}", "name", name));
+    exit = grant(ctl, d, name);
+    if (exit == CTL_OK)
+        exit = directory_issue(d, plan_find(d->plan, "clients", name));
+    if (exit == CTL_OK)
+        exit = directory_publish(d);
+    return exit == CTL_OK ? print_settings(ctl, d, name) : exit;
+}
+
+int run_bundle_client(struct ctl *ctl)
+{
+    return directory_run(ctl, issue_client);
+}

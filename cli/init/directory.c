@@ -1,0 +1,202 @@
+#include "cli/init/directory.h"
+
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "cli/init/render.h"
+#include "setup/bundle.h"
+
+struct directory *directory_new(const struct ctl *ctl)
+{
+    struct directory *d = xcalloc(1, sizeof(*d));
+
+    (void)signal(SIGXFSZ, SIG_IGN);
+    d->path = path_format("%s", ctl->args.text[FLAG_DIR]);
+    for (size_t len = strlen(d->path.text); len > 1 && d->path.text[len - 1] == '/'; len--)
+        d->path.text[len - 1] = '\0';
+    d->lock = d->ca.lock = -1;
+    d->files.err = &d->err;
+    return d;
+}
+
+void directory_free(struct directory *d)
+{
+    file_set_abort(&d->files);
+    ca_close(&d->ca);
+    json_decref(d->plan);
+    if (d->lock >= 0)
+        close(d->lock);
+    free(d);
+}
+
+struct path directory_path(const struct directory *d, const char *name)
+{
+    return path_format("%s/%s", d->path.text, name);
+}
+
+int directory_report(const struct directory *d, int status)
+{
+    if (status == DKV_OK)
+        return CTL_OK;
+    return say_error(status == DKV_ENOSPC ? CTL_LIMIT : CTL_FAILED, "%s", d->err.text);
+}
+
+char *directory_read(struct directory *d, const char *name)
+{
+    struct path path = directory_path(d, name);
+    struct buf bytes = {0};
+    char *text = NULL;
+
+    if (d->files.status == DKV_OK)
+        d->files.status = files_read(path.text, &bytes, &d->err);
+    if (d->files.status == DKV_OK) {
+        text = bundle_normalize(slice_of_buf(&bytes));
+        if (text == NULL || text[0] == '\n')
+            d->files.status =
+                dkv_error_set(&d->err, DKV_ECORRUPT, "%s is empty, or is no text", path.text);
+    }
+    buf_fini(&bytes);
+    return text != NULL ? text : xstrdup("");
+}
+
+void directory_stage(struct directory *d, const char *name, char *text, mode_t mode)
+{
+    if (text != NULL)
+        file_set_stage(&d->files, directory_path(d, name).text, text, mode);
+    else
+        d->files.status = dkv_error_set(&d->err, DKV_ENOMEM, "cannot make %s", name);
+    free(text);
+}
+
+void directory_stage_plan(struct directory *d)
+{
+    directory_stage(d, DIRECTORY_PLAN, json_dumps(d->plan, JSON_INDENT(2)), 0600);
+}
+
+static int read_plan(struct directory *d)
+{
+    struct path path = directory_path(d, DIRECTORY_PLAN);
+    char *text = directory_read(d, DIRECTORY_PLAN);
+    json_error_t error;
+
+    d->plan = json_loads(text, JSON_REJECT_DUPLICATES, &error);
+    free(text);
+    if (d->files.status == DKV_ENOENT)
+        return say_error(CTL_FAILED,
+                         "there is no %s; name the directory of \"dkvctl init\" with --dir",
+                         path.text);
+    if (d->files.status != DKV_OK)
+        return directory_report(d, d->files.status);
+    if (d->plan == NULL)
+        return say_error(CTL_FAILED, "%s:%d: %s", path.text, error.line, error.text);
+    if (plan_check(d->plan, &d->err) != DKV_OK)
+        return say_error(CTL_FAILED, "%s: %s", path.text, d->err.text);
+    return CTL_OK;
+}
+
+int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directory *d))
+{
+    struct directory *d = directory_new(ctl);
+    int exit = directory_report(d, files_lock(d->path.text, &d->lock, &d->err));
+
+    if (exit == CTL_OK)
+        exit = read_plan(d);
+    if (exit == CTL_OK)
+        exit = directory_report(d, ca_open(&d->ca, directory_path(d, "ca").text, NULL, &d->err));
+    if (exit == CTL_OK)
+        exit = change(ctl, d);
+    directory_free(d);
+    return exit;
+}
+
+static int issue(struct directory *d, const json_t *holder, bool renews)
+{
+    struct ca_order order = {.name = field_text(holder, "name"),
+                             .role = X509_ROLE_CLIENT,
+                             .cluster = field_text(d->plan, "cluster"),
+                             .days = (int)field_u64(d->plan, "days")};
+    struct buf hosts = {0};
+    int status = DKV_OK;
+
+    if (plan_find(d->plan, "nodes", order.name) == holder) {
+        buf_addf(&hosts, "%s,%s%s", field_text(holder, "host"), field_text(holder, "aliases"),
+                 plan_is_for(d->plan, "kubernetes") ? ",dkv" : "");
+        order.role = X509_ROLE_NODE;
+        order.hosts = text_of_buf(&hosts);
+    }
+    if (renews || !ca_is_current(&d->ca, &order, 0))
+        status = ca_issue(&d->ca, &order, &d->err);
+    buf_fini(&hosts);
+    return directory_report(d, status);
+}
+
+int directory_issue(struct directory *d, const json_t *holder)
+{
+    return issue(d, holder, true);
+}
+
+int directory_issue_all(struct directory *d, bool renews)
+{
+    const json_t *clients = json_object_get(d->plan, "clients");
+    int exit = CTL_OK;
+
+    for (size_t i = 0; i < plan_node_count(d->plan) && exit == CTL_OK; i++)
+        exit = issue(d, plan_node(d->plan, i), renews);
+    for (size_t i = 0; i < json_array_size(clients) && exit == CTL_OK; i++)
+        exit = issue(d, json_array_get(clients, i), renews);
+    return exit;
+}
+
+static struct path shell_path(const struct directory *d, const char *name)
+{
+    return path_for_shell(directory_path(d, name).text);
+}
+
+static void print_machine(const struct directory *d, const json_t *node)
+{
+    const char *name = field_text(node, "name"), *host = field_text(node, "host");
+    struct path bundle = shell_path(d, path_format("%s.bundle", name).text);
+
+    if (address_is_local_text(host))
+        printf("  dkvd --setup %s --root %s\n", bundle.text, name);
+    else
+        printf("  ssh root@%s dkvd --setup - < %s\n", host, bundle.text);
+}
+
+void directory_print_install(const struct directory *d, const char *node, bool is_running)
+{
+    bool is_compose = plan_is_for(d->plan, "compose");
+
+    if (plan_is_for(d->plan, "kubernetes")) {
+        printf("  kubectl apply -f %s\n", shell_path(d, "secrets.yaml").text);
+        return;
+    }
+    if (is_compose && !is_running) {
+        printf("  docker compose -f %s up -d\n", shell_path(d, "compose.yml").text);
+        return;
+    }
+    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
+        const char *name = field_text(plan_node(d->plan, i), "name");
+
+        if (node != NULL && strcmp(name, node) != 0)
+            continue;
+        if (is_compose)
+            printf("  docker compose -f %s exec -T %s " RENDER_COMPOSE_SETUP "\n",
+                   shell_path(d, "compose.yml").text, name);
+        else
+            print_machine(d, plan_node(d->plan, i));
+    }
+}
+
+void directory_print_command(const struct directory *d, const char *command, const char *operand)
+{
+    if (plan_is_for(d->plan, "kubernetes"))
+        printf("  kubectl exec -it dkv-0 -- dkvctl");
+    else
+        printf("  dkvctl --config %s", shell_path(d, DIRECTORY_ADMIN).text);
+    printf(" %s%s%s\n", command, operand[0] != '\0' ? " " : "", operand);
+}

@@ -1,0 +1,55 @@
+/* A cluster's directory: cluster.json, the CA and the secrets, and all that is generated from them.
+ * It holds no absolute path, so it may be moved.
+ *
+ * Functions that return an int return the exit code, and have said what failed. */
+#ifndef CLI_INIT_DIRECTORY_H
+#define CLI_INIT_DIRECTORY_H
+
+#include "cli/certs/ca.h"
+#include "cli/init/commands.h"
+#include "cli/init/plan.h"
+
+#define DIRECTORY_PLAN        "cluster.json"
+#define DIRECTORY_ADMIN       "admin.conf"
+#define DIRECTORY_TOKEN       "root.token"
+#define DIRECTORY_ARCHIVE_KEY "archive.key"
+#define DIRECTORY_CREDENTIALS "archive.credentials"
+
+struct directory {
+    struct path path;
+    json_t *plan;
+    struct ca ca;
+    int lock;
+    struct file_set files;
+    struct dkv_error err;
+};
+
+/* Gives the directory of --dir, and touches nothing. */
+struct directory *directory_new(const struct ctl *ctl);
+void directory_free(struct directory *d);
+/* Locks and reads an existing directory, and runs `change` on it. */
+int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directory *d));
+
+struct path directory_path(const struct directory *d, const char *name);
+/* Prints d->err unless the status is DKV_OK. */
+int directory_report(const struct directory *d, int status);
+
+/* These leave a failure in d->files.status.  The first then gives an empty text. */
+char *directory_read(struct directory *d, const char *name);
+/* Takes the text. */
+void directory_stage(struct directory *d, const char *name, char *text, mode_t mode);
+void directory_stage_plan(struct directory *d);
+
+/* Issues the certificate of one of the plan's nodes or clients. */
+int directory_issue(struct directory *d, const json_t *holder);
+/* Issues all certificates, or only those that are missing, revoked or expired. */
+int directory_issue_all(struct directory *d, bool renews);
+
+/* Completes the certificates, and writes the plan and all generated files together. */
+int directory_publish(struct directory *d);
+/* Prints the commands that bring a node's files into use, or those of all nodes for NULL. */
+void directory_print_install(const struct directory *d, const char *node, bool is_running);
+/* Prints a dkvctl command that asks this cluster. */
+void directory_print_command(const struct directory *d, const char *command, const char *operand);
+
+#endif

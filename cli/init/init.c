@@ -1,0 +1,273 @@
+/* `dkvctl init`: makes the directory of a new cluster.  It contacts nobody, and resolves no name. */
+#include <dirent.h>
+#include <openssl/rand.h>
+#include <string.h>
+
+#include "access/secret.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "cli/init/directory.h"
+#include "conf/conf.h"
+#include "setup/bundle.h"
+
+enum { CA_DAYS_MIN = 3650, ARCHIVE_KEY_BYTES = 32 };
+
+static int check_kubernetes_flags(const struct args *args)
+{
+    static const int in_manifest[] = {FLAG_CLUSTER,          FLAG_HTTP_PORT,     FLAG_ETCD_PORT,
+                                      FLAG_PEER_PORT,        FLAG_STORAGE,       FLAG_ARCHIVE,
+                                      FLAG_ARCHIVE_ENDPOINT, FLAG_ARCHIVE_REGION};
+
+    for (size_t i = 0; i < sizeof(in_manifest) / sizeof(in_manifest[0]); i++) {
+        if (args->has[in_manifest[i]])
+            return say_error(CTL_USAGE, "--%s: for Kubernetes the manifest sets that",
+                             flags[in_manifest[i]].name);
+    }
+    return CTL_OK;
+}
+
+static int check_flags(const struct args *args)
+{
+    const uint64_t *number = args->number;
+
+    if (strcmp(args->text[FLAG_TARGET], "kubernetes") == 0)
+        return check_kubernetes_flags(args);
+    if (number[FLAG_HTTP_PORT] == number[FLAG_ETCD_PORT] ||
+        number[FLAG_HTTP_PORT] == number[FLAG_PEER_PORT] ||
+        number[FLAG_ETCD_PORT] == number[FLAG_PEER_PORT])
+        return say_error(CTL_USAGE, "--http-port, --etcd-port and --peer-port must differ");
+    for (int flag = FLAG_ARCHIVE_ENDPOINT; flag <= FLAG_ARCHIVE_CREDENTIALS; flag++) {
+        if (args->has[flag] && !args->has[FLAG_ARCHIVE])
+            return say_error(CTL_USAGE, "--%s needs --archive", flags[flag].name);
+    }
+    return CTL_OK;
+}
+
+/* The daemon's own rules apply, so that no bundle is made which every node would refuse. */
+static int check_archive(const json_t *archive)
+{
+    const char *sets[PLAN_ARCHIVE_KEYS + 3] = {"node.name=n1", "node.data_dir=" BUNDLE_DATA_DIR,
+                                               "archive.encrypt=no"};
+    struct conf_input input = {.sets = sets, .sets_count = 3};
+    struct buf texts[PLAN_ARCHIVE_KEYS] = {0};
+    struct conf *conf;
+    int exit = CTL_OK;
+
+    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++) {
+        const char *key = plan_archive_keys[i];
+
+        buf_addf(&texts[i], "archive.%s=%s", key, field_text(archive, key));
+        if (field_exists(archive, key))
+            sets[input.sets_count++] = text_of_buf(&texts[i]);
+    }
+    conf = conf_load(&input);
+    if (conf_failed(conf)) {
+        exit = say_error(CTL_USAGE, "the nodes would refuse this --archive:");
+        conf_report(conf, stderr);
+    }
+    conf_free(&conf);
+    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++)
+        buf_fini(&texts[i]);
+    return exit;
+}
+
+static const char *cluster_name(const struct directory *d, const struct args *args)
+{
+    const char *slash = strrchr(d->path.text, '/');
+    const char *name = slash != NULL ? slash + 1 : d->path.text;
+
+    if (args->has[FLAG_CLUSTER])
+        return args->text[FLAG_CLUSTER];
+    if (strcmp(args->text[FLAG_TARGET], "kubernetes") == 0 || plan_check_name(name, NULL) != DKV_OK)
+        return "dkv";
+    return name;
+}
+
+static int add_nodes(struct directory *d, const char *const *operands)
+{
+    static const char *const services[] = {"n1", "n2", "n3", NULL};
+    /* Two more than the StatefulSet has, so that it can be scaled. */
+    static const char *const pods[] = {"dkv-0", "dkv-1", "dkv-2", "dkv-3", "dkv-4", NULL};
+    int status = DKV_OK;
+
+    if (*operands == NULL && plan_is_for(d->plan, "machines"))
+        return dkv_error_set(&d->err, DKV_EINVAL, "name the nodes: n1=HOST1 n2=HOST2 n3=HOST3");
+    if (*operands == NULL)
+        operands = plan_is_for(d->plan, "compose") ? services : pods;
+    for (; *operands != NULL && status == DKV_OK; operands++) {
+        json_t *node = plan_parse_node(d->plan, *operands, &d->err);
+
+        if (node == NULL)
+            return d->err.status;
+        status = plan_add_node(d->plan, node, &d->err);
+        json_object_set_new(node, "bootstrap", json_true());
+        json_decref(node);
+    }
+    return status;
+}
+
+static int make_plan(struct directory *d, const struct args *args)
+{
+    const char *const *text = args->text;
+
+    d->plan = json_pack(
+        "{s:i,s:s,s:s,s:i,s:s,s:{s:i,s:i,s:i},s:{s:s*,s:s*,s:s*,s:b},s:[],s:[]}", "version",
+        PLAN_VERSION, "cluster", cluster_name(d, args), "target", text[FLAG_TARGET], "days",
+        (int)args->number[FLAG_DAYS], "storage", text[FLAG_STORAGE], "ports", "http",
+        (int)args->number[FLAG_HTTP_PORT], "etcd", (int)args->number[FLAG_ETCD_PORT], "peer",
+        (int)args->number[FLAG_PEER_PORT], "archive", "url", text[FLAG_ARCHIVE], "endpoint",
+        text[FLAG_ARCHIVE_ENDPOINT], "region", text[FLAG_ARCHIVE_REGION], "credentials",
+        args->has[FLAG_ARCHIVE_CREDENTIALS], "nodes", "clients");
+    if (d->plan == NULL)
+        return say_error(CTL_USAGE, "the value of a flag is not UTF-8");
+    if (!args->has[FLAG_ARCHIVE] && !args->has[FLAG_ARCHIVE_CREDENTIALS])
+        json_object_del(d->plan, "archive");
+    if (add_nodes(d, args->operands) != DKV_OK || plan_check(d->plan, &d->err) != DKV_OK)
+        return say_error(CTL_USAGE, "%s", d->err.text);
+    return args->has[FLAG_ARCHIVE] ? check_archive(json_object_get(d->plan, "archive")) : CTL_OK;
+}
+
+static bool is_empty(const char *path)
+{
+    DIR *directory = opendir(path);
+    const struct dirent *entry;
+    bool has_file = false;
+
+    if (directory == NULL)
+        return false;
+    while (!has_file && (entry = readdir(directory)) != NULL)
+        has_file = entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0 &&
+                   strstr(entry->d_name, FILES_STAGED) == NULL;
+    closedir(directory);
+    return !has_file;
+}
+
+/* Only the plan of an interrupted init can be equal, because a finished one has a serial. */
+static int check_unused(const struct directory *d)
+{
+    json_t *found = json_load_file(directory_path(d, DIRECTORY_PLAN).text, 0, NULL);
+    int exit = CTL_OK;
+
+    if (field_exists(found, "serial"))
+        exit = say_error(CTL_FAILED,
+                         "%s already has the cluster %s, and stays as it is. \"dkvctl bundle\" "
+                         "changes that cluster; for a new one, name another --dir",
+                         d->path.text, field_text(found, "cluster"));
+    else if (!json_equal(found, d->plan) && !is_empty(d->path.text))
+        exit =
+            say_error(CTL_FAILED, "%s is not empty; name a new directory with --dir", d->path.text);
+    json_decref(found);
+    return exit;
+}
+
+static char *make_token(void)
+{
+    char secret[ACCESS_SECRET_LEN + 1];
+
+    return access_secret_make(secret) ? bundle_normalize(slice_of_text(secret)) : NULL;
+}
+
+static char *make_archive_key(void)
+{
+    uint8_t key[ARCHIVE_KEY_BYTES];
+    struct buf text = {0};
+
+    if (RAND_priv_bytes(key, sizeof(key)) != 1)
+        return NULL;
+    for (size_t i = 0; i < sizeof(key); i++)
+        buf_addf(&text, "%02x", key[i]);
+    buf_add_u8(&text, '\n');
+    return buf_to_text(&text);
+}
+
+/* Takes the text. */
+static void stage_if_missing(struct directory *d, const char *name, char *text)
+{
+    if (path_exists(directory_path(d, name).text))
+        free(text);
+    else
+        directory_stage(d, name, text, 0600);
+}
+
+static int stage_credentials(struct directory *d, const char *path)
+{
+    struct buf bytes = {0};
+    int exit = input_read_all(path, 64 << 10, &bytes);
+    char *text = bundle_normalize(slice_of_buf(&bytes));
+
+    buf_fini(&bytes);
+    if (exit == CTL_OK && (text == NULL || strcasestr(text, "aws_secret_access_key") == NULL))
+        exit = say_error(CTL_FAILED, "%s has no aws_secret_access_key", input_name(path));
+    if (exit == CTL_OK)
+        directory_stage(d, DIRECTORY_CREDENTIALS, text, 0600);
+    else
+        free(text);
+    return exit;
+}
+
+static int write_secrets(struct directory *d, const struct args *args)
+{
+    int exit = CTL_OK;
+
+    directory_stage_plan(d);
+    stage_if_missing(d, ".gitignore", xstrdup("# This directory holds secrets.\n*\n"));
+    stage_if_missing(d, DIRECTORY_TOKEN, make_token());
+    if (field_exists(d->plan, "archive"))
+        stage_if_missing(d, DIRECTORY_ARCHIVE_KEY, make_archive_key());
+    if (args->has[FLAG_ARCHIVE_CREDENTIALS])
+        exit = stage_credentials(d, args->text[FLAG_ARCHIVE_CREDENTIALS]);
+    return exit == CTL_OK ? directory_report(d, file_set_commit(&d->files)) : exit;
+}
+
+static int create(struct directory *d, const struct args *args)
+{
+    int days = 2 * (int)args->number[FLAG_DAYS];
+    struct ca_order order = {.cluster = field_text(d->plan, "cluster"),
+                             .days = days > CA_DAYS_MIN ? days : CA_DAYS_MIN};
+    int exit = directory_report(d, file_set_mkdir(&d->files, d->path.text, 0700));
+
+    if (exit == CTL_OK)
+        exit = directory_report(d, files_lock(d->path.text, &d->lock, &d->err));
+    if (exit == CTL_OK)
+        exit = check_unused(d);
+    if (exit == CTL_OK)
+        exit = write_secrets(d, args);
+    if (exit == CTL_OK)
+        exit = directory_report(d, ca_open(&d->ca, directory_path(d, "ca").text, &order, &d->err));
+    return exit == CTL_OK ? directory_publish(d) : exit;
+}
+
+static void print_next(const struct directory *d)
+{
+    printf("Made the cluster %s in %s. Keep that directory secret, and back it up:\n"
+           "it has the CA's key%s and the root token.\n\n",
+           field_text(d->plan, "cluster"), path_for_shell(d->path.text).text,
+           field_exists(d->plan, "archive") ? ", the archive's key" : "");
+    puts(plan_is_for(d->plan, "machines") ? "Install dkv on each machine, and give it its bundle:"
+                                          : "Build the image, and start the nodes:");
+    directory_print_install(d, NULL, false);
+    if (plan_is_for(d->plan, "kubernetes"))
+        puts(field_exists(d->plan, "archive") ? "  kubectl apply -k contrib/kubernetes"
+                                              : "  kubectl apply -f contrib/kubernetes/dkv.yaml");
+    puts("Then:");
+    directory_print_command(d, "status", "");
+}
+
+int run_init(struct ctl *ctl)
+{
+    struct directory *d = directory_new(ctl);
+    int exit = check_flags(&ctl->args);
+
+    if (exit == CTL_OK)
+        exit = make_plan(d, &ctl->args);
+    if (exit == CTL_OK)
+        exit = create(d, &ctl->args);
+    if (exit == CTL_OK && plan_node_count(d->plan) == 2)
+        say_warning("two nodes tolerate no failure; three tolerate one");
+    if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
+        print_json(d->plan);
+    else if (exit == CTL_OK)
+        print_next(d);
+    directory_free(d);
+    return exit;
+}

@@ -1,0 +1,35 @@
+/* The content of cluster.json: the nodes, clients and settings from which all files are generated.
+ * docs/formats.md has its fields.  No I/O; the error is DKV_EINVAL. */
+#ifndef CLI_INIT_PLAN_H
+#define CLI_INIT_PLAN_H
+
+#include "cli/fields.h"
+
+enum { PLAN_VERSION = 1, PLAN_DAYS_MAX = 36500, PLAN_ARCHIVE_KEYS = 3 };
+
+/* The fields of "archive" that are keys of dkv.conf. */
+extern const char *const plan_archive_keys[PLAN_ARCHIVE_KEYS];
+
+int plan_check(const json_t *plan, struct dkv_error *err);
+int plan_check_name(const char *name, struct dkv_error *err);
+
+bool plan_is_for(const json_t *plan, const char *target);
+size_t plan_node_count(const json_t *plan);
+json_t *plan_node(const json_t *plan, size_t index);
+/* `list` is "nodes" or "clients".  NULL if it lacks the name. */
+json_t *plan_find(const json_t *plan, const char *list, const char *name);
+
+/* Gives a node without ports, from NAME=HOST[,HOST...].  NULL with an error. */
+json_t *plan_parse_node(const json_t *plan, const char *operand, struct dkv_error *err);
+/* Borrows the node.  It gets the cluster's ports, or the next ones that are free on its host. */
+int plan_add_node(json_t *plan, json_t *node, struct dkv_error *err);
+void plan_remove(json_t *plan, const char *list, const char *name);
+/* The cluster exists, so no later bundle may bootstrap one. */
+void plan_end_bootstrap(json_t *plan);
+
+/* Appends HOST:PORT.  `port` is "http", "etcd" or "peer". */
+void plan_add_address(struct buf *to, const json_t *node, const char *port);
+/* Appends where the operator's machine reaches the nodes, each behind `scheme`. */
+void plan_add_endpoints(struct buf *to, const json_t *plan, const char *scheme, const char *port);
+
+#endif

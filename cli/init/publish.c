@@ -1,0 +1,194 @@
+/* Writes all that follows from a cluster's plan, certificates and secrets.  Every command writes all
+ * of it, so a command that was interrupted can be repeated. */
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "cli/init/directory.h"
+#include "cli/init/render.h"
+#include "setup/bundle.h"
+
+static char *read_issued(struct directory *d, const char *name, const char *suffix)
+{
+    return directory_read(d, path_format("ca/%s.%s", name, suffix).text);
+}
+
+static char *read_pair(struct directory *d, const char *name)
+{
+    char *certificate = read_issued(d, name, "pem"), *key = read_issued(d, name, "key");
+    struct buf text = {0};
+
+    buf_addf(&text, "%s%s", certificate, key);
+    free(certificate);
+    free(key);
+    return buf_to_text(&text);
+}
+
+static char *list_hosts(const json_t *plan)
+{
+    struct buf text = {0};
+
+    for (size_t i = 0; i < plan_node_count(plan); i++)
+        buf_addf(&text, "%s%s", i == 0 ? "" : ",", field_text(plan_node(plan, i), "host"));
+    return buf_to_text(&text);
+}
+
+static bool has_credentials(const json_t *plan)
+{
+    return field_is_true(json_object_get(plan, "archive"), "credentials");
+}
+
+static char *make_bundle(struct directory *d, const json_t *node)
+{
+    struct bundle bundle = {.cluster = xstrdup(field_text(d->plan, "cluster")),
+                            .node = xstrdup(field_text(node, "name")),
+                            .host = xstrdup(field_text(node, "host")),
+                            .hosts = list_hosts(d->plan),
+                            .serial = field_u64(d->plan, "serial")};
+    char *text;
+
+    bundle.files[BUNDLE_CONF] = render_dkv_conf(d->plan, node);
+    bundle.files[BUNDLE_CTL_CONF] = render_node_ctl_conf(d->plan, node);
+    bundle.files[BUNDLE_CA] = read_issued(d, "ca", "pem");
+    bundle.files[BUNDLE_CRL] = read_issued(d, "crl", "pem");
+    bundle.files[BUNDLE_CERTIFICATE] = read_pair(d, bundle.node);
+    bundle.files[BUNDLE_TOKEN] = directory_read(d, DIRECTORY_TOKEN);
+    if (field_exists(d->plan, "archive"))
+        bundle.files[BUNDLE_ARCHIVE_KEY] = directory_read(d, DIRECTORY_ARCHIVE_KEY);
+    if (has_credentials(d->plan))
+        bundle.files[BUNDLE_ARCHIVE_CREDENTIALS] = directory_read(d, DIRECTORY_CREDENTIALS);
+    text = bundle_encode(&bundle);
+    bundle_fini(&bundle);
+    return text;
+}
+
+static void stage_machines(struct directory *d)
+{
+    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
+        const json_t *node = plan_node(d->plan, i);
+
+        directory_stage(d, path_format("%s.bundle", field_text(node, "name")).text,
+                        make_bundle(d, node), 0600);
+    }
+}
+
+static void stage_directory(struct directory *d, const char *name, mode_t mode)
+{
+    file_set_mkdir(&d->files, directory_path(d, name).text, mode);
+}
+
+/* The container's user must read the bundle, so only the directory above the mount is private. */
+static void stage_compose(struct directory *d)
+{
+    stage_directory(d, "compose", 0700);
+    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
+        const json_t *node = plan_node(d->plan, i);
+        struct path mount = path_format("compose/%s", field_text(node, "name"));
+
+        stage_directory(d, mount.text, 0755);
+        directory_stage(d, path_format("%s/node.bundle", mount.text).text, make_bundle(d, node),
+                        0644);
+    }
+    directory_stage(d, "compose.yml", render_compose(d->plan), 0644);
+}
+
+static void begin_secret(struct buf *to, const char *name)
+{
+    buf_addf(to,
+             "---\napiVersion: v1\nkind: Secret\nmetadata:\n  name: %s\n"
+             "  labels: {app.kubernetes.io/name: dkv}\ndata:\n",
+             name);
+}
+
+/* Takes the text. */
+static void add_data(struct buf *to, const char *key, char *text)
+{
+    buf_addf(to, "  %s: ", key);
+    text_add_base64(to, text, strlen(text));
+    buf_add_u8(to, '\n');
+    free(text);
+}
+
+static void add_issued(struct directory *d, struct buf *to, const char *name, const char *suffix)
+{
+    add_data(to, path_format("%s.%s", name, suffix).text, read_issued(d, name, suffix));
+}
+
+/* The names are those that contrib/kubernetes mounts. */
+static void stage_secrets(struct directory *d)
+{
+    struct buf text = {0};
+
+    begin_secret(&text, "dkv-tls");
+    add_issued(d, &text, "ca", "pem");
+    add_issued(d, &text, "crl", "pem");
+    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
+        add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "pem");
+        add_issued(d, &text, field_text(plan_node(d->plan, i), "name"), "key");
+    }
+    begin_secret(&text, "dkv-token");
+    add_data(&text, "root", directory_read(d, DIRECTORY_TOKEN));
+    if (has_credentials(d->plan)) {
+        begin_secret(&text, "dkv-archive");
+        add_data(&text, "key", directory_read(d, DIRECTORY_ARCHIVE_KEY));
+        add_data(&text, "credentials", directory_read(d, DIRECTORY_CREDENTIALS));
+    }
+    directory_stage(d, "secrets.yaml", buf_to_text(&text), 0600);
+}
+
+static void stage_client_file(struct directory *d, const char *client, const char *name, char *text)
+{
+    directory_stage(d, path_format("clients/%s/%s", client, name).text, text, 0600);
+}
+
+static void stage_client(struct directory *d, const char *name)
+{
+    stage_directory(d, path_format("clients/%s", name).text, 0700);
+    stage_client_file(d, name, "ca.pem", read_issued(d, "ca", "pem"));
+    stage_client_file(d, name, "client.pem", read_issued(d, name, "pem"));
+    stage_client_file(d, name, "client.key", read_issued(d, name, "key"));
+    stage_client_file(d, name, "dkvctl.conf", render_client_ctl_conf(d->plan));
+}
+
+static void stage_admin_conf(struct directory *d)
+{
+    char *previous = NULL;
+
+    if (path_exists(directory_path(d, DIRECTORY_ADMIN).text))
+        previous = directory_read(d, DIRECTORY_ADMIN);
+    directory_stage(d, DIRECTORY_ADMIN, render_admin_conf(d->plan, previous), 0600);
+    free(previous);
+}
+
+/* With the time as its floor, the serial also rises in a directory that came back from a backup. */
+static void raise_serial(json_t *plan)
+{
+    json_int_t next = (json_int_t)(field_u64(plan, "serial") + 1), now = time(NULL);
+
+    json_object_set_new(plan, "serial", json_integer(next > now ? next : now));
+}
+
+int directory_publish(struct directory *d)
+{
+    const json_t *clients = json_object_get(d->plan, "clients");
+    int exit = directory_issue_all(d, false);
+
+    if (exit != CTL_OK)
+        return exit;
+    if (!x509_lasts(d->ca.pair.certificate, (int)field_u64(d->plan, "days")))
+        say_warning("the CA expires before new certificates do; see docs/setup.md");
+    raise_serial(d->plan);
+    if (plan_is_for(d->plan, "kubernetes"))
+        stage_secrets(d);
+    else if (plan_is_for(d->plan, "compose"))
+        stage_compose(d);
+    else
+        stage_machines(d);
+    for (size_t i = 0; i < json_array_size(clients); i++)
+        stage_client(d, field_text(json_array_get(clients, i), "name"));
+    stage_admin_conf(d);
+    /* The plan comes last, because it records that the command is done. */
+    directory_stage_plan(d);
+    return directory_report(d, file_set_commit(&d->files));
+}

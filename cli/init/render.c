@@ -1,0 +1,183 @@
+#include "cli/init/render.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/address.h"
+#include "setup/bundle.h"
+
+/* The first nodes keep their line when others are added, because it determines the cluster id. */
+static void add_cluster(struct buf *to, const json_t *plan, const json_t *node)
+{
+    bool bootstraps = field_is_true(node, "bootstrap");
+    const char *separator = "";
+
+    buf_addf(to, "\n[cluster]\nname = %s\npeers = ", field_text(plan, "cluster"));
+    for (size_t i = 0; i < plan_node_count(plan); i++) {
+        const json_t *peer = plan_node(plan, i);
+
+        if (bootstraps && !field_is_true(peer, "bootstrap"))
+            continue;
+        buf_addf(to, "%s%s=", separator, field_text(peer, "name"));
+        plan_add_address(to, peer, "peer");
+        separator = ", ";
+    }
+    buf_add_text(to, bootstraps ? "\n" : "\nbootstrap = no\n");
+}
+
+/* A port alone also works behind NAT, and where /etc/hosts maps the machine's name to loopback. */
+static void add_listener(struct buf *to, const json_t *node, const char *section)
+{
+    if (field_u64(node, section) == 0)
+        return;
+    buf_addf(to, "\n[%s]\nlisten = ", section);
+    if (address_is_local_text(field_text(node, "host")))
+        plan_add_address(to, node, section);
+    else
+        buf_addf(to, "%" PRIu64, field_u64(node, section));
+    buf_add_u8(to, '\n');
+}
+
+static void add_file(struct buf *to, const char *key, enum bundle_file file)
+{
+    buf_addf(to, "%s = " BUNDLE_CONF_DIR "/%s\n", key, bundle_file_names[file]);
+}
+
+static void add_archive(struct buf *to, const json_t *archive)
+{
+    buf_add_text(to, "\n[archive]\n");
+    for (int i = 0; i < PLAN_ARCHIVE_KEYS; i++) {
+        if (!field_exists(archive, plan_archive_keys[i]))
+            continue;
+        buf_addf(to, "%s = ", plan_archive_keys[i]);
+        bundle_add_conf_value(to, field_text(archive, plan_archive_keys[i]));
+        buf_add_u8(to, '\n');
+    }
+    add_file(to, "key_file", BUNDLE_ARCHIVE_KEY);
+    if (field_is_true(archive, "credentials"))
+        add_file(to, "credentials_file", BUNDLE_ARCHIVE_CREDENTIALS);
+}
+
+char *render_dkv_conf(const json_t *plan, const json_t *node)
+{
+    struct buf text = {0};
+
+    buf_addf(&text,
+             "# Written by \"dkvctl init\"; see dkv.conf(5). Put your own settings into\n"
+             "# conf.d/*.conf beside this file, so that later bundles can update it.\n"
+             "\n[node]\nname = %s\ndata_dir = " BUNDLE_DATA_DIR "\n",
+             field_text(node, "name"));
+    add_cluster(&text, plan, node);
+    add_listener(&text, node, "peer");
+    add_listener(&text, node, "http");
+    add_listener(&text, node, "etcd");
+    buf_add_text(&text, "\n[access]\nmode = token\n");
+    add_file(&text, "token_file", BUNDLE_TOKEN);
+    buf_add_text(&text, "\n[transport]\nplugin = tls\n\n[transport \"tls\"]\n");
+    add_file(&text, "cert", BUNDLE_CERTIFICATE);
+    add_file(&text, "key", BUNDLE_CERTIFICATE);
+    add_file(&text, "ca", BUNDLE_CA);
+    add_file(&text, "crl", BUNDLE_CRL);
+    buf_add_text(&text, "client_certs = optional\n");
+    buf_addf(&text, "\n[storage]\nplugin = %s\n", field_text(plan, "storage"));
+    buf_add_text(&text, "\n[backup]\ninterval = 6h\n");
+    if (field_exists(plan, "archive"))
+        add_archive(&text, json_object_get(plan, "archive"));
+    return buf_to_text(&text);
+}
+
+char *render_node_ctl_conf(const json_t *plan, const json_t *node)
+{
+    struct buf text = {0};
+
+    buf_add_text(&text, "endpoints = https://");
+    plan_add_address(&text, node, "http");
+    for (size_t i = 0; i < plan_node_count(plan); i++) {
+        if (plan_node(plan, i) == node)
+            continue;
+        buf_add_text(&text, ",https://");
+        plan_add_address(&text, plan_node(plan, i), "http");
+    }
+    buf_addf(&text, "\ncacert = %s\ntoken_file = %s\n", bundle_file_names[BUNDLE_CA],
+             bundle_file_names[BUNDLE_TOKEN]);
+    return buf_to_text(&text);
+}
+
+static void add_endpoints_line(struct buf *to, const json_t *plan)
+{
+    buf_add_text(to, "endpoints = ");
+    plan_add_endpoints(to, plan, "https://", "http");
+    buf_add_u8(to, '\n');
+}
+
+char *render_admin_conf(const json_t *plan, const char *previous)
+{
+    static const char fresh[] =
+        "# For \"dkvctl --config\". Paths are relative to this file, and \"dkvctl bundle\"\n"
+        "# rewrites the endpoints.\n"
+        "endpoints =\ncacert = ca/ca.pem\ntoken_file = root.token\n";
+    struct buf text = {0};
+
+    for (const char *line = previous != NULL ? previous : fresh; *line != '\0';) {
+        size_t len = strcspn(line, "\n");
+
+        if (strncmp(line + strspn(line, " \t"), "endpoints", strlen("endpoints")) == 0)
+            add_endpoints_line(&text, plan);
+        else
+            buf_addf(&text, "%.*s\n", (int)len, line);
+        line += len + (line[len] == '\n');
+    }
+    return buf_to_text(&text);
+}
+
+char *render_client_ctl_conf(const json_t *plan)
+{
+    struct buf text = {0};
+
+    add_endpoints_line(&text, plan);
+    buf_add_text(&text, "cacert = ca.pem\ncert = client.pem\nkey = client.key\n");
+    return buf_to_text(&text);
+}
+
+static void add_service(struct buf *to, const json_t *node)
+{
+    const char *name = field_text(node, "name");
+    uint64_t http = field_u64(node, "http"), etcd = field_u64(node, "etcd");
+
+    buf_addf(to,
+             "  \"%s\":\n"
+             "    <<: *dkv\n"
+             "    environment: {DKV_HTTP_LISTEN: \"%" PRIu64 "\"}\n"
+             "    volumes: [\"data-%s:" BUNDLE_DATA_DIR "\", \"./compose/%s:/bundle:ro\"]\n"
+             "    ports: [\"127.0.0.1:%" PRIu64 ":%" PRIu64 "\"",
+             name, http, name, name, http, http);
+    if (etcd != 0)
+        buf_addf(to, ", \"127.0.0.1:%" PRIu64 ":%" PRIu64 "\"", etcd, etcd);
+    buf_add_text(to, "]\n");
+}
+
+char *render_compose(const json_t *plan)
+{
+    struct buf text = {0};
+
+    buf_add_text(
+        &text, "# \"dkvctl bundle\" rewrites this file. Put your own settings into a second one.\n"
+               "x-dkv: &dkv\n"
+               "  image: \"${DKV_IMAGE:-dkv:latest}\"\n"
+               "  restart: unless-stopped\n"
+               "  read_only: true\n"
+               "  cap_drop: [ALL]\n"
+               "  security_opt: [\"no-new-privileges:true\"]\n"
+               "  stop_grace_period: 30s\n"
+               "  # Each start installs the bundle anew, so the node's key is in no volume.\n"
+               "  tmpfs: [\"" BUNDLE_CONF_DIR ":uid=10001,gid=10001\"]\n"
+               "  entrypoint: [sh, -ec]\n"
+               "  command: [\"" RENDER_COMPOSE_SETUP " --any-host --keep-data; exec dkvd\"]\n"
+               "\nservices:\n");
+    for (size_t i = 0; i < plan_node_count(plan); i++)
+        add_service(&text, plan_node(plan, i));
+    buf_add_text(&text, "\nvolumes:\n");
+    for (size_t i = 0; i < plan_node_count(plan); i++)
+        buf_addf(&text, "  data-%s: {}\n", field_text(plan_node(plan, i), "name"));
+    return buf_to_text(&text);
+}

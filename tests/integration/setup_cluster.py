@@ -1,0 +1,322 @@
+"""The procedures and refusals of docs/setup.md."""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import ssl
+import subprocess
+import tempfile
+from pathlib import Path
+
+from nodes import PATIENCE_S, WORK, Tap, equal, free_port, note, tests_of, wait_for
+
+DKVD, DKVCTL = os.environ["TEST_DKVD"], os.environ["TEST_DKVCTL"]
+HTTP, ETCD, PEER = [free_port() for _ in range(15)][::5]
+THREE = ("n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3")
+running = {}
+
+
+def attempt(*command, **options):
+    return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, **options)
+
+
+def run(*command, **options):
+    result = attempt(*command, **options)
+    assert result.returncode == 0, result
+    return result.stdout
+
+
+def until_done(*command, **options):
+    def output():
+        result = attempt(*command, **options)
+        return result.returncode == 0 and [result.stdout]
+    return wait_for(output, command)[0]
+
+
+def tree():
+    return {path: (path.stat().st_mode, path.is_file() and path.read_bytes()) for path in Path().rglob("*")}
+
+
+def refused(code, cause, *command):
+    before = tree()
+    result = attempt(*command)
+    assert result.returncode == code and cause in result.stderr, result
+    assert tree() == before, "a refused command has changed files"
+
+
+def init(*words, directory="prod", **options):
+    return run(DKVCTL, "init", "--dir", directory, f"--http-port={HTTP}", f"--etcd-port={ETCD}",
+               f"--peer-port={PEER}", *words, **options)
+
+
+def bundle(*words):
+    return until_done(DKVCTL, "bundle", *words, "--dir", "prod", "--yes")
+
+
+def admin(*words):
+    return until_done(DKVCTL, "--config", "prod/admin.conf", "--yes", *words)
+
+
+def setup_command(name, source=None):
+    return DKVD, "--setup", source or f"prod/{name}.bundle", "--root", name
+
+
+def start(name):
+    with open(name + ".log", "a") as log:
+        running[name] = subprocess.Popen([DKVD, "--config", name + "/etc/dkv/dkv.conf"], stdout=log, stderr=log)
+
+
+def stop(name):
+    running[name].terminate()
+    equal(running.pop(name).wait(PATIENCE_S), 0)
+
+
+def install(*names):
+    """Does what systemd would do, too."""
+    for name in names:
+        run(*setup_command(name))
+        if name in running:
+            running[name].send_signal(signal.SIGHUP)
+        else:
+            start(name)
+
+
+def post(host, port, path, body="{}", context=None):
+    context = context or ssl.create_default_context(cafile="prod/ca/ca.pem")
+    with contextlib.closing(http.client.HTTPSConnection(host, port, context=context, timeout=PATIENCE_S)) as link:
+        link.request("POST", path, body)
+        return link.getresponse().status
+
+
+def await_voters(count):
+    def are_there():
+        rows = [line.split()[1:3] for line in admin("members").splitlines()[1:]]
+        return sorted(rows) == [["leader", "ok"]] + [["voter", "ok"]] * (count - 1)
+    wait_for(are_there, f"{count} voters")
+
+
+def etcdctl_environment(*words):
+    return dict(os.environ, **dict(shlex.split(line)[1].split("=", 1) for line in bundle("client", *words).splitlines()))
+
+
+def check_clients():
+    flags = dict(word.split("=", 1) for word in shlex.split(bundle("client", "kube-apiserver")))
+    until_done("etcdctl", "--endpoints", flags["--etcd-servers"], "--cacert", flags["--etcd-cafile"],
+               "--cert", flags["--etcd-certfile"], "--key", flags["--etcd-keyfile"], "put", "compact_rev_key", "1")
+
+    patroni = dict(re.findall(r'(\w+): "(.*)"', bundle("client", "--for", "patroni", "pg")))
+    context = ssl.create_default_context(cafile=patroni["cacert"])
+    context.load_cert_chain(patroni["cert"], patroni["key"])
+
+    def put(key):
+        body = json.dumps({"key": base64.b64encode(key).decode()})
+        return post(*patroni["hosts"].split(",")[0].split(":"), "/v3/kv/put", body, context)
+    wait_for(lambda: put(b"/service/leader") == 200)
+    bundle("client", "pg")
+    wait_for(lambda: put(b"other") == 403, "a client that was issued again to keep its rules")
+
+
+def check_renewal(hosts):
+    before = [ssl.get_server_certificate((host, HTTP)) for host in hosts.values()]
+    bundle("renew")
+    install(*hosts)
+    for name, host in hosts.items():
+        renewed = Path(f"prod/ca/{name}.pem").read_text()
+        assert renewed not in before
+        wait_for(lambda: ssl.get_server_certificate((host, HTTP)) == renewed, "the new certificate")
+
+
+def test_a_cluster_is_set_up_grown_repaired_and_renewed():
+    printed = init(*THREE, directory="first place")
+    os.rename("first place", "prod")
+    install("n1", "n2", "n3")
+    admin("status")
+    client = etcdctl_environment("app")
+    until_done("etcdctl", "put", "hello", "world", env=client)
+    wait_for(lambda: post("127.0.0.2", HTTP, "/txn") == 401)
+    wait_for(lambda: post("127.0.0.2", ETCD, "/v3/kv/range", '{"key": "aGVsbG8="}') in (400, 401))
+    check_clients()
+
+    stop("n2")
+    shutil.rmtree("n2")
+    install("n2")
+    admin("members", "replace", "n2")
+    await_voters(3)
+
+    bundle("add", "n4=127.0.0.4")
+    install("n4")
+    admin("members", "add", "n4")
+    await_voters(4)
+
+    stop("n3")
+    shutil.rmtree("n3")
+    bundle("replace", "n3=127.0.0.5")
+    install("n1", "n2", "n3", "n4")
+    admin("members", "replace", "n3")
+    await_voters(4)
+
+    check_renewal({"n1": "127.0.0.1", "n2": "127.0.0.2", "n3": "127.0.0.5", "n4": "127.0.0.4"})
+    stop("n1")
+    start("n1")
+    admin("status")
+    equal(until_done("etcdctl", "get", "hello", env=client), "hello\nworld\n")
+    equal(until_done(DKVCTL, "--config", "n3/etc/dkv/dkvctl.conf", "get", "hello"), "world")
+
+    as_app = (DKVCTL, "--config", "prod/clients/app/dkvctl.conf", "--timeout=1s", "get", "hello")
+    until_done(*as_app)
+    bundle("revoke", "app")
+    install(*running)
+    wait_for(lambda: attempt(*as_app).returncode != 0 and "revoked" in Path("n1.log").read_text())
+    token = Path("prod/root.token").read_text().strip()
+    assert token not in printed + "".join(log.read_text() for log in Path().glob("*.log"))
+
+
+def test_nodes_on_one_host_get_their_own_ports_and_share_an_archive():
+    ipv6 = Path("/proc/net/if_inet6")
+    third = "[::1]" if ipv6.exists() and " lo\n" in ipv6.read_text() else "127.0.0.1"
+    os.mkdir("an archive,1")
+    init("a=localhost", "b=localhost", "c=" + third, "--storage=memory", f"--archive=file://{os.getcwd()}/an archive,1")
+    install("a", "b", "c")
+    await_voters(3)
+    admin("put", "a", "b")
+    admin("archive", "flush")
+    assert os.listdir("an archive,1")
+
+
+def test_secrets_are_private_with_any_umask():
+    init(*THREE, umask=0)
+    run(*setup_command("n1", "-"), umask=0, input=Path("prod/n1.bundle").read_text())
+    ca_key, token = Path("prod/ca/ca.key").read_bytes(), Path("prod/root.token").read_bytes()
+    for path, (mode, content) in tree().items():
+        is_secret = content and (b"PRIVATE KEY" in content or token in content)
+        assert mode & (0o77 if is_secret else 0o22) == 0, path
+        assert path.name == "ca.key" or ca_key not in (content or b""), path
+
+
+def test_init_refuses_mistakes():
+    for cause, *words in (("name the nodes",), ("n1=HOST", "n1"), ("n1=HOST", "n1=0.0.0.0"),
+                          ("leave out the port", "n1=localhost:1"), ("twice", "n1=::1", "n1=localhost"),
+                          ("not a name", "../n1=::1"), ("must differ", "n1=::1", "--http-port=2379"),
+                          ("no scheme", "n1=::1", "--archive=bucket"), ("pods", "--target=kubernetes", "n1")):
+        refused(2, cause, DKVCTL, "init", "--dir", "prod", *words)
+    init(*THREE)
+    refused(1, "already has the cluster prod", DKVCTL, "init", "--dir", "prod", *THREE)
+    refused(1, "not empty", DKVCTL, "init", *THREE)
+    refused(1, "--dir", DKVCTL, "bundle", "renew")
+    refused(1, "bundle replace", DKVCTL, "bundle", "add", "--dir", "prod", "n1=::1")
+    refused(3, "no node n9", DKVCTL, "bundle", "replace", "--dir", "prod", "n9")
+    refused(6, "nothing was issued", DKVCTL, "bundle", "client", "--dir", "prod", "app", "--timeout=1s")
+
+
+def test_wrong_bundles_are_refused():
+    init(*THREE)
+    init(*THREE, directory="other/prod")
+    text = Path("prod/n1.bundle").read_text()
+    for cause, content in (("is no bundle", ""), ("is cut short", text[:-2]), ("is damaged", text.replace("6h", "7h")),
+                           ("has version 2", text.replace("bundle 1", "bundle 2"))):
+        Path("bad").write_text(content)
+        refused(65, "bad " + cause, *setup_command("n1", "bad"))
+    Path("old").write_bytes(text.strip().replace("\n", "\r\n").encode("utf-16"))
+    run(*setup_command("n1", "old"))
+    refused(65, "another machine: it is for node n2", *setup_command("n1", "prod/n2.bundle"))
+    refused(65, "another cluster", *setup_command("n1", "other/prod/n1.bundle"))
+    bundle("renew")
+    run(*setup_command("n1"))
+    refused(65, "older than the installed", *setup_command("n1", "old"))
+    Path("prod/root.token").write_text("password")
+    bundle("renew")
+    refused(78, "holds no token", *setup_command("n1"))
+
+
+def test_a_repetition_keeps_edits_and_follows_a_moved_root():
+    init(*THREE)
+    run(*setup_command('a "b", #c', "prod/n1.bundle"))
+    os.rename('a "b", #c', "n1")
+    run(*setup_command("n1"))
+    conf = Path("n1/etc/dkv/dkv.conf")
+    run(DKVD, "--check-config", "--config", conf)
+    conf.write_text(conf.read_text().replace("6h", "1h"))
+    before = tree()
+    assert "Kept" in run(*setup_command("n1"))
+    assert tree() == before
+    bundle("replace", "n3=127.0.0.9")
+    assert "dkv.conf.new" in run(*setup_command("n1"))
+    equal(conf.read_bytes(), before[conf][1])
+    assert "127.0.0.9" in conf.with_suffix(".conf.new").read_text()
+
+
+def start_single_node(name):
+    os.makedirs(name + "/etc/dkv")
+    os.makedirs(name + "/var/lib")
+    Path(name + "/etc/dkv/dkv.conf").write_text(
+        f"[node]\nname = n1\ndata_dir = {os.getcwd()}/{name}/var/lib/dkv\n[storage]\nplugin = lmdb\n"
+        f"[http]\nlisten = 127.0.0.1:{HTTP}\n[etcd]\nlisten = 127.0.0.1:{ETCD}\n")
+    start(name)
+    until_done("etcdctl", f"--endpoints=127.0.0.1:{ETCD}", "get", "nothing")
+
+
+def test_a_single_node_gives_way_unless_it_was_written_to():
+    init("n1=127.0.0.1", "--cluster=dkv")
+    start_single_node("used")
+    for words in (("put", "precious", "yes"), ("snapshot", "save", "old.backup")):
+        until_done(DKVCTL, f"--endpoints=127.0.0.1:{HTTP}", *words)
+    stop("used")
+    refused(65, "snapshot save", *setup_command("used", "prod/n1.bundle"))
+    assert "Took over" not in run(*setup_command("used", "prod/n1.bundle"), "--keep-data")
+
+    start_single_node("n1")
+    wait_for(lambda: "stop it" in attempt(*setup_command("n1")).stderr)
+    stop("n1")
+    Path("n1/var/lib/dkv/notes").touch()
+    refused(65, "other files", *setup_command("n1"))
+    os.remove("n1/var/lib/dkv/notes")
+    assert "Took over" in run(*setup_command("n1"))
+    assert "[access]" not in Path("n1/etc/dkv/dkv.conf.old").read_text()
+    start("n1")
+    admin("snapshot", "restore", "old.backup")
+    equal(admin("get", "precious"), "yes")
+
+
+def test_secrets_have_what_the_statefulset_mounts():
+    run(DKVCTL, "init", "--dir=prod", "--target=kubernetes", "--archive-credentials=-",
+        input="[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b")
+    data = dict(re.findall(r"^  (\S+): (\S{40,})$", Path("prod/secrets.yaml").read_text(), re.M))
+    pairs = {f"dkv-{i}.{kind}" for i in range(5) for kind in ("pem", "key")}
+    equal(set(data), pairs | {"ca.pem", "crl.pem", "root", "key", "credentials"})
+    certificate = ssl.PEM_cert_to_DER_cert(base64.b64decode(data["dkv-4.pem"]).decode())
+    assert b"dkv://dkv/node/dkv-4" in certificate and b"dkv-4.dkv-peers" in certificate
+
+
+def test_each_service_of_compose_mounts_its_own_bundle():
+    init("--target=compose")
+    bundle("add", "n4")
+    mounts = re.findall(r'"\./(\S+):/bundle:ro"', Path("prod/compose.yml").read_text())
+    equal(len(mounts), 4)
+    assert "node n4" in run(*setup_command("n4", f"prod/{mounts[3]}/node.bundle"), "--any-host", "--keep-data")
+    equal(os.stat("prod/compose").st_mode & 0o777, 0o700)
+
+
+def in_own_directory(test):
+    os.chdir(tempfile.mkdtemp(dir=WORK))
+    try:
+        test()
+    except Exception:
+        for log in Path().glob("*.log"):
+            note(f"{log}:\n{log.read_text()[-1500:]}")
+        raise
+    finally:
+        while running:
+            _, process = running.popitem()
+            process.kill()
+            process.wait()
+
+
+tap = Tap()
+for case in tests_of(dict(globals())):
+    tap.run(in_own_directory, case, name=case.__name__)
+tap.finish()

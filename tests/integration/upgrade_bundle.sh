@@ -1,0 +1,26 @@
+#!/bin/bash
+# This version installs a bundle of version 1, and goes on with its directory and with a CA of 0.3.
+# The keys in the sample protect nothing, and its certificates last a century.
+# shellcheck disable=SC2317
+set -u
+# shellcheck source=tests/integration/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_tool xz openssl
+make_work
+cd "$work" || exit 1
+tar --no-same-owner -xf "$lib_srcdir/tests/integration/bundle_1.tar.xz" || give_up "the sample is unpacked"
+quietly() { "$@" >out.log 2>&1; }
+
+check "the bundle is installed" quietly "$DKVD" --setup sample/n1.bundle --root n1
+check "and its node could start" quietly "$DKVD" --check-config --config n1/etc/dkv/dkv.conf
+check "the directory renews it" quietly "$DKVCTL" bundle renew --dir sample --days 30
+check "for the same node" quietly "$DKVD" --setup sample/n1.bundle --root n1
+
+verify() { quietly openssl verify -crl_check -CRLfile certs/crl.pem -CAfile certs/ca.pem "certs/$1.pem"; }
+is_revoked() { ! verify "$1" && grep -q revoked out.log; }
+check "the CA of 0.3 revokes and renews" quietly "$lib_builddir/dkv-make-certs" --revoke anna certs n1
+check "with the same cluster and hosts" grep -q 'node n1 of cluster old, .* ::1, 127.0.0.9$' out.log
+check "the new certificate is valid" verify n1
+check "an old one is revoked" is_revoked anna
+check "and one that 0.3 revoked stays so" is_revoked gone
+finish
