@@ -179,6 +179,42 @@ static void test_damaged_content_is_set_aside(void **state)
     }
 }
 
+static int ignore(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    (void)read;
+    (void)key;
+    (void)value;
+    return 0;
+}
+
+/* The last flip is behind the head.  It goes unnoticed, which shows that the rest is not read. */
+static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **state)
+{
+    static const char value[5000] = "a large value";
+    struct dkv_scan scan = {.read = {.emit = ignore}, .prefix = {"", 0}, .after = {"", 0}};
+    struct fixture *f = *state;
+    unsigned char *head;
+    struct file file;
+
+    store_reopen(f);
+    assert_int_equal(put(f, 1, "key", value, sizeof(value)), DKV_OK);
+    assert_int_equal(sync_now(f), 1);
+    store_reopen(f);
+    assert_int_equal(lmdb_scan_keys(f->reader, &scan), DKV_OK);
+    file = read_file(f);
+    head = memmem(file.bytes, file.len, value, sizeof(value));
+    assert_non_null(head);
+    for (size_t at = 0; at <= DKV_VALUE_HEAD_BYTES; at++) {
+        head[at] ^= 1;
+        write_file(f, &file);
+        assert_int_equal(lmdb_scan_keys(f->reader, &scan),
+                         at < DKV_VALUE_HEAD_BYTES ? DKV_ECORRUPT : DKV_OK);
+        assert_int_equal(lmdb_scan(f->reader, &scan), DKV_ECORRUPT);
+        head[at] ^= 1;
+    }
+    free(file.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +222,8 @@ int main(void)
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_damaged_content_is_set_aside, fixture_setup,
                                         fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_scan_of_keys_verifies_only_the_head_of_a_known_value,
+                                        fixture_setup, fixture_teardown),
     };
 
     return cmocka_run_group_tests_name("lmdb_damage", tests, NULL, NULL);

@@ -267,6 +267,7 @@ struct listing {
     const struct content *content;
     unsigned next, end;
     uint64_t count;
+    bool is_keys_only;
 };
 
 static unsigned next_present(struct listing *listing)
@@ -280,9 +281,12 @@ static int row_check(struct dkv_read *read, struct dkv_slice key, struct dkv_sli
 {
     struct listing *listing = (struct listing *)read;
     unsigned i = next_present(listing);
+    struct dkv_slice want = value_at(i, i < KEYS ? listing->content->written[i] : 0);
 
+    if (listing->is_keys_only && want.len > DKV_VALUE_HEAD_BYTES)
+        want.len = DKV_VALUE_HEAD_BYTES;
     if (i == listing->end || key_compare(key, (struct dkv_slice){keys[i], strlen(keys[i])}) != 0 ||
-        !is_value(listing->content, i, value))
+        key_compare(want, value) != 0)
         fail_msg("%s: wrong row in place of key %u", trial_name, i);
     listing->next++;
     listing->count++;
@@ -299,6 +303,7 @@ static unsigned scans_check(struct fixture *f, const struct content *content)
         struct listing listing = {
             .scan = {.read = {.emit = row_check}, .prefix = {keys[first], 3}, .after = {"", 0}},
             .content = content,
+            .is_keys_only = i % 3 == 0,
             .next = first,
             .end = first + 10};
         int status;
@@ -308,7 +313,7 @@ static unsigned scans_check(struct fixture *f, const struct content *content)
             listing.scan.limit = 3;
             listing.next += 3;
         }
-        status = f->store->ops->scan(f->reader, &listing.scan);
+        status = (listing.is_keys_only ? lmdb_scan_keys : lmdb_scan)(f->reader, &listing.scan);
         found += outcome(status,
                          status == DKV_OK && (next_present(&listing) == listing.end ||
                                               (i % 2 == 1 && listing.count == 3)),
