@@ -247,7 +247,7 @@ static void hidden_index(void)
     CHECK_STATUS(db_apply(&db, 42, &put, 1), DKV_OK);
     model_apply(&model, 42, &put, 1);
     if ((suite.caps & DKV_CAP_DURABLE) != 0)
-        db_reopen(&db);
+        db_reopen_synced(&db);
     db_expect_model(&db, &model);
     model_clear(&model);
     db_close(&db);

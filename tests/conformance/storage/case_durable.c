@@ -207,9 +207,9 @@ static uint64_t kills_wanted(void)
 static void killed_at_random(void)
 {
     enum { LIVES = 25 }; /* then a new store: what is read again after a kill grows */
-    uint64_t times = kills_wanted();
+    uint64_t times = kills_wanted() < suite.kills_max ? kills_wanted() : suite.kills_max;
     struct shared *shared = shared_new();
-    uint64_t kills = 0;
+    uint64_t kills = 0, highest = 0;
     struct rng rng;
 
     rng_init(&rng, suite.seed);
@@ -224,11 +224,12 @@ static void killed_at_random(void)
         stage = (enum stage)(i % STAGES);
         kills += run_killed(work_apply, shared, stage, (useconds_t)rng_below(&rng, 20000));
         run_to_end(work_verify, shared);
+        highest = shared->durable > highest ? shared->durable : highest;
     }
-    suite_note("killed %" PRIu64 " times in %" PRIu64 ", now at index %" PRIu64, kills, times,
-               shared->durable);
+    suite_note("killed %" PRIu64 " times in %" PRIu64 ", synced up to index %" PRIu64, kills, times,
+               highest);
     CHECK(kills > 0);
-    CHECK(shared->durable > 0);
+    CHECK(highest > 0);
 }
 
 static uint64_t count_changes(void (*work)(struct shared *))

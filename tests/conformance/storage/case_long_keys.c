@@ -90,7 +90,7 @@ static void changes(void)
         expect_reads(&db, &model, &rng);
     }
     if ((db.store->caps & DKV_CAP_DURABLE) != 0)
-        db_reopen(&db);
+        db_reopen_synced(&db);
     expect_reads(&db, &model, &rng);
     other.index = model.index + 1;
     for (size_t i = 0; i < model.count; i += 2)

@@ -29,7 +29,7 @@ static void old_content_is_gone(void)
     db_run(&db, &second, suite.seed + 1, 90);
     db_expect_model(&db, &second);
     if ((suite.caps & DKV_CAP_DURABLE) != 0) {
-        db_reopen(&db);
+        db_reopen_synced(&db);
         db_expect_model(&db, &second);
     }
     db_restore(&db, &none);

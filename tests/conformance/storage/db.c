@@ -97,6 +97,14 @@ void db_reopen(struct db *db)
     db_open(db);
 }
 
+void db_reopen_synced(struct db *db)
+{
+    uint64_t durable;
+
+    CHECK_STATUS(db_sync(db, &durable), DKV_OK);
+    db_reopen(db);
+}
+
 void db_forget(void)
 {
     char path[4200];

@@ -52,6 +52,8 @@ void db_open_empty(struct db *db);
 void db_open_other(struct db *db, const char *spec);
 void db_close(struct db *db);
 void db_reopen(struct db *db);
+/* A durable store need not sync when it is closed, so only this keeps its content. */
+void db_reopen_synced(struct db *db);
 /* While nothing is open: the next db_open() finds an empty store, also if it is a server's. */
 void db_forget(void);
 

@@ -26,7 +26,7 @@ static void usage(FILE *to)
 {
     fputs(
         "usage: dkv-plugin-check [--only N[,N...]] [--skip N[,N...]] [--seed N] [--long]\n"
-        "                        PLUGIN [option=value...]\n"
+        "                        [--max-kills N] PLUGIN [option=value...]\n"
         "\n"
         "Checks a storage, transport or archive plugin against dkv's interface; prints TAP, and\n"
         "ends with 0 if nothing has failed.\n"
@@ -42,6 +42,7 @@ static void usage(FILE *to)
         "  --only N[,N...]  these cases only\n"
         "  --skip N[,N...]  not these cases\n"
         "  --seed N         other random content\n"
+        "  --max-kills N    kill a durable storage at no more than N random moments\n"
         "  --long           ten times the work\n",
         to);
 }
@@ -146,13 +147,17 @@ static int run_all(void)
 /* The number of words taken, or 0: wrong usage. */
 static int parse(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"only", required_argument, NULL, 'o'}, {"skip", required_argument, NULL, 'k'},
-        {"seed", required_argument, NULL, 's'}, {"long", no_argument, NULL, 'l'},
-        {"help", no_argument, NULL, 'h'},       {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"only", required_argument, NULL, 'o'},
+                                            {"skip", required_argument, NULL, 'k'},
+                                            {"seed", required_argument, NULL, 's'},
+                                            {"long", no_argument, NULL, 'l'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {"max-kills", required_argument, NULL, 'm'},
+                                            {NULL, 0, NULL, 0}};
     int option;
 
     suite.seed = 20240229;
+    suite.kills_max = UINT64_MAX;
     while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
         if (option == 'o')
             only = optarg;
@@ -160,6 +165,8 @@ static int parse(int argc, char **argv)
             skip = optarg;
         else if (option == 's')
             suite.seed = strtoull(optarg, NULL, 10);
+        else if (option == 'm')
+            suite.kills_max = strtoull(optarg, NULL, 10);
         else if (option == 'l')
             suite.is_long = true;
         else if (option == 'h') {
@@ -167,6 +174,10 @@ static int parse(int argc, char **argv)
             exit(0);
         } else
             return 0;
+    }
+    if (suite.kills_max < 3) {
+        fputs("--max-kills: needs a number from 3 on\n", stderr);
+        return 0;
     }
     for (int i = optind + 1; i < argc; i++)
         if (strchr(argv[i], '=') == NULL) {

@@ -45,7 +45,7 @@ struct suite {
     const char *conf_path; /* dkv.conf of the case that runs */
     const char *folder;    /* node.data_dir in it, empty when the case starts */
     char node[32];         /* name of the node; a server gives each a space of its own */
-    uint64_t seed;
+    uint64_t seed, kills_max;
     uint32_t caps;
     bool is_long, is_slow;
 };
