@@ -26,7 +26,7 @@ dkv_plugin_check_CFLAGS = $(AM_CFLAGS) $(DKV_PIE_CFLAGS)
 dkv_plugin_check_LDFLAGS = $(AM_LDFLAGS) $(DKV_PIE_LDFLAGS) -rdynamic
 dkv_plugin_check_LDADD = $(CORE_LIBS)
 
-EXTRA_DIST += tests/conformance/check_storage.sh
+EXTRA_DIST += tests/conformance/check_storage.sh tests/plugins/outside/checkpoint.c
 
 if PLUGIN_ARCHIVE_FILE
 dist_check_SCRIPTS += tests/conformance/archive_file.sh

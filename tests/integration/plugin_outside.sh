@@ -137,6 +137,7 @@ conforms() {
 check "the smallest storage conforms to the contract" conforms ./tiny.so
 check "so does the one with lists and snapshots" conforms ./sorted.so
 check "the storage over another one" conforms ./tally.so wraps=memory
+check "the durable one" conforms --skip 43,44,62 ./checkpoint.so wraps=memory
 check "and the transport" conforms ./plain.so
 
 # What the guide says to write.
@@ -161,6 +162,21 @@ check "a storage without lists has none" answers 501
 check "it stops once more" node_stop 1
 rm -rf "$work/n1"
 
+cluster_new 1 checkpoint '[storage "checkpoint"]' 'wraps = memory' '[cluster]' 'value_max = 16KiB' \
+    '[wal]' 'segment_size = 128KiB' '[snapshot]' 'log_size = 256KiB' 'keep_size = 0'
+node_start 1
+wait_for 20 is_ready 1 || give_up "a node with the durable example is ready"
+value=$(printf '%016000d' 7)
+for k in $(seq 50); do put_settled 1 "k$k" "$k$value" || give_up "k$k is written"; done
+check "the growing log makes the durable example sync" wait_for 60 test -f "$work/n1/store/checkpoint/data"
+node_kill 1
+node_start 1
+wait_for 20 is_ready 1 || give_up "it starts after a kill"
+check "it has the first value" is_stored 1 k1 "1$value"
+check "and the last" is_stored 1 k50 "50$value"
+check "it stops" node_stop 1
+rm -rf "$work/n1"
+
 # An option of the plugin, and the daemon's own check of what it says.
 cluster_new 1 sorted '[storage "sorted"]' 'value_max = 1K'
 timeout "$lib_patience" "$DKVD" --config "$work/n1.conf" >"$work/small.log" 2>&1 </dev/null
@@ -172,7 +188,7 @@ timeout "$lib_patience" "$DKVD" --config "$work/n1.conf" >"$work/writable.log" 2
 is "a plugin that others can write is not loaded" 77 "$?"
 check "and the message says how to mend it" grep -qF 'chmod go-w' "$work/writable.log"
 
-rm "$plugins/tiny.so" "$plugins/tally.so" "$plugins/sorted.so" "$plugins/plain.so"
+rm "$plugins/tiny.so" "$plugins/tally.so" "$plugins/sorted.so" "$plugins/plain.so" "$plugins/checkpoint.so"
 make -s -C "$lib_builddir" uninstall "DESTDIR=$work/root" >"$work/uninstall.log" 2>&1
 is "make uninstall leaves nothing behind" '' "$(find "$work/root" ! -type d)"
 finish

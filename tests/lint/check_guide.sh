@@ -1,6 +1,6 @@
 #!/bin/sh
 # The code in docs/plugin-guide.md is that of tests/plugins/outside, which is built and run.  sorted.c is too
-# long for it: there the guide only says where it is.
+# long for it: there the guide only says where it is.  Of checkpoint.c it shows parts.
 . "$(dirname "$0")/lib.sh"
 
 guide=docs/plugin-guide.md
@@ -13,12 +13,22 @@ shown()
 
 for file in tests/plugins/outside/*.c tests/plugins/outside/Makefile; do
     name=${file##*/}
-    [ "$name" != sorted.c ] || continue
+    case $name in sorted.c | checkpoint.c) continue ;; esac
     grep -v '^[[:space:]]*$' "$file" >"$scratch/code"
     shown "$name" >"$scratch/shown"
     diff "$scratch/code" "$scratch/shown" >>"$findings"
     lint_result "$guide shows $name as it is"
 done
+
+awk 'NR == FNR { code = code $0 "\n"; next }
+    /^```/ {
+        if (inside && !index(code, part)) print FILENAME ":" FNR ": this is not in checkpoint.c"
+        inside = !inside && $2 == "checkpoint.c"; parts += inside; part = ""; next
+    }
+    { part = part $0 "\n" }
+    END { if (!parts) print FILENAME ": no part of checkpoint.c" }' \
+    tests/plugins/outside/checkpoint.c "$guide" >>"$findings"
+lint_result "$guide shows parts of checkpoint.c as they are"
 
 # Every message of the table is one that the daemon has: what is between the placeholders stands in
 # core/plugin or core/conf, as far as it is not cut by a line of the source.
