@@ -51,10 +51,10 @@ set +f
     echo "$libc" "$log" | tr ' ' '\n'
 } | sort -u >"$scratch/allowed"
 
-while IFS= read -r object; do
-    nm -u "$object" | awk 'NF { print $NF }' | sed 's/@.*//' | sort -u |
-        comm -23 - "$scratch/allowed" | grep -Evf "$scratch/patterns" |
-        sed "s|^|${object#"$builddir/"} names |"
-done <"$scratch/pure" >>"$findings"
+xargs nm -A -u <"$scratch/pure" | sed "s|^$builddir/||; s/: .* / names /; s/@.*//" >"$scratch/named"
+awk '{ print $NF }' "$scratch/named" | sort -u | comm -23 - "$scratch/allowed" | grep -Evf "$scratch/patterns" |
+    while IFS= read -r symbol; do
+        grep " names $symbol\$" "$scratch/named"
+    done >>"$findings"
 lint_result "the pure parts name nothing of the world"
 lint_done
