@@ -3,9 +3,9 @@
 # A test that no pattern names runs under AddressSanitizer in --ci, and on the plain build too in --full.
 
 # The stage main and --ci leave out stacked storages, bounds on space, and tests of the suite and the benchmarks.
-full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench)\.sh'
+full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench|selftest_runner)\.sh'
 # Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
-full_only+='|/(recovery_manual|backends|plugin_outside)\.sh'
+full_only+='|/(recovery_manual|backends|plugin_outside|check_musl)\.sh'
 full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.sh'
 # It repeats commands under strace, with a kill at each of their renames.
 full_only+='|/setup_machine\.sh'
@@ -45,6 +45,9 @@ slowest+='|/(tokens|storage_away|cluster|redis|backends|trouble|threads|stops|re
 # These scripts leave out some checks under a sanitizer.
 need_plain_build='/(members|recovery|secrets|footprint|etcd/limits|blackbox/(quick|verdicts))\.sh'
 
+# These repeat one scenario for each crash point or flipped bit, so --ci runs them on the plain build alone.
+exhaustive='/test_(crash_images|bit_flips|lmdb_flips|restore_crashes)$'
+
 programs='/[^/.]*$'
 
 # first_steps.sh builds dkv, so it has the stage demo to itself.
@@ -57,9 +60,10 @@ select_tests() {
     local with_gcc="$main_scripts|$need_plain_build|$not_for_sanitizers"
     case $mode:$1 in
     *:main) grep -E "$programs|$main_scripts|/archive_s3\.sh" | grep -v -E "$full_only" ;;
+    ci:lint) grep /lint/ | grep -v -E "$full_only" ;;
     *:lint) grep /lint/ ;;
     ci:gcc) grep -E "$programs|$with_gcc" | grep -v -E "/lint/|$full_only" ;;
-    ci:asan) grep -v -E "$with_gcc|$full_only" ;;
+    ci:asan) grep -v -E "$with_gcc|$full_only|$exhaustive" ;;
     *:gcc) grep -v /lint/ ;;
     *:asan) grep -v -E "$not_for_sanitizers" ;;
     *:tsan) grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
