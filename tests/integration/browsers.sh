@@ -16,7 +16,7 @@ declare -A types=([html]='text/html; charset=utf-8' [css]='text/css; charset=utf
 all_files_are_served() {
     local file count=0
     while read -r file; do
-        ask 1 GET "/ui/$file"
+        ask 1 GET "/ui/$file" "$@"
         answers 200 && cmp "$work/body" "$lib_srcdir/web/$file" || return 1
         [ "$(header content-type)" = "${types[${file##*.}]}" ] || return 1
         count=$((count + 1))
@@ -24,6 +24,18 @@ all_files_are_served() {
     [ "$count" -gt 3 ]
 }
 check "every file of the page is served as it is, with its type" all_files_are_served
+check "and is the same after decompression" all_files_are_served --compressed
+for accepted in gzip 'br, GZip , zstd' 'br;q=0,gzip ; q=0.001' ',,gzip;q=1'; do
+    ask 1 GET /ui/ -H "Accept-Encoding: $accepted"
+    is "'$accepted' gets gzip" "gzip Accept-Encoding" "$(header content-encoding) $(header vary)"
+done
+etag=$(header etag)
+ask 1 GET /ui/ -H "If-None-Match: $etag" --compressed
+check "an unchanged compressed file gets 304" answers 304
+for accepted in identity 'gzip;q=0' 'gzip; q=0.000, br;q=1' 'gzip2, not-gzip-but-a-long-name' ','; do
+    ask 1 GET /ui/ -H "Accept-Encoding: $accepted" -H "If-None-Match: $etag"
+    is "'$accepted' gets the plain file, which has another ETag" "200 " "$code $(header content-encoding)"
+done
 
 ask 1 GET /ui/
 check "/ui/ is index.html" cmp "$work/body" "$lib_srcdir/web/index.html"

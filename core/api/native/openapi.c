@@ -35,7 +35,7 @@ static struct embedded_file *make_file(void)
     (void)json_dumpb(document, (char *)text, len, JSON_COMPACT);
     json_decref(document);
     siphash13_wide(text, len, key, hash);
-    *file = (struct embedded_file){"openapi.json", text, len, (uint32_t)hash[0]};
+    *file = (struct embedded_file){"openapi.json", text, len, (uint32_t)hash[0], NULL, 0};
     return file;
 }
 

@@ -12,11 +12,14 @@ struct embedded_file {
     const unsigned char *data;
     size_t len;
     uint32_t checksum;
+    const unsigned char *gzip; /* the same data compressed, or NULL */
+    size_t gzip_len;
 };
 
 extern const struct embedded_file embedded_page[], embedded_openapi[];
 
-/* Answers GET and HEAD with the file or 304, and other methods with 405. */
+/* Answers GET and HEAD with the file, compressed if the client accepts that, or with 304.  Other
+ * methods get 405. */
 void embedded_reply(struct call *call, const struct embedded_file *file);
 
 #endif
