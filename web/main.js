@@ -1,30 +1,40 @@
 // Starts the page, and shows the view that the URL's fragment names.
 import * as api from './lib/api.js';
 import { askToDiscard, cancelDialogs, toast } from './lib/dialog.js';
-import { byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
+import { button, byId, empty, fill, h, messageOf, patch } from './lib/dom.js';
 import { startSampling } from './lib/metrics.js';
 import { monitor, observe, startMonitor } from './lib/monitor.js';
 import { every } from './lib/poll.js';
-import { identify, isAdmin, scopes, session } from './lib/session.js';
-import { backups } from './views/backups.js';
+import { hasAny, identify, isAdmin, mayUseLeases, session } from './lib/session.js';
 import { drawHeader } from './views/header.js';
-import { keys } from './views/keys.js';
 import { members } from './views/members.js';
 import { overview } from './views/overview.js';
 import { signIn } from './views/signin.js';
-import { slow } from './views/slow.js';
-import { tokens } from './views/tokens.js';
 
-/** @type {Map<string, Route>} */
-const ROUTES = new Map([
-  ['overview', { label: 'Overview', make: overview, isAllowed: () => true }],
-  ['keys', { label: 'Keys', make: keys, isAllowed: () =>
-    scopes('list').length + scopes('read').length + scopes('write').length > 0 }],
-  ['members', { label: 'Members', make: members, isAllowed: () => true }],
-  ['backups', { label: 'Backups', make: backups, isAllowed: isAdmin }],
-  ['slow', { label: 'Slow log', make: slow, isAllowed: isAdmin }],
-  ['tokens', { label: 'Tokens', make: tokens, isAllowed: () => scopes('admin').length > 0 }],
-]);
+/**
+ * Views are loaded when they are opened, except the two that matter when the node is down.
+ * @type {Route[]}
+ */
+const ROUTES = [
+  { name: 'overview', label: 'Overview', load: async () => overview, isAllowed: () => true },
+  { name: 'keys', label: 'Keys', isAllowed: () => hasAny('list', 'read', 'write'),
+    load: async () => (await import('./views/keys.js')).keys },
+  { name: 'leases', label: 'Leases', isAllowed: mayUseLeases,
+    load: async () => (await import('./views/leases.js')).leases },
+  { name: 'locks', label: 'Locks', isAllowed: () => hasAny('list'),
+    load: async () => (await import('./views/leases.js')).locks },
+  { name: 'members', label: 'Members', load: async () => members, isAllowed: () => true },
+  { name: 'backups', label: 'Backups', isAllowed: () => isAdmin() || hasAny('backup'),
+    load: async () => (await import('./views/backups.js')).backups },
+  { name: 'slow', label: 'Slow log', isAllowed: isAdmin,
+    load: async () => (await import('./views/slow.js')).slow },
+  { name: 'tokens', label: 'Tokens', isAllowed: () => hasAny('admin'),
+    load: async () => (await import('./views/tokens.js')).tokens },
+  { name: 'users', label: 'Users', isAllowed: isAdmin,
+    load: async () => (await import('./views/users.js')).users },
+  { name: 'roles', label: 'Roles', isAllowed: isAdmin,
+    load: async () => (await import('./views/users.js')).roles },
+];
 const IDENTIFY_MS = 15000;
 
 const forever = new AbortController().signal;
@@ -40,19 +50,33 @@ function unmount() {
   fill(byId('view'));
 }
 
+const notAllowed = () =>
+  ({ element: empty('Not allowed', 'Your token lacks the right for this view.') });
+
+// Not every browser repeats a failed import.
+const notLoaded = () => ({ element: empty('Cannot load this view',
+  'The node did not answer, or has been upgraded. ', button('Reload', () => location.reload())) });
+
+/** @param {Route} wanted @returns {OpenView} with a placeholder until its module has arrived */
+function mount({ name, load, isAllowed }) {
+  const open = { name, hash: '', view: /** @type {View} */ ({ element: empty('Loading…') }),
+    control: new AbortController() };
+  unmount();
+  fill(byId('view'), open.view.element);
+  scrollTo(0, 0);
+  Promise.resolve(isAllowed() ? load() : notAllowed).catch(() => notLoaded).then(make => {
+    if (current !== open) return;
+    open.view = make(open.control.signal);
+    fill(byId('view'), open.view.element);
+    route();
+  });
+  return open;
+}
+
 function route() {
   const [, asked, rest = ''] = /^#\/([^/]*)(?:\/(.*))?$/.exec(location.hash) || [];
-  const name = ROUTES.has(asked) ? asked : 'overview';
-  const { make, isAllowed } = /** @type {Route} */ (ROUTES.get(name));
-  if (!current || current.name !== name) {
-    unmount();
-    const control = new AbortController();
-    const view = isAllowed() ? make(control.signal) :
-      { element: empty('Not allowed', 'Your token lacks the right for this view.') };
-    current = { name, hash: '', view, control };
-    fill(byId('view'), view.element);
-    scrollTo(0, 0);
-  }
+  const wanted = ROUTES.find(({ name }) => name === asked) || ROUTES[0];
+  if (!current || current.name !== wanted.name) current = mount(wanted);
   current.hash = location.hash;
   if (current.view.go) current.view.go(rest);
   draw();
@@ -71,7 +95,7 @@ async function onHashChange() {
 
 function draw() {
   const name = current && session.isOpen ? current.name : '';
-  patch(byId('nav'), [...ROUTES].map(([id, { label, isAllowed }]) =>
+  patch(byId('nav'), ROUTES.map(({ name: id, label, isAllowed }) =>
     session.isOpen && isAllowed() &&
     h('a', { id: `nav-${id}`, href: `#/${id}`, 'aria-current': id === name && 'page' }, label)));
   drawHeader(name);
@@ -79,7 +103,7 @@ function draw() {
 
 /** Shows the views as the token's rights allow. An unsaved edit stays if they allow it. */
 function enter() {
-  const now = JSON.stringify([session.needsToken, session.name, session.rules]);
+  const now = JSON.stringify([session.needsToken, session.name, session.rules, session.ranges]);
   fill(byId('gate'));
   byId('view').hidden = false;
   if (now !== rights) {
@@ -133,13 +157,14 @@ api.whenRefused(error => {
   const isExpired = session.expires !== null && Date.parse(session.expires) <= Date.now();
   const reason = isExpired ? 'Your token has expired.' : hadToken ? error.message : '';
   if (session.needsToken) return lock(reason);
-  // With access.mode = off, only the view of the tokens needs one.
+  // With access.mode = off, only tokens, users and roles may need one.
   api.setToken(null);
   rights = '';
   if (reason) toast(reason);
   return refreshRights().catch(() => {});
 });
 addEventListener('hashchange', onHashChange);
+addEventListener('confirmed', () => refreshRights().catch(() => {}));
 addEventListener('beforeunload', event => hasUnsaved() && event.preventDefault());
 byId('skip').onclick = () => byId('main').focus();
 observe(forever, draw);

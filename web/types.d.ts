@@ -9,7 +9,7 @@ type Change = { type: 'put' | 'delete', key: Key };
 type PastChange = Change & { revision: number, previous: number, time?: string, late?: boolean };
 type PastPage = { changes: PastChange[], next?: string, oldest: number };
 type DiffLine = { sign: string, text: string };
-type Right = 'read' | 'write' | 'list' | 'admin';
+type Right = 'read' | 'write' | 'list' | 'admin' | 'backup';
 type Rule = string | { literal: string };
 
 type Child = Node | string | false | null | undefined;
@@ -34,6 +34,21 @@ interface Question {
   cancel?: string | null;
   isDangerous?: boolean;
   action?(): Promise<unknown>;
+  /** Shown briefly after the action has succeeded. */
+  done?: string;
+}
+
+/** `after` is `next` of the previous page. */
+type ListQuery = { search: Key, after?: string };
+type ListPage<T> = { rows: T[], next?: string, total?: number };
+
+interface ListSpec<T> {
+  id: string; label: string; whenEmpty?: string;
+  /** The label of the search field, if there is one, and its first content. */
+  search?: string; searched?: string;
+  load(query: ListQuery): Promise<ListPage<T>>;
+  idOf(row: T): string;
+  columns: Column<T>[];
 }
 
 interface ApiOptions {
@@ -111,6 +126,7 @@ interface NodeStatus {
   restore: { founding: boolean, error: string | null };
   archive: {
     revision: number | null, lag_ms: number, behind: boolean, error: string | null,
+    backlog_bytes: number, base_time: string | null,
   } | null;
   backup: {
     interval_s: number, result: string, error: string | null, age_s: number | null,
@@ -129,7 +145,29 @@ interface Token {
   certificate?: string; warnings?: string[]; token?: string;
 }
 
-type Route = { label: string, make(signal: AbortSignal): View, isAllowed(): boolean };
+type Lease = { id: string, ttl_ms: number, remaining_ms: number, owner?: string };
+type LeaseSummary = { owner?: string, count: number, first: Key };
+/** The holder of a lock or a waiter. It may have `key` and `value`, for `bytesOf`. */
+type Contender = { revision: number, lease?: string };
+type HeldLock =
+  { name: Key, kind: string, holder: Contender, waiters: Contender[], waiter_count: number };
+
+interface BackupFile {
+  name: string; file: string; time: string; revision: number; size_bytes: number;
+  kind: 'scheduled' | 'replaced'; other_identity: boolean;
+}
+
+type User = { name: Key, has_password: boolean, roles: Key[] };
+type Role = { name: Key, permissions: Permission[] };
+/** Also has `prefix`, `key` or `range_end`, for `bytesOf`. */
+type Permission = { type: string };
+
+interface Route {
+  name: string; label: string;
+  load(): Promise<(signal: AbortSignal) => View>;
+  isAllowed(): boolean;
+}
+
 type Progress = (bytes: number, total?: number) => void;
 type Kind = 'folder' | 'key' | 'more' | 'note';
 type Row = { id: string, kind: Kind, key: Key, parent: Key, level: number, text?: string };

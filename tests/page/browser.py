@@ -1,4 +1,5 @@
 """One headless Chromium that talks only to loopback.  Elements are named by CSS selectors, and awaited."""
+import json
 import os
 import re
 import shutil
@@ -8,6 +9,7 @@ from selenium.common import exceptions
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
 
 from nodes import WORK, free_port, quote, wait_for
 
@@ -96,6 +98,15 @@ class Browser:
     def click_button(self, label):
         self.act(f"//button[normalize-space()='{label}']", lambda element: element.click(), By.XPATH)
 
+    def click_labelled(self, label):
+        self.click(f"[aria-label={json.dumps(label, ensure_ascii=False)}]")
+
+    def choose(self, selector, label):
+        self.act(selector, lambda element: Select(element).select_by_visible_text(label))
+
+    def focused(self):
+        return self.script("const e = document.activeElement; return e.ariaLabel || e.textContent")
+
     def type(self, selector, text):
         self.act(selector, lambda element: element.send_keys(text))
 
@@ -122,6 +133,10 @@ class Browser:
     def confirm(self, question):
         self.expect("#dialog", question)
         self.click("#dialog-confirm")
+
+    def complete(self, question):
+        self.confirm(question)
+        self.expect_gone("#dialog")
 
     def console(self):
         """The warnings and errors since the last call."""

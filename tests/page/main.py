@@ -3,6 +3,9 @@
 A test fails if it leaves anything on the console.  Chromium itself logs each failed request there, so
 a test that provokes some returns a pattern for them.
 """
+import os
+import sys
+
 import test_access
 import test_archive
 import test_catching_up
@@ -10,12 +13,20 @@ import test_cluster
 import test_history
 import test_keys
 import test_layout
+import test_leases
+import test_users
 from browser import Browser
 from nodes import Cluster, Tap, note, tests_of
 
 SETTINGS = "[cluster]\nvalue_max = 4MiB\n[log]\nslow_request = 1ms\n"
 # A busy machine can cause an election at any time.
 ELECTION = r"status of 50[34] "
+# These run only with TEST_FULL, or when they are named.
+FULL_ONLY = {*tests_of(vars(test_users)), test_access.test_a_token_is_edited,
+             test_archive.test_backup_files_and_an_upload_to_the_archive,
+             test_layout.test_a_view_that_cannot_be_loaded_says_so,
+             test_leases.test_thousands_of_leases_are_paged_by_keyboard,
+             test_leases.test_a_restricted_token_sees_only_its_leases_and_locks}
 
 
 def run(test, browser, cluster):
@@ -31,10 +42,13 @@ def run(test, browser, cluster):
 
 def main():
     tap = Tap()
+    left_out = set() if os.environ.get("TEST_FULL") or sys.argv[1:] else FULL_ONLY
     with Browser() as browser:
         plain = test_keys, test_history, test_layout, test_cluster, test_catching_up, test_archive
-        for modules, options in (plain, {}), ((test_access,), {"tokens": True, "tls": True}):
-            tests = [test for module in modules for test in tests_of(vars(module)) if tap.selects(test.__name__)]
+        secure = test_access, test_leases, test_users
+        for modules, options in (plain, {}), (secure, {"tokens": True, "tls": True}):
+            tests = [test for module in modules for test in tests_of(vars(module))
+                     if tap.selects(test.__name__) and test not in left_out]
             if not tests:
                 continue
             with Cluster(3, "lmdb", SETTINGS, **options) as cluster:

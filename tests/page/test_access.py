@@ -20,6 +20,7 @@ def test_signing_in_and_out(browser, cluster):
     browser.expect("#sign-in-error", "not valid")
     browser.replace("#token", cluster.token + Keys.ENTER)
     browser.expect("#verdict", "is healthy")
+    equal(browser.texts("#account .name"), ["root"])
     assert cluster.token not in browser.script("return location.href + document.cookie + JSON.stringify(localStorage)")
     browser.driver.refresh()
     browser.click("#sign-out")
@@ -52,6 +53,56 @@ def test_a_token_is_created_and_revoked(browser, cluster):
     return "status of 400"
 
 
+def test_a_token_is_edited(browser, cluster):
+    def stored(name="edited"):
+        return node.ask_settled("GET", "/access/tokens/" + name).json()
+
+    node = cluster.nodes[0]
+    odd = [{"literal": "deny read irc/#"}, {"literal": "deny read a\u202e "}]
+    secret = make_token(node, "edited", *odd, ttl="30d")
+    node.ask_settled("PUT", "/access/tokens/anna", {"rules": [], "certificate": "anna"})
+    before = stored()
+    browser.open(node, "tokens")
+    browser.sign_in(cluster.token)
+    browser.click_labelled("Edit edited")
+    browser.type("#token-rules", Keys.CONTROL + Keys.END + Keys.NULL + "\nallow read new\\x2f")
+    browser.complete("Edit edited")
+    browser.expect("#tokens", "allow read new/")
+    equal((stored()["rules"], stored()["expires"]), (odd + ["allow read new/"], before["expires"]))
+    equal(node.ask_settled("GET", "/kv/new/a", token=secret).status, 404)
+
+    browser.click_labelled("Edit anna")
+    browser.choose("#token-expiry", "After…")
+    check_layout(browser, "token-edit")
+    browser.complete("Edit anna")
+    browser.expect("[data-key=anna]", "in 90 d")
+    equal(stored("anna")["certificate"], "anna")
+
+    browser.click_labelled("New secret edited")
+    browser.confirm("Replace the secret")
+    tokens = secret, browser.expect("#token-secret", "dkv_")
+    browser.complete("not shown again")
+    equal([node.ask_settled("GET", "/kv/new/a", token=token).status for token in tokens], [401, 404])
+    equal(stored()["expires"], before["expires"])
+
+    browser.click_labelled("Edit edited")
+    make_token(node, "edited", "allow read theirs/")
+    browser.confirm("Edit edited")
+    browser.expect("#dialog-error", "changed or revoked meanwhile")
+    equal(stored()["rules"], ["allow read theirs/"])
+
+
+def test_the_right_to_back_up_offers_no_restore(browser, cluster):
+    node = cluster.nodes[0]
+    browser.open(node, "backups")
+    browser.sign_in(make_token(node, "saver", "allow backup *"))
+    browser.expect(".list", "No backups on this node")
+    browser.expect("#archive", "There is none")
+    equal(browser.texts("#nav a, #view button"), ["Overview", "Members", "Backups", "Download backup"])
+    browser.click("#backup-download")
+    browser.expect("#backup-status", "Downloaded")
+
+
 def test_a_restricted_token_sees_only_its_keys(browser, cluster):
     node = cluster.nodes[0]
     for key in "shop/open", "shop/prices/tea", "hidden/key":
@@ -61,7 +112,7 @@ def test_a_restricted_token_sees_only_its_keys(browser, cluster):
     browser.open(node, "keys")
     browser.sign_in(secret)
     browser.click('[id="key:shop/open"]')
-    equal(browser.texts("#nav a"), ["Overview", "Keys", "Members"])
+    equal(browser.texts("#nav a"), ["Overview", "Keys", "Leases", "Locks", "Members"])
     assert "hidden" not in browser.expect("body")
     edit(browser, "new ")
     save(browser)

@@ -1,4 +1,6 @@
-"""The archive on the overview."""
+"""The archive and the scheduled backups."""
+import os
+
 from buckets import Archive, flush
 from nodes import Cluster, equal, wait_for
 from test_layout import check_layout
@@ -40,4 +42,34 @@ def test_the_lag_and_the_error_of_an_archive(browser, without_archive):
         browser.expect("#archive-lag + dd", f"at revision {flush(node)}")
         equal(browser.texts("#archive-lag"), ["0 s"])
         browser.check_console()
+        browser.reset()
+
+
+def test_backup_files_and_an_upload_to_the_archive(browser, _):
+    archive = Archive(interval="1h")
+    directory = archive.directory.with_suffix(".<b>backups")
+    directory.mkdir(0o700)
+    with Cluster(1, conf=archive.conf() + f"[backup]\ninterval = 1s\ndir = {directory}\n") as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        node.put("key", "value")
+        browser.open(node, "backups")
+        browser.expect("#backup-files", "scheduled")
+        wait_for(lambda: os.path.isfile(browser.expect("#backup-files code", "<b>backups")), "a listed file")
+        browser.click("#flush")
+        browser.complete("Upload to the archive")
+        revision = node.ask("GET", "/kv/key").headers["ETag"].strip('"')
+        browser.expect("#toast", f"has revision {revision}")
+        browser.expect("#archive", f"StateokRevision{revision}")
+        check_layout(browser, "backup-files")
+
+        directory.rename(directory.with_suffix(".gone"))
+        browser.expect(".list .notice", "<b>backups")
+        archive.directory.rename(archive.directory.with_suffix(".away"))
+        node.put("key", "other")
+        browser.click("#flush")
+        browser.confirm("Upload to the archive")
+        browser.expect("#archive", "failing")
+        browser.expect("#dialog-error", "The archive is behind")
+        browser.check_console("status of 50[03]")
         browser.reset()

@@ -69,6 +69,9 @@ def test_a_backup_is_downloaded_and_restored(browser, cluster):
         browser.confirm("Replace all content")
         browser.expect("#restore-status", result)
         equal((node.get("saved"), node.get("unsaved")), values)
+    saver, = (other for other in cluster.nodes if f" from {other.name}." in browser.expect("#restore-status"))
+    browser.open(saver, "backups")
+    browser.expect("#backup-files", "before a restore")
     return "status of 400"
 
 

@@ -4,7 +4,7 @@ import os
 import pathlib
 import threading
 
-from nodes import SRCDIR, equal, free_port, quote, wait_for
+from nodes import SRCDIR, equal, free_port, note, quote, wait_for
 
 LONG = "wide/" + "w" * 300
 VIEWS = {"overview": "#members", "keys/" + quote(LONG): "#value", "members": "#add-member",
@@ -29,10 +29,45 @@ def check_layout(browser, name):
     equal(browser.script(UNNAMED), [])
 
 
-def test_all_files_have_at_most_170_KB(browser, cluster):
-    files = [path for path in pathlib.Path(SRCDIR, "web").rglob("*") if path.suffix in (".html", ".css", ".js", ".svg")]
-    size = sum(path.stat().st_size for path in files)
-    assert 0 < size <= 170000, size
+def loaded_files(browser):
+    """Maps the page's files to their transferred size, with headers, and their plain size."""
+    return dict(browser.script("""return performance.getEntries()
+        .filter(e => 'transferSize' in e && e.name.includes('/ui/'))
+        .map(e => [new URL(e.name).pathname.slice(4) || 'index.html', [e.transferSize, e.decodedBodySize]])"""))
+
+
+def test_a_browser_loads_at_most_150_KB_for_all_views(browser, cluster):
+    web = pathlib.Path(SRCDIR, "web")
+    files = {str(path.relative_to(web)) for path in web.rglob("*") if path.suffix in (".html", ".css", ".js", ".svg")}
+    browser.driver.execute_cdp_cmd("Network.clearBrowserCache", {})
+    browser.open(cluster.nodes[0])
+    browser.script("performance.setResourceTimingBufferSize(100000)")
+    browser.expect("#verdict")
+    first = loaded_files(browser)
+    assert "views/keys.js" not in first
+    for view in browser.script("return [...document.querySelectorAll('#nav a')].map(a => a.id)"):
+        browser.click("#" + view)
+        browser.expect(f"#{view}[aria-current]")
+    wait_for(lambda: set(loaded_files(browser)) == files, "all files")
+    for name, sizes in ("the overview", first), ("all views", loaded_files(browser)):
+        transferred, plain = map(sum, zip(*sizes.values()))
+        note(f"{name}: {transferred} bytes transferred for {plain} bytes of source")
+        assert plain / 5 < transferred <= 150000
+
+
+def test_a_view_that_cannot_be_loaded_says_so(browser, cluster):
+    node = cluster.follower()
+    browser.open(node)
+    browser.expect("#verdict", "is healthy")
+    node.kill()
+    browser.click("#nav-members")
+    browser.expect("#view", "Add member")
+    browser.click("#nav-roles")
+    browser.expect("#view", "Cannot load this view")
+    cluster.start()
+    browser.click_button("Reload")
+    browser.expect("#roles", "root")
+    return "net::ERR_"
 
 
 def test_each_view_fits_both_widths_and_themes(browser, cluster):

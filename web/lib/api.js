@@ -34,6 +34,13 @@ export function setToken(token) {
 
 export const getToken = () => sessionStorage.getItem(TOKEN_ITEM);
 
+/** @param {Key[]} segments @throws {Error} for one that the browser would resolve */
+export const pathOf = (...segments) => segments.map(segment => {
+  if (segment === '.' || segment === '..')
+    throw new Error(`A browser cannot send the name “${segment}” in a URL. Use dkvctl.`);
+  return percentEncode(segment).replaceAll('/', '%2F');
+}).join('/');
+
 /** @param {boolean} isWrite */
 const noAnswer = isWrite =>
   new ApiError(`The node does not answer.${isWrite ? UNKNOWN_OUTCOME : ''}`, 'no_answer', 0);

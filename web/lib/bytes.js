@@ -44,6 +44,16 @@ export function toBytes(key) {
 /** @param {string} text @returns {Key} */
 export const keyOfText = text => toKey(encode(text));
 
+/**
+ * Reads a field of an answer, which is NAME for UTF-8 and NAME_b64 otherwise.
+ * @param {any} object @param {string} name @returns {Key} empty if there is neither
+ */
+export const bytesOf = (object, name) =>
+  object[name] ? keyOfText(object[name]) : atob(object[`${name}_b64`] || '');
+
+/** @param {string | object} item of a list of keys or names */
+export const keyOf = item => typeof item === 'string' ? keyOfText(item) : bytesOf(item, 'key');
+
 /** @param {Uint8Array[]} parts */
 export function concat(parts) {
   const all = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));

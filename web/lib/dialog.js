@@ -2,11 +2,12 @@
 import { button, byId, failure, fill, h } from './dom.js';
 
 /**
- * Asks before an action. If the action fails, the dialog stays open and shows why.
+ * Asks before an action. If the action fails, the dialog stays open and shows why. If it
+ * succeeds, the window gets the event "confirmed", so that lists show the result at once.
  * @param {Question} question
  * @returns {Promise<boolean>} whether it was confirmed and has succeeded
  */
-export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, action }) {
+export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, action, done }) {
   const dialog = h('dialog', { id: 'dialog', 'aria-labelledby': 'dialog-title' });
   const problem = h('div', { id: 'dialog-error' });
   const no = cancel !== null && button(cancel, () => dialog.close(), { id: 'dialog-cancel' });
@@ -49,6 +50,8 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
     dialog.addEventListener('close', () => {
       if (isBusy) return dialog.showModal();
       dialog.remove();
+      if (isDone && done) toast(done);
+      if (isDone && action) dispatchEvent(new Event('confirmed'));
       return resolve(isDone);
     });
   });
@@ -57,9 +60,9 @@ export function ask({ title, body, confirm, cancel = 'Cancel', isDangerous, acti
 export const askToDiscard = () => ask({ title: 'Discard your changes?', body: [],
   confirm: 'Discard', cancel: 'Keep editing', isDangerous: true });
 
-/** A dialog that is busy or shows a secret has no enabled Cancel, so it stays. */
-export const cancelDialogs = () => document.querySelectorAll('dialog')
-  .forEach(dialog => dialog.querySelector('#dialog-cancel:enabled') && dialog.close());
+/** A dialog that is busy or shows a secret stays. */
+export const cancelDialogs = () => document.querySelectorAll('dialog').forEach(dialog =>
+  dialog.querySelector('[aria-busy="true"], #token-secret') || dialog.close());
 
 let toastTimer = 0;
 

@@ -115,6 +115,16 @@ export const keyText = key => h('span', { class: 'key', dir: 'ltr' },
 export const button = (label, onclick, attrs = {}) =>
   h('button', { type: 'button', onclick, ...attrs }, label);
 
+/**
+ * The buttons of a table's row. The last one is the dangerous one.
+ * @param {string} name of the row @param {Record<string, false | (() => unknown)>} actions by label
+ */
+export const rowActions = (name, actions) => h('div', { class: 'actions' },
+  Object.entries(actions).map(([label, run], i, all) => run && button(label, run, {
+    class: i === all.length - 1 ? 'small danger' : 'small', 'aria-label': `${label} ${name}`,
+    'data-key': label,
+  })));
+
 /** @param {string} text @param {string} tone */
 export const badge = (text, tone) => h('span', { class: `badge ${tone}` }, text);
 

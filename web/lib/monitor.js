@@ -37,6 +37,9 @@ export const hasLeader = node => node.leader !== null &&
 
 export const isLeaderless = () => monitor.node !== null && !hasLeader(monitor.node);
 
+/** Without a leader, what this node has is better than nothing. The banner says so. */
+export const consistency = () => isLeaderless() ? 'stale' : undefined;
+
 async function pollMembers() {
   const own = pending = { control: new AbortController(), time: Date.now() };
   const answer = await api.json('cluster/members', { signal: own.control.signal })

@@ -1,26 +1,42 @@
 // Who is signed in, and what the token may do. The node enforces this; the page only hides what
 // would be refused.
 import * as api from './api.js';
-import { keyOfText } from './bytes.js';
+import { bytesOf, keyOf, keyOfText } from './bytes.js';
 
 export const session = {
   isOpen: false,
   /** False with access.mode = off. */
-  needsToken: false,
+  needsToken: true,
   /** @type {string | null} */
   name: null,
+  isUser: false,
   /** @type {string | null} */
   expires: null,
   /** @type {KeyRule[]} */
   rules: [],
+  /** @type {Permission[]} a user's permissions on keys and ranges, which no rule can express */
+  ranges: [],
 };
 
 /** @param {Rule} rule */
 export const ruleText = rule => typeof rule === 'string' ? rule : rule.literal;
 
+/** @param {string[]} roles @returns {Promise<Permission[]>} */
+async function rangesOf(roles) {
+  if (roles.includes('root')) return [];
+  const answers = await Promise.all(roles.map(role => api.json(
+    api.pathOf('access', 'roles', keyOf(role)), { query: { consistency: 'stale' } })));
+  return answers.flatMap(role => role.permissions).filter(keyOf);
+}
+
 /** Asks the node about the stored token. */
 export async function identify() {
   const self = await api.json('access/self', { timeoutMs: 8000 });
+  session.ranges = await rangesOf(self.roles || []).catch(error => {
+    if (api.codeOf(error) === 'token_needed') throw error;
+    return self.name === session.name ? session.ranges : [];
+  });
+  session.isUser = 'roles' in self;
   session.needsToken = self.access !== 'off';
   session.name = self.name;
   session.expires = self.expires;
@@ -37,9 +53,18 @@ const prefixes = (right, allows) => session.rules
   .filter(rule => rule.right === right && rule.allows === allows).map(rule => rule.prefix);
 
 /** @param {Right} right @param {Key} key */
-export const may = (right, key) => !session.needsToken ||
-  (prefixes(right, true).some(prefix => key.startsWith(prefix)) &&
-   !prefixes(right, false).some(prefix => key.startsWith(prefix)));
+const rulesAllow = (right, key) => prefixes(right, true).some(prefix => key.startsWith(prefix)) &&
+  !prefixes(right, false).some(prefix => key.startsWith(prefix));
+
+/** @param {Permission} range @param {Key} key */
+function covers(range, key) {
+  const end = bytesOf(range, 'range_end');
+  return end ? key >= keyOf(range) && (end === '\0' || key < end) : key === keyOf(range);
+}
+
+/** @param {Right} right @param {Key} key */
+export const may = (right, key) => !session.needsToken || rulesAllow(right, key) ||
+  session.ranges.some(range => range.type.includes(right) && covers(range, key));
 
 /** @param {Right} right @param {Key} prefix @returns {Key | undefined} one that overlaps it */
 export const deniedPrefix = (right, prefix) =>
@@ -47,13 +72,19 @@ export const deniedPrefix = (right, prefix) =>
 
 /** @param {Right} right @param {Key} prefix */
 export const mayAll = (right, prefix) => !session.needsToken ||
-  (may(right, prefix) && deniedPrefix(right, prefix) === undefined);
+  (rulesAllow(right, prefix) && deniedPrefix(right, prefix) === undefined);
 
 /** @param {Right} right @returns {Key[]} the widest prefixes on which the token has the right */
 export function scopes(right) {
   if (!session.needsToken) return [''];
-  const all = [...new Set(prefixes(right, true))].filter(prefix => may(right, prefix)).sort();
+  const all = [...new Set(prefixes(right, true))].filter(key => rulesAllow(right, key)).sort();
   return all.filter(prefix => !all.some(other => other !== prefix && prefix.startsWith(other)));
 }
 
+/** @param {Right[]} rights @returns {boolean} whether the token has one of them on some key */
+export const hasAny = (...rights) => rights.some(right =>
+  scopes(right).length > 0 || session.ranges.some(range => range.type.includes(right)));
+
 export const isAdmin = () => mayAll('admin', '');
+
+export const mayUseLeases = () => hasAny('write') || isAdmin() || session.isUser;

@@ -1,16 +1,7 @@
 // Reads and writes keys. Single keys go through /txn, because a URL cannot name every key.
 import * as api from './api.js';
-import { encode, keyOfText, toBytes, toKey } from './bytes.js';
-import { isLeaderless } from './monitor.js';
-
-/** @param {string | {key?: string, key_b64?: string}} item @returns {Key} */
-export function keyOf(item) {
-  if (typeof item === 'string') return keyOfText(item);
-  return item.key === undefined ? atob(item.key_b64 || '') : keyOfText(item.key);
-}
-
-/** Without a leader, what this node has is better than nothing. The banner says so. */
-const consistency = () => isLeaderless() ? 'stale' : undefined;
+import { bytesOf, encode, keyOf, toBytes, toKey } from './bytes.js';
+import { consistency } from './monitor.js';
 
 /** @param {any} item @returns {Entry} */
 function entryOf(item) {
@@ -33,7 +24,7 @@ export async function list(prefix, after, limit) {
   return {
     items: [...itemsOf(page.prefixes, true), ...itemsOf(page.keys, false)]
       .sort((a, b) => a.key < b.key ? -1 : 1),
-    next: page.next_b64 ? atob(page.next_b64) : page.next && keyOfText(page.next),
+    next: bytesOf(page, 'next') || undefined,
   };
 }
 

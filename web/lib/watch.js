@@ -1,8 +1,8 @@
 // A watch that resumes after a failure, and pauses while the tab is hidden.
 import * as api from './api.js';
+import { keyOf } from './bytes.js';
 import { isLeaderless } from './monitor.js';
 import { every, pause } from './poll.js';
-import { keyOf } from './store.js';
 
 // The node sends a line at least every 5 s.
 const SILENCE_MS = 12000;

@@ -1,11 +1,13 @@
-// Downloads and restores backups. A transfer goes on while another view is shown.
+// Backups and the archive. A transfer goes on while another view is shown.
 import * as api from '../lib/api.js';
 import { ask, toast } from '../lib/dialog.js';
 import {
   badge, button, facts, failure, field, fill, h, heading, notice, patch, saveFile, select,
 } from '../lib/dom.js';
 import { date, duration, exact, plural, size } from '../lib/format.js';
+import { PAGE_ROWS, liveList } from '../lib/list.js';
 import { isLeaderless, monitor, observe } from '../lib/monitor.js';
+import { isAdmin } from '../lib/session.js';
 
 /** @param {number} bytes @param {number | undefined} total @param {number} seconds */
 function progressText(bytes, total, seconds) {
@@ -124,8 +126,8 @@ function restoreCard() {
 
   return h('form', { class: 'card padded', onsubmit: submit }, h('h2', {}, 'Restore'),
     h('p', {}, 'All members switch to the backup at once. A damaged file changes nothing.'),
-    field('Backup file', picker), field('Tokens', tokens), h('div', { class: 'actions' }, start),
-    status);
+    field('Backup file', picker), field('Tokens, users and roles', tokens),
+    h('div', { class: 'actions' }, start), status);
 }
 
 /** @param {NodeStatus} node */
@@ -138,20 +140,69 @@ const schedule = ({ name, backup }) => [
       ['Interval', duration(backup.interval_s)],
       ['Last attempt', badge(backup.result, { ok: 'good', failed: 'bad' }[backup.result] || '')],
       ['Newest', backup.age_s === null ? 'none yet' : `${duration(backup.age_s)} ago`],
-      ['File', backup.file && h('code', {}, backup.file)],
     ]),
   backup.error && notice('bad', backup.error),
 ];
 
-/** @type {HTMLElement[]} */
-let cards = [];
+const flush = () => ask({
+  title: 'Upload to the archive now?', confirm: 'Upload',
+  body: [h('p', {}, 'This waits until the archive has every write that has been acknowledged.')],
+  async action() {
+    const { revision } = await api.json('archive/flush', { method: 'POST', isRead: true });
+    toast(`The archive has revision ${exact(revision)}.`);
+  },
+});
+
+/** @param {NodeStatus} node */
+const archiveState = ({ archive }) => [
+  h('div', { class: 'toolbar' }, h('h2', {}, 'Archive'),
+    archive && isAdmin() && button('Upload now…', flush, { id: 'flush', class: 'small' })),
+  !archive ? h('p', {}, 'There is none. With ', h('code', {}, 'archive.url'), ', the leader ',
+    'uploads all writes to S3 or a directory, for point-in-time recovery.') :
+    facts([
+      ['State', archive.error ? badge('failing', 'bad') :
+        archive.behind ? badge('behind', 'warn') : badge('ok', 'good')],
+      ['Revision', archive.revision === null ? 'unknown' : exact(archive.revision)],
+      ['Lag', duration(archive.lag_ms / 1000)],
+      ['Backlog', size(archive.backlog_bytes)],
+      ['Newest base', archive.base_time && date(archive.base_time)],
+    ]),
+  archive && archive.error && notice('bad', archive.error),
+  archive && h('small', {}, h('code', {}, 'dkvd --archive-extract'),
+    ' makes a backup of any archived time, which you can restore here.'),
+];
+
+/** @type {ListSpec<BackupFile>} */
+const FILES = {
+  id: 'backup-files', label: 'Backups on this node',
+  whenEmpty: 'The schedule saves them, and the leader does before a restore.',
+  async load({ after }) {
+    const page = await api.json('backups', { query: { after, limit: PAGE_ROWS } });
+    return { rows: page.backups, next: page.next };
+  },
+  idOf: backup => backup.name,
+  columns: [
+    ['Time', backup => date(backup.time), 'title nowrap'],
+    ['Kind', backup => [backup.kind === 'replaced' ? 'before a restore' : backup.kind, ' ',
+      backup.other_identity && badge('other cluster', 'warn')], 'wide'],
+    ['Size', backup => size(backup.size_bytes), 'nowrap'],
+    ['Revision', backup => exact(backup.revision), 'nowrap full'],
+    ['File', backup => h('code', {}, backup.file), 'full'],
+  ],
+};
+
+const [downloading, restoring] = [downloadCard(), restoreCard()];
 
 /** @param {AbortSignal} signal @returns {View} */
 export function backups(signal) {
-  const scheduled = h('section', { id: 'schedule', class: 'card padded ages' });
-  if (cards.length === 0) cards = [downloadCard(), restoreCard()];
-  observe(signal, () => patch(scheduled, monitor.node && schedule(monitor.node)));
+  const [scheduled, archived] = ['schedule', 'archive'].map(id =>
+    h('section', { id, class: 'card padded ages' }));
+  observe(signal, () => {
+    patch(scheduled, monitor.node && schedule(monitor.node));
+    patch(archived, monitor.node && archiveState(monitor.node));
+  });
   return { element: h('div', { class: 'stack' },
-    heading('Backups', 'One file with all keys, leases and tokens at one revision.'),
-    h('div', { class: 'pair' }, h('div', { class: 'stack' }, cards[0], scheduled), cards[1])) };
+    heading('Backups', 'One file with all keys, leases, tokens and users at one revision.'),
+    h('div', { class: 'pair' }, scheduled, archived),
+    h('div', { class: 'pair' }, downloading, isAdmin() && restoring), liveList(signal, FILES)) };
 }

@@ -1,7 +1,7 @@
 // The key browser: a tree on one side, and the selected key or folder on the other.
 import { escapeKey, percentDecode, unescapeBytes } from '../lib/bytes.js';
 import { button, empty, fill, h, input, keyText, patch } from '../lib/dom.js';
-import { mayAll, scopes } from '../lib/session.js';
+import { hasAny, mayAll, scopes } from '../lib/session.js';
 import { folderPanel, keyPanel, newKeyPanel } from './keys/detail.js';
 import { deletedKeys } from './keys/history.js';
 import { folderLink, keyLink, newKeyLink } from './keys/links.js';
@@ -101,7 +101,7 @@ export function keys(signal) {
   const element = h('div', { class: 'browser' }, h('h1', { class: 'unseen' }, 'Keys'),
     h('section', { class: 'card finder ages', 'aria-label': 'Key tree' },
       h('form', { class: 'row', role: 'search', onsubmit: onSubmit }, search,
-        scopes('write').length > 0 && button('New key', () => {
+        hasAny('write') && button('New key', () => {
           location.hash = newKeyLink(folder || root);
         }, { id: 'new-key', class: 'primary' })),
       prefixTools, tree.element, tree.status),

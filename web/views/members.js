@@ -1,7 +1,9 @@
 // Membership changes, each after a question that says what will happen.
 import * as api from '../lib/api.js';
-import { ask, toast } from '../lib/dialog.js';
-import { button, field, h, heading, input, notice, patch, select, table } from '../lib/dom.js';
+import { ask } from '../lib/dialog.js';
+import {
+  button, field, h, heading, input, notice, patch, rowActions, select, table,
+} from '../lib/dom.js';
 import { plural } from '../lib/format.js';
 import { monitor, observe } from '../lib/monitor.js';
 import { isAdmin } from '../lib/session.js';
@@ -17,7 +19,7 @@ const pathOf = name => `cluster/members/${encodeURIComponent(name)}`;
 const post = (path, body) => api.json(path, { method: 'POST', body });
 
 /** @param {Question} question @param {string} done */
-const change = async (question, done) => await ask(question) && toast(done);
+const change = (question, done) => ask({ ...question, done });
 
 /** @param {Report} report @param {number} more voters @param {number} moreUp of them running */
 function quorumAfter(report, more, moreUp) {
@@ -101,17 +103,13 @@ function replace(row, report, joiner) {
 }
 
 /** @param {MemberRow} row @param {Report} report */
-function actions(row, report) {
-  /** @type {(label: string, run: (row: MemberRow, report: Report) => unknown) => HTMLElement} */
-  const action = (label, run) => button(label, () => run(row, report), {
-    class: run === remove ? 'small danger' : 'small', 'aria-label': `${label} ${row.name}`,
-    'data-key': label,
-  });
-  return h('div', { class: 'actions' },
-    row.role === 'voter' && row.votes && action('Make leader', transfer),
-    isVoter(row) ? report.voters > 1 && action('Demote', demote) : action('Promote', promote),
-    action('Replace', replace), report.rows.length > 1 && action('Remove', remove));
-}
+const actions = (row, report) => rowActions(row.name, {
+  'Make leader': row.role === 'voter' && row.votes && (() => transfer(row)),
+  Demote: isVoter(row) && report.voters > 1 && (() => demote(row, report)),
+  Promote: !isVoter(row) && (() => promote(row, report)),
+  Replace: () => replace(row, report),
+  Remove: report.rows.length > 1 && (() => remove(row, report)),
+});
 
 /** @param {Report} report */
 const joiners = report => table('joining', 'Nodes that ask to join', report.joining,

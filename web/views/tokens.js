@@ -1,19 +1,27 @@
-// Lists, creates and revokes tokens.
+// Lists, creates, edits and revokes tokens.
 import * as api from '../lib/api.js';
+import { decode, escapeBytes, keyOfText, toBytes, unescapeBytes } from '../lib/bytes.js';
 import { ask, toast } from '../lib/dialog.js';
-import {
-  badge, button, empty, failure, field, h, heading, input, notice, patch, table,
-} from '../lib/dom.js';
+import { badge, button, field, h, heading, input, notice, rowActions, select } from '../lib/dom.js';
 import { date, duration } from '../lib/format.js';
-import { every } from '../lib/poll.js';
+import { liveList, pageOf } from '../lib/list.js';
+import { consistency } from '../lib/monitor.js';
 import { ruleText, session } from '../lib/session.js';
 import { signIn } from './signin.js';
 
 /** @param {string} name */
-const pathOf = name => `access/tokens/${encodeURIComponent(name)}`;
+const pathOf = name => api.pathOf('access', 'tokens', keyOfText(name));
+
+/** @param {string} name */
+const isOwn = name => !session.isUser && name === session.name;
+
+/** @param {string} name */
+const signsOut = name =>
+  isOwn(name) && notice('warn', 'You are signed in with it, and will be signed out.');
 
 /** @returns {Promise<Token[]>} */
-const listTokens = async () => (await api.json('access/tokens')).tokens;
+const listTokens = async () =>
+  (await api.json('access/tokens', { query: { consistency: consistency() } })).tokens;
 
 /** @param {Token} token */
 function showSecret({ name, token, warnings = [] }) {
@@ -33,40 +41,94 @@ function showSecret({ name, token, warnings = [] }) {
   });
 }
 
-async function create() {
+/**
+ * Asks, writes the token, and shows its secret if it got a new one.
+ * @param {Question} question @param {Token | undefined} old
+ * @param {() => {name: string}} wish gives the body of the request
+ */
+async function write(question, old, wish) {
+  /** @type {Token | undefined} */
+  let written;
+  await ask({ ...question, async action() {
+    const body = wish();
+    // PUT has no conditions, and would replace what somebody else has written.
+    const present = (await listTokens()).find(token => token.name === body.name);
+    if (JSON.stringify(present) !== JSON.stringify(old)) {
+      throw new Error(old ? 'Not saved: the token has been changed or revoked meanwhile.' :
+        `There is a token ${body.name}. Choose another name, or edit that one.`);
+    }
+    written = await api.json(pathOf(body.name), { method: 'PUT', body });
+  } });
+  if (written && written.token) showSecret(written);
+  else if (written) toast(`${written.name} has been saved.`);
+}
+
+/** @param {string} line in which \xNN stands for a byte */
+function parseRule(line) {
+  const rule = decode(toBytes(unescapeBytes(line.trim())));
+  if (rule === null) throw new Error(`“${line}” is not UTF-8, as a rule must be.`);
+  return rule;
+}
+
+/** @param {Rule[]} old whose untouched lines keep their bytes, and stay literal */
+function rulesField(old) {
+  const lines = old.map(rule => escapeBytes(keyOfText(ruleText(rule))));
+  const area = h('textarea', { id: 'token-rules', rows: 5, spellcheck: 'false',
+    placeholder: 'None. An example: allow read shop/' }, lines.join('\n'));
+  return {
+    element: field('Rules', area, 'One a line: allow or deny; read, write, list or admin; ' +
+      'a key prefix, or * for all keys. “allow backup *” allows only backups.'),
+    value: () => area.value.split('\n').map(line => old[lines.indexOf(line)] || parseRule(line))
+      .filter(Boolean),
+  };
+}
+
+function create() {
   const name = input({ id: 'token-name', required: true });
-  const rules = h('textarea', { id: 'token-rules', rows: 4, spellcheck: 'false',
-    placeholder: 'allow list shop/\nallow read shop/\ndeny write shop/prices/' });
+  const rules = rulesField([]);
   const ttl = input({ id: 'token-ttl', value: '90d' });
-  /** @type {Token[]} */
-  const made = [];
-  await ask({
+  const certificate = input({ id: 'token-certificate' });
+  write({
     title: 'Create a token', confirm: 'Create',
-    body: [field('Name', name),
-      field('Rules', rules, 'One a line: allow or deny; read, write, list or admin; ' +
-        'a key prefix, or * for all keys.'),
-      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for never.')],
-    action: async () => {
-      const wanted = name.value.trim();
-      // PUT would replace the token, and lock out its clients.
-      if ((await listTokens()).some(token => token.name === wanted))
-        throw new Error(`There is a token ${wanted}. Choose another name, or revoke it first.`);
-      made.push(await api.json(pathOf(wanted), { method: 'PUT', body: {
-        rules: rules.value.split('\n').map(line => line.trim()).filter(Boolean),
-        ttl: ttl.value.trim() || null,
-      } }));
-    },
-  });
-  if (made.length > 0) showSecret(made[0]);
+    body: [field('Name', name), rules.element,
+      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for never.'),
+      field('Client certificate', certificate, 'Its name. Leave it empty to get a secret.')],
+  }, undefined, () => ({ name: name.value.trim(), rules: rules.value(),
+    ttl: ttl.value.trim() || null, certificate: certificate.value.trim() || null }));
 }
 
 /** @param {Token} token */
-const revoke = async ({ name }) => await ask({
-  title: `Revoke ${name}?`, confirm: 'Revoke', isDangerous: true,
+function edit(token) {
+  const rules = rulesField(token.rules);
+  const when = select('token-expiry', [...token.expires ? [['keep', date(token.expires)]] : [],
+    ['never', 'Never'], ['ttl', 'After…']]);
+  const ttl = input({ id: 'token-ttl', value: '90d' });
+  const ttlField = field('From now', ttl);
+  ttlField.hidden = true;
+  when.onchange = () => { ttlField.hidden = when.value !== 'ttl'; };
+  write({
+    title: `Edit ${token.name}`, confirm: 'Save',
+    body: [rules.element, h('div', { class: 'row' }, field('Expires', when), ttlField),
+      isOwn(token.name) && notice('warn', 'You are signed in with this token.')],
+  }, token, () => ({ ...token, rules: rules.value(), keep_secret: token.certificate ? null : true,
+    expires: when.value === 'keep' ? token.expires : null,
+    ttl: when.value === 'ttl' ? ttl.value.trim() : null }));
+}
+
+/** @param {Token} token */
+const replaceSecret = token => write({
+  title: `Replace the secret of ${token.name}?`, confirm: 'Replace', isDangerous: true,
+  body: [h('p', {}, 'All nodes refuse the old one within a second. Rules and expiry stay.'),
+    signsOut(token.name)],
+}, token, () => ({ name: token.name, rules: token.rules, expires: token.expires }));
+
+/** @param {Token} token */
+const revoke = ({ name }) => ask({
+  title: `Revoke ${name}?`, confirm: 'Revoke', isDangerous: true, done: `${name} has been revoked.`,
   body: [h('p', {}, 'All nodes refuse this token within a second. That cannot be undone.'),
-    name === session.name && notice('warn', 'You are signed in with it, and will be signed out.')],
+    signsOut(name)],
   action: () => api.json(pathOf(name), { method: 'DELETE' }),
-}) && toast(`${name} has been revoked.`);
+});
 
 /** @param {Token} token */
 function expiry({ expires }) {
@@ -82,44 +144,39 @@ const rulesCell = ({ rules, warnings = [] }) => h('div', { class: 'rules' },
     h('code', { class: rule.startsWith('deny') ? 'badge bad' : 'badge' }, rule)),
   rules.length === 0 && 'status only', warnings.map(text => notice('warn', text)));
 
-/** @param {Token[]} all @param {() => void} refresh */
-const tokenTable = (all, refresh) => table('tokens', 'Tokens', all, token => token.name, [
-  ['Name', ({ name, certificate }) => [h('bdi', {}, name),
-    name === session.name && h('small', {}, ' yours'),
-    certificate && h('small', {}, ` certificate ${certificate}`)], 'title'],
-  ['Rules', rulesCell, 'full'],
-  ['Created', token => date(token.created), 'nowrap wide'],
-  ['Expires', expiry, 'nowrap wide'],
-  ['Actions', token => button('Revoke', () => revoke(token).then(refresh),
-    { class: 'small danger', 'aria-label': `Revoke ${token.name}` }), 'buttons'],
-]);
+/** @type {ListSpec<Token>} */
+const LIST = {
+  id: 'tokens', label: 'Tokens', search: 'Find a token or rule',
+  whenEmpty: 'The root token, in access.token_file, is not listed here.',
+  load: async query => pageOf((await listTokens()).sort((a, b) => a.name.localeCompare(b.name)),
+    query, token => [token.name, ...token.rules.map(ruleText).map(keyOfText)]),
+  idOf: token => token.name,
+  columns: [
+    ['Name', ({ name, certificate }) => [name, isOwn(name) && h('small', {}, ' yours'),
+      certificate && h('small', {}, ` certificate ${certificate}`)], 'title'],
+    ['Rules', rulesCell, 'full'],
+    ['Created', token => date(token.created), 'nowrap wide'],
+    ['Expires', expiry, 'nowrap wide'],
+    ['Actions', token => rowActions(token.name, {
+      Edit: () => edit(token),
+      'New secret': !token.certificate && (() => replaceSecret(token)),
+      Revoke: () => revoke(token),
+    }), 'buttons'],
+  ],
+};
 
 /** @param {AbortSignal} signal @returns {View} */
 export function tokens(signal) {
-  const problem = h('div');
-  const list = h('section', { class: 'card ages' });
   const isOff = !session.needsToken && notice('warn', 'This node has access.mode = off, so ',
     'everybody may read and write all keys. Managing tokens needs a token all the same.');
   const text = 'A token lets a client do what its rules allow.';
-
-  async function refresh() {
-    try {
-      const all = (await listTokens()).sort((a, b) => a.name.localeCompare(b.name));
-      patch(list, all.length > 0 ? tokenTable(all, refresh) :
-        empty('No tokens', 'The one in access.token_file is not listed here.'));
-      patch(problem);
-    } catch (error) {
-      patch(problem, failure(error));
-    }
-  }
 
   if (isOff && api.getToken() === null) {
     const gate = h('div');
     signIn(gate, '', () => location.reload());
     return { element: h('div', { class: 'stack' }, heading('Tokens', text), isOff, gate) };
   }
-  every(5000, signal, refresh);
   return { element: h('div', { class: 'stack' },
-    heading('Tokens', text, button('Create token', () => create().then(refresh),
-      { id: 'create-token', class: 'primary' })), isOff, problem, list) };
+    heading('Tokens', text, button('Create token', create,
+      { id: 'create-token', class: 'primary' })), isOff, liveList(signal, LIST)) };
 }

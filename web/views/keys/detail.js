@@ -7,12 +7,12 @@ import {
 } from '../../lib/dom.js';
 import { clock, duration, exact, plural, size } from '../../lib/format.js';
 import { every } from '../../lib/poll.js';
-import { may, mayAll, scopes } from '../../lib/session.js';
+import { hasAny, may, mayAll } from '../../lib/session.js';
 import * as store from '../../lib/store.js';
 import { watch } from '../../lib/watch.js';
 import { editForm } from './editor.js';
 import { deletedKeys, earlierValues } from './history.js';
-import { folderLink, keyLink, newKeyLink } from './links.js';
+import { folderLink, keyLink, leaseLink, newKeyLink } from './links.js';
 import { valueViewer } from './value.js';
 
 const REFRESH_MS = 300;
@@ -37,7 +37,7 @@ const deleteKey = async (key, entry) => await ask({
 /** @param {string} id @returns {() => Promise<string>} tells when the lease ends, or "" */
 function leaseClock(id) {
   let [deadline, ttl] = [0, 0];
-  let isReadable = scopes('write').length > 0;
+  let isReadable = hasAny('write');
   return async () => {
     // Near the deadline, the request would race with the end of the lease.
     if (isReadable && Math.abs(deadline - Date.now()) > 1000) {
@@ -106,7 +106,7 @@ export function keyPanel(key, showsHistory, signal) {
       ['Revision', h('span', { id: 'key-revision' }, exact(found.revision))],
       ['Size', size(found.value.length)],
       ['Expires', h('span', { id: 'key-expires' }, found.lease ? expires || 'by lease' : 'never')],
-      ['Lease', found.lease && h('code', {}, found.lease)],
+      ['Lease', found.lease && leaseLink(found.lease)],
     ]));
     if (history) history.element.hidden = form !== null;
     if (form || shownRevision === revision()) return;

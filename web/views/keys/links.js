@@ -1,5 +1,7 @@
-// The fragments that name a key or a prefix.
+// The fragments that name a key, a prefix or a lease.
 import { percentEncode } from '../../lib/bytes.js';
+import { h } from '../../lib/dom.js';
+import { mayUseLeases } from '../../lib/session.js';
 
 /** @param {Key} key */
 export const keyLink = key => `#/keys/${percentEncode(key)}${key.endsWith('/') ? '?key' : ''}`;
@@ -13,3 +15,7 @@ export const newKeyLink = start => `#/keys/${percentEncode(start)}?new`;
 
 /** @param {Key} key */
 export const historyLink = key => `#/keys/${percentEncode(key)}?history`;
+
+/** @param {string} id */
+export const leaseLink = id =>
+  h('code', {}, mayUseLeases() ? h('a', { href: `#/leases/${id}` }, id) : id);
