@@ -114,6 +114,15 @@ static void take_entries(struct raft *r, const struct raft_message *m)
     }
 }
 
+/* Entries beyond those that an append has compared may differ from the leader's. */
+void raft__follow_commit(struct raft *r, raft_index commit)
+{
+    raft_index verified = commit < r->matched ? commit : r->matched;
+
+    if (verified > r->commit)
+        r->commit = verified;
+}
+
 int raft__on_append(struct raft *r, const struct raft_message *m)
 {
     raft_index verified = m->index + m->count, conflict;
@@ -143,9 +152,7 @@ int raft__on_append(struct raft *r, const struct raft_message *m)
     if (verified > r->matched)
         r->matched = verified;
     r->ack_due = true;
-    verified = m->commit < r->matched ? m->commit : r->matched;
-    if (verified > r->commit)
-        r->commit = verified;
+    raft__follow_commit(r, m->commit);
     return DKV_OK;
 }
 

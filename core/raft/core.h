@@ -244,6 +244,7 @@ void raft__leader_send(struct raft *r);
 int raft__on_fetched(struct raft *r, const struct raft_event *event);
 
 /* append.c: the follower */
+void raft__follow_commit(struct raft *r, raft_index commit);
 int raft__on_append(struct raft *r, const struct raft_message *m);
 void raft__on_heartbeat(struct raft *r, const struct raft_message *m);
 void raft__follower_send(struct raft *r);

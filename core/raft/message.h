@@ -16,6 +16,7 @@
  *   HEARTBEAT_REPLY  read_seq: the receipt; does not wait for any disk
  *     RAFT_PROMISES  promise_us: for so long the sender votes for nobody (core/raft/lease.c)
  *   READ_REQUEST     seq
+ *     RAFT_IS_RECEIPT  the sender has lost nothing, so it counts towards the quorum for these reads
  *   READ_REPLY       seq echoed; index; or RAFT_REJECT
  *   TIMEOUT_NOW      -
  *
@@ -46,6 +47,7 @@ enum raft_message_flags {
     RAFT_REJECT = 1,
     RAFT_FORCED = 2,     /* VOTE: the leader asked for this election */
     RAFT_NO_RECEIPT = 2, /* HEARTBEAT; nodes before 0.3 reply all the same */
+    RAFT_IS_RECEIPT = 2, /* READ_REQUEST; nodes before 0.4 neither set nor read it */
 
     /* A vote, a receipt or an acknowledgement that counts only if all voters give theirs. */
     RAFT_PARTIAL = 4,

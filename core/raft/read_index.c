@@ -8,7 +8,8 @@
  * A round goes to the fastest quorum and the voters that read, and to the others if that is late.
  * With a lease (lease.c) the proof is there already.
  *
- * A follower asks its leader once per loop turn for all reads of that turn. */
+ * A follower asks its leader once per loop turn for all reads of that turn.  Where the two are a
+ * quorum, that request is the proof, and no round is needed. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -78,15 +79,33 @@ int raft__read(struct raft *r, uint64_t context)
     return DKV_OK;
 }
 
+/* The sender was in our term after its reads had begun, and so are we.  That is all that a receipt
+ * would prove, however late the request arrives.  It says nothing about any other read (R-L15). */
+static bool proves_leadership(const struct raft *r, const struct raft_message *m)
+{
+    SCRATCH uint64_t agrees[MEMBERS_MAX];
+
+    dkv_assert(m->term == r->hard.term);
+    if ((m->flags & RAFT_IS_RECEIPT) == 0)
+        return false;
+    for (uint32_t i = 0; i < r->peers_count; i++)
+        agrees[i] = i == r->self_slot || r->peers[i].id == m->from;
+    return raft__agreed_value(r, agrees) == 1;
+}
+
 void raft__on_read_request(struct raft *r, const struct raft_message *m)
 {
-    if (r->role == RAFT_LEADER) {
+    struct raft_message reply = {.type = RAFT_MSG_READ_REPLY, .to = m->from, .seq = m->seq};
+
+    if (r->role != RAFT_LEADER) {
+        reply.flags = RAFT_REJECT;
+        raft__send(r, reply);
+    } else if (raft__commit_is_current(r) && proves_leadership(r, m)) {
+        reply.index = r->commit;
+        raft__send(r, reply);
+    } else {
         push_read(r, m->seq, m->from);
-        return;
     }
-    raft__send(
-        r, (struct raft_message){
-               .type = RAFT_MSG_READ_REPLY, .flags = RAFT_REJECT, .to = m->from, .seq = m->seq});
 }
 
 static void serve_first(struct raft *r, raft_index index)
@@ -207,8 +226,10 @@ void raft__reads_remote(struct raft *r)
     r->remote_seq++;
     for (uint32_t i = r->remote_reads.count; i > 0 && r->remote_reads.at[i - 1].seq == 0; i--)
         r->remote_reads.at[i - 1].seq = r->remote_seq;
-    raft__send(r, (struct raft_message){
-                      .type = RAFT_MSG_READ_REQUEST, .to = r->leader, .seq = r->remote_seq});
+    raft__send(r, (struct raft_message){.type = RAFT_MSG_READ_REQUEST,
+                                        .flags = raft__is_recovering(r) ? 0 : RAFT_IS_RECEIPT,
+                                        .to = r->leader,
+                                        .seq = r->remote_seq});
 }
 
 /* Requests carry rising numbers, so an answer also serves the reads of all earlier requests. */
@@ -219,6 +240,9 @@ void raft__on_read_reply(struct raft *r, const struct raft_message *m)
     if (m->from != r->leader || r->role == RAFT_LEADER || m->seq <= r->remote_base ||
         m->seq > r->remote_seq)
         return;
+    /* Without a round, no heartbeat brings the commit index for which the reads wait. */
+    if ((m->flags & RAFT_REJECT) == 0)
+        raft__follow_commit(r, m->index);
     for (; done < r->remote_reads.count; done++) {
         const struct raft_remote_read *read = &r->remote_reads.at[done];
 

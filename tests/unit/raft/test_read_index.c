@@ -255,6 +255,85 @@ static void test_r_l14_the_oldest_read_fails_when_too_many_wait(void **state)
     assert_int_equal(l->out.reads_failed[0].why, RAFT_WHY_LIMIT);
 }
 
+static const struct raft_message *ask_as_receipt(struct lone *l, raft_id from)
+{
+    lone_receive(l, (struct raft_message){.type = RAFT_MSG_READ_REQUEST,
+                                          .flags = RAFT_IS_RECEIPT,
+                                          .from = from,
+                                          .term = l->out.term,
+                                          .seq = 44});
+    return lone_sent(l, RAFT_MSG_READ_REPLY, from);
+}
+
+static void test_r_l15_a_request_confirms_its_own_reads_and_no_others(void **state)
+{
+    struct lone *l = *state;
+    const struct raft_message *m;
+
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    lone_read(l, 7);
+    m = ask_as_receipt(l, 3);
+    assert_true(m != NULL && m->flags == 0 && m->seq == 44 && m->index == 1);
+    assert_null(lone_sent(l, RAFT_MSG_HEARTBEAT, 0));
+    assert_int_equal(l->out.reads_ok_count, 0);
+}
+
+static void test_r_l15_a_request_needs_a_quorum_and_a_commit(void **state)
+{
+    struct lone *l = *state;
+    const struct raft_change changes[] = {{.id = 2, .to = RAFT_CHANGE_GONE},
+                                          {.id = 4, .to = RAFT_CHANGE_VOTER}};
+
+    lone_new(l, 3);
+    lone_leader(l);
+    assert_null(ask_as_receipt(l, 3));
+    lone_new(l, 4);
+    lone_leader_settled(l);
+    assert_null(ask_as_receipt(l, 3));
+    lone_new(l, 3);
+    lone_leader_settled(l);
+    assert_null(ask_as_receipt(l, 4));
+    lone_do(l,
+            (struct raft_event){.type = RAFT_CHANGE, .change = {.changes = changes, .count = 2}});
+    assert_int_equal(l->rc, DKV_OK);
+    assert_null(ask_as_receipt(l, 2));
+    assert_null(ask_as_receipt(l, 4));
+    assert_non_null(ask_as_receipt(l, 3));
+}
+
+static void test_r_l15_the_request_of_a_recovering_member_is_no_receipt(void **state)
+{
+    struct lone *l = *state;
+
+    lone_new(l, 3);
+    lone_heartbeat(l, 2, 1, 0, 0);
+    lone_read(l, 1);
+    assert_int_equal(lone_sent(l, RAFT_MSG_READ_REQUEST, 2)->flags, RAFT_IS_RECEIPT);
+    lone_heartbeat(l, 2, 1, 5, 0);
+    assert_true(l->s.is_recovering);
+    lone_read(l, 2);
+    assert_int_equal(lone_sent(l, RAFT_MSG_READ_REQUEST, 2)->flags, 0);
+}
+
+static void test_an_answer_commits_only_entries_that_were_compared(void **state)
+{
+    static const struct raft_run runs[] = {{1, 1}};
+    struct lone *l = *state;
+
+    lone_prepare(l, 3);
+    l->start.hard.term = 1;
+    l->start.runs = runs;
+    l->start.runs_count = 1;
+    l->start.last_index = 10;
+    lone_start(l);
+    lone_receive(l, (struct raft_message){
+                        .type = RAFT_MSG_APPEND, .from = 2, .term = 2, .index = 4, .log_term = 1});
+    lone_read(l, 1);
+    answer(l, 2, lone_sent(l, RAFT_MSG_READ_REQUEST, 2)->seq, 9, 0);
+    assert_int_equal(l->out.commit, 4);
+}
+
 static void test_a_receipt_names_no_round_of_an_older_leader(void **state)
 {
     struct lone *l = *state;
@@ -370,6 +449,10 @@ int main(void)
         LONE(test_r_l12_receipts_do_not_wait_for_the_disk),
         LONE(test_r_l13_joint_reads_need_both_majorities),
         LONE(test_r_l14_the_oldest_read_fails_when_too_many_wait),
+        LONE(test_r_l15_a_request_confirms_its_own_reads_and_no_others),
+        LONE(test_r_l15_a_request_needs_a_quorum_and_a_commit),
+        LONE(test_r_l15_the_request_of_a_recovering_member_is_no_receipt),
+        LONE(test_an_answer_commits_only_entries_that_were_compared),
         LONE(test_a_receipt_names_no_round_of_an_older_leader),
         LONE(test_a_round_goes_to_the_fastest_quorum),
         LONE(test_a_late_round_goes_to_all_and_the_next_avoids_the_silent_voter),
