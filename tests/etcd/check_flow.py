@@ -12,7 +12,7 @@ import tap
 from client import METHODS, PATIENCE, Gateway, Status, prefix
 from messages import pb
 from nodes import Cluster, created, numbered
-from raw import DATA, RST_STREAM, Connection, frame, framed
+from raw import DATA, PING, RST_STREAM, Connection, frame, framed
 from tap import check, equal, wait_for
 
 MIB = 2**20
@@ -56,6 +56,19 @@ def post_unread(node, path, body):
     client.connect((host, int(port)))
     client.sendall(b"POST /v3/%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (path, len(body), body))
     return client
+
+
+@check("flow")
+def bandwidth_pings(node):
+    """each ping with which grpc-go measures the bandwidth is answered, and after a long response at once"""
+    ping = frame(PING, 0, 0, bytes([2, 4, 16, 16, 9, 14, 7, 7]))
+    with Connection(node.address) as connection:
+        connection.write(ping * 3)
+        connection.read_until(lambda: connection.pongs == 3)
+        connection.call("Put", put(b"sample", 40000))
+        connection.call("Range", framed(pb.RangeRequest(key=b"sample")))
+        connection.write(ping)
+        equal((connection.call("Range", GET).status(), connection.pongs), (OK, 4))
 
 
 @check("flow")

@@ -4,6 +4,7 @@
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "http/http.h"
@@ -22,8 +23,34 @@ enum {
     PARSE_BYTES = 16 << 10,
     PARSE_US = 2 * 1000,
     /* Each frame of a client can ask for one of ours, which waits in nghttp2 until it reads. */
-    QUEUED_FRAMES_MAX = 1024
+    QUEUED_FRAMES_MAX = 1024,
+    /* Half of HTTP/2's first window.  A client that gets less has no use for a larger one. */
+    BDP_SAMPLE_BYTES = 32 << 10
 };
+
+/* --- pings --- */
+
+/* grpc-go estimates the bandwidth-delay product with this ping.  It sends one after every response
+ * unless one is unanswered, which doubles the packets of short calls.  So the answer waits until
+ * there is enough data to measure, or for the next sweep. */
+static const uint8_t bdp_ping[] = {2, 4, 16, 16, 9, 14, 7, 7};
+
+static void answer_bdp_ping(struct grpc_connection *c)
+{
+    dkv_assert(c->owes_bdp_ping);
+    c->owes_bdp_ping = nghttp2_submit_ping(c->session, NGHTTP2_FLAG_ACK, bdp_ping) != 0;
+    c->queued_at_bdp_ping = c->queued;
+}
+
+int grpc__on_ping(struct grpc_connection *c, const nghttp2_ping *ping)
+{
+    if ((ping->hd.flags & NGHTTP2_FLAG_ACK) != 0)
+        return 0;
+    if (c->owes_bdp_ping || memcmp(ping->opaque_data, bdp_ping, sizeof(bdp_ping)) != 0)
+        return nghttp2_submit_ping(c->session, NGHTTP2_FLAG_ACK, ping->opaque_data);
+    c->owes_bdp_ping = true;
+    return 0;
+}
 
 /* --- the first window of streams --- */
 
@@ -130,6 +157,8 @@ static void flush_connection(struct grpc_connection *c)
 
     if (c->has_large_windows && has_waiting_calls(c))
         set_large_windows(c, false);
+    if (c->owes_bdp_ping && c->queued - c->queued_at_bdp_ping >= BDP_SAMPLE_BYTES)
+        answer_bdp_ping(c);
     for (int i = 0; i < WRITES_PER_FLUSH && is_full && unsent_bytes(c) < GRPC_OUTPUT_HIGH; i++) {
         if (!take_frames(c)) {
             close_connection(c);
@@ -305,6 +334,10 @@ void grpc_sweep(struct etcd_server *server)
 
         next = at->next;
         offer_large_windows(c);
+        if (c->owes_bdp_ping) {
+            answer_bdp_ping(c);
+            grpc__mark(c);
+        }
         if (!is_overdue(c) || closed == CLOSES_PER_SWEEP)
             continue;
         closed++;
@@ -350,6 +383,7 @@ void grpc_open(struct etcd_server *server)
     /* etcdctl 3.4 and 3.5 send an :authority that nghttp2 would refuse. */
     nghttp2_option_set_no_http_messaging(server->options, 1);
     nghttp2_option_set_no_auto_window_update(server->options, 1);
+    nghttp2_option_set_no_auto_ping_ack(server->options, 1);
     nghttp2_option_set_no_closed_streams(server->options, 1);
     relax_limits(server->options);
 }

@@ -50,14 +50,18 @@ struct grpc_connection {
     bool is_paused;           /* Input waits, or the client does not read. */
     bool wants_large_windows; /* A stream has outgrown its first window since the last sweep. */
     bool has_large_windows;
+    bool owes_bdp_ping;
     unsigned unacked_settings;
     uint64_t active_us;       /* when it last had a call */
     uint64_t queued, written; /* bytes: given to the socket's buffer, and gone from it at a sweep */
     uint64_t written_us;
-    size_t held_bytes; /* of the socket's buffer, as last counted */
+    uint64_t queued_at_bdp_ping; /* when the last one was answered */
+    size_t held_bytes;           /* of the socket's buffer, as last counted */
 };
 
 void grpc__mark(struct grpc_connection *connection);
+/* Returns an error of nghttp2 if too many answers wait for the client to read them. */
+int grpc__on_ping(struct grpc_connection *c, const nghttp2_ping *ping);
 void grpc__set_callbacks(nghttp2_session_callbacks *callbacks);
 
 #endif

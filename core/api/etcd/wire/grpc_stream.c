@@ -322,6 +322,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct grpc_connection *c = arg;
     struct rpc *rpc;
 
+    if (frame->hd.type == NGHTTP2_PING)
+        return grpc__on_ping(c, &frame->ping);
     c->has_settings |= frame->hd.type == NGHTTP2_SETTINGS;
     c->unacked_settings -=
         frame->hd.type == NGHTTP2_SETTINGS && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0;
