@@ -1,17 +1,16 @@
-/* Maintenance/HashKV and Maintenance/Hash: a CRC-32 of this node's keys at one revision.
+/* Maintenance/HashKV and Maintenance/Hash: a hash of this node's keys at one revision.
  *
  * It reads the storage, unlike the digest that nodes compare.  It leaves out older revisions, of which
  * each node keeps a different number. */
-#include <zlib.h>
-
 #include "api/etcd/methods.h"
 #include "base/codec.h"
+#include "base/xxh3.h"
 #include "service/revisions.h"
 
 struct hash {
     struct rpc *rpc;
     struct service_range range;
-    uLong crc;
+    uint64_t sum;
 };
 
 static bool add_record(struct service_range *range, struct dkv_slice key,
@@ -24,11 +23,9 @@ static bool add_record(struct service_range *range, struct dkv_slice key,
 
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         put_u64(head + i * sizeof(numbers[0]), numbers[i]);
-    hash->crc = crc32_z(hash->crc, head, sizeof(head));
-    hash->crc = crc32_z(hash->crc, key.data, key.len);
-    /* A null pointer would reset the CRC. */
-    if (record->value.len > 0)
-        hash->crc = crc32_z(hash->crc, record->value.data, record->value.len);
+    hash->sum = XXH3_64bits_withSeed(head, sizeof(head), hash->sum);
+    hash->sum = XXH3_64bits_withSeed(key.data, key.len, hash->sum);
+    hash->sum = XXH3_64bits_withSeed(record->value.data, record->value.len, hash->sum);
     rpc_note_progress(hash->rpc);
     return true;
 }
@@ -44,7 +41,7 @@ static void on_hashed(struct service_op *op, int status)
     if (!rpc_goes_on(rpc, status))
         return;
     response.header = rpc_header(rpc, op->revision, &header);
-    response.hash = (uint32_t)hash->crc;
+    response.hash = (uint32_t)hash->sum;
     if (rpc->method->handle == etcd_hash_kv) {
         response.compact_revision = compacted > 0 ? (int64_t)compacted : -1;
         response.hash_revision = (int64_t)hash->range.revision;
@@ -77,7 +74,7 @@ static void begin(struct rpc *rpc, uint64_t revision)
 
     hash->rpc = rpc;
     /* JSON omits a hash of 0, which an empty store would otherwise have. */
-    hash->crc = 1;
+    hash->sum = 1;
     hash->range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}},
                                          .revision = revision,
                                          .item = add_record};
