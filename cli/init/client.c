@@ -179,6 +179,9 @@ static int issue_client(struct ctl *ctl, struct directory *d)
         return say_error(CTL_USAGE, "%s", d->err.text);
     if (plan_find(d->plan, "nodes", name) != NULL)
         return say_error(CTL_USAGE, "%s is a node; take another name", name);
+    /* Once its token is revoked, a certificate stands for the user of its name. */
+    if (strcmp(name, "root") == 0)
+        return say_error(CTL_USAGE, "root is the user with all rights; take another name");
     if (plan_find(d->plan, "clients", name) == NULL)
         field_insert_named(json_object_get(d->plan, "clients"), json_pack("{s:s}", "name", name));
     exit = grant(ctl, d, name);

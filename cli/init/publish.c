@@ -164,9 +164,9 @@ static void stage_admin_conf(struct directory *d)
 /* With the time as its floor, the serial also rises in a directory that came back from a backup. */
 static void raise_serial(json_t *plan)
 {
-    json_int_t next = (json_int_t)(field_u64(plan, "serial") + 1), now = time(NULL);
+    uint64_t next = field_u64(plan, "serial") + 1, now = (uint64_t)time(NULL);
 
-    json_object_set_new(plan, "serial", json_integer(next > now ? next : now));
+    json_object_set_new(plan, "serial", json_integer((json_int_t)(next > now ? next : now)));
 }
 
 int directory_publish(struct directory *d)

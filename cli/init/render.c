@@ -176,8 +176,11 @@ char *render_compose(const json_t *plan)
                "\nservices:\n");
     for (size_t i = 0; i < plan_node_count(plan); i++)
         add_service(&text, plan_node(plan, i));
-    buf_add_text(&text, "\nvolumes:\n");
-    for (size_t i = 0; i < plan_node_count(plan); i++)
-        buf_addf(&text, "  data-%s: {}\n", field_text(plan_node(plan, i), "name"));
+    buf_add_text(&text, "\n# With these names, a renamed directory keeps its data.\nvolumes:\n");
+    for (size_t i = 0; i < plan_node_count(plan); i++) {
+        const char *name = field_text(plan_node(plan, i), "name");
+
+        buf_addf(&text, "  data-%s: {name: dkv-%s-%s}\n", name, field_text(plan, "cluster"), name);
+    }
     return buf_to_text(&text);
 }

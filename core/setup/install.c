@@ -63,7 +63,7 @@ static enum setup_action choose_action(const struct setup *s, enum bundle_file f
     buf_fini(&found);
     if (!is_edited)
         return SETUP_REPLACE;
-    if (s->is_first || !rules[file].is_editable)
+    if (s->is_first || !rules[file].is_editable || (file == BUNDLE_CONF && s->has_foreign_conf))
         return SETUP_SAVE_AND_REPLACE;
     return is_same(wanted, installed) ? SETUP_KEEP : SETUP_KEEP_AND_OFFER;
 }
@@ -156,6 +156,7 @@ static int check_staged(struct setup *s)
     (void)plugins_check(conf, &err);
     (void)first_token_read(conf, &hash);
     conf_report(conf, stderr);
+    s->begins_alone = conf_settings(conf)->cluster.peers.count == 1;
     if (conf_failed(conf))
         code = setup__refuse(EXIT_CODE_CONFIG, "the node could not start with %s on this machine.",
                              s->cmdline->argument);
@@ -165,10 +166,24 @@ static int check_staged(struct setup *s)
     return code;
 }
 
+/* Reinstalling the package brings the single node's dkv.conf back, and leaves the record. */
+static bool describes_other_node(const struct setup *s)
+{
+    struct conf *conf = setup__load_conf(setup__path(s, BUNDLE_CONF).text, NULL, 0);
+    const struct settings *found = conf_settings(conf);
+    bool is_other = !conf_failed(conf) && (found->peer.listen.host == NULL ||
+                                           strcmp(found->node.name, s->bundle.node) != 0 ||
+                                           strcmp(found->cluster.name, s->bundle.cluster) != 0);
+
+    conf_free(&conf);
+    return is_other;
+}
+
 /* The order lets a repetition finish after a crash.  A new node cannot start before its record and
  * all its files exist.  Later the record comes last, or the old files would count as edited. */
 int setup__stage(struct setup *s)
 {
+    s->has_foreign_conf = s->is_first || describes_other_node(s);
     file_set_mkdir(&s->files, path_format("%s/tls", s->conf_dir.text).text, 0755);
     if (s->is_first)
         stage_record(s);

@@ -22,11 +22,13 @@ enum setup_action {
 struct setup {
     const struct cmdline *cmdline;
     struct bundle bundle, installed;
-    bool is_first; /* There is no installed bundle. */
+    bool is_first;         /* There is no installed bundle. */
+    bool has_foreign_conf; /* dkv.conf is not from the installed bundle, not even with edits. */
     bool has_systemd;
     uid_t user; /* of the service, without --root */
     struct path root, conf_dir;
     struct path data_dir; /* the default, until the new configuration has been read */
+    bool begins_alone;    /* The new cluster.peers has only this node. */
     bool takes_over;      /* from a single node that was never written to */
     enum setup_action actions[BUNDLE_FILE_COUNT];
     struct file_set files;

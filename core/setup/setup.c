@@ -141,7 +141,7 @@ static int start(const struct setup *s)
     int code;
 
     if (!s->has_systemd) {
-        if (!s->is_first)
+        if (!s->has_foreign_conf)
             puts("A running node loads new certificates within ten seconds, and the rest on "
                  "SIGHUP.");
         printf("To start the node%s:\n  dkvd --config %s\n",
@@ -151,7 +151,7 @@ static int start(const struct setup *s)
     }
     code = setup__systemctl("enable");
     if (code == EXIT_CODE_OK)
-        code = setup__systemctl(s->is_first ? "restart" : "reload-or-restart");
+        code = setup__systemctl(s->has_foreign_conf ? "restart" : "reload-or-restart");
     if (code == EXIT_CODE_OK)
         puts("The service runs. \"dkvctl status\" shows the cluster, and what is left to do.");
     return code;

@@ -110,11 +110,9 @@ static bool has_same_names(const struct setup *s, const struct datadir_identity 
 static bool is_own_data(const struct setup *s, enum content content,
                         const struct datadir_identity *dir)
 {
-    if (!has_same_names(s, dir))
+    if (!has_same_names(s, dir) || (s->is_first && !s->cmdline->keep_data))
         return false;
-    if (!s->is_first)
-        return true;
-    return s->cmdline->keep_data && (content == CONTENT_MEMBER || !strchr(s->bundle.hosts, ','));
+    return !s->has_foreign_conf || content == CONTENT_MEMBER || s->begins_alone;
 }
 
 static int refuse_data(const struct setup *s, const char *path, enum content content,
@@ -178,7 +176,7 @@ static int check_previous_directory(struct setup *s)
 
 int setup__check_data(struct setup *s)
 {
-    int code = s->is_first ? check_previous_directory(s) : EXIT_CODE_OK;
+    int code = s->has_foreign_conf ? check_previous_directory(s) : EXIT_CODE_OK;
 
     return code == EXIT_CODE_OK ? check_directory(s, s->data_dir.text) : code;
 }

@@ -101,7 +101,8 @@ def await_voters(count):
 
 
 def etcdctl_environment(*words):
-    return dict(os.environ, **dict(shlex.split(line)[1].split("=", 1) for line in bundle("client", *words).splitlines()))
+    lines = bundle("client", *words).splitlines()
+    return dict(os.environ, **dict(shlex.split(line)[1].split("=", 1) for line in lines))
 
 
 def check_clients():
@@ -149,6 +150,8 @@ def test_a_cluster_is_set_up_grown_repaired_and_renewed():
     await_voters(3)
 
     bundle("add", "n4=127.0.0.4")
+    install("n4")
+    wait_for(lambda: "joining" in admin("members"))
     install("n4")
     admin("members", "add", "n4")
     await_voters(4)
@@ -210,6 +213,7 @@ def test_init_refuses_mistakes():
     refused(1, "--dir", DKVCTL, "bundle", "renew")
     refused(1, "bundle replace", DKVCTL, "bundle", "add", "--dir", "prod", "n1=::1")
     refused(3, "no node n9", DKVCTL, "bundle", "replace", "--dir", "prod", "n9")
+    refused(2, "another name", DKVCTL, "bundle", "client", "--dir", "prod", "root")
     refused(6, "nothing was issued", DKVCTL, "bundle", "client", "--dir", "prod", "app", "--timeout=1s")
 
 
@@ -251,8 +255,8 @@ def test_a_repetition_keeps_edits_and_follows_a_moved_root():
 
 
 def start_single_node(name):
-    os.makedirs(name + "/etc/dkv")
-    os.makedirs(name + "/var/lib")
+    os.makedirs(name + "/etc/dkv", exist_ok=True)
+    os.makedirs(name + "/var/lib", exist_ok=True)
     Path(name + "/etc/dkv/dkv.conf").write_text(
         f"[node]\nname = n1\ndata_dir = {os.getcwd()}/{name}/var/lib/dkv\n[storage]\nplugin = lmdb\n"
         f"[http]\nlisten = 127.0.0.1:{HTTP}\n[etcd]\nlisten = 127.0.0.1:{ETCD}\n")
@@ -267,6 +271,7 @@ def test_a_single_node_gives_way_unless_it_was_written_to():
         until_done(DKVCTL, f"--endpoints=127.0.0.1:{HTTP}", *words)
     stop("used")
     refused(65, "snapshot save", *setup_command("used", "prod/n1.bundle"))
+    bundle("add", "n2=127.0.0.2")
     assert "Took over" not in run(*setup_command("used", "prod/n1.bundle"), "--keep-data")
 
     start_single_node("n1")
@@ -280,6 +285,17 @@ def test_a_single_node_gives_way_unless_it_was_written_to():
     start("n1")
     admin("snapshot", "restore", "old.backup")
     equal(admin("get", "precious"), "yes")
+
+
+def test_the_file_of_a_reinstalled_package_is_no_edit():
+    init(*THREE, "--cluster=dkv")
+    run(*setup_command("n1"))
+    conf = Path("n1/etc/dkv/dkv.conf")
+    secure = conf.read_text()
+    start_single_node("n1")
+    stop("n1")
+    assert "Took over" in run(*setup_command("n1"))
+    equal(conf.read_text(), secure)
 
 
 def test_secrets_have_what_the_statefulset_mounts():
