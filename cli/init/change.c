@@ -12,6 +12,8 @@ static int finish(const struct ctl *ctl, struct directory *d, print_next_fn *pri
 {
     int exit = directory_publish(d);
 
+    if (exit == CTL_OK)
+        directory_warn_of_hosts(d);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(d->plan);
     else if (exit == CTL_OK)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "access/secret.h"
 #include "base/address.h"
 #include "base/error.h"
 #include "base/mem.h"
@@ -98,6 +99,19 @@ static int read_plan(struct directory *d)
     return CTL_OK;
 }
 
+/* Operators replace this file, and every node would refuse a bundle with a wrong one. */
+static int check_token(struct directory *d)
+{
+    char *line = directory_read(d, DIRECTORY_TOKEN);
+    int exit = directory_report(d, d->files.status);
+
+    if (exit == CTL_OK && !access_secret_is((struct dkv_slice){line, strlen(line) - 1}))
+        exit = say_error(CTL_FAILED, "%s holds no token; \"dkvd --make-token\" prints one",
+                         directory_path(d, DIRECTORY_TOKEN).text);
+    free(line);
+    return exit;
+}
+
 int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directory *d))
 {
     struct directory *d = directory_new(ctl);
@@ -105,6 +119,8 @@ int directory_run(struct ctl *ctl, int (*change)(struct ctl *ctl, struct directo
 
     if (exit == CTL_OK)
         exit = read_plan(d);
+    if (exit == CTL_OK)
+        exit = check_token(d);
     if (exit == CTL_OK)
         exit = directory_report(d, ca_open(&d->ca, directory_path(d, "ca").text, NULL, &d->err));
     if (exit == CTL_OK)
@@ -151,6 +167,28 @@ int directory_issue_all(struct directory *d, bool renews)
     return exit;
 }
 
+void directory_warn_of_hosts(const struct directory *d)
+{
+    const char *local = NULL, *remote = NULL, *shared = NULL;
+
+    for (size_t i = 0; i < plan_node_count(d->plan); i++) {
+        const char *host = field_text(plan_node(d->plan, i), "host");
+
+        if (address_is_local_text(host)) {
+            local = host;
+            continue;
+        }
+        remote = host;
+        if (plan_shares_host(d->plan, plan_node(d->plan, i)))
+            shared = host;
+    }
+    if (local != NULL && remote != NULL)
+        say_warning("%s is loopback, which %s reaches only if it is the same machine", local,
+                    remote);
+    if (shared != NULL)
+        say_warning("several nodes are on %s; they fail together, and each needs a --root", shared);
+}
+
 static struct path shell_path(const struct directory *d, const char *name)
 {
     return path_for_shell(directory_path(d, name).text);
@@ -163,6 +201,8 @@ static void print_machine(const struct directory *d, const json_t *node)
 
     if (address_is_local_text(host))
         printf("  dkvd --setup %s --root %s\n", bundle.text, name);
+    else if (plan_shares_host(d->plan, node))
+        printf("  ssh %s dkvd --setup - --root %s < %s\n", host, name, bundle.text);
     else
         printf("  ssh root@%s dkvd --setup - < %s\n", host, bundle.text);
 }

@@ -47,6 +47,8 @@ int directory_issue_all(struct directory *d, bool renews);
 
 /* Completes the certificates, and writes the plan and all generated files together. */
 int directory_publish(struct directory *d);
+/* Warns of hosts that can work, but are more often a mistake. */
+void directory_warn_of_hosts(const struct directory *d);
 /* Prints the commands that bring a node's files into use, or those of all nodes for NULL. */
 void directory_print_install(const struct directory *d, const char *node, bool is_running);
 /* Prints a dkvctl command that asks this cluster. */

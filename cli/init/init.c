@@ -10,7 +10,7 @@
 #include "conf/conf.h"
 #include "setup/bundle.h"
 
-enum { CA_DAYS_MIN = 3650, ARCHIVE_KEY_BYTES = 32 };
+enum { CA_DAYS_MIN = 3650, ARCHIVE_KEY_BYTES = 32, FIRST_UNPRIVILEGED_PORT = 1024 };
 
 static int check_kubernetes_flags(const struct args *args)
 {
@@ -237,6 +237,21 @@ static int create(struct directory *d, const struct args *args)
     return exit == CTL_OK ? directory_publish(d) : exit;
 }
 
+static void warn_of_plan(const struct directory *d, const struct args *args)
+{
+    if (plan_node_count(d->plan) == 2)
+        say_warning("two nodes tolerate no failure; three tolerate one");
+    if (!plan_is_for(d->plan, "machines"))
+        return;
+    directory_warn_of_hosts(d);
+    for (int flag = FLAG_HTTP_PORT; flag <= FLAG_PEER_PORT; flag++) {
+        if (args->number[flag] != 0 && args->number[flag] < FIRST_UNPRIVILEGED_PORT)
+            say_warning("--%s %s needs CAP_NET_BIND_SERVICE in the service's AmbientCapabilities= "
+                        "and CapabilityBoundingSet=",
+                        flags[flag].name, args->text[flag]);
+    }
+}
+
 static void print_next(const struct directory *d)
 {
     printf("Made the cluster %s in %s. Keep that directory secret, and back it up:\n"
@@ -262,8 +277,8 @@ int run_init(struct ctl *ctl)
         exit = make_plan(d, &ctl->args);
     if (exit == CTL_OK)
         exit = create(d, &ctl->args);
-    if (exit == CTL_OK && plan_node_count(d->plan) == 2)
-        say_warning("two nodes tolerate no failure; three tolerate one");
+    if (exit == CTL_OK)
+        warn_of_plan(d, &ctl->args);
     if (exit == CTL_OK && ctl->output == OUTPUT_JSON)
         print_json(d->plan);
     else if (exit == CTL_OK)

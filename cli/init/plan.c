@@ -164,6 +164,17 @@ static bool includes_host(const char *host, const char *other)
             (strcmp(other, "127.0.0.1") == 0 || strcmp(other, "::1") == 0));
 }
 
+bool plan_shares_host(const json_t *plan, const json_t *node)
+{
+    for (size_t i = 0; i < plan_node_count(plan); i++) {
+        const json_t *other = plan_node(plan, i);
+
+        if (other != node && includes_host(field_text(node, "host"), field_text(other, "host")))
+            return true;
+    }
+    return false;
+}
+
 /* Compose publishes the ports of all nodes on one machine. */
 static bool is_port_taken(const json_t *plan, const char *host, uint64_t port)
 {

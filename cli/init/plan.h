@@ -19,6 +19,9 @@ json_t *plan_node(const json_t *plan, size_t index);
 /* `list` is "nodes" or "clients".  NULL if it lacks the name. */
 json_t *plan_find(const json_t *plan, const char *list, const char *name);
 
+/* Whether another node has the same host. */
+bool plan_shares_host(const json_t *plan, const json_t *node);
+
 /* Gives a node without ports, from NAME=HOST[,HOST...].  NULL with an error. */
 json_t *plan_parse_node(const json_t *plan, const char *operand, struct dkv_error *err);
 /* Borrows the node.  It gets the cluster's ports, or the next ones that are free on its host. */

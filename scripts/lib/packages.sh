@@ -136,7 +136,7 @@ packages_for() {
     case $1 in
     gcc | lint | asan | tsan | distcheck)
         echo git abigail-tools musl-tools lmdb-utils python3 flake8 'clang-format-14|clang-format' shellcheck mandoc \
-            ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs python3-jsonschema
+            ca-certificates systemd iproute2 e2fsprogs xfsprogs btrfs-progs python3-jsonschema strace
         ;;
     clients) client_packages ;;
     etcd) echo etcd-client python3-etcd3 patroni python3-etcd postgresql ;;

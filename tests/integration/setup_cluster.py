@@ -233,8 +233,17 @@ def test_wrong_bundles_are_refused():
     run(*setup_command("n1"))
     refused(65, "older than the installed", *setup_command("n1", "old"))
     Path("prod/root.token").write_text("password")
-    bundle("renew")
-    refused(78, "holds no token", *setup_command("n1"))
+    refused(1, "holds no token", DKVCTL, "bundle", "renew", "--dir", "prod")
+    os.mkdir("n1/etc/dkv/conf.d")
+    Path("n1/etc/dkv/conf.d/own.conf").write_text("[storage]\nplugin = absent\n")
+    refused(78, "absent", *setup_command("n1"))
+
+
+def test_init_warns_of_likely_mistakes():
+    result = attempt(DKVCTL, "init", "--http-port=443", "n1=localhost", "n2=a.test", "n3=a.test")
+    for warning in ("localhost is loopback", "several nodes are on a.test", "CAP_NET_BIND_SERVICE"):
+        assert warning in result.stderr, result
+    assert "--root n3" in result.stdout
 
 
 def test_a_repetition_keeps_edits_and_follows_a_moved_root():
