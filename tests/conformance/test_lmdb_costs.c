@@ -2,9 +2,11 @@
 #include "lmdb_fixture.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 
+#include "order.h"
 #include "schedule.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -233,7 +235,7 @@ static int expect_even(struct dkv_read *read, struct dkv_slice key, struct dkv_s
     return 0;
 }
 
-static void test_a_scan_of_a_large_overlay_refills_its_heap(void **state)
+static void test_a_scan_of_a_large_overlay_merges_its_runs(void **state)
 {
     enum { KEYS = 40000, STRIDE = 7919 };
     struct even_scan even = {.scan.read.emit = expect_even};
@@ -255,6 +257,72 @@ static void test_a_scan_of_a_large_overlay_refills_its_heap(void **state)
     assert_int_equal(even.next, KEYS);
 }
 
+static size_t unsorted_entries(const struct generation *generation)
+{
+    return generation->count - (generation->runs != NULL ? generation->runs->through : 0);
+}
+
+static void test_scans_between_writes_find_few_entries_unsorted(void **state)
+{
+    enum { KEYS = 1000, WRITES = 10000, PAGE = 5 };
+    struct fixture *f = *state;
+    unsigned written[KEYS] = {0}, seed = 1;
+    char key[32], value[16];
+
+    f->options.commit_interval_ms = 3600000;
+    f->options.commit_ops = WRITES + 1;
+    f->options.commit_bytes = f->options.overlay_max = 64 << 20;
+    store_reopen(f);
+    for (unsigned i = 1; i <= WRITES; i++) {
+        unsigned number = (unsigned)rand_r(&seed) % KEYS;
+        struct collected got = {0};
+        char wanted[256] = "", prefix[32];
+
+        (void)snprintf(key, sizeof(key), "common/prefix%03u", number);
+        (void)snprintf(prefix, sizeof(prefix), "common/prefix%02u", number / 10);
+        (void)snprintf(value, sizeof(value), "%u", i);
+        written[number] = i % 3 != 0 ? i : 0;
+        assert_int_equal(i % 3 != 0 ? put(f, i, key, value, strlen(value)) : del(f, i, key),
+                         DKV_OK);
+        for (unsigned n = number + 1, count = 0; n % 10 != 0 && count < PAGE; n++) {
+            if (written[n] != 0)
+                (void)sprintf(wanted + strlen(wanted), "common/prefix%03u=%u ", n, written[n]);
+            count += written[n] != 0;
+        }
+        assert_int_equal(scan_into(f->reader, prefix, key, PAGE, &got), DKV_OK);
+        assert_string_equal(got.text, wanted);
+        assert_in_range(unsorted_entries(store_of(f->store)->current), 0, 63);
+    }
+}
+
+static void test_the_sort_is_stable_and_tells_zeros_from_the_end_of_a_key(void **state)
+{
+    enum { COUNT = 5000, KEY_MAX = 24 };
+    static struct change changes[COUNT];
+    struct chunk *chunks = NULL;
+    unsigned seed = 1;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++) {
+        uint8_t key[KEY_MAX] = {0};
+        const struct dkv_mutation mutation = {.kind = DKV_DELETE, .key = {key, 1 + i % KEY_MAX}};
+        struct entry *entry;
+
+        key[rand_r(&seed) % KEY_MAX] = (uint8_t)(i % 5 * 63);
+        entry = entry_new(&chunks, NULL, &mutation);
+        entry->sequence = i;
+        changes[i].entry = entry;
+    }
+    assert_true(changes_sort(changes, COUNT));
+    for (size_t i = 1; i < COUNT; i++) {
+        const struct entry *a = changes[i - 1].entry, *b = changes[i].entry;
+        int order = key_compare(entry_key(a), entry_key(b));
+
+        assert_true(order < 0 || (order == 0 && a->sequence < b->sequence));
+    }
+    chunks_free(chunks);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -264,10 +332,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_reused_memory_has_the_new_values_and_an_idle_store_frees_it, fixture_setup,
             fixture_teardown),
+        cmocka_unit_test(test_the_sort_is_stable_and_tells_zeros_from_the_end_of_a_key),
+        cmocka_unit_test_setup_teardown(test_scans_between_writes_find_few_entries_unsorted,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test(test_only_the_newest_entry_of_a_key_is_live),
         cmocka_unit_test_setup_teardown(test_writes_during_a_rehash_are_kept, fixture_setup,
                                         fixture_teardown),
-        cmocka_unit_test_setup_teardown(test_a_scan_of_a_large_overlay_refills_its_heap,
+        cmocka_unit_test_setup_teardown(test_a_scan_of_a_large_overlay_merges_its_runs,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_overwritten_values_do_not_extend_the_file,
                                         fixture_setup, fixture_teardown),

@@ -9,6 +9,7 @@ lmdb_sources = plugins/storage/lmdb/lmdb.c plugins/storage/lmdb/store.h \
     plugins/storage/lmdb/schedule.c plugins/storage/lmdb/schedule.h \
     plugins/storage/lmdb/cursor.c plugins/storage/lmdb/cursor.h \
     plugins/storage/lmdb/long_key.h plugins/storage/lmdb/long_read.c plugins/storage/lmdb/long_write.c \
+    plugins/storage/lmdb/order.c plugins/storage/lmdb/order.h \
     plugins/storage/lmdb/page.c plugins/storage/lmdb/page.h \
     plugins/storage/lmdb/preflight.c plugins/storage/lmdb/preflight.h \
     plugins/storage/lmdb/value.c plugins/storage/lmdb/value.h \

@@ -25,7 +25,7 @@ static int row_add(struct long_rows *rows, uint32_t kind, struct dkv_slice edge,
 
     if (entry == NULL)
         return ENOMEM;
-    rows->changes[rows->count++] = (struct change){key_head(edge), entry};
+    rows->changes[rows->count++].entry = entry;
     return 0;
 }
 

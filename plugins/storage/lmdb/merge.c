@@ -7,27 +7,24 @@
 #include "long_key.h"
 #include "value.h"
 
-#define HEAP_LIMIT_FIRST ((size_t)16384)
-
 void merge_note(struct merge *merge, const struct lmdb_store *store)
 {
     *merge = (struct merge){0};
     merge->generations[0] = generation_ref(store->current);
     merge->newest[0] = store->current->newest;
+    merge->runs[0] = store->current->runs;
     if (store->committing != NULL) {
         merge->generations[1] = generation_ref(store->committing);
         merge->newest[1] = store->committing->newest;
+        merge->runs[1] = store->committing->runs;
     }
 }
 
 /* By key, and of one key the newest first. */
 static bool item_before(const struct merge_item *a, const struct merge_item *b)
 {
-    int order;
+    int order = key_compare(entry_key(a->entry), entry_key(b->entry));
 
-    if (a->head != b->head)
-        return a->head < b->head;
-    order = key_compare(entry_key(a->entry), entry_key(b->entry));
     return order != 0 ? order < 0 : a->entry->sequence > b->entry->sequence;
 }
 
@@ -50,23 +47,27 @@ static void heap_sink(struct merge *merge, size_t at)
     merge->heap[at] = item;
 }
 
-static const struct entry *heap_pop(struct merge *merge)
-{
-    const struct entry *entry = merge->heap[0].entry;
-
-    merge->heap[0] = merge->heap[--merge->count];
-    if (merge->count > 1)
-        heap_sink(merge, 0);
-    return entry;
-}
-
 static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
 {
     return key.len >= prefix.len &&
            (prefix.len == 0 || memcmp(key.data, prefix.data, prefix.len) == 0);
 }
 
-static int heap_add(struct merge *merge, const struct entry *entry)
+static const struct entry *heap_pop(struct merge *merge)
+{
+    struct merge_item *top = &merge->heap[0];
+    const struct entry *entry = top->entry;
+
+    if (top->next != top->end && has_prefix(entry_key(*top->next), merge->prefix))
+        top->entry = *top->next++;
+    else
+        *top = merge->heap[--merge->count];
+    if (merge->count > 1)
+        heap_sink(merge, 0);
+    return entry;
+}
+
+static int heap_add(struct merge *merge, struct merge_item item)
 {
     if (merge->count == merge->capacity) {
         size_t capacity = merge->capacity != 0 ? merge->capacity * 2 : 64;
@@ -77,51 +78,42 @@ static int heap_add(struct merge *merge, const struct entry *entry)
         merge->heap = heap;
         merge->capacity = capacity;
     }
-    merge->heap[merge->count++] = (struct merge_item){key_head(entry_key(entry)), entry};
+    merge->heap[merge->count++] = item;
     return DKV_OK;
 }
 
-static bool is_cut_off(const struct merge *merge, const struct entry *entry)
+static int heap_add_run(struct merge *merge, const struct run *run, struct dkv_slice after)
 {
-    return merge->cut != NULL && key_compare(entry_key(entry), entry_key(merge->cut)) > 0;
+    struct dkv_slice from = key_compare(after, merge->prefix) > 0 ? after : merge->prefix;
+    const struct entry *const *at = run->entries + run_seek(run, from);
+    const struct entry *const *end = run->entries + run->count;
+
+    if (at != end && key_compare(entry_key(*at), after) == 0)
+        at++;
+    if (at == end || !has_prefix(entry_key(*at), merge->prefix))
+        return DKV_OK;
+    return heap_add(merge, (struct merge_item){*at, at + 1, end});
 }
 
-/* Drops the keys above a pivot.  The limit rises if they are few, so that filling stays linear. */
-static void heap_cut(struct merge *merge)
-{
-    size_t kept = 0;
-
-    merge->cut = merge->heap[merge->count / 2].entry;
-    for (size_t i = 0; i < merge->count; i++) {
-        if (!is_cut_off(merge, merge->heap[i].entry))
-            merge->heap[kept++] = merge->heap[i];
-    }
-    merge->count = kept;
-    if (kept > merge->limit - merge->limit / 8)
-        merge->limit *= 2;
-}
-
-/* Takes only the least keys, because most walks end early, and more of them each time. */
 static int heap_fill(struct merge *merge, struct dkv_slice after)
 {
-    merge->cut = NULL;
-    merge->limit = merge->limit == 0 ? HEAP_LIMIT_FIRST : 8 * merge->limit;
-    for (int i = 0; i < 2; i++) {
-        for (const struct entry *entry = merge->newest[i]; entry != NULL; entry = entry->previous) {
-            struct dkv_slice key = entry_key(entry);
+    int status = DKV_OK;
 
-            if (is_cut_off(merge, entry) || !has_prefix(key, merge->prefix) ||
-                (after.len != 0 && key_compare(key, after) <= 0))
-                continue;
-            if (heap_add(merge, entry) != DKV_OK)
-                return DKV_ENOMEM;
-            if (merge->count == merge->limit)
-                heap_cut(merge);
+    for (int i = 0; i < 2; i++) {
+        const struct run *run = merge->runs[i];
+        const struct entry *entry = merge->newest[i], *sorted = run != NULL ? run->newest : NULL;
+
+        for (; entry != sorted && status == DKV_OK; entry = entry->previous) {
+            if (has_prefix(entry_key(entry), merge->prefix) &&
+                key_compare(entry_key(entry), after) > 0)
+                status = heap_add(merge, (struct merge_item){.entry = entry});
         }
+        for (; run != NULL && status == DKV_OK; run = run->older)
+            status = heap_add_run(merge, run, after);
     }
     for (size_t at = merge->count / 2; at-- > 0;)
         heap_sink(merge, at);
-    return DKV_OK;
+    return status;
 }
 
 /* Also a row that ends the walk, or that the overlay hides, must have the key that it shows. */
@@ -237,8 +229,6 @@ static int key_take(struct merge *merge, const struct entry **entry_out)
     while (merge->count != 0 && same_key(merge->heap[0].entry, entry_key(entry)))
         (void)heap_pop(merge);
     *entry_out = entry;
-    if (merge->count == 0 && merge->cut != NULL && heap_fill(merge, entry_key(entry)) != DKV_OK)
-        return DKV_ENOMEM;
     return merge->file_row != NULL && same_key(entry, merge->file_key) ? file_next(merge) : DKV_OK;
 }
 

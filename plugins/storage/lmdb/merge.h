@@ -1,25 +1,26 @@
 /* One ordered walk over the overlay and LMDB as they were at one moment.
  *
  * merge_note() fixes the moment: with the gate's protection (the reader's own lock, or store->lock)
- * and together with the start of the LMDB view.  The rest needs no lock.  Overlay entries are kept
- * in a heap, so that a walk which ends early has not sorted what it never reached. */
+ * and together with the start of the LMDB view.  The rest needs no lock.  A heap merges the runs of
+ * the overlay, and each of its unsorted entries as a run of one. */
 #ifndef LMDB_MERGE_H
 #define LMDB_MERGE_H
 
 #include "cursor.h"
+#include "order.h"
 #include "store.h"
 
 struct merge_item {
-    uint64_t head;
     const struct entry *entry;
+    const struct entry *const *next, *const *end; /* the rest of its run */
 };
 
 struct merge {
     struct generation *generations[2]; /* references */
     const struct entry *newest[2];
+    const struct run *runs[2];
     struct merge_item *heap;
-    size_t count, capacity, limit;
-    const struct entry *cut; /* Greater keys are not in the heap yet; NULL if all are. */
+    size_t count, capacity;
     struct cursor cursor;
     bool has_row;
     struct row row;              /* of the next short key, if has_row; its key is verified */

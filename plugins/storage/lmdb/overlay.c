@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/siphash.h"
+#include "order.h"
 
 #define SLOTS_FIRST   ((size_t)256)
 #define ENTRY_ALIGN   (alignof(struct entry))
@@ -156,6 +157,7 @@ int generation_stage(struct generation *generation, struct chunk_pool *pool,
     generation->staged = previous;
     generation->staged_count = count;
     generation->staged_bytes = generation_cost(mutations, count);
+    generation->staged_runs = runs_extend(generation, pool);
     return DKV_OK;
 }
 
@@ -203,6 +205,7 @@ void generation_publish(struct generation *generation, uint64_t index)
         generation->count++;
     }
     generation->newest = generation->staged;
+    generation->runs = generation->staged_runs;
     generation->bytes += generation->staged_bytes;
     generation->index = index;
 }

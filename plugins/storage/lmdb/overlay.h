@@ -47,7 +47,8 @@ struct generation {
     size_t bytes;      /* of memory, roughly */
     size_t live_bytes; /* of those, the newest entry of each key, which a commit writes */
     const struct entry *newest;
-    const struct entry *staged; /* what generation_publish() will make visible */
+    const struct entry *staged;           /* what generation_publish() will make visible */
+    const struct run *runs, *staged_runs; /* order.h; they go with `newest` and `staged` */
     size_t staged_count;
     size_t staged_bytes;
     struct slot *grown; /* the table that replaces `slots` once all are migrated */
@@ -99,7 +100,7 @@ static inline struct dkv_slice entry_value(const struct entry *entry)
     return (struct dkv_slice){entry->bytes + entry->key_len, entry->value_len};
 }
 
-/* The first bytes of a key as a number that sorts like them: saves most calls of memcmp(). */
+/* The first bytes of a key as a number that sorts like them. */
 static inline uint64_t key_head(struct dkv_slice key)
 {
     uint64_t head = 0;

@@ -32,8 +32,8 @@ static bool may_defer(const struct lmdb_store *store)
            !atomic_load(&store->env.disk_full);
 }
 
-/* So many small keys can rewrite the whole tree, as ten times as many would. A scan walks the whole
- * overlay, so it ends the wait. */
+/* So many small keys can rewrite the whole tree, as ten times as many would. A scan merges all runs
+ * of the overlay, so it ends the wait. */
 static bool is_bulk_load(const struct lmdb_store *store)
 {
     const struct generation *current = store->current;

@@ -21,17 +21,8 @@ struct attempt {
     MDB_txn *txn; /* NULL once it has ended */
 };
 
-static int change_compare(const void *left, const void *right)
-{
-    const struct change *a = left, *b = right;
-
-    if (a->head != b->head)
-        return a->head < b->head ? -1 : 1;
-    return key_compare(entry_key(a->entry), entry_key(b->entry));
-}
-
 /* In key order, every page is touched once. */
-static int changes_sort(struct attempt *attempt, const struct generation *generation)
+static int changes_collect(struct attempt *attempt, const struct generation *generation)
 {
     attempt->changes = malloc((generation->used + 1) * sizeof(*attempt->changes));
     if (attempt->changes == NULL)
@@ -44,11 +35,11 @@ static int changes_sort(struct attempt *attempt, const struct generation *genera
             continue;
         at = key_is_long(entry_key(entry)) ? generation->used - ++attempt->long_count
                                            : attempt->count++;
-        attempt->changes[at] = (struct change){key_head(entry_key(entry)), entry};
+        attempt->changes[at].entry = entry;
     }
-    qsort(attempt->changes, attempt->count, sizeof(*attempt->changes), change_compare);
-    qsort(attempt->changes + attempt->count, attempt->long_count, sizeof(*attempt->changes),
-          change_compare);
+    if (!changes_sort(attempt->changes, attempt->count) ||
+        !changes_sort(attempt->changes + attempt->count, attempt->long_count))
+        return ENOMEM;
     return 0;
 }
 
@@ -91,7 +82,8 @@ static int long_rows_prepare(struct attempt *attempt, const struct view *view)
 
     if (code != 0)
         return code;
-    qsort(rows->changes, rows->count, sizeof(*rows->changes), change_compare);
+    if (!changes_sort(rows->changes, rows->count))
+        return ENOMEM;
     return preflight_changes(view, ENV_LONG + content, rows->changes, rows->count) ? 0
                                                                                    : MDB_CORRUPTED;
 }
@@ -250,10 +242,12 @@ static int write_locked(struct attempt *attempt)
 int env_write(struct env *env, const struct write *write)
 {
     struct attempt attempt = {.env = env, .write = write};
-    int code = write->generation != NULL ? changes_sort(&attempt, write->generation) : 0;
+    int code = write->generation != NULL ? changes_collect(&attempt, write->generation) : 0;
 
-    if (code != 0)
+    if (code != 0) {
+        free(attempt.changes);
         return code;
+    }
     pthread_mutex_lock(&env->write_lock);
     code = atomic_load(&env->is_damaged) ? MDB_CORRUPTED : write_locked(&attempt);
     atomic_store(&env->is_damaged, lmdb_status(code) == DKV_ECORRUPT);

@@ -4,12 +4,7 @@
 #define LMDB_WRITE_H
 
 #include "env.h"
-#include "overlay.h"
-
-struct change {
-    uint64_t head; /* the first bytes of the key, big-endian: most comparisons end here */
-    const struct entry *entry;
-};
+#include "order.h"
 
 struct write {
     unsigned content;
