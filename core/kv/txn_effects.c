@@ -43,6 +43,9 @@ size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice ke
 {
     size_t low = 0, high = effects->write_count;
 
+    /* The keys of a range come in ascending order. */
+    if (high > 0 && kv_key_compare(kv_effects_at(effects, high - 1)->key, key) < 0)
+        return high;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 

@@ -87,6 +87,7 @@ void kv_machine_close(struct kv_machine **machine)
         kv_machine_seal(m);
     forget_entry(m);
     blob_unref(m->part.encoder.blob);
+    machine__forget_gap(m);
     overlay_fini(&m->overlay);
     kv_lease_table_fini(&m->leases);
     kv_deadlines_fini(&m->deadlines);

@@ -44,6 +44,12 @@ struct machine_part {
 
 struct machine_scan;
 
+/* Keys that a delete in steps has passed, of which none exists.  Its next step begins after them,
+ * because a storage would walk over the tombstones of all earlier steps. */
+struct machine_gap {
+    struct buf first, last; /* inclusive; `last` is empty if there is no gap */
+};
+
 enum machine_txn_phase { MACHINE_TXN_EVALUATE, MACHINE_TXN_PLAN, MACHINE_TXN_COMMIT };
 
 struct machine_txn_progress {
@@ -81,6 +87,7 @@ struct kv_machine {
     struct kv_state state;         /* after the last batch that has succeeded */
     struct kv_deadlines deadlines; /* up to that batch, and not taken yet */
     struct kv_lease_table leases;
+    struct machine_gap gap;
     bool is_history_closed;
     struct budget
         budget; /* since the last yield, because one iteration may apply several batches */
@@ -109,6 +116,7 @@ struct kv_machine {
     struct buf scratch; /* for one function at a time */
 
     size_t reads_pending, reads_max;
+    size_t round_spent; /* the budget when the round of reads began */
     bool is_scanning, has_dropped;
     int read_error;
 };
@@ -145,6 +153,10 @@ void machine__seek(struct kv_source *source, const struct kv_range *range);
 int machine__next(struct kv_source *source, const struct kv_source_read *read,
                   struct dkv_slice *key_out, struct kv_record *record_out);
 void machine__scan_free(struct kv_machine *m);
+void machine__note_gap(struct kv_machine *m, struct dkv_slice first, struct dkv_slice last);
+void machine__forget_gap(struct kv_machine *m);
+/* Before a user's key is written that does not exist. */
+void machine__note_created(struct kv_machine *m, struct overlay_item *item);
 
 /* machine_entry.c and machine_txn.c.  The statuses are those of a read.  An entry that has begun to
  * write may yield, but does not fail. */

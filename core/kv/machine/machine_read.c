@@ -55,7 +55,7 @@ static int fetch(struct kv_machine *m, struct overlay_item *item, bool is_awaite
     item->owner = m;
     item->state = OVERLAY_FETCHING;
     item->is_awaited = is_awaited;
-    item->is_dropped = false;
+    item->is_dropped = item->exists = item->existed = false;
     item->fetch_status = DKV_OK;
     item->get.read = (struct dkv_read){.op = {.done = fetch_done}, .emit = fetch_emit};
     /* The first key of a range may be longer than any that the storage can hold. */
@@ -142,6 +142,9 @@ static bool ask(struct kv_machine *m, struct dkv_slice key)
 
     if (m->reads_pending >= m->reads_max || m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
         m->read_error != DKV_OK)
+        return true;
+    /* A storage with a cache answers most of them at once, on this thread. */
+    if (m->budget.spent - m->round_spent >= BUDGET_STEP)
         return true;
     item = overlay_touch(&m->overlay, key);
     status = item->state == OVERLAY_UNKNOWN ? fetch(m, item, false) : DKV_OK;
@@ -233,6 +236,7 @@ void machine__read_ahead(struct kv_machine *m)
     if (m->is_scanning)
         return;
     size_round(m);
+    m->round_spent = m->budget.spent;
     /* Without room, a long transaction would be decoded again for each of its keys. */
     if (m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
         ask_for_entry(m, &batch->entries[m->cursor]))

@@ -1,6 +1,6 @@
 /* The machine's ranges.  A range is read from the storage in pieces, which grow.  Each piece enters
- * the overlay, and the overlay's items up to the piece's last key are then the content of the range.
- * That holds for a storage that scans in any order, and whatever earlier entries have changed. */
+ * the overlay.  Its items that still exist, and those that earlier entries of the part have created
+ * up to its last key, are then the content of the range. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,10 +25,10 @@ struct known_range {
     bool is_whole;
     size_t piece_keys;
     struct buf items; /* struct overlay_item *, in order; all exist */
-    size_t offset;    /* of the next item */
+    size_t next;
 };
 
-/* The key follows the value in the same allocation. */
+/* A record of a storage without order.  The key follows the value in the same allocation. */
 struct found {
     struct dkv_slice key, stored;
     void *memory;
@@ -39,13 +39,17 @@ struct machine_scan {
     struct known_range known;
 
     struct dkv_scan scan;
+    struct buf piece; /* struct overlay_item *, in order */
+    size_t piece_bytes;
+    bool is_cut; /* The range may have keys after the piece. */
+    bool is_damaged;
+
     struct found *found;
     size_t found_count, found_cap, found_bytes;
-    bool is_cut; /* the range has keys after all that are in `found` */
     struct dkv_slice cut_at;
 };
 
-/* --- one piece --- */
+/* --- the least keys of a storage without order --- */
 
 static int compare_found(const void *a, const void *b)
 {
@@ -94,7 +98,22 @@ static void keep(struct machine_scan *s, struct dkv_slice key, struct dkv_slice 
     s->found[s->found_count++] =
         (struct found){{memory + stored.len, key.len}, {memory, stored.len}, memory};
     s->found_bytes += key.len + stored.len;
-    budget_spend(&s->machine->budget, BUDGET_KEY + key.len + stored.len);
+    if (is_beyond(s, 2))
+        sort_and_cut(s);
+}
+
+/* --- one piece --- */
+
+/* The item stays unknown until the scan has succeeded. */
+static void add_to_piece(struct machine_scan *s, struct dkv_slice key, struct dkv_slice stored)
+{
+    struct overlay *overlay = &s->machine->overlay;
+    struct overlay_item *item = overlay_touch(overlay, key);
+
+    if (item->state != OVERLAY_KNOWN && overlay_fill(overlay, item, stored) != DKV_OK)
+        s->is_damaged = true;
+    overlay_items_add(&s->piece, item);
+    s->piece_bytes += key.len + stored.len;
 }
 
 static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
@@ -109,10 +128,15 @@ static int scan_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sli
         return is_ordered; /* the scan has begun inside the range */
     if (s->is_cut && kv_key_compare(key, s->cut_at) > 0)
         return 0;
-    keep(s, key, stored);
-    if (is_beyond(s, is_ordered ? 1 : 2))
-        sort_and_cut(s);
-    return is_ordered && s->is_cut;
+    budget_spend(&s->machine->budget, BUDGET_KEY + key.len + stored.len);
+    if (!is_ordered) {
+        keep(s, key, stored);
+        return 0;
+    }
+    add_to_piece(s, key, stored);
+    s->is_cut = overlay_items_count(&s->piece) == s->known.piece_keys ||
+                s->piece_bytes >= s->known.piece_keys * PIECE_BYTES_PER_KEY;
+    return s->is_cut;
 }
 
 static int compare_items(const void *a, const void *b)
@@ -121,21 +145,22 @@ static int compare_items(const void *a, const void *b)
                           (*(struct overlay_item *const *)b)->key);
 }
 
-/* Collects the overlay's items after known->last, up to `last` or the end of the range. */
-static void collect_items(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
+/* Adds the keys that the storage lacks: after known->last, up to `last` or the end of the range. */
+static void add_created(struct kv_machine *m, struct known_range *known, struct dkv_slice last)
 {
-    buf_reset(&known->items);
-    known->offset = 0;
-    budget_spend(&m->budget, SCAN_WORK + m->overlay.table.count * BUDGET_VISIT);
-    for (struct overlay_item *item = m->overlay.first; item != NULL; item = item->next) {
+    size_t count = overlay_items_count(&m->overlay.created), len_before = known->items.len;
+
+    budget_spend(&m->budget, count * BUDGET_VISIT);
+    for (size_t i = 0; i < count; i++) {
+        struct overlay_item *item = overlay_items_at(&m->overlay.created, i);
+
         if (item->exists && kv_range_contains(known->range, item->key) &&
             kv_key_compare(item->key, known->last) > 0 &&
             (known->is_whole || kv_key_compare(item->key, last) <= 0))
-            buf_add(&known->items, (const void *)&item, sizeof(void *));
+            overlay_items_add(&known->items, item);
     }
-    if (known->items.len > 0)
-        qsort(known->items.data, known->items.len / sizeof(void *), sizeof(void *), compare_items);
-    known->last = last;
+    if (known->items.len > len_before)
+        qsort(known->items.data, overlay_items_count(&known->items), sizeof(void *), compare_items);
 }
 
 static int take_piece(struct machine_scan *s)
@@ -145,17 +170,23 @@ static int take_piece(struct machine_scan *s)
     struct dkv_slice last = known->last;
 
     sort_and_cut(s);
-    for (size_t i = 0; i < s->found_count; i++) {
-        struct overlay_item *item = overlay_touch(&m->overlay, s->found[i].key);
+    for (size_t i = 0; i < s->found_count; i++)
+        add_to_piece(s, s->found[i].key, s->found[i].stored);
+    if (s->is_damaged)
+        return DKV_ECORRUPT;
+    buf_reset(&known->items);
+    for (size_t i = 0; i < overlay_items_count(&s->piece); i++) {
+        struct overlay_item *item = overlay_items_at(&s->piece, i);
 
-        if (item->state != OVERLAY_KNOWN &&
-            overlay_fill(&m->overlay, item, s->found[i].stored) != DKV_OK)
-            return DKV_ECORRUPT;
         item->state = OVERLAY_KNOWN;
+        if (item->exists)
+            overlay_items_add(&known->items, item);
         last = item->key;
     }
     known->is_whole = !s->is_cut;
-    collect_items(m, known, last);
+    add_created(m, known, last);
+    known->last = last;
+    known->next = 0;
     if (known->piece_keys <
         (m->store->caps & DKV_CAP_ORDERED ? PIECE_KEYS_MAX : UNORDERED_PIECE_KEYS_MAX))
         known->piece_keys *= 4;
@@ -164,10 +195,13 @@ static int take_piece(struct machine_scan *s)
 
 static int end_piece(struct machine_scan *s, int status)
 {
+    budget_spend(&s->machine->budget, SCAN_WORK);
     if (status == DKV_OK)
         status = take_piece(s);
     while (s->found_count > 0)
         drop_last(s);
+    buf_reset(&s->piece);
+    s->piece_bytes = 0;
     s->is_cut = s->machine->is_scanning = false;
     /* A plugin's error must not pass for the end of the range. */
     return status == DKV_ENOENT ? DKV_EIO : machine__of_storage(status);
@@ -197,9 +231,8 @@ static int start_scan(struct machine_scan *s, struct dkv_slice after)
         after.len = key_max;
     if (after.len > 0 && !kv_key_is_own(after))
         s->scan.after = overlay_stored_key(&m->overlay, after);
-    /* The key beyond the piece tells that there are more. */
     if (m->store->caps & DKV_CAP_ORDERED)
-        s->scan.limit = known->piece_keys + 1;
+        s->scan.limit = known->piece_keys;
     return m->store->ops->scan(m->reader, &s->scan);
 }
 
@@ -208,7 +241,7 @@ static int read_piece(struct machine_scan *s)
     struct kv_machine *m = s->machine;
     const struct known_range *known = &s->known;
     struct dkv_slice after = known->last;
-    struct overlay_item *item;
+    struct overlay_item *item = NULL;
     int status;
 
     if (budget_is_spent(&m->budget))
@@ -223,6 +256,8 @@ static int read_piece(struct machine_scan *s)
                      : DKV_OK;
         if (status != DKV_OK)
             return status;
+        if (item != NULL && item->existed)
+            overlay_items_add(&s->piece, item);
     }
     status = start_scan(s, after);
     if (status != DKV_PENDING)
@@ -230,6 +265,36 @@ static int read_piece(struct machine_scan *s)
     m->is_scanning = true;
     m->reads_pending++;
     return DKV_PENDING;
+}
+
+/* --- the gap --- */
+
+static bool is_in_gap(const struct machine_gap *gap, struct dkv_slice key)
+{
+    return gap->last.len > 0 &&
+           kv_key_compare(key, (struct dkv_slice){gap->first.data, gap->first.len}) >= 0 &&
+           kv_key_compare(key, (struct dkv_slice){gap->last.data, gap->last.len}) <= 0;
+}
+
+void machine__note_gap(struct kv_machine *m, struct dkv_slice first, struct dkv_slice last)
+{
+    machine__forget_gap(m);
+    buf_add(&m->gap.first, first.data, first.len);
+    buf_add(&m->gap.last, last.data, last.len);
+}
+
+void machine__forget_gap(struct kv_machine *m)
+{
+    buf_fini(&m->gap.first);
+    buf_fini(&m->gap.last);
+}
+
+void machine__note_created(struct kv_machine *m, struct overlay_item *item)
+{
+    if (!item->existed && !item->changed)
+        overlay_items_add(&m->overlay.created, item);
+    if (is_in_gap(&m->gap, item->key))
+        machine__forget_gap(m);
 }
 
 /* --- a range --- */
@@ -242,6 +307,8 @@ void machine__seek(struct kv_source *source, const struct kv_range *range)
     m->scan = xcalloc(1, sizeof(*m->scan));
     m->scan->machine = m;
     m->scan->known = (struct known_range){.range = range, .piece_keys = PIECE_KEYS_MIN};
+    if (is_in_gap(&m->gap, range->key))
+        m->scan->known.last = (struct dkv_slice){m->gap.last.data, m->gap.last.len};
 }
 
 int machine__next(struct kv_source *source, const struct kv_source_read *read,
@@ -252,14 +319,13 @@ int machine__next(struct kv_source *source, const struct kv_source_read *read,
     const struct overlay_item *item;
 
     dkv_assert(known->range == read->range);
-    while (known->offset == known->items.len) {
+    while (known->next == overlay_items_count(&known->items)) {
         int status = known->is_whole ? DKV_ENOENT : read_piece(s);
 
         if (status != DKV_OK)
             return status;
     }
-    memcpy((void *)&item, known->items.data + known->offset, sizeof(void *));
-    known->offset += sizeof(void *);
+    item = overlay_items_at(&known->items, known->next++);
     *key_out = item->key;
     *record_out = item->record;
     return DKV_OK;
@@ -273,6 +339,7 @@ void machine__scan_free(struct kv_machine *m)
         return;
     dkv_assert(s->found_count == 0);
     buf_fini(&s->known.items);
+    buf_fini(&s->piece);
     free(s->found);
     free(s);
     m->scan = NULL;

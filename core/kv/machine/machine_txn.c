@@ -186,6 +186,18 @@ static int commit(struct kv_machine *m)
     return DKV_OK;
 }
 
+/* If a delete was the only operation, it has taken every key of its range up to its last write. */
+static void note_step(struct kv_machine *m)
+{
+    const struct kv_txn_block *block = &m->txn->block;
+    size_t count = m->effects.write_count;
+
+    if (block->condition_count == 0 && block->then_count == 1 &&
+        block->then_ops[0].kind == KV_TXN_DELETE && count > 0)
+        machine__note_gap(m, block->then_ops[0].range.key,
+                          kv_effects_at(&m->effects, count - 1)->key);
+}
+
 /* --- the receipt --- */
 
 static int replay(const struct kv_machine *m, const struct overlay_item *item,
@@ -231,6 +243,8 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
     if (status != DKV_OK)
         return status;
     *result_out = *result;
+    if (kv_result_outcome(result) == KV_OUTCOME_PARTIAL)
+        note_step(m);
     if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE)
         write_receipt(m, receipt, *result_out);
     return DKV_OK;

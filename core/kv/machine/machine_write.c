@@ -283,6 +283,8 @@ void machine__write(struct kv_machine *m, struct overlay_item *item, const struc
 
     dkv_assert(item->state == OVERLAY_KNOWN);
     move_attachment(m, item, record);
+    if (!existed && !is_own)
+        machine__note_created(m, item);
     if (existed) {
         kv_digest_subtract(&state->digest, kv_digest_of(item->key, item->stored));
         state->keys -= !is_own;

@@ -19,6 +19,7 @@ void overlay_init(struct overlay *o, const uint64_t hash_key[2])
 void overlay_fini(struct overlay *o)
 {
     kv_table_fini(&o->table);
+    buf_fini(&o->created);
     kv_arena_fini(&o->arena);
     *o = (struct overlay){0};
 }
@@ -26,6 +27,7 @@ void overlay_fini(struct overlay *o)
 void overlay_reset(struct overlay *o)
 {
     kv_table_clear(&o->table, NULL);
+    buf_reset(&o->created);
     kv_arena_reset(&o->arena);
     o->first = o->last = NULL;
 }

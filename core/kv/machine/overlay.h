@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "base/buf.h"
 #include "base/list.h"
 #include "dkv/storage.h"
 #include "kv/machine/arena.h"
@@ -31,6 +32,7 @@ struct overlay_item {
 struct overlay {
     struct kv_table table;
     struct overlay_item *first, *last;
+    struct buf created;    /* the items of users' keys that were written, and are not stored */
     struct kv_arena arena; /* has the items, and all else that lives as long as they do */
 };
 
@@ -43,5 +45,23 @@ struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key);
 struct dkv_slice overlay_stored_key(struct overlay *o, struct dkv_slice key);
 /* Copies what the storage has for the item.  DKV_ECORRUPT if that is no record. */
 int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
+
+/* A buf as an array of items. */
+static inline void overlay_items_add(struct buf *items, struct overlay_item *item)
+{
+    buf_add(items, (const void *)&item, sizeof(void *));
+}
+
+static inline size_t overlay_items_count(const struct buf *items)
+{
+    return items->len / sizeof(void *);
+}
+
+static inline struct overlay_item *overlay_items_at(const struct buf *items, size_t i)
+{
+    const void *array = items->data;
+
+    return ((struct overlay_item *const *)array)[i];
+}
 
 #endif

@@ -212,6 +212,34 @@ static void test_a_storage_without_order_gives_the_same_steps(void **state)
     delete_in_steps(*state);
 }
 
+static void test_a_step_deletes_what_was_created_behind_the_one_before(void **state)
+{
+    static const char *const keys[] = {"k", "k00007x", "k09999"};
+    struct rig *rig = *state;
+
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
+        add_keys(rig, 0, KV_CHANGE_KEYS_MAX + 1, 0, 0);
+        assert_outcome(rig, encode_txn(TXN(delete_prefix("k", KV_DELETE_STEP))), KV_OUTCOME_PARTIAL,
+                       KV_CHANGE_KEYS_MAX);
+        rig_add(rig, plain_put(text(keys[i]), text("")));
+        assert_outcome(rig, encode_txn(TXN(delete_prefix("k", KV_DELETE_STEP))),
+                       KV_OUTCOME_SUCCEEDED, 2);
+    }
+    rig_check(rig);
+}
+
+static void test_a_step_hides_no_key_from_a_wider_range(void **state)
+{
+    struct rig *rig = *state;
+
+    rig_add(rig, plain_put(text("a"), text("")));
+    add_keys(rig, 0, KV_CHANGE_KEYS_MAX + 1, 0, 0);
+    assert_outcome(rig, encode_txn(TXN(delete_prefix("k", KV_DELETE_STEP))), KV_OUTCOME_PARTIAL,
+                   KV_CHANGE_KEYS_MAX);
+    assert_outcome(rig, encode_txn(TXN(delete_prefix("k001", 0))), KV_OUTCOME_SUCCEEDED, 0);
+    assert_outcome(rig, encode_txn(TXN(delete_prefix("", 0))), KV_OUTCOME_SUCCEEDED, 2);
+}
+
 static void test_conditions_may_read_only_so_much(void **state)
 {
     struct kv_condition conditions[KV_TXN_LIST_MAX];
@@ -476,6 +504,8 @@ int main(void)
         WITH(test_no_plain_write_reaches_a_lease),
         WITH(test_a_large_range_is_deleted_in_steps),
         WITH(test_a_storage_without_order_gives_the_same_steps),
+        WITH(test_a_step_deletes_what_was_created_behind_the_one_before),
+        WITH(test_a_step_hides_no_key_from_a_wider_range),
         WITH(test_conditions_may_read_only_so_much),
         WITH(test_a_lease_takes_no_more_than_an_entry_can_end),
         WITH(test_large_records_split_a_batch_and_fill_a_lease),
