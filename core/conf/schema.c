@@ -285,7 +285,7 @@ const struct conf_key conf_schema[] = {
      .help =
          "Threads for clients, for many lists over lmdb; 0 = they are served on the Raft thread."},
     {KEY("threads", "apply", BOOL), .fallback = "off", FIELD(threads.apply),
-     .help = "A thread of its own for the storage: for data beyond memory, and more cores."},
+     .help = "A thread of its own for the storage: for writes that block, and more cores."},
 
     {KEY("metrics", "listen", ADDRESS), .sample = "127.0.0.1:9500", FIELD(metrics.listen),
      .help = "A port that serves only /metrics, in plain HTTP and without a token. Default: none."},

@@ -4,6 +4,9 @@ libdkvcore_a_SOURCES += \
     core/node/storage/absent_store.h core/node/storage/absent_store.c \
     core/node/addresses.h core/node/addresses.c \
     core/node/storage/applier.h core/node/storage/applier.c \
+    core/node/storage/cold_reads.h core/node/storage/cold_reads.c \
+    core/node/storage/read_pool.h core/node/storage/read_pool.c \
+    core/node/storage/wait_meter.h core/node/storage/wait_meter.c \
     core/node/archive_scratch.h core/node/archive_scratch.c \
     core/tools/check_config.h core/tools/check_config.c \
     core/tools/check_recovery.h core/tools/check_recovery.c \

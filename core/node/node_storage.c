@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "kv/command.h"
 #include "node/storage/absent_store.h"
+#include "node/storage/cold_reads.h"
 #include "node/node_private.h"
 
 /* A storage that takes longer to open is waited for while the node takes part in the cluster. */
@@ -62,7 +63,8 @@ int node__find_storage(struct node *n, struct dkv_error *err)
     if (status != DKV_OK && status != DKV_PENDING)
         return status;
     n->is_storage_away = status == DKV_PENDING;
-    n->store = n->is_storage_away ? absent_store_new() : opener_store(n->life->opener);
+    n->store =
+        n->is_storage_away ? absent_store_new() : cold_reads_wrap(opener_store(n->life->opener));
     n->base =
         n->is_storage_away || n->settings->threads.apply ? node__new_base() : n->life->storage_base;
     return DKV_OK;
@@ -197,6 +199,7 @@ void node__watch_storage(struct node *n)
  * open at last is the next life's. */
 void node__close_storage(struct node *n)
 {
+    struct dkv_store *decorator = n->is_storage_away ? NULL : n->store;
     struct dkv_error err = {0};
 
     if (n->applier != NULL)
@@ -205,6 +208,8 @@ void node__close_storage(struct node *n)
         replica_leave_storage(n->replica);
     if (n->is_storage_away)
         n->store->ops->close(n->store);
+    if (decorator != NULL)
+        cold_reads_stop(decorator);
     if (n->life->opener != NULL && n->is_storage_away && n->life->begins_again &&
         opener_status(n->life->opener, &err) == DKV_OK) {
         applier_close(&n->applier);
@@ -216,4 +221,6 @@ void node__close_storage(struct node *n)
                  "the plugin of the storage does not return; it is left", LOG_END);
     }
     applier_close(&n->applier);
+    if (decorator != NULL)
+        decorator->ops->close(decorator);
 }

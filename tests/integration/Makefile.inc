@@ -109,6 +109,9 @@ EXTRA_DIST += tests/integration/archive_s3.py tests/integration/archive_outages.
     tests/integration/archive_packages.sh tests/integration/archive_packages.py \
     tests/integration/buckets.py tests/integration/swift_server.py tests/integration/archive_users.py
 
+dist_check_SCRIPTS += tests/integration/cold_reads.sh
+EXTRA_DIST += tests/integration/cold_reads.py
+
 dist_check_SCRIPTS += tests/integration/worst_day.sh
 EXTRA_DIST += tests/integration/worst_day.py
 

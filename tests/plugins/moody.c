@@ -14,10 +14,12 @@ enum mood {
     STUCK,  /* the same, but it does not look whether the daemon stops */
     LOST,   /* what was applied is gone */
     SILENT, /* reads are not answered until the mood changes */
-    TWICE   /* they are answered twice */
+    TWICE,  /* they are answered twice */
+    COLD,   /* they block for a moment, as for a disk */
+    BLOCKED /* they block until the mood changes */
 };
-static const char *const moods[] = {"fine", "away",   "gone",  "slow", "stuck",
-                                    "lost", "silent", "twice", NULL};
+static const char *const moods[] = {"fine",   "away",  "gone", "slow",    "stuck", "lost",
+                                    "silent", "twice", "cold", "blocked", NULL};
 
 struct moody_options {
     const char *file;
@@ -172,11 +174,29 @@ static void answer_twice(evutil_socket_t fd, short what, void *context)
     done(op, DKV_ENOENT);
 }
 
+static void block(const struct dkv_store *base, enum mood mood)
+{
+    const struct timespec pause = {.tv_nsec = 25000000};
+
+    if (mood != COLD && mood != BLOCKED)
+        return;
+    do {
+        (void)nanosleep(&pause, NULL);
+    } while (mood_of(base) == BLOCKED);
+}
+
+static int moody_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    block(base->store, mood_of(base->store));
+    return dkv_wrap_scan(base, scan);
+}
+
 static int moody_get(struct dkv_reader *base, struct dkv_get *get)
 {
     struct moody_reader *reader = (struct moody_reader *)base;
     enum mood mood = mood_of(base->store);
 
+    block(base->store, mood);
     if (mood == SILENT) {
         get->read.op.plugin[0] = reader->silent;
         reader->silent = &get->read.op;
@@ -220,7 +240,8 @@ static const struct dkv_option options[] = {
      .type = DKV_OPTION_STRING,
      .flags = DKV_OPTION_REQUIRED,
      .offset = offsetof(struct moody_options, file),
-     .help = "a file with one word: fine, away, gone, slow, stuck, lost, silent, twice"},
+     .help =
+         "a file with one word: fine, away, gone, slow, stuck, lost, silent, twice, cold, blocked"},
     {.name = NULL},
 };
 
@@ -231,8 +252,7 @@ static const struct dkv_storage_ops operations = {
     .reader_open = moody_reader_open,
     .reader_close = moody_reader_close,
     .get = moody_get,
-    .scan = dkv_wrap_scan,
-    .scan_keys = dkv_wrap_scan_keys,
+    .scan = moody_scan,
     .apply = moody_apply,
     .applied = moody_applied,
     .sync = dkv_wrap_sync,

@@ -15,3 +15,7 @@ tests_unit_node_test_peers_LDADD = libdkvtest.a $(DAEMON_LIBS) $(CMOCKA_LIBS)
 check_PROGRAMS += tests/unit/node/test_restore_room
 tests_unit_node_test_restore_room_SOURCES = tests/unit/node/test_restore_room.c
 tests_unit_node_test_restore_room_LDADD = $(DAEMON_LIBS) $(CMOCKA_LIBS)
+
+check_PROGRAMS += tests/unit/node/test_cold_reads
+tests_unit_node_test_cold_reads_SOURCES = tests/unit/node/test_cold_reads.c
+tests_unit_node_test_cold_reads_LDADD = $(UNIT_LIBS)
