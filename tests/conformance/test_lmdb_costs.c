@@ -69,14 +69,29 @@ static void test_a_pool_gives_back_what_a_period_has_not_needed(void **state)
     assert_non_null(chunks_allocate(&chunks, &pool, MIB));
     chunk_pool_collect(&pool, &chunks);
     assert_int_equal(pool.count, 3);
-    assert_non_null(chunks);
+    assert_null(chunks);
     assert_null(chunk_pool_trim(&pool));
     assert_non_null(chunks_allocate(&chunks, &pool, 8));
     assert_non_null(chunks_allocate(&chunks, &pool, 100000));
     chunk_pool_collect(&pool, &chunks);
     chunks_free(chunk_pool_trim(&pool));
     assert_int_equal(pool.count, 1);
-    chunks_free(pool.chunks);
+    assert_int_equal(pool.large_bytes, 0);
+    chunk_pool_fini(&pool);
+}
+
+static void test_a_large_chunk_is_reused_for_a_value_of_about_its_size(void **state)
+{
+    struct chunk_pool pool = {0};
+    struct chunk *chunks = NULL;
+    const void *first = chunks_allocate(&chunks, &pool, MIB);
+
+    (void)state;
+    chunk_pool_collect(&pool, &chunks);
+    assert_ptr_not_equal(chunks_allocate(&chunks, &pool, MIB / 4), first);
+    assert_ptr_not_equal(chunks_allocate(&chunks, &pool, MIB + 8192), first);
+    assert_ptr_equal(chunks_allocate(&chunks, &pool, MIB - 8192), first);
+    assert_true(chunk_pool_is_empty(&pool));
     chunks_free(chunks);
 }
 
@@ -134,7 +149,8 @@ static void test_only_the_newest_entry_of_a_key_is_live(void **state)
     publish(generation, all, 3);
     assert_int_equal(generation->live_bytes, generation_cost(all + 1, 2));
     publish(generation, all + 3, 1);
-    assert_int_equal(generation->live_bytes, generation_cost(all + 2, 2));
+    assert_int_equal(generation->live_bytes, generation_cost(all + 2, 1));
+    assert_int_equal(generation->live_puts, 1);
     assert_int_equal(generation->bytes, generation_cost(all, 4));
     generation_unref(generation);
 }
@@ -335,6 +351,7 @@ int main(void)
         cmocka_unit_test(test_the_sort_is_stable_and_tells_zeros_from_the_end_of_a_key),
         cmocka_unit_test_setup_teardown(test_scans_between_writes_find_few_entries_unsorted,
                                         fixture_setup, fixture_teardown),
+        cmocka_unit_test(test_a_large_chunk_is_reused_for_a_value_of_about_its_size),
         cmocka_unit_test(test_only_the_newest_entry_of_a_key_is_live),
         cmocka_unit_test_setup_teardown(test_writes_during_a_rehash_are_kept, fixture_setup,
                                         fixture_teardown),

@@ -5,6 +5,9 @@
 #define CHUNK_SIZE ((size_t)512 * 1024)
 #define CHUNK_OWN  (CHUNK_SIZE / 4) /* An allocation of this size gets a chunk for itself. */
 
+/* Large chunks fit only values of their size, so a pool could hold many that nobody needs. */
+#define POOL_LARGE_MAX ((size_t)64 << 20)
+
 #define PREFAULT_STEP ((size_t)2 << 20)
 
 struct chunk {
@@ -39,10 +42,29 @@ static struct chunk *chunk_map(size_t size)
     return chunk;
 }
 
+static struct chunk *take_fitting(struct chunk **list, size_t size)
+{
+    while (*list != NULL && ((*list)->size < size || (*list)->size > size + size / 4))
+        list = &(*list)->next;
+    return *list != NULL ? pop(list) : NULL;
+}
+
+static struct chunk *large_new(struct chunk_pool *pool, size_t size)
+{
+    struct chunk *chunk = pool != NULL ? take_fitting(&pool->older_large, size) : NULL;
+
+    if (chunk == NULL && pool != NULL)
+        chunk = take_fitting(&pool->large, size);
+    if (chunk == NULL)
+        return chunk_map(size);
+    pool->large_bytes -= chunk->size;
+    return chunk;
+}
+
 static struct chunk *chunk_new(struct chunk_pool *pool, size_t bytes)
 {
     if (bytes >= CHUNK_OWN)
-        return chunk_map((sizeof(struct chunk) + bytes + 4095) & ~(size_t)4095);
+        return large_new(pool, (sizeof(struct chunk) + bytes + 4095) & ~(size_t)4095);
     if (pool == NULL || pool->count == 0)
         return chunk_map(CHUNK_SIZE);
     pool->count--;
@@ -110,6 +132,9 @@ void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks)
         if ((*chunks)->size == CHUNK_SIZE) {
             push(&pool->chunks, pop(chunks));
             pool->count++;
+        } else if (pool->large_bytes + (*chunks)->size <= POOL_LARGE_MAX) {
+            pool->large_bytes += (*chunks)->size;
+            push(&pool->large, pop(chunks));
         } else {
             chunks = &(*chunks)->next;
         }
@@ -118,10 +143,26 @@ void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks)
 
 struct chunk *chunk_pool_trim(struct chunk_pool *pool)
 {
-    struct chunk *unused = NULL;
+    struct chunk *unused = pool->older_large;
 
+    for (const struct chunk *chunk = unused; chunk != NULL; chunk = chunk->next)
+        pool->large_bytes -= chunk->size;
+    pool->older_large = pool->large;
+    pool->large = NULL;
     for (; pool->unused > 0; pool->unused--, pool->count--)
         push(&unused, pop(&pool->chunks));
     pool->unused = pool->count;
     return unused;
+}
+
+bool chunk_pool_is_empty(const struct chunk_pool *pool)
+{
+    return pool->count == 0 && pool->large_bytes == 0;
+}
+
+void chunk_pool_fini(struct chunk_pool *pool)
+{
+    chunks_free(pool->chunks);
+    chunks_free(pool->large);
+    chunks_free(pool->older_large);
 }

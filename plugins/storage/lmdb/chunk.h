@@ -16,6 +16,9 @@ struct chunk_pool {
     struct chunk *chunks;
     size_t count;
     size_t unused; /* the lowest count since the last trim */
+    /* Those of one large value each: collected since the last trim, and before it. */
+    struct chunk *large, *older_large;
+    size_t large_bytes;
 };
 
 /* Returns `bytes` of a list of chunks, which grows as needed; NULL: out of memory. The pool may be
@@ -29,9 +32,11 @@ bool chunk_prefault(struct chunk **spare, size_t bytes);
 /* Makes the spare, if there is one, the chunk of the list that is filled next. */
 void chunks_adopt(struct chunk **chunks, struct chunk **spare);
 
-/* Moves the chunks of the usual size from the list to the pool. */
+/* Moves the chunks from the list to the pool, but for large ones beyond its limit. */
 void chunk_pool_collect(struct chunk_pool *pool, struct chunk **chunks);
 /* Gives the chunks that nobody has needed since the last call. */
 struct chunk *chunk_pool_trim(struct chunk_pool *pool);
+bool chunk_pool_is_empty(const struct chunk_pool *pool);
+void chunk_pool_fini(struct chunk_pool *pool);
 
 #endif

@@ -83,10 +83,11 @@ void committer_set_limits(struct lmdb_store *store)
         store->options.commit_bytes < limit / 2 ? store->options.commit_bytes : limit / 2;
 }
 
-/* An estimate: each key may take a page or replace one, but the tree has only so many. */
+/* An estimate: each key may take a page or replace one, but the tree has only so many.  Deletes
+ * come in ranges, and free more pages than they take. */
 static uint64_t commit_bytes(const struct lmdb_store *store, const struct generation *generation)
 {
-    uint64_t pages = (uint64_t)generation->used * PAGE, tree = env_used_bytes(&store->env);
+    uint64_t pages = (uint64_t)generation->live_puts * PAGE, tree = env_used_bytes(&store->env);
 
     return generation->live_bytes + (pages < tree ? pages : tree);
 }
@@ -266,7 +267,7 @@ static void rest(struct lmdb_store *store)
     uint64_t look_ms = store__now_ms() + RETRY_MS;
 
     /* A scan ends a bulk load without a signal. */
-    if ((may_commit || store->snapshots != NULL || store->pool.count > 0 ||
+    if ((may_commit || store->snapshots != NULL || !chunk_pool_is_empty(&store->pool) ||
          atomic_load(&store->env.disk_full)) &&
         look_ms < until)
         until = look_ms;

@@ -192,7 +192,7 @@ static void lmdb_close(struct dkv_store *base)
     pending_close(store);
     generation_unref(store->current);
     generation_unref(store->committing);
-    chunks_free(store->pool.chunks);
+    chunk_pool_fini(&store->pool);
     env_close(&store->env);
     store_free(store);
 }

@@ -149,6 +149,8 @@ int generation_stage(struct generation *generation, struct chunk_pool *pool,
             return DKV_ENOMEM;
         entry->previous = previous;
         entry->hash = key_hash(mutation->key, hash_key);
+        if (generation->slots != NULL)
+            __builtin_prefetch(&generation->slots[entry->hash & (generation->capacity - 1)]);
         entry->sequence = first_sequence + i;
         previous = entry;
     }
@@ -180,10 +182,14 @@ static void slot_turn(struct generation *generation, const struct entry *entry)
         generation->used++;
     } else if (slot->entry->sequence > entry->sequence) {
         return;
-    } else {
+    } else if (slot->entry->kind == DKV_PUT) {
+        generation->live_puts--;
         generation->live_bytes -= entry_cost(slot->entry);
     }
-    generation->live_bytes += entry_cost(entry);
+    if (entry->kind == DKV_PUT) {
+        generation->live_puts++;
+        generation->live_bytes += entry_cost(entry);
+    }
     slot->hash = entry->hash;
     slot->entry = entry;
     if (generation->grown != NULL && (size_t)(slot - generation->slots) < generation->migrated)
