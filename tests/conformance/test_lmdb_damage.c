@@ -179,11 +179,13 @@ static void test_damaged_content_is_set_aside(void **state)
     }
 }
 
-static int ignore(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+static size_t emitted_len;
+
+static int note_len(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
 {
     (void)read;
     (void)key;
-    (void)value;
+    emitted_len = value.len;
     return 0;
 }
 
@@ -191,7 +193,7 @@ static int ignore(struct dkv_read *read, struct dkv_slice key, struct dkv_slice 
 static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **state)
 {
     static const char value[5000] = "a large value";
-    struct dkv_scan scan = {.read = {.emit = ignore}, .prefix = {"", 0}, .after = {"", 0}};
+    struct dkv_scan scan = {.read = {.emit = note_len}, .prefix = {"", 0}, .after = {"", 0}};
     struct fixture *f = *state;
     unsigned char *head;
     struct file file;
@@ -201,6 +203,9 @@ static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **s
     assert_int_equal(sync_now(f), 1);
     store_reopen(f);
     assert_int_equal(lmdb_scan_keys(f->reader, &scan), DKV_OK);
+    assert_int_equal(emitted_len, sizeof(value));
+    assert_int_equal(lmdb_scan_keys(f->reader, &scan), DKV_OK);
+    assert_int_equal(emitted_len, DKV_VALUE_HEAD_BYTES);
     file = read_file(f);
     head = memmem(file.bytes, file.len, value, sizeof(value));
     assert_non_null(head);

@@ -283,7 +283,7 @@ static int row_check(struct dkv_read *read, struct dkv_slice key, struct dkv_sli
     unsigned i = next_present(listing);
     struct dkv_slice want = value_at(i, i < KEYS ? listing->content->written[i] : 0);
 
-    if (listing->is_keys_only && want.len > DKV_VALUE_HEAD_BYTES)
+    if (listing->is_keys_only && want.len > value.len && value.len == DKV_VALUE_HEAD_BYTES)
         want.len = DKV_VALUE_HEAD_BYTES;
     if (i == listing->end || key_compare(key, (struct dkv_slice){keys[i], strlen(keys[i])}) != 0 ||
         key_compare(want, value) != 0)

@@ -268,6 +268,13 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
     return DKV_OK;
 }
 
+/* Otherwise only its head was verified.  The daemon sizes its steps by the bytes that it gets, so a
+ * value that had to be hashed is emitted in full. */
+static bool has_read_whole_value(const struct merge *merge)
+{
+    return merge->is_row_taken && merge->file_row->is_value_verified;
+}
+
 int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
 {
     struct guard guard;
@@ -277,8 +284,8 @@ int merge_next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice 
         return DKV_ECORRUPT;
     status = next(merge, key_out, value_out);
     guard_leave(&guard);
-    /* Only this much was verified with the key. */
-    if (status == DKV_OK && merge->is_keys_only && value_out->len > DKV_VALUE_HEAD_BYTES)
+    if (status == DKV_OK && merge->is_keys_only && value_out->len > DKV_VALUE_HEAD_BYTES &&
+        !has_read_whole_value(merge))
         value_out->len = DKV_VALUE_HEAD_BYTES;
     return status;
 }
