@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "service/history_jobs.h"
 
@@ -17,7 +18,9 @@ enum {
     /* A full piece fills a turn, and short ones share it. */
     SCAN_WORK = SERVICE_TURN_BYTES_MAX / 32,
     ITEM_WORK = SERVICE_TURN_BYTES_MAX / PIECE_KEYS,
-    BYTE_WORK = SERVICE_TURN_BYTES_MAX / PIECE_BYTES
+    BYTE_WORK = SERVICE_TURN_BYTES_MAX / PIECE_BYTES,
+    /* Only its time shows that a scan has passed many deleted keys, or has waited for the disk. */
+    SLOW_SCAN_US = 500
 };
 
 /* In range_state.piece, followed by the bytes of key and value. */
@@ -320,6 +323,7 @@ static void scan_piece(struct service_op *op)
 {
     struct service_range *range = op->query;
     struct range_state *s = range->state;
+    uint64_t begun_us;
     int status;
 
     if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
@@ -333,11 +337,13 @@ static void scan_piece(struct service_op *op)
     s->scan.item = on_item;
     s->scan.done = on_scan_done;
     s->scan.deadline_ms = reads_deadline_ms(op);
+    begun_us = clock_now_us();
     status = (range->is_own ? kv_reader_list_own : kv_reader_list)(
         op->service->backend->reader, &s->scan, kv_range_prefix(&range->keys),
         reads_slice(&s->position), s->piece_limit);
-    if (status == DKV_PENDING) {
+    if (status == DKV_PENDING || clock_now_us() - begun_us >= SLOW_SCAN_US)
         service_fill_turn(op->service);
+    if (status == DKV_PENDING) {
         reads_wait(op);
         return;
     }
