@@ -7,6 +7,9 @@
 #include "base/list.h"
 #include "base/mem.h"
 
+_Static_assert(KV_RECORD_HEADER_BYTES + sizeof(uint64_t) <= DKV_VALUE_HEAD_BYTES,
+               "a scan of keys must give the header of a record with its lease");
+
 struct kv_reader {
     struct dkv_store *store;
     struct dkv_reader *reader;

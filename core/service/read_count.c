@@ -18,6 +18,7 @@ struct count_state {
     struct service_range_count *count;
     service_done_fn *done;
     uint64_t epoch;
+    bool excludes_deletes;
     /* The keys that are left. */
     struct buf first, end;
     struct history_part part;
@@ -55,6 +56,13 @@ static void end_part(struct service_op *op, int status)
         status = kv_reader_verdict(op->service->backend->reader);
     if (status != DKV_OK) {
         s->done(op, status);
+        return;
+    }
+    /* One of the keys that were deleted since may have been the newest. */
+    if (count->needs_newest && s->growth.sum != 0) {
+        dkv_assert(!s->excludes_deletes);
+        s->excludes_deletes = true;
+        service_defer(op, begin_part);
         return;
     }
     count->count += (uint64_t)((int64_t)s->part.count.keys - s->growth.sum);
@@ -179,7 +187,8 @@ static void begin_part(struct service_op *op, int status)
     const struct blocks_query query = {
         .keys = {reads_slice(&s->first), reads_slice(&s->end)},
         .needs_newest = count->needs_newest,
-        .since_max = count->needs_newest && count->revision != 0 ? count->revision : UINT64_MAX};
+        .excludes_deletes = s->excludes_deletes,
+        .revision_max = count->needs_newest && count->revision != 0 ? count->revision : UINT64_MAX};
     bool is_empty = s->end.len > 0 && kv_key_compare(query.keys.first, query.keys.end) >= 0;
 
     service_spend(op->service, LOOKUP_WORK);
@@ -222,6 +231,7 @@ void service_read_count(struct service_op *op, struct service_range_count *count
     s->count = count;
     s->done = done;
     s->epoch = window.epoch;
+    s->excludes_deletes = false;
     set_key(&s->first, count->keys.key);
     if (count->keys.kind == KV_RANGE_PREFIX)
         set_end_of_prefix(&s->end, count->keys.key);

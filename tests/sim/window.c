@@ -171,7 +171,7 @@ int64_t window_model_count(const struct node *n, uint64_t revision)
 /* One scan in each epoch makes the block, and from then on only the changes keep it right. */
 static void check_count(struct node *n, const struct history_status *window)
 {
-    const struct blocks_query query = {.keys = {{"t", 1}, {"", 0}}, .since_max = UINT64_MAX};
+    const struct blocks_query query = {.keys = {{"t", 1}, {"", 0}}, .revision_max = UINT64_MAX};
     struct history_part part = {0};
     struct kv_record record;
 

@@ -231,6 +231,17 @@ static void test_only_new_bounds_are_scanned(void **state)
     assert_int_equal(scans, 0);
 }
 
+static void test_a_short_range_is_scanned_once(void **state)
+{
+    const struct service_range_count few = {.keys = {KV_RANGE_PREFIX, {"k12", 3}}};
+
+    (void)state;
+    check_count(few, NULL);
+    write_run(KV_TXN_DELETE, 1190, 20, 1);
+    check_count(few, NULL);
+    assert_int_equal(scans, 0);
+}
+
 static void test_deleting_the_newest_key_costs_one_scan(void **state)
 {
     struct service_range_count count = all_at(0);
@@ -242,6 +253,24 @@ static void test_deleting_the_newest_key_costs_one_scan(void **state)
     write_run(KV_TXN_DELETE, 1234, 1, 1);
     check_count(count, NULL);
     assert_int_equal(scans, 1);
+}
+
+static void test_the_newest_key_before_the_first_count(void **state)
+{
+    struct service_range_count old;
+
+    (void)state;
+    write_run(KV_TXN_PUT, 2222, 1, 1);
+    old = all_at(visible());
+    old.needs_newest = true;
+    write_run(KV_TXN_PUT, 1234, 1, 1);
+    check_count(all_at(0), NULL);
+    check_count(old, NULL);
+    assert_int_equal(scans, 1);
+    write_run(KV_TXN_DELETE, 2222, 1, 1);
+    write_run(KV_TXN_DELETE, 2223, 1, 1);
+    check_count((struct service_range_count){.keys = old.keys, .needs_newest = true}, NULL);
+    check_count(old, NULL);
 }
 
 static void test_a_scan_ahead_of_the_visible_revision(void **state)
@@ -282,7 +311,7 @@ static struct dkv_slice long_key(char *to, size_t len, unsigned number)
 static void check_limit(size_t key_len, unsigned count)
 {
     static char first[KV_KEY_BYTES_MAX + 1], end[KV_KEY_BYTES_MAX + 1];
-    struct blocks_query query = {.since_max = UINT64_MAX};
+    struct blocks_query query = {.revision_max = UINT64_MAX};
     struct blocks blocks = {0}, scanned = {0};
 
     for (unsigned i = 0; i < count; i++) {
@@ -312,7 +341,9 @@ int main(void)
         WORLD_TEST(test_counts_within_the_window_match_the_model),
         WORLD_TEST(test_counts_from_files_match_the_model),
         WORLD_TEST(test_only_new_bounds_are_scanned),
+        WORLD_TEST(test_a_short_range_is_scanned_once),
         WORLD_TEST(test_deleting_the_newest_key_costs_one_scan),
+        WORLD_TEST(test_the_newest_key_before_the_first_count),
         WORLD_TEST(test_a_scan_ahead_of_the_visible_revision),
         WORLD_TEST(test_damaged_or_replaced_content_is_not_counted),
         cmocka_unit_test(test_blocks_get_longer_at_their_limit),

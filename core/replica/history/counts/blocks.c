@@ -149,9 +149,15 @@ void blocks_apply(struct blocks *blocks, const struct blob *changes, uint64_t af
 
 /* --- looking up --- */
 
+static bool is_too_new(const struct block *block, const struct blocks_query *query)
+{
+    return (query->excludes_deletes ? block->count.since : block->count.newest) >
+           query->revision_max;
+}
+
 static bool is_usable(const struct block *block, const struct blocks_query *query)
 {
-    return block->is_counted && block->count.since <= query->since_max &&
+    return block->is_counted && !is_too_new(block, query) &&
            !(query->needs_newest && block->lacks_newest);
 }
 
@@ -163,7 +169,7 @@ static struct blocks_part part_to_scan(const struct blocks *blocks,
     struct blocks_part part = {.count.keys = block->is_counted ? block->count.keys : UINT64_MAX};
     size_t next = i + 1;
 
-    while (next < blocks_len(blocks) && block_at(blocks, next)->count.since > query->since_max)
+    while (next < blocks_len(blocks) && is_too_new(block_at(blocks, next), query))
         next++;
     if (next > i + 1)
         part.count.keys = UINT64_MAX;
@@ -294,7 +300,7 @@ static void split(struct blocks *blocks, size_t i, const struct blocks *scanned,
     /* Of two remainders only the sum is known, and a few keys are not worth losing that. */
     if (!has_left || !has_right)
         rest = remainder_of(*block_at(blocks, i), &sum);
-    else if (sum.keys < blocks_target_keys(blocks))
+    else if (block_at(blocks, i)->is_counted && sum.keys < blocks_target_keys(blocks))
         return;
     copy_count(block_at(blocks, i), has_left ? &rest : block_at(scanned, 0));
     for (size_t j = has_left ? 0 : 1; j < len; j++)

@@ -46,8 +46,10 @@ struct blocks_query {
     struct key_interval keys;
     /* Without this, `newest` may be too high. */
     bool needs_newest;
-    /* Blocks that have changed after this revision are of no use. */
-    uint64_t since_max;
+    /* Blocks with a key of a later revision are of no use. */
+    uint64_t revision_max;
+    /* Nor are those that may have lost a key after it. */
+    bool excludes_deletes;
 };
 
 /* The beginning of an interval. */

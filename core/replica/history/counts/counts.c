@@ -28,7 +28,7 @@ int history_part_find(struct history *history, uint64_t epoch, const struct bloc
     }
     found = blocks_first_part(&history->blocks, query);
     set_end(part, found.end);
-    part->revision = history__min(history_visible(history), query->since_max);
+    part->revision = history__min(history_visible(history), query->revision_max);
     part->block_keys = blocks_target_keys(&history->blocks);
     history__unlock(history);
 

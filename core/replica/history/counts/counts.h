@@ -14,8 +14,9 @@ struct history_part {
     /* Otherwise the caller scans its keys, of which there are about `expected` at most. */
     bool is_counted;
     uint64_t expected;
-    /* It holds for the revisions from count.since to `revision`. */
+    /* It is that of the revision count.since. */
     struct key_count count;
+    /* At which a scan must read. */
     uint64_t revision;
 
     /* Its own. */
