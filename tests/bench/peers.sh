@@ -11,6 +11,8 @@ set -u -o pipefail
 . "$bench_dir/peers_grpc.sh"
 # shellcheck source=tests/bench/peers_native.sh
 . "$bench_dir/peers_native.sh"
+# shellcheck source=tests/bench/peers_counts.sh
+. "$bench_dir/peers_counts.sh"
 # shellcheck source=tests/bench/peers_wide.sh
 . "$bench_dir/peers_wide.sh"
 
@@ -51,6 +53,8 @@ Only when named:
   h2-write5k, h2-write100k              h2load with larger values
   disk                                  bytes written for each byte of 5 kB values
   rest                                  the REST API against etcd's JSON gateway; idle memory
+  counts                                counts and first pages of 200,000 and 2 million keys,
+                                        16 in flight, beside 500 writes a second
   wide                                  a table of its own, with the methods and options of etcd's
                                         API and clients on all nodes; the rows of a group, such as
                                         lease/, share a cluster

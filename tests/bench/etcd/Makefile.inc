@@ -7,3 +7,4 @@ EXTRA_DIST += tests/bench/peers_wide.sh tests/bench/etcd/wide.go tests/bench/etc
     tests/bench/etcd/wide_keys.go tests/bench/etcd/wide_leases.go tests/bench/etcd/wide_locks.go \
     tests/bench/etcd/wide_other.go tests/bench/etcd/wide_reads.go tests/bench/etcd/wide_rows.go \
     tests/bench/etcd/wide_watches.go tests/bench/etcd/wide_writes.go
+EXTRA_DIST += tests/bench/peers_counts.sh tests/bench/etcd/counts.go

@@ -34,6 +34,11 @@ const usage = `usage: client [OPTION...] COMMAND HOST:PORT
   page-past  lists all keys at -revision, in pages
   resume     starts -watches watches -revisions back, and reads all their events
 
+  fill-batches  writes each key once, in transactions of -batch keys
+  count         counts all keys, while others are created and deleted
+  count-ranges  counts random ranges in the same way
+  first-page    writes a key, and then reads the first 500 with the count of all
+
 The exit code is 1 after an error or a wrong answer, and 3 if a list is too large for the server.
 `
 
@@ -64,6 +69,8 @@ var commands = map[string]command{
 	"fill": fill, "put": put, "get": get, "mix": mix, "list": list, "watches": idleWatches,
 	"leases": keepLeases, "lock": contend,
 	"churn": churn, "get-past": getPast, "page-past": pagePast, "resume": resume,
+	"fill-batches": fillBatches, "count": countAllKeys, "count-ranges": countRandomRanges,
+	"first-page": putThenFirstPage,
 }
 
 // A server that hangs must not hang the benchmark.
@@ -83,7 +90,7 @@ func parseOptions() (command, options) {
 	flag.IntVar(&o.leases, "leases", 50000, "leases: how many")
 	flag.Int64Var(&o.revision, "revision", 1, "get-past, page-past: the revision to read")
 	flag.IntVar(&o.revisions, "revisions", 100000, "churn, resume: how many")
-	flag.IntVar(&o.batch, "batch", 1, "churn: keys in a transaction")
+	flag.IntVar(&o.batch, "batch", 1, "churn, fill-batches: keys in a transaction")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage, "\n")
 		flag.PrintDefaults()
