@@ -7,10 +7,12 @@
 #include "base/xxh3.h"
 #include "service/revisions.h"
 
+enum { RECORDS_PER_PROGRESS = 16 };
+
 struct hash {
     struct rpc *rpc;
     struct service_range range;
-    uint64_t sum;
+    uint64_t sum, records;
 };
 
 static bool add_record(struct service_range *range, struct dkv_slice key,
@@ -26,7 +28,8 @@ static bool add_record(struct service_range *range, struct dkv_slice key,
     hash->sum = XXH3_64bits_withSeed(head, sizeof(head), hash->sum);
     hash->sum = XXH3_64bits_withSeed(key.data, key.len, hash->sum);
     hash->sum = XXH3_64bits_withSeed(record->value.data, record->value.len, hash->sum);
-    rpc_note_progress(hash->rpc);
+    if (hash->records++ % RECORDS_PER_PROGRESS == 0)
+        rpc_note_progress(hash->rpc);
     return true;
 }
 
