@@ -70,7 +70,7 @@ load() {
 
 fill() { # fill NODE KEYS VALUE-SIZE
     local began=$SECONDS
-    load --prefill --duration 0.1 --keys "$2" --value-size "$3" "${http[$1]}" >"$work/filled"
+    load --prefill --duration 0.1 --keys "$2" --value-size "$3" "${http[$1]}" >"$work/filled.$1"
     [ "$(field keys "$1")" = "$2" ] || give_up "n$1 takes $2 keys"
     echo "n$1 was filled in $((SECONDS - began)) s" >&2
 }
@@ -109,16 +109,18 @@ row() { # row FIGURE TITLE
 }
 
 compare() {
-    local i round
+    local i round fills=()
     new_cluster 2 lmdb '[history]' 'disk_size = 0'
     sed -i '/^peers = /d' "$work"/n[12].conf
     sed -i 's/^plugin = lmdb/plugin = rocksdb/' "$work/n2.conf"
     for i in 1 2; do
         node_start "$i"
         wait_for 60 is_ready "$i" || give_up "n$i is ready"
-        fill "$i" "$keys" 100
-        kill -STOP "${pids[i]}"
+        fill "$i" "$keys" 100 &
+        fills+=($!)
     done
+    wait "${fills[0]}" && wait "${fills[1]}" || return 1
+    kill -STOP "${pids[@]:1:2}"
     for ((round = 1; round <= rounds; round++)); do
         for i in 1 2; do overwrite "$i" $((round + 1)); done
     done

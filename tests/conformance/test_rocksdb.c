@@ -276,7 +276,17 @@ static struct database *current(void)
     return store_of(store)->current;
 }
 
-/* Sorted input gives a level of many files, which does not change any more. */
+/* Afterwards RocksDB has no reason to replace a file. */
+static void compact_all(void)
+{
+    enum { FORCE = 2 };
+    rocksdb_compactoptions_t *how = rocksdb_compactoptions_create();
+
+    rocksdb_compactoptions_set_bottommost_level_compaction(how, FORCE);
+    rocksdb_compact_range_opt(current()->db, how, NULL, 0, NULL, 0);
+    rocksdb_compactoptions_destroy(how);
+}
+
 static void restore_keys(unsigned count, size_t value_len)
 {
     struct dkv_restore *restore;
@@ -357,7 +367,7 @@ static void a_scan_continues_wherever_the_cache_ends(void **state)
     options.open_files = 512;
     reopen();
     restore_keys(3000, SMALL);
-    WAIT_FOR(database_property(current(), "rocksdb.compaction-pending") == 0);
+    compact_all();
     for (unsigned limit = 10; limit <= 1500; limit += 10) {
         assert_int_equal(await(begin_scan(limit)), DKV_OK);
         assert_int_equal(reading.next, limit);
@@ -402,11 +412,12 @@ static void tombstones_are_skipped_off_the_loop_and_then_compacted(void **state)
     WAIT_FOR(finds_nothing_in_the_call());
 }
 
-static bool is_compact_after_a_write(uint64_t live_bytes)
+/* Blobs are collected by compactions, which need flushes. */
+static uint64_t property_after_a_flush(const char *name)
 {
     assert_int_equal(await(begin_apply(10000, SMALL)), DKV_OK);
     assert_int_equal(await(begin_sync()), DKV_OK);
-    return database_file_bytes(current()) < 2 * live_bytes;
+    return database_property(current(), name);
 }
 
 static void blob_files_with_a_few_live_values_are_rewritten(void **state)
@@ -416,7 +427,19 @@ static void blob_files_with_a_few_live_values_are_rewritten(void **state)
     reopen();
     for (unsigned first = 0; first < BATCH_KEYS; first += 5)
         assert_int_equal(await(begin_apply(first, LARGE)), DKV_OK);
-    WAIT_FOR(is_compact_after_a_write((uint64_t)2 * BATCH_KEYS * LARGE));
+    WAIT_FOR(property_after_a_flush("rocksdb.live-blob-file-size") / LARGE < 400);
+}
+
+static void small_blob_files_are_merged(void **state)
+{
+    (void)state;
+    options.write_buffer = 8 << 20;
+    reopen();
+    for (unsigned i = 0; i < 12; i++) {
+        assert_int_equal(await(begin_apply(i * BATCH_KEYS, LARGE)), DKV_OK);
+        assert_int_equal(await(begin_sync()), DKV_OK);
+    }
+    WAIT_FOR(property_after_a_flush("rocksdb.num-blob-files") < 12);
 }
 
 static void fail_a_flush(int error)
@@ -532,6 +555,7 @@ static void no_flipped_bit_causes_a_wrong_answer(void **state)
 {
     (void)state;
     restore_keys(BATCH_KEYS, LARGE);
+    compact_all();
     close_store();
     flip_through(".sst");
     flip_through(".blob");
@@ -549,6 +573,7 @@ int main(void)
         TEST(a_read_times_out_while_the_disk_hangs),
         TEST(tombstones_are_skipped_off_the_loop_and_then_compacted),
         TEST(blob_files_with_a_few_live_values_are_rewritten),
+        TEST(small_blob_files_are_merged),
         TEST(writes_resume_after_a_full_disk_and_sync_still_waits),
         TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
         TEST(a_newer_format_is_refused),

@@ -123,13 +123,26 @@ static void reclaim_space(struct database *database, struct progress *p)
 
 /* While collection is on, compactions copy the live values of the oldest quarter of the blob files,
  * however little garbage these have. So it is on only when it pays, and when the copies fit. */
+static bool wants_blob_collection(const struct database *database, bool is_on)
+{
+    const struct store *store = database->store;
+    uint64_t files = database_property(database, "rocksdb.num-blob-files");
+    uint64_t total = database_property(database, "rocksdb.live-blob-file-size");
+    uint64_t garbage = database_property(database, "rocksdb.live-blob-file-garbage-size");
+
+    if ((total - garbage) / 4 >= atomic_load(&store->reserve.free_bytes))
+        return false;
+    /* Each timed flush leaves a small file, and only a collection merges them. */
+    if (files > (uint64_t)store->options.open_files / 2 &&
+        total / files < store->options.write_buffer / 16)
+        return true;
+    return garbage > total / (is_on ? 5 : 4);
+}
+
 static void steer_blob_collection(struct database *database, struct progress *p)
 {
     struct store *store = database->store;
-    uint64_t total = database_property(database, "rocksdb.live-blob-file-size");
-    uint64_t garbage = database_property(database, "rocksdb.live-blob-file-garbage-size");
-    bool is_wanted = garbage > total / (p->collects_blobs ? 5 : 4) &&
-                     (total - garbage) / 4 < atomic_load(&store->reserve.free_bytes);
+    bool is_wanted = wants_blob_collection(database, p->collects_blobs);
     const char *name = "enable_blob_garbage_collection", *value = is_wanted ? "true" : "false";
     char *text = NULL;
 
