@@ -368,7 +368,7 @@ static void a_scan_continues_wherever_the_cache_ends(void **state)
     reopen();
     restore_keys(3000, SMALL);
     compact_all();
-    for (unsigned limit = 10; limit <= 1500; limit += 10) {
+    for (unsigned limit = 20; limit <= 3000; limit += 20) {
         assert_int_equal(await(begin_scan(limit)), DKV_OK);
         assert_int_equal(reading.next, limit);
     }

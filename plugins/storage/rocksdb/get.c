@@ -1,8 +1,13 @@
 /* A get is answered in the call from the memtables and the cache, or else by a pool. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "store.h"
+
+/* A miss repeats most of the lookup. So while two thirds of a reader's gets miss, those that follow a
+ * miss in the same pass of its loop go straight to the pool. */
+enum { HIT_WEIGHT = 2, COLD = 16, COLDNESS_MAX = 32 };
 
 struct get_job {
     struct job job;
@@ -84,6 +89,7 @@ static int get_from_disk(struct reader *reader, struct dkv_get *get)
 
 int reader_get(struct dkv_reader *base, struct dkv_get *get)
 {
+    struct reader *reader = (struct reader *)base;
     struct store *store = store_of(base->store);
     int status;
 
@@ -91,6 +97,13 @@ int reader_get(struct dkv_reader *base, struct dkv_get *get)
         return DKV_ELOST;
     if (get->key.len == 0 || get->key.len > KEY_MAX)
         return DKV_ENOENT;
+    if (reader->coldness >= COLD && port_has_staged(reader->port))
+        return get_from_disk(reader, get);
     status = get_from_memory(store, get);
-    return status == DKV_PENDING ? get_from_disk((struct reader *)base, get) : status;
+    if (status != DKV_PENDING) {
+        reader->coldness -= MIN(reader->coldness, (unsigned)HIT_WEIGHT);
+        return status;
+    }
+    reader->coldness += reader->coldness < COLDNESS_MAX;
+    return get_from_disk(reader, get);
 }

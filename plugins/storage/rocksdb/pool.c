@@ -4,6 +4,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "status.h"
@@ -11,7 +13,11 @@
 enum {
     /* Callers limit their operations, but a job that has timed out is no longer one of them. */
     ABANDONED_MAX = 4096,
-    DEADLINE_CHECK_US = 500000
+    DEADLINE_CHECK_US = 500000,
+    /* A wake-up costs more than a read from the page cache, so a thread takes jobs for this long.
+     * Reads that wait for the disk come in small batches, and so spread over all threads. */
+    BATCH_NS = 1000000,
+    NS_PER_S = 1000000000
 };
 
 struct queue {
@@ -24,7 +30,8 @@ struct pool {
     pthread_cond_t wake;
     struct queue waiting;
     bool is_closing;
-    size_t batch_max, size, started;
+    _Atomic uint64_t job_ns; /* a moving average */
+    size_t batch_max, started;
     pthread_t threads[];
 };
 
@@ -32,6 +39,7 @@ struct port {
     pthread_mutex_t lock;
     pthread_cond_t returned;
     struct queue finished; /* under the lock */
+    size_t wakers;         /* under the lock: threads that are about to write to fd */
     int fd;
 
     const struct dkv_host *host;
@@ -70,14 +78,13 @@ static struct job *queue_pop(struct queue *queue)
 static struct queue take_batch(struct pool *pool)
 {
     struct queue batch = {0}, *waiting = &pool->waiting;
-    size_t share;
+    uint64_t share = BATCH_NS / (atomic_load(&pool->job_ns) + 1) + 1;
     bool has_more;
 
     pthread_mutex_lock(&pool->lock);
     while (waiting->first == NULL && !pool->is_closing)
         pthread_cond_wait(&pool->wake, &pool->lock);
-    share = waiting->count / pool->size + 1;
-    while (waiting->first != NULL && batch.count < share && batch.count < pool->batch_max &&
+    while (waiting->first != NULL && batch.count < MIN(share, pool->batch_max) &&
            (batch.first == NULL || batch.first->port == waiting->first->port))
         queue_push(&batch, queue_pop(waiting));
     has_more = waiting->first != NULL;
@@ -87,25 +94,46 @@ static struct queue take_batch(struct pool *pool)
     return batch;
 }
 
-/* The port may be freed as soon as its lock is released. */
 static void return_batch(struct queue *batch)
 {
     struct port *port = batch->first->port;
+    bool was_empty;
 
     pthread_mutex_lock(&port->lock);
-    if (port->finished.first == NULL)
-        (void)eventfd_write(port->fd, 1);
+    was_empty = port->finished.first == NULL;
     while (batch->first != NULL)
         queue_push(&port->finished, queue_pop(batch));
+    if (was_empty) {
+        /* The loop may run at once, and would then sleep again on the lock. */
+        port->wakers++;
+        pthread_mutex_unlock(&port->lock);
+        (void)eventfd_write(port->fd, 1);
+        pthread_mutex_lock(&port->lock);
+        port->wakers--;
+    }
     pthread_cond_signal(&port->returned);
     pthread_mutex_unlock(&port->lock);
 }
 
-static void *run_thread(void *pool)
+static uint64_t now_ns(void)
 {
-    for (struct queue batch = take_batch(pool); batch.first != NULL; batch = take_batch(pool)) {
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
+static void *run_thread(void *arg)
+{
+    struct pool *pool = arg;
+
+    for (struct queue batch = take_batch(pool); batch.count != 0; batch = take_batch(pool)) {
+        uint64_t began_ns = now_ns(), job_ns;
+
         for (struct job *job = batch.first; job != NULL; job = job->next)
             job->status = atomic_load(&job->is_abandoned) ? DKV_ECANCELED : job->kind->work(job);
+        job_ns = (now_ns() - began_ns) / batch.count;
+        atomic_store(&pool->job_ns, (3 * atomic_load(&pool->job_ns) + job_ns) / 4);
         return_batch(&batch);
     }
     return NULL;
@@ -120,7 +148,6 @@ int pool_open(const char *name, size_t threads, size_t batch_max, struct pool **
         return status_set(err, DKV_ENOMEM, "out of memory");
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->wake, NULL);
-    pool->size = threads;
     pool->batch_max = batch_max;
     for (; pool->started < threads; pool->started++) {
         int code = pthread_create(&pool->threads[pool->started], NULL, run_thread, pool);
@@ -325,7 +352,7 @@ void port_close(struct port *port)
     for (struct job *job = port->newest; job != NULL; job = job->older)
         atomic_store(&job->is_abandoned, true);
     pthread_mutex_lock(&port->lock);
-    while (port->finished.count < port->submitted)
+    while (port->finished.count < port->submitted || port->wakers != 0)
         pthread_cond_wait(&port->returned, &port->lock);
     pthread_mutex_unlock(&port->lock);
     complete_expired(port);
@@ -340,6 +367,11 @@ void port_close(struct port *port)
     pthread_mutex_destroy(&port->lock);
     if (!port->is_in_callback)
         free(port);
+}
+
+bool port_has_staged(const struct port *port)
+{
+    return port != NULL && port->staged.first != NULL;
 }
 
 static int run_here(struct job *job)

@@ -46,6 +46,8 @@ int port_open(struct event_base *base, const struct dkv_host *host, struct port 
               struct dkv_error *err);
 /* Waits for jobs that are running, and ends all operations with DKV_ECANCELED. NULL is fine. */
 void port_close(struct port *port);
+/* Whether jobs wait for the loop to pass them on, so that one more costs no wake-up. */
+bool port_has_staged(const struct port *port);
 /* Takes the job, and returns what the call should. Without a port or a done(), it runs here. */
 int port_run(struct port *port, struct job *job);
 

@@ -10,7 +10,7 @@ enum {
     WRITE_BUFFER_MIN = 64 << 10,
     /* A compaction writes up to 16 buffers, and that has to fit into the headroom of reserve.c. */
     WRITE_BUFFERS_PER_DISK = 256,
-    GETS_PER_BATCH = 16,
+    GETS_PER_BATCH = 128,
     WRITE_THREADS = 2, /* for one apply() and one sync() */
     /* Compactions and scans keep files open that RocksDB has already evicted. */
     PINNED_FILES = 44

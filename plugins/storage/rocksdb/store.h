@@ -49,6 +49,7 @@ struct store {
 struct reader {
     struct dkv_reader base;
     struct port *port;
+    unsigned coldness; /* see get.c */
 };
 
 static inline struct store *store_of(struct dkv_store *base)
