@@ -276,17 +276,6 @@ static struct database *current(void)
     return store_of(store)->current;
 }
 
-/* Afterwards RocksDB has no reason to replace a file. */
-static void compact_all(void)
-{
-    enum { FORCE = 2 };
-    rocksdb_compactoptions_t *how = rocksdb_compactoptions_create();
-
-    rocksdb_compactoptions_set_bottommost_level_compaction(how, FORCE);
-    rocksdb_compact_range_opt(current()->db, how, NULL, 0, NULL, 0);
-    rocksdb_compactoptions_destroy(how);
-}
-
 static void restore_keys(unsigned count, size_t value_len)
 {
     struct dkv_restore *restore;
@@ -366,12 +355,13 @@ static void a_scan_continues_wherever_the_cache_ends(void **state)
     (void)state;
     options.open_files = 512;
     reopen();
-    restore_keys(3000, SMALL);
-    compact_all();
+    restore_keys(6000, SMALL);
     for (unsigned limit = 20; limit <= 3000; limit += 20) {
         assert_int_equal(await(begin_scan(limit)), DKV_OK);
         assert_int_equal(reading.next, limit);
     }
+    database_compact(current());
+    assert_int_equal(await(begin_scan(10)), DKV_OK);
     assert_int_equal(begin_scan(10)->status, DKV_OK);
     assert_int_equal(begin_get(0, 0)->status, DKV_OK);
 }
@@ -501,6 +491,22 @@ static void a_newer_format_is_refused(void **state)
     assert_int_equal(open_store(), DKV_ENOTSUP);
 }
 
+static void nothing_is_removed_from_a_directory_with_foreign_files(void **state)
+{
+    char copy[sizeof(folder) + 32], inner[sizeof(copy) + 32];
+
+    (void)state;
+    close_store();
+    (void)snprintf(copy, sizeof(copy), "%s/db.20260101", folder);
+    (void)snprintf(inner, sizeof(inner), "%s/new", copy);
+    assert_int_equal(mkdir(copy, 0700), 0);
+    assert_int_equal(open_store(), DKV_EINVAL);
+    assert_int_equal(mkdir(inner, 0700), 0);
+    options.path = copy;
+    assert_int_equal(open_store(), DKV_EINVAL);
+    assert_int_equal(access(inner, F_OK), 0);
+}
+
 static void flip(const char *path, off_t bit)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -555,7 +561,8 @@ static void no_flipped_bit_causes_a_wrong_answer(void **state)
 {
     (void)state;
     restore_keys(BATCH_KEYS, LARGE);
-    compact_all();
+    /* Afterwards RocksDB has no reason to replace a file. */
+    database_compact(current());
     close_store();
     flip_through(".sst");
     flip_through(".blob");
@@ -577,6 +584,7 @@ int main(void)
         TEST(writes_resume_after_a_full_disk_and_sync_still_waits),
         TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
         TEST(a_newer_format_is_refused),
+        TEST(nothing_is_removed_from_a_directory_with_foreign_files),
         TEST(no_flipped_bit_causes_a_wrong_answer),
     };
 

@@ -153,10 +153,9 @@ def test_long_mass_delete_gives_the_space_back():
 
 
 @contextlib.contextmanager
-def small_disk():
-    path = WORK + "/disk"
+def small_disk(path=WORK + "/disk", mib=32):
     os.makedirs(path, exist_ok=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m,mode=700", "none", path], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m,mode=700", "none", path], check=True)
     try:
         yield path
     finally:
@@ -191,6 +190,22 @@ def test_long_deletes_free_a_disk_full_of_small_values():
 
 def test_long_deletes_free_a_disk_full_of_blobs():
     fill_and_delete(10000)
+
+
+def test_long_deleting_every_second_blob_frees_a_disk_that_the_log_shares():
+    cluster = Cluster(1, "rocksdb")
+    node = cluster.nodes[0]
+    with small_disk(node.path, 200), cluster:
+        for batch in itertools.count():
+            items = [(f"{i % 2}/{batch}/{i}", rng.randbytes(20000)) for i in range(20)]
+            if try_write(node, items) == 507:
+                break
+        full_bytes = stat(node, "file_bytes")
+        delete(node, "0/")
+        wait_for(lambda: stat(node, "file_bytes") < full_bytes, "free space")
+        for batch in range(full_bytes // 4 // 400000):
+            items = [(f"new/{batch}/{i}", rng.randbytes(20000)) for i in range(20)]
+            wait_for(lambda: try_write(node, items) == 200, f"write {batch}")
 
 
 def test_long_restart_on_a_disk_that_another_program_has_filled():

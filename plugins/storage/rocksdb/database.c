@@ -71,7 +71,8 @@ static void before_flush(struct database *database, uint64_t index)
     reserve_update(&store->reserve, true);
     if (database->number == FOLDER_NEW || index <= atomic_load(&database->announced))
         return;
-    atomic_store(&database->deletes, 0);
+    if (atomic_exchange(&database->deletes, 0) != 0)
+        atomic_store(&database->has_tombstones, true);
     if (host->size > offsetof(struct dkv_host, before_commit) && host->before_commit != NULL)
         host->before_commit(host->ctx, index);
     atomic_store(&database->announced, index);
@@ -257,6 +258,7 @@ int database_open(struct store *store, uint64_t number, struct database **databa
     }
     atomic_store(&database->applied, index);
     atomic_store(&database->announced, index);
+    atomic_store(&database->has_tombstones, true);
     *database_out = database;
     return DKV_OK;
 }
@@ -331,13 +333,29 @@ static int flush(struct database *database, bool waits, struct dkv_error *err)
     return status_take(text, err);
 }
 
+uint64_t database_level0_files(const struct database *database)
+{
+    char *text = rocksdb_property_value(database->db, "rocksdb.num-files-at-level0");
+    uint64_t files = text != NULL ? strtoull(text, NULL, 10) : 0;
+
+    rocksdb_free(text);
+    return files;
+}
+
 bool database_is_backlogged(const struct database *database)
 {
-    char *files = rocksdb_property_value(database->db, "rocksdb.num-files-at-level0");
-    bool has_many = files != NULL && strtoul(files, NULL, 10) >= LEVEL0_SLOWDOWN / 2;
+    return database_level0_files(database) >= LEVEL0_SLOWDOWN / 2 ||
+           database_property(database, "rocksdb.actual-delayed-write-rate") != 0;
+}
 
-    rocksdb_free(files);
-    return has_many || database_property(database, "rocksdb.actual-delayed-write-rate") != 0;
+void database_compact(struct database *database)
+{
+    enum { FORCE_OPTIMIZED = 3 }; /* of RocksDB's BottommostLevelCompaction */
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
+    rocksdb_compact_range_opt(database->db, options, NULL, 0, NULL, 0);
+    rocksdb_compactoptions_destroy(options);
 }
 
 void database_begin_flush(struct database *database)

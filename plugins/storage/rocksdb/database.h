@@ -28,6 +28,7 @@ struct database {
     _Atomic uint64_t applied;
     _Atomic uint64_t announced; /* the highest index that a flush has begun to write */
     _Atomic uint64_t deletes;   /* since that flush */
+    atomic_bool has_tombstones; /* Its files may; only a full disk makes it worth finding out. */
 
     atomic_uint users;
     atomic_bool is_retired; /* A restore has replaced it. */
@@ -43,6 +44,7 @@ void database_close(struct database *database);
 /* These do not block. */
 rocksdb_readoptions_t *database_read_options(enum tier tier);
 uint64_t database_property(const struct database *database, const char *name);
+uint64_t database_level0_files(const struct database *database);
 uint64_t database_file_bytes(const struct database *database);
 /* DKV_EINVAL or DKV_ETOOBIG leaves a part of the mutations in the batch. */
 int batch_add(rocksdb_writebatch_t *batch, const struct dkv_mutation *mutations, size_t count);
@@ -55,7 +57,9 @@ int database_write(struct database *database, rocksdb_writebatch_t *batch, bool 
 void database_begin_flush(struct database *database);
 /* Flushes, and gives the durable index, which is at least the one applied at the call. */
 int database_sync(struct database *database, uint64_t *durable_out, struct dkv_error *err);
-/* Whether database_sync would have to wait for a compaction. */
+/* Rewrites all tables. RocksDB's C API does not say whether that succeeded. */
+void database_compact(struct database *database);
+/* Whether these two would have to wait for a compaction. */
 bool database_is_backlogged(const struct database *database);
 
 #endif

@@ -8,11 +8,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "status.h"
+
+/* A crash leaves only the databases of the last few restores. A wider gap means an operator's copy. */
+enum { REPLACED_MAX = 8 };
 
 void folder_name(const struct folder *folder, uint64_t number, char path_out[PATH_MAX])
 {
@@ -87,24 +91,57 @@ static int sync_directory(const struct folder *folder, const char *name, struct 
     return status;
 }
 
+struct listing {
+    uint64_t oldest, newest;
+    bool has_entries, is_ours;
+};
+
+static void note_entry(struct listing *listing, int fd, const char *name)
+{
+    uint64_t number = number_of(name);
+    char lock[NAME_MAX + sizeof("/LOCK")];
+    struct stat file;
+
+    if (name[0] == '.' || strcmp(name, "lost+found") == 0)
+        return;
+    listing->has_entries = true;
+    if (strcmp(name, "reserve") == 0 && fstatat(fd, name, &file, 0) == 0 && file.st_size == 0)
+        listing->is_ours = true;
+    if (number == 0)
+        return;
+    (void)snprintf(lock, sizeof(lock), "%s/LOCK", name);
+    if (faccessat(fd, lock, F_OK, 0) == 0)
+        listing->is_ours = true;
+    listing->oldest = listing->oldest == 0 ? number : MIN(listing->oldest, number);
+    listing->newest = MAX(listing->newest, number);
+}
+
 static int keep_newest(struct folder *folder, struct dkv_error *err)
 {
     DIR *dir = opendir(folder->path);
     const struct dirent *entry;
+    struct listing found = {0};
 
     if (dir == NULL)
         return status_of_errno("list", folder->path, err);
-    while ((entry = readdir(dir)) != NULL) {
-        uint64_t number = number_of(entry->d_name);
-        uint64_t older = number < folder->newest ? number : folder->newest;
-
-        if (number > folder->newest)
-            folder->newest = number;
-        if (older != 0)
-            folder_remove(folder, older);
-    }
+    while ((entry = readdir(dir)) != NULL)
+        note_entry(&found, folder->fd, entry->d_name);
     (void)closedir(dir);
+    if (found.has_entries && !found.is_ours)
+        return status_set(err, DKV_EINVAL, "%s has other files; set path to an empty directory",
+                          folder->path);
+    if (found.newest - found.oldest > REPLACED_MAX)
+        return status_set(err, DKV_EINVAL,
+                          "%s has both db.%" PRIu64 " and db.%" PRIu64 "; move the copy elsewhere",
+                          folder->path, found.oldest, found.newest);
+    for (uint64_t number = found.oldest; number < found.newest; number++) {
+        folder->host->log(folder->host->ctx, DKV_LOG_INFO,
+                          "removing db.%" PRIu64 " in %s, which a restore has replaced", number,
+                          folder->path);
+        folder_remove(folder, number);
+    }
     folder_remove(folder, FOLDER_NEW);
+    folder->newest = found.newest;
     return DKV_OK;
 }
 

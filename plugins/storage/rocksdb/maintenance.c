@@ -1,7 +1,9 @@
 /* A thread for what RocksDB does not do by itself: it flushes by time and after many deletes,
  * watches the disk, decides when blob files are rewritten, and closes retired databases. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "status.h"
@@ -13,6 +15,7 @@ enum {
     /* Scans step over each tombstone until a compaction drops it, which needs a flush first. */
     DELETES_PER_FLUSH = 16384,
     EARLY_FLUSH_MS = 1000,
+    BLOB_SHARE = 4,
     /* RocksDB tries to resume every five seconds. */
     RESUME_MS = 12000
 };
@@ -22,8 +25,7 @@ struct progress {
     uint64_t number;
     uint64_t announced, flushed_ms;
     uint64_t stuck_since_ms;
-    bool collects_blobs;
-    bool has_space_to_reclaim;
+    uint64_t blob_share; /* Compactions collect one in so many blob files; 0: none. */
 };
 
 struct maintenance {
@@ -39,15 +41,19 @@ static bool is_flushing(const struct database *database)
     return database_property(database, "rocksdb.num-immutable-mem-table") != 0;
 }
 
+static bool is_compacting(const struct database *database)
+{
+    return database_property(database, "rocksdb.compaction-pending") != 0 ||
+           database_property(database, "rocksdb.num-running-compactions") != 0;
+}
+
 static void measure_disk(struct store *store, const struct database *database)
 {
     atomic_store(&store->reserve.data_bytes,
                  database_file_bytes(database) +
                      database_property(database, "rocksdb.cur-size-all-mem-tables"));
-    reserve_update(&store->reserve,
-                   is_flushing(database) || atomic_load(&store->is_out_of_space) ||
-                       database_property(database, "rocksdb.compaction-pending") != 0 ||
-                       database_property(database, "rocksdb.num-running-compactions") != 0);
+    reserve_update(&store->reserve, is_flushing(database) || atomic_load(&store->is_out_of_space) ||
+                                        is_compacting(database));
 }
 
 /* The C API shows a background error only as the result of a write. */
@@ -90,7 +96,6 @@ static void flush_if_due(struct database *database, struct progress *p, uint64_t
     bool is_urgent = deletes >= (atomic_load(&store->reserve.is_full) ? 1 : DELETES_PER_FLUSH);
 
     if (announced != p->announced || announced >= atomic_load(&database->applied)) {
-        p->has_space_to_reclaim = p->has_space_to_reclaim || announced != p->announced;
         p->announced = announced;
         p->flushed_ms = now_ms;
     } else if (now_ms - p->flushed_ms >= store->options.flush_interval_ms ||
@@ -99,59 +104,80 @@ static void flush_if_due(struct database *database, struct progress *p, uint64_t
     }
 }
 
-/* On a full disk no new values come that would push the tombstones down to the data. */
-static void reclaim_space(struct database *database, struct progress *p)
+/* Moves tombstones down by a level or more, and returns whether some may be left. */
+static bool compact_further(struct database *database, bool collects_blobs)
 {
     struct store *store = database->store;
+    uint64_t tables = database_property(database, "rocksdb.live-sst-files-size");
+    char *text = NULL;
 
-    if (!atomic_load(&store->reserve.is_full) || is_flushing(database) ||
-        database_property(database, "rocksdb.num-running-compactions") != 0)
-        return;
-    if (database_property(database, "rocksdb.live-sst-files-size") >
-        4 * store->options.write_buffer) {
-        char *text = NULL;
-
-        rocksdb_suggest_compact_range(database->db, NULL, 0, NULL, 0, &text);
-        (void)store_check(store, text);
-    } else if (p->has_space_to_reclaim && !database_is_backlogged(database)) {
-        /* A suggestion spares the last level, which may be the only one of so few files. */
-        reserve_update(&store->reserve, true);
-        rocksdb_compact_range(database->db, NULL, 0, NULL, 0);
-        p->has_space_to_reclaim = false;
+    reserve_update(&store->reserve, true);
+    /* A suggestion does not block, but spares the last level. That may be the only one of a few
+     * tables, and it has the keys of the oldest blobs. */
+    if (tables <= 4 * store->options.write_buffer ||
+        (collects_blobs && tables < atomic_load(&store->reserve.free_bytes) / 2)) {
+        database_compact(database);
+        return database_level0_files(database) != 0;
     }
+    rocksdb_suggest_compact_range(database->db, NULL, 0, NULL, 0, &text);
+    return store_check(store, text) != DKV_OK || is_compacting(database);
 }
 
-/* While collection is on, compactions copy the live values of the oldest quarter of the blob files,
- * however little garbage these have. So it is on only when it pays, and when the copies fit. */
-static bool wants_blob_collection(const struct database *database, bool is_on)
+/* On a full disk no new values come that would cause compactions. */
+static void reclaim_space(struct database *database, const struct progress *p)
+{
+    bool has_garbage = p->blob_share != 0 &&
+                       database_property(database, "rocksdb.live-blob-file-garbage-size") != 0;
+
+    if (!atomic_load(&database->store->reserve.is_full) || is_flushing(database) ||
+        database_property(database, "rocksdb.num-running-compactions") != 0 ||
+        database_is_backlogged(database))
+        return;
+    if (!atomic_exchange(&database->has_tombstones, false) && !has_garbage)
+        return;
+    if (compact_further(database, has_garbage))
+        atomic_store(&database->has_tombstones, true);
+}
+
+/* While collection is on, compactions copy the live values of the oldest blob files, however little
+ * garbage these have. So it is on only when it pays, and for as many files as fit on the disk. */
+static uint64_t wanted_blob_share(const struct database *database, bool is_on)
 {
     const struct store *store = database->store;
     uint64_t files = database_property(database, "rocksdb.num-blob-files");
     uint64_t total = database_property(database, "rocksdb.live-blob-file-size");
     uint64_t garbage = database_property(database, "rocksdb.live-blob-file-garbage-size");
-
-    if ((total - garbage) / 4 >= atomic_load(&store->reserve.free_bytes))
-        return false;
+    uint64_t garbage_max = total / (is_on ? 5 : 4), share = BLOB_SHARE;
     /* Each timed flush leaves a small file, and only a collection merges them. */
-    if (files > (uint64_t)store->options.open_files / 2 &&
-        total / files < store->options.write_buffer / 16)
-        return true;
-    return garbage > total / (is_on ? 5 : 4);
+    bool is_fragmented = files > (uint64_t)store->options.open_files / 2 &&
+                         total / files < store->options.write_buffer / 16;
+
+    if (atomic_load(&store->reserve.is_full))
+        garbage_max = total / 64;
+    if (garbage <= garbage_max && !is_fragmented)
+        return 0;
+    while (share < files && total / share > atomic_load(&store->reserve.free_bytes) / 2)
+        share *= 2;
+    return MIN(share, files);
 }
 
 static void steer_blob_collection(struct database *database, struct progress *p)
 {
+    static const char *const names[] = {"enable_blob_garbage_collection",
+                                        "blob_garbage_collection_age_cutoff"};
     struct store *store = database->store;
-    bool is_wanted = wants_blob_collection(database, p->collects_blobs);
-    const char *name = "enable_blob_garbage_collection", *value = is_wanted ? "true" : "false";
-    char *text = NULL;
+    uint64_t share = wanted_blob_share(database, p->blob_share != 0);
+    char cutoff[32], *text = NULL;
+    const char *const values[] = {share != 0 ? "true" : "false", cutoff};
 
-    if (is_wanted == p->collects_blobs || pthread_mutex_trylock(&store->write_lock) != 0)
+    if (share == p->blob_share || pthread_mutex_trylock(&store->write_lock) != 0)
         return;
-    rocksdb_set_options(database->db, 1, &name, &value, &text);
+    /* RocksDB rounds the number of files down, and it must not become 0. */
+    (void)snprintf(cutoff, sizeof(cutoff), "%g", share > 1 ? 1.001 / (double)share : (double)share);
+    rocksdb_set_options(database->db, 2, names, values, &text);
     pthread_mutex_unlock(&store->write_lock);
     if (store_check(store, text) == DKV_OK)
-        p->collects_blobs = is_wanted;
+        p->blob_share = share;
 }
 
 static void tick(struct store *store, struct progress *p)

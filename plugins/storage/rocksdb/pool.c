@@ -127,7 +127,7 @@ static void *run_thread(void *arg)
 {
     struct pool *pool = arg;
 
-    for (struct queue batch = take_batch(pool); batch.count != 0; batch = take_batch(pool)) {
+    for (struct queue batch = take_batch(pool); batch.first != NULL; batch = take_batch(pool)) {
         uint64_t began_ns = now_ns(), job_ns;
 
         for (struct job *job = batch.first; job != NULL; job = job->next)
