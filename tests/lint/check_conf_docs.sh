@@ -79,7 +79,7 @@ ok "conf/dkv.conf is what dkvd --print-sample-config prints" "$dir/wrong"
 
 for plugin in cache rocksdb; do
     [ -e "${DKV_PLUGIN_PATH:?}/$plugin.so" ] || continue
-    "$dkvd" --plugin-help "$plugin" | sed -n 's/^  \([a-z_]*\) = .*default: \([^)]*\)).*/\1 \2/p' >"$dir/a"
+    "$dkvd" --plugin-help "$plugin" | sed -n 's/^  \([a-z_]*\) = .*default: \([^) ]*\)).*/\1 \2/p' >"$dir/a"
     awk -v plugin="$plugin" '/^\.Sh / { is_its = tolower($NF) == plugin } !is_its { next } /^\.It Cm / { key = $3 }
          is_default { print key, $2 } { is_default = /^Default:$/ }' "$docs/dkv.conf.5" >"$dir/b"
     [ -s "$dir/a" ] || exit 99
