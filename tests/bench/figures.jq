@@ -60,4 +60,4 @@ def geometric_mean($target):
 (map(.mean_target // empty)[0]) as $mean_target
 | to_entries | group_by(.value.row) | sort_by(.[0].key)
 | map(map(.value) | if .[0].work then wide_row else plain_row end)
-| . + [geometric_mean($mean_target)]
+| . + [select($missing == "") | geometric_mean($mean_target)]

@@ -104,7 +104,7 @@ cluster_remove() {
 report() {
     local table
     touch "$work/results"
-    table=$(jq -s -f "$bench_dir/figures.jq" "$work/results") || exit 1
+    table=$(jq -s --arg missing "$missing" -f "$bench_dir/figures.jq" "$work/results") || exit 1
     [ -z "$json" ] || printf '%s\n' "$table" >"$json"
     jq -r 'group_by(.head)[] | .[0].head, (.[0].head | gsub("[^|]+"; "---")), .[].markdown, ""' <<<"$table"
     echo "Medians of $rounds round(s) on $(nproc) CPUs. A ratio is dkv's figure divided by the other, within a round."

@@ -7,9 +7,8 @@ wide_group() {
     say "round $round, $store: $1"
     "$grpc_client" wide -group "$1" -rows "$rows" -duration "${wide_seconds}s" -warmup "${wide_warmup}s" \
         -pids "${pids[*]:1:nodes}" -ca "${certs:+$certs/ca.pem}" "${endpoints[@]}" |
-        jq -c --arg who "$store" --arg peer "$peer_name" --argjson round "$round" '. + $ARGS.named +
-            {target: (if .is_far_past then "" else "ratio >= 1.2" end), mean_target: "ratio >= 3"}' \
-            >>"$work/results"
+        jq -c --arg who "$store" --arg peer "$peer_name" --argjson round "$round" \
+            --arg mean_target 'ratio >= 3' '. + $ARGS.named' >>"$work/results"
 }
 
 figure_wide() {

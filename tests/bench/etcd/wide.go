@@ -45,7 +45,7 @@ type trial struct {
 	// A workload may set these.
 	operations int    // It uses up what it has prepared, so it runs this often, without warm-up.
 	finish     func() // checks or cleans up, and is not timed
-	isFarPast  bool
+	target     string // as figures.sh takes it; a row without one stays out of the mean
 }
 
 // An error or a wrong answer ends the program, with the name of the row.
@@ -104,7 +104,8 @@ func lasting(duration time.Duration) func(int) bool {
 func (c *cluster) measure(name string, r row, callers int, warmup, duration time.Duration) map[string]any {
 	ctx, cancel := context.WithTimeout(context.Background(), duration+patience)
 	defer cancel()
-	t := &trial{cluster: c, ctx: ctx, prefix: prefix + name + "/", callers: callers, finish: func() {}}
+	t := &trial{cluster: c, ctx: ctx, prefix: prefix + name + "/", callers: callers, finish: func() {},
+		target: "ratio >= 1.2"}
 	do := r.prepare(t)
 	c.settle()
 	first, goesOn := 0, func(number int) bool { return number < t.operations }
@@ -116,7 +117,7 @@ func (c *cluster) measure(name string, r row, callers int, warmup, duration time
 	start, servers, client := time.Now(), cpuTime(c.pids...), cpuTime(os.Getpid())
 	count := float64(c.repeat(callers, first, goesOn, do))
 	figures := map[string]any{
-		"row": name, "work": r.work, "is_far_past": t.isFarPast,
+		"row": name, "work": r.work, "target": t.target,
 		"value":         count / time.Since(start).Seconds(),
 		"cpu_us":        float64((cpuTime(c.pids...) - servers).Microseconds()) / count,
 		"client_cpu_us": float64((cpuTime(os.Getpid()) - client).Microseconds()) / count,

@@ -65,6 +65,10 @@ func authenticate(t *trial) func(operation) {
 	}
 }
 
+func getUser(t *trial) func(operation) {
+	return func(o operation) { expect("roles", len(must(o.UserGet(t.ctx, user)).Roles), 1) }
+}
+
 // onNewConnection includes the handshake and the login, if the cluster has them.
 func onNewConnection(prepare workload) workload {
 	return func(t *trial) func(operation) {

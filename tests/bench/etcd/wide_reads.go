@@ -139,13 +139,25 @@ func changedSince(t *trial) func(operation) {
 	}
 }
 
+// createdBefore is the query with which a waiter for a lock finds the one ahead of it.
+func createdBefore(t *trial) func(operation) {
+	tab := t.sharedTable(few)
+	all := t.sortedRecords(tab, clientv3.SortByCreateRevision)
+	return func(o operation) {
+		revision := all[tab.pick(1)].CreateRevision
+		got := must(o.Get(t.ctx, tab.prefix, append(clientv3.WithLastCreate(), clientv3.WithMaxCreateRev(revision))...))
+		expect("records", len(got.Kvs), 1)
+		expect("create_revision", got.Kvs[0].CreateRevision, revision)
+	}
+}
+
 // inThePast reads so many keys as they were before all were overwritten, once for each generation.
 func inThePast(s shape, generations, count int) workload {
 	return func(t *trial) func(operation) {
 		tab := t.ownTable(s)
 		at := clientv3.WithRev(t.catchUp(t.ctx))
-		for range generations {
-			t.ownTable(shape{s.count, s.size + 1})
+		for generation := range generations {
+			t.ownTable(shape{s.count, s.size + 1 + generation})
 		}
 		return func(o operation) {
 			i := tab.pick(count)
@@ -160,7 +172,7 @@ func inThePast(s shape, generations, count int) workload {
 
 // farInThePast writes 80 MB after the revision, which is more history than dkv keeps in memory.
 func farInThePast(t *trial) func(operation) {
-	t.isFarPast = true
+	t.target = ""
 	return inThePast(medium, 8, 1)(t)
 }
 
@@ -169,6 +181,7 @@ func farInThePast(t *trial) func(operation) {
 func underWrites(s shape, prepare workload) workload {
 	return func(t *trial) func(operation) {
 		tab := t.sharedTable(s)
+		t.target = "ratio >= 10"
 		stop := make(chan struct{})
 		ticks := time.Tick(5 * time.Millisecond)
 		rename := func(i int, from, to string) {

@@ -53,6 +53,7 @@ var groups = []struct {
 		{"newest", "the 100 last changed of 10,000 keys", one, sortRange(small, clientv3.SortByModRevision, clientv3.SortDescend, 100)},
 		{"by-value", "1,000 keys, sorted by value", one, sortRange(few, clientv3.SortByValue, clientv3.SortAscend, 1000)},
 		{"filter", "100 of 10,000 keys, by `min_mod_revision`", one, changedSince},
+		{"created", "one of 1,000 keys, by `max_create_revision`", some, createdBefore},
 		{"recent", "a get, 1,000 changes back", crowd, inThePast(few, 1, 1)},
 		{"recent-range", "100 keys, 1,000 changes back", some, inThePast(few, 1, 100)},
 		{"far", "a get of 5 kB, far in the past", crowd, farInThePast},
@@ -149,11 +150,13 @@ var groups = []struct {
 	{"tls", []row{
 		{"login", "`Authenticate`", oneAndSome, authenticate},
 		{"connect", "a new client, its login and a get", one, onNewConnection(getKey(small))},
+		{"user", "`UserGet`", one, getUser},
 		{"get", "a get, with TLS and a user", oneAndCrowd, getKey(small)},
 		{"range-5k", "a range of 100 keys of 5 kB", some, getRange(medium, 100)},
 		{"renew", "a renewal on an open stream", crowd, keepAliveOnStream(1)},
 		{"put", "a put", oneAndCrowd, putKey(small)},
 		{"prefix", "a put of 1 kB, with a prefix watch on each node", crowd, watchPrefix},
 		{"update-5k", "a compare-and-swap of 5 kB", crowd, txnUpdate(5000)},
+		{"put-get-1m", "a put and a get of 1 MB", one, both(putKey(huge), getKey(huge))},
 	}},
 }
