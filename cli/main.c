@@ -1,7 +1,9 @@
 #include <errno.h>
+#include <fcntl.h>
 #include <locale.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "cli/args/complete.h"
@@ -76,11 +78,22 @@ static int dispatch(struct ctl *ctl, const char *const *words, size_t count)
     return exit == CTL_OK ? args->command->run(ctl) : exit;
 }
 
+/* A socket would get the number of a closed stream, and swallow the output.  The placeholder is
+ * opened in the other direction, so each use of the stream still fails. */
+static void reserve_closed_streams(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0)
+            (void)open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+    }
+}
+
 int main(int argc, char **argv)
 {
     struct ctl *ctl = xcalloc(1, sizeof(*ctl));
     int exit;
 
+    reserve_closed_streams();
     /* Tables need the widths of characters. */
     (void)setlocale(LC_CTYPE, "C.UTF-8");
     (void)setvbuf(stderr, NULL, _IOLBF, BUFSIZ);

@@ -156,6 +156,9 @@ static int save_to_output(struct ctl *ctl)
     if (download.file.error != 0)
         return say_error(exit_of_errno(download.file.error), "cannot write the output: %s",
                          strerror(download.file.error));
+    if (exit == CTL_UNREACHABLE && backup.size > 0)
+        say("The output is incomplete. If its reader has paused for the node's http.write_timeout, "
+            "save to a file instead.");
     if (exit == CTL_OK && ctl->output == OUTPUT_TABLE)
         say("Wrote and verified %" PRIu64 " key%s at revision %" PRIu64 ", %s.", backup.info.keys,
             human_plural(backup.info.keys), backup.info.revision,

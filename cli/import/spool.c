@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -31,6 +32,8 @@ FILE *spool_open(void)
     if (fd < 0)
         return NULL;
     unlink(path);
+    /* A limit on the size of files then gives an error that can be explained. */
+    (void)signal(SIGXFSZ, SIG_IGN);
     spool = fdopen(fd, "w+");
     if (spool == NULL)
         close(fd);

@@ -161,6 +161,31 @@ def test_backups_pass_through_pipes_and_need_only_their_right(shell):
     equal(row.split()[-2:], [restored["replaced"]["file"], "replaced"])
 
 
+def test_closed_streams_and_a_limit_on_files_are_errors(shell):
+    shell.node.put("small", "v" * 5000)
+    environment = dkvctl.environment() | dict(DKVCTL_CONFIG=shell.home / "admin.conf")
+    for script, says in (('"$0" snapshot save - >&-', "cannot write the output"),
+                         ('"$0" get small >&-', "cannot write the output"),
+                         ('"$0" put small <&-', "Bad file descriptor"),
+                         ('ulimit -f 1; "$0" snapshot save - | "$0" snapshot restore --yes -', "cannot keep a copy")):
+        result = subprocess.run(["sh", "-c", script, os.environ["TEST_DKVCTL"]], env=environment, text=True,
+                                capture_output=True, timeout=PATIENCE_S)
+        assert result.returncode != 0 and says in result.stderr, result
+
+
+def test_a_piped_backup_that_breaks_off_says_so(_):
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        # The backup must exceed the buffers of both sockets.
+        for number in range(24):
+            node.put(f"large/{number}", BINARY[:900000])
+        with dkvctl.started([node], "snapshot", "save", "-", encoding="latin-1") as save:
+            save.stdout.read(1)
+            node.kill()
+            errors = save.communicate(timeout=PATIENCE_S)[1]
+            equal((save.returncode, "output is incomplete" in errors), (6, True))
+
+
 def main():
     tap = Tap()
     with Cluster(1, tokens=True, tls=True) as cluster:
