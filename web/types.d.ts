@@ -153,7 +153,7 @@ type HeldLock =
   { name: Key, kind: string, holder: Contender, waiters: Contender[], waiter_count: number };
 
 interface BackupFile {
-  name: string; file: string; time: string; revision: number; size_bytes: number;
+  name: string; file: string; time: string; revision: number; size_bytes: number | null;
   kind: 'scheduled' | 'replaced'; other_identity: boolean;
 }
 

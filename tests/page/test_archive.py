@@ -56,6 +56,9 @@ def test_backup_files_and_an_upload_to_the_archive(browser, _):
         browser.open(node, "backups")
         browser.expect("#backup-files", "scheduled")
         wait_for(lambda: os.path.isfile(browser.expect("#backup-files code", "<b>backups")), "a listed file")
+        name = node.ask("GET", "/node").json()["cluster_name"] + "-n1-20200101T000000Z-r7.backup"
+        (directory / name).symlink_to("absent")
+        browser.expect("#backup-files tr", "or 0.3unreadable")
         browser.click("#flush")
         browser.complete("Upload to the archive")
         revision = node.ask("GET", "/kv/key").headers["ETag"].strip('"')

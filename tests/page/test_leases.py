@@ -118,6 +118,15 @@ def test_locks_show_holders_and_waiters_and_are_released(browser, cluster):
     browser.confirm("Release this lock")
     browser.expect("#dialog-error", "no longer has the lock")
     equal(node.get(b"cron/<i>\xfe"), b"third")
+    browser.press(Keys.ESCAPE)
+
+    # As in etcd, the oldest key below the name is the holder, whatever it was meant for.
+    node.put("service/settings", "")
+    node.put("service/" + lease.lstrip("0"), "", "?lease=" + lease)
+    browser.expect("#locks tr", "service etcd")
+    browser.click_labelled("Release service")
+    browser.expect("#dialog", "service/settings is deleted")
+    browser.expect("#dialog .notice", "has no lease")
     return "status of 404"
 
 

@@ -184,8 +184,9 @@ const FILES = {
   columns: [
     ['Time', backup => date(backup.time), 'title nowrap'],
     ['Kind', backup => [backup.kind === 'replaced' ? 'before a restore' : backup.kind, ' ',
-      backup.other_identity && badge('other cluster', 'warn')], 'wide'],
-    ['Size', backup => size(backup.size_bytes), 'nowrap'],
+      backup.other_identity && badge('other cluster, or 0.3', 'warn')], 'wide'],
+    ['Size', backup => backup.size_bytes === null ? badge('unreadable', 'bad') :
+      size(backup.size_bytes), 'nowrap'],
     ['Revision', backup => exact(backup.revision), 'nowrap full'],
     ['File', backup => h('code', {}, backup.file), 'full'],
   ],

@@ -3,7 +3,7 @@ import * as api from '../lib/api.js';
 import { bytesOf, escapeBytes, escapeKey, keyOf } from '../lib/bytes.js';
 import { ask } from '../lib/dialog.js';
 import {
-  badge, button, empty, facts, failure, fill, h, heading, keyText, markEscapes, patch,
+  badge, button, empty, facts, failure, fill, h, heading, keyText, markEscapes, notice, patch,
   rowActions,
 } from '../lib/dom.js';
 import { NONE, duration, exact, plural } from '../lib/format.js';
@@ -165,8 +165,9 @@ const showWaiters = ({ name, waiters, waiter_count: count }) => ask({
 const release = ({ name, holder }) => ask({
   title: 'Release this lock?', confirm: 'Release', isDangerous: true,
   done: 'The lock has been released.',
-  body: [keyText(name), h('p', {}, "The holder's key is deleted, and the first waiter gets the ",
-    'lock. The holder is not told, and may go on with its work.')],
+  body: [keyText(name), h('p', {}, 'The key ', keyText(keyOf(holder)), ' is deleted, and the ',
+    'first waiter gets the lock. The holder is not told, and may go on with its work.'),
+  !holder.lease && notice('warn', 'That key has no lease, so it may be ordinary data.')],
   async action() {
     const key = { key_b64: btoa(keyOf(holder)) };
     const body = { if: [{ ...key, created: holder.revision }], then: [{ delete: key }] };
