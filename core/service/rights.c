@@ -355,9 +355,15 @@ bool service_is_admin_of_all(const struct service_op *op)
 
 struct dkv_slice service_caller_name(struct service_op *op)
 {
+    const char *name;
+
     if (op->is_free || !has_caller(op))
         return (struct dkv_slice){"", 0};
-    return (struct dkv_slice){op->caller->name, strlen(op->caller->name)};
+    name = op->caller->name;
+    /* Any admin may give a token the name under which root's leases and receipts are stored. */
+    if (!access_guard_is_first(op->caller) && strcmp(name, "access.token_file") == 0)
+        name = "token:access.token_file";
+    return (struct dkv_slice){name, strlen(name)};
 }
 
 /* --- managing tokens --- */

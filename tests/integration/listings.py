@@ -81,6 +81,19 @@ def test_pages_limits_and_rights_of_locks():
         equal(node.ask("GET", "/backups").json(), {"node": "n1", "backups": []})
 
 
+def test_no_name_gives_a_token_the_leases_of_root():
+    with Cluster(1, tokens=True) as cluster:
+        node = cluster.leader()
+        lease = grant(node)
+        team = node.ask("PUT", "/access/tokens/team", {"rules": ["allow admin a/"]}).json()["token"]
+        for name in "root", "access.token_file":
+            token = node.ask("PUT", "/access/tokens/" + name, {"rules": ["allow write a/"]}, token=team).json()["token"]
+            equal(node.ask("DELETE", "/leases/" + lease, token=token).status, 403)
+            own = node.ask("POST", "/leases", {"ttl": "1h"}, token=token).json()["id"]
+            equal([each["id"] for each in node.ask("GET", "/leases", token=token).json()["leases"]], [own])
+            equal(node.ask("DELETE", "/leases/" + own, token=token).status, 204)
+
+
 def test_the_backups_of_members_that_share_a_directory():
     folder = pathlib.Path(tempfile.mkdtemp(dir=WORK))
     with Cluster(2, conf=f"[backup]\ndir = {folder}\ninterval = 1h\n[threads]\nworkers = 1") as cluster:
