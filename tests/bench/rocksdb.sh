@@ -183,7 +183,7 @@ cold_rows='"| failed requests | \(.failed) \(.errors | select(length > 0) // "")
         "| ms of a \($kind): p50, p99, slowest | \(.latency_us | [.p50, .p99, .max] | map(. / 1000 | round) | join(", ")) |")'
 
 cold() {
-    local i count=$((megabytes * 1000000 / value_size)) first_term last_term
+    local i count=$((megabytes * 1000000 / value_size)) first_term filled_term last_term
     make_cgroups || give_up "memory cgroups can be created: see --help"
     new_cluster 3 rocksdb
     for i in 1 2 3; do start_limited "$i"; done
@@ -191,15 +191,22 @@ cold() {
     first_term=$(highest_term)
     fill "$(leader)" "$count" "$value_size"
     wait_for 600 states_equal || give_up "all nodes have the keys"
+    filled_term=$(highest_term)
     load --duration "$cold_seconds" --put 50 --keys "$count" --value-size "$value_size" --seed 2 "${http[@]}" \
         >"$work/cold.json"
     last_term=$(highest_term) || give_up "all nodes still run"
     echo "| $megabytes MB in values of $value_size bytes, $memory MiB for a node, $cold_seconds s | |"
     echo '|---|---|'
-    echo "| elections, also while filling | $((last_term - first_term)) |"
+    echo "| elections while filling | $((filled_term - first_term)) |"
+    echo "| elections afterwards | $((last_term - filled_term)) |"
     jq -r "$cold_rows" "$work/cold.json"
     echo "| anonymous MiB of the largest node | $(($(memory_kib RssAnon "${pids[@]}") / 1024)) |"
     echo "| MB on disk in one storage | $(du -s --block-size=1000000 "$work/n1/store" | cut -f 1) |"
+    # A machine that is busy with other work causes elections too.
+    for i in 1 2 3; do
+        awk -v i="$i" '{ printf "the Raft thread of n%d ran for %d s, and waited %d s for a core\n", i, $1 / 1e9, $2 / 1e9 }' \
+            "/proc/${pids[i]}/schedstat" >&2
+    done
     grep -ahE ' (WARN|ERROR) ' "$work"/n?.log | grep -o 'event=[^ ]*' | sort | uniq -c >&2
     [ "$(jq .failed "$work/cold.json")" = 0 ] && [ "$last_term" = "$first_term" ]
 }
