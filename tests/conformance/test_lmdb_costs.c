@@ -19,14 +19,14 @@ static struct lmdb_store store = {
     .overlay_limit = 128 * MIB};
 
 /* The delay of a generation of so many keys and bytes over a tree of this size; 0: none. */
-static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes, bool was_scanned)
+static uint64_t delay_ms(size_t keys, uint64_t bytes, uint64_t tree_bytes, bool has_many_scans)
 {
     static struct generation current = {.born_ms = BORN_MS};
     uint64_t due_ms;
 
     current.used = current.count = keys;
-    current.bytes = bytes;
-    atomic_store(&current.was_scanned, was_scanned);
+    current.bytes = current.live_bytes = bytes;
+    atomic_store(&current.scans, has_many_scans ? 1000 : 100);
     atomic_store(&store.env.file_bytes, tree_bytes);
     store.current = &current;
     due_ms = schedule_due_ms(&store);
@@ -39,6 +39,18 @@ static void test_many_large_values_are_committed_early(void **state)
     assert_int_equal(delay_ms(10, 50000, 100 * MIB, false), INTERVAL_MS);
     assert_int_equal(delay_ms(1000, 5 * MIB, 100 * MIB, false), INTERVAL_MS / 5);
     assert_int_equal(delay_ms(5000, 25 * MIB, 100 * MIB, false), 0);
+}
+
+static void test_large_values_that_replace_each_other_fast_are_committed_late(void **state)
+{
+    (void)state;
+    (void)delay_ms(1000, 5 * MIB, 100 * MIB, false);
+    store.current->live_bytes = 2 * MIB;
+    assert_int_equal(schedule_due_ms(&store), BORN_MS + 8 * INTERVAL_MS);
+    store.current->bytes = 3 * MIB;
+    assert_int_equal(schedule_due_ms(&store), BORN_MS + INTERVAL_MS / 5);
+    store.current->bytes = 64 * MIB;
+    assert_int_equal(schedule_due_ms(&store), 0);
 }
 
 static void test_a_bulk_load_is_committed_late_within_limits(void **state)
@@ -343,6 +355,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_many_large_values_are_committed_early),
+        cmocka_unit_test(test_large_values_that_replace_each_other_fast_are_committed_late),
         cmocka_unit_test(test_a_bulk_load_is_committed_late_within_limits),
         cmocka_unit_test(test_a_pool_gives_back_what_a_period_has_not_needed),
         cmocka_unit_test_setup_teardown(

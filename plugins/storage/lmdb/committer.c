@@ -266,7 +266,7 @@ static void rest(struct lmdb_store *store)
     uint64_t until = may_commit ? schedule_due_ms(store) : UINT64_MAX;
     uint64_t look_ms = store__now_ms() + RETRY_MS;
 
-    /* A scan ends a bulk load without a signal. */
+    /* Scans end a bulk load without a signal. */
     if ((may_commit || store->snapshots != NULL || !chunk_pool_is_empty(&store->pool) ||
          atomic_load(&store->env.disk_full)) &&
         look_ms < until)

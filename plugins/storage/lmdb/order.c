@@ -165,7 +165,7 @@ static const struct run *run_new(struct generation *generation, struct chunk_poo
 const struct run *runs_extend(struct generation *generation, struct chunk_pool *pool)
 {
     size_t total = generation->count + generation->staged_count;
-    size_t shortest = atomic_load(&generation->was_scanned) ? RUN_SHORT : RUN_LONG;
+    size_t shortest = atomic_load(&generation->scans) > 0 ? RUN_SHORT : RUN_LONG;
 
     for (size_t length = RUN_LONG; length >= shortest; length /= RUN_GROWTH) {
         const struct run *older = generation->runs;

@@ -37,9 +37,9 @@ struct slot {
 
 struct generation {
     atomic_uint refs;
-    atomic_bool was_scanned; /* any reader sets it */
-    uint64_t index;          /* the newest applied index in it */
-    uint64_t born_ms;        /* when the first mutation came; 0 = none yet */
+    atomic_size_t scans; /* Any reader counts them. */
+    uint64_t index;      /* the newest applied index in it */
+    uint64_t born_ms;    /* when the first mutation came; 0 = none yet */
     struct slot *slots;
     size_t capacity;   /* a power of two, or 0 */
     size_t used;       /* distinct keys */

@@ -213,7 +213,7 @@ static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, bool is_keys
     pthread_mutex_lock(&reader->lock);
     merge_note(&merge, store);
     merge.is_keys_only = is_keys_only;
-    atomic_store_explicit(&store->current->was_scanned, true, memory_order_relaxed);
+    atomic_fetch_add_explicit(&store->current->scans, 1, memory_order_relaxed);
     fault_point("pairing");
     content = store->active;
     code = view_begin(&reader->view, &store->env);

@@ -6,7 +6,10 @@ enum {
     LARGE_VALUE_BYTES = 2048, /* From about here on, a value has pages of its own. */
     LARGE_INTERVAL_SHARE = 5,
     LARGE_BYTES_SHARE = 8,
+    HOT_BYTES_SHARE = 4,
+    HOT_REPLACED_SHARE = 64,
     BULK_KEYS = 4096,
+    BULK_SCANS = 512,
     BULK_INTERVALS = 8,
     BULK_GROWTH = 4, /* A generation this many times the tree's size is worth its rewrite. */
 };
@@ -32,16 +35,27 @@ static bool may_defer(const struct lmdb_store *store)
            !atomic_load(&store->env.disk_full);
 }
 
-/* So many small keys can rewrite the whole tree, as ten times as many would. A scan merges all runs
- * of the overlay, so it ends the wait. */
+/* Many small keys can rewrite the whole tree, as ten times as many would. Large values gain only if
+ * they come fast and replace each other, for those that are replaced are never written. */
+static bool gains_by_waiting(const struct lmdb_store *store)
+{
+    const struct generation *current = store->current;
+
+    if (!has_large_values(store))
+        return current->used >= BULK_KEYS;
+    return current->bytes >= store->commit_limit / HOT_BYTES_SHARE &&
+           current->bytes - current->live_bytes >= current->bytes / HOT_REPLACED_SHARE;
+}
+
+/* A scan merges all runs of the overlay, so many scans end the wait. */
 static bool is_bulk_load(const struct lmdb_store *store)
 {
     const struct generation *current = store->current;
     uint64_t tree = env_used_bytes(&store->env);
 
-    return current->used >= BULK_KEYS && current->bytes < BULK_GROWTH * tree &&
+    return gains_by_waiting(store) && current->bytes < BULK_GROWTH * tree &&
            tree <= BULK_TREE_MAX && current->bytes < store->overlay_limit / 2 &&
-           !atomic_load(&current->was_scanned);
+           atomic_load(&current->scans) < BULK_SCANS;
 }
 
 uint64_t schedule_due_ms(const struct lmdb_store *store)
@@ -49,10 +63,10 @@ uint64_t schedule_due_ms(const struct lmdb_store *store)
     const struct generation *current = store->current;
     uint64_t interval_ms = store->options.commit_interval_ms;
 
+    if (may_defer(store) && is_bulk_load(store))
+        return current->born_ms + BULK_INTERVALS * interval_ms;
     if (has_large_values(store))
         interval_ms /= LARGE_INTERVAL_SHARE;
-    else if (may_defer(store) && is_bulk_load(store))
-        return current->born_ms + BULK_INTERVALS * interval_ms;
     if (current->count >= (size_t)store->options.commit_ops ||
         current->bytes >= store->commit_limit)
         return 0;
