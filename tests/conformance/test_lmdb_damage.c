@@ -193,7 +193,7 @@ static int note_len(struct dkv_read *read, struct dkv_slice key, struct dkv_slic
 static void test_a_scan_of_keys_verifies_only_the_head_of_a_known_value(void **state)
 {
     static const char value[5000] = "a large value";
-    struct dkv_scan scan = {.read = {.emit = note_len}, .prefix = {"", 0}, .after = {"", 0}};
+    struct dkv_scan scan = {.read = {.emit = note_len}, .prefix = {"key", 3}, .after = {"", 0}};
     struct fixture *f = *state;
     unsigned char *head;
     struct file file;
