@@ -22,6 +22,8 @@
 /* Covers every sector size in use, so one value serves all file systems. */
 #define DIRECT_ALIGN 4096u
 #define DIRECT_CHUNK ((size_t)1 << 20)
+/* Without a sync, a shorter write is not worth waiting for the disk. */
+#define DIRECT_WRITE_MIN ((size_t)128 << 10)
 
 enum { BULK_STEP_BYTES = 256 << 10, BULK_PAUSE_US = 1000, BUSY_US = 100 * 1000 };
 
@@ -37,7 +39,7 @@ struct posix_fs {
 struct posix_file {
     struct fs_file base;
     int fd;
-    bool is_direct, is_bulk;
+    bool is_direct, is_bulk, writes_direct;
     bool refuses_direct; /* writes */
     size_t bulk_bytes;   /* since the last step */
     uint8_t *bounce;     /* DIRECT_CHUNK bytes, made at the first direct transfer */
@@ -120,6 +122,7 @@ static int posix_open(struct fs *fs, const char *path, unsigned flags, struct fs
     file->base.fs = fs;
     file->fd = fd;
     file->is_direct = is_direct;
+    file->writes_direct = (flags & FS_DIRECT) != 0;
     file->is_bulk = (flags & FS_BULK) != 0;
     *file_out = &file->base;
     return DKV_OK;
@@ -303,14 +306,6 @@ static int write_all(int fd, const struct iovec *iov, int iov_count, uint64_t of
     }
 }
 
-static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_count,
-                       uint64_t offset)
-{
-    for (int i = 0; i < iov_count; i++)
-        pace(posix_file(base), iov[i].iov_len);
-    return write_all(posix_file(base)->fd, iov, iov_count, offset, 0);
-}
-
 /* DKV_EINVAL: the file system does not do direct I/O, or not with this alignment. */
 static int write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t offset, int flags)
 {
@@ -324,8 +319,67 @@ static int write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t
     return status;
 }
 
-/* The log is seldom read, and new pages of the page cache cost more than this copy. DKV_EINVAL:
- * these bytes have to go through the page cache. */
+/* Copies `len` bytes of the vector, from `skip` on. */
+static void gather(uint8_t *to, const struct iovec *iov, size_t skip, size_t len)
+{
+    for (; len > 0; iov++) {
+        size_t from = skip < iov->iov_len ? skip : iov->iov_len;
+        size_t part = iov->iov_len - from < len ? iov->iov_len - from : len;
+
+        if (part > 0)
+            memcpy(to, (const uint8_t *)iov->iov_base + from, part);
+        to += part;
+        len -= part;
+        skip -= from;
+    }
+}
+
+/* For what is seldom read: new pages of the page cache cost more than this copy. DKV_EINVAL: these
+ * bytes have to go through the page cache. */
+static int write_bounced(struct posix_file *file, const struct iovec *iov, size_t len,
+                         uint64_t offset, int flags)
+{
+    int status = DKV_OK;
+
+    if (file->refuses_direct || (offset | len) % DIRECT_ALIGN != 0 || !range_fits(offset, len) ||
+        !has_bounce(file))
+        return DKV_EINVAL;
+    for (size_t at = 0; at < len && status == DKV_OK; at += DIRECT_CHUNK) {
+        struct iovec chunk = {file->bounce, len - at < DIRECT_CHUNK ? len - at : DIRECT_CHUNK};
+
+        gather(file->bounce, iov, at, chunk.iov_len);
+        status = write_direct(file->fd, &chunk, 1, offset + at, flags);
+    }
+    file->refuses_direct = status == DKV_EINVAL;
+    return status;
+}
+
+/* The rest of a block that an earlier write has begun goes through the page cache. */
+static int write_blocks(struct posix_file *file, struct iovec bytes, uint64_t offset)
+{
+    const struct iovec head = {bytes.iov_base, bytes.iov_len % DIRECT_ALIGN};
+    const struct iovec blocks = {(uint8_t *)bytes.iov_base + head.iov_len,
+                                 bytes.iov_len - head.iov_len};
+    int status = write_all(file->fd, &head, 1, offset, 0);
+
+    return status == DKV_OK ? write_bounced(file, &blocks, blocks.iov_len, offset + head.iov_len, 0)
+                            : status;
+}
+
+static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_count,
+                       uint64_t offset)
+{
+    struct posix_file *file = posix_file(base);
+    int status = DKV_EINVAL;
+
+    for (int i = 0; i < iov_count; i++)
+        pace(file, iov[i].iov_len);
+    if (file->writes_direct && iov_count == 1 && iov->iov_len >= DIRECT_WRITE_MIN &&
+        (offset + iov->iov_len) % DIRECT_ALIGN == 0)
+        status = write_blocks(file, *iov, offset);
+    return status == DKV_EINVAL ? write_all(file->fd, iov, iov_count, offset, 0) : status;
+}
+
 static int write_sync_direct(struct posix_file *file, const struct iovec *iov, int iov_count,
                              uint64_t offset)
 {
@@ -334,15 +388,10 @@ static int write_sync_direct(struct posix_file *file, const struct iovec *iov, i
 
     for (int i = 0; i < iov_count; i++)
         len += iov[i].iov_len;
-    if (file->refuses_direct || len > DIRECT_CHUNK || (offset | len) % DIRECT_ALIGN != 0 ||
-        !range_fits(offset, len) || !has_bounce(file))
-        return DKV_EINVAL;
-    len = 0;
-    for (int i = 0; i < iov_count; len += iov[i++].iov_len)
-        memcpy(file->bounce + len, iov[i].iov_base, iov[i].iov_len);
-    status = write_direct(file->fd, &(struct iovec){file->bounce, len}, 1, offset, RWF_DSYNC);
-    file->refuses_direct = status == DKV_EINVAL;
-    return status;
+    if (len <= DIRECT_CHUNK)
+        return write_bounced(file, iov, len, offset, RWF_DSYNC);
+    status = write_bounced(file, iov, len, offset, 0);
+    return status == DKV_OK ? file->base.fs->ops->sync(&file->base) : status;
 }
 
 static int posix_write_sync(struct fs_file *base, const struct iovec *iov, int iov_count,

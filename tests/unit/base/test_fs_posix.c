@@ -286,6 +286,32 @@ static void direct_reads_give_the_same_bytes_at_any_offset(void **state)
     free(back);
 }
 
+static void long_direct_writes_join_their_cached_neighbours(void **state)
+{
+    enum { MIB = 1 << 20, SIZE = 7 * MIB };
+    const size_t ends[] = {100, MIB / 4, MIB / 2, MIB + 1, 3 * MIB + 4096, 4 * (size_t)MIB};
+    struct fs *fs = fs_of(state);
+    struct fs_file *file = must_open(fs, "f", FS_READ | FS_WRITE | FS_CREATE | FS_DIRECT);
+    uint8_t *bytes = malloc(SIZE), *back = malloc(SIZE + 1);
+    struct iovec pieces[2];
+    size_t at = 0, len;
+
+    for (size_t i = 0; i < SIZE; i++)
+        bytes[i] = (uint8_t)(i % 251);
+    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); at = ends[i++])
+        assert_int_equal(fs->ops->write(file, &(struct iovec){bytes + at, ends[i] - at}, 1, at),
+                         DKV_OK);
+    pieces[0] = (struct iovec){bytes + at, MIB + 7};
+    pieces[1] = (struct iovec){bytes + at + MIB + 7, SIZE - at - MIB - 7};
+    assert_int_equal(fs->ops->write_sync(file, pieces, 2, at), DKV_OK);
+    assert_int_equal(fs->ops->read(file, back, SIZE + 1, 0, &len), DKV_OK);
+    assert_int_equal(len, SIZE);
+    assert_int_equal(memcmp(back, bytes, SIZE), 0);
+    assert_int_equal(fs->ops->close(file), DKV_OK);
+    free(bytes);
+    free(back);
+}
+
 static void creating_what_exists_is_refused_and_modes_are_private(void **state)
 {
     struct dir *d = *state;
@@ -431,6 +457,7 @@ int main(void)
         TEST(a_short_write_goes_on_and_a_refused_one_is_an_error),
         TEST(a_full_disk_is_told),
         TEST(direct_reads_give_the_same_bytes_at_any_offset),
+        TEST(long_direct_writes_join_their_cached_neighbours),
         TEST(creating_what_exists_is_refused_and_modes_are_private),
         TEST(paths_stay_inside_the_root),
         TEST(names_are_renamed_linked_listed_and_removed),

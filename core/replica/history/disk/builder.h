@@ -26,7 +26,7 @@ struct history_builder {
     size_t stamps_marked;
 };
 
-/* Replaces the file at `path`, which is borrowed.  `flags` is 0 or FS_BULK. */
+/* Replaces the file at `path`, which is borrowed.  `flags` are hints of base/fs.h. */
 struct history_builder *history_builder_new(struct fs *fs, const char *path, unsigned flags,
                                             const struct history_head *head);
 /* Leaves the file as it is. */
