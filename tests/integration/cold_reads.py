@@ -68,6 +68,22 @@ def test_the_end_of_a_lease(node):
     equal(node.get("leased07"), None)
 
 
+def test_the_keys_of_a_lease_show_no_half_transaction(node):
+    lease = node.ask("POST", "/leases", {"ttl": "1h"}).json()["id"]
+    equal(node.ask("POST", "/txn", puts("m", lease=lease)).status, 200)
+
+    def move_a_key_between_both_ends():
+        for old, new in [("m00", "z"), ("z", "m00")] * 10:
+            ops = [{"delete": {"key": old}}, {"put": {"key": new, "value": "v", "lease": lease}}]
+            equal(node.ask("POST", "/txn", {"then": ops}).status, 200)
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(move_a_key_between_both_ends)
+        while not writer.done():
+            equal(len(node.ask("GET", "/leases/" + lease).json()["keys"]), KEYS)
+        writer.result()
+
+
 def test_the_threads_end_with_the_node(node):
     node.stop()
 

@@ -296,7 +296,9 @@ static int offload(struct proxy *p)
     buf_fini(&p->piece);
     p->piece_keys = 0;
     p->has_more = false;
-    p->job = (struct read_job){.work = read_piece, .done = on_piece};
+    p->job.work = read_piece;
+    p->job.done = on_piece;
+    p->job.bytes = 0;
     atomic_fetch_add(&store_of(p->reader)->offloaded, 1);
     read_queue_submit(p->reader->queue, &p->job);
     return DKV_PENDING;
