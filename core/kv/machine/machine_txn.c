@@ -5,6 +5,9 @@
 #include "base/assert.h"
 #include "kv/machine/machine_private.h"
 
+/* A smaller delete does not displace the gap of a larger one. */
+enum { GAP_KEYS_MIN = 1024 };
+
 /* --- the limits of leases --- */
 
 struct growth {
@@ -243,7 +246,9 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
     if (status != DKV_OK)
         return status;
     *result_out = *result;
-    if (kv_result_outcome(result) == KV_OUTCOME_PARTIAL)
+    if (kv_result_outcome(result) == KV_OUTCOME_PARTIAL ||
+        (kv_result_outcome(result) == KV_OUTCOME_SUCCEEDED &&
+         m->effects.write_count >= GAP_KEYS_MIN))
         note_step(m);
     if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE)
         write_receipt(m, receipt, *result_out);

@@ -240,6 +240,15 @@ static bool overlay_is_next(const struct merge *merge)
            key_compare(entry_key(merge->heap[0].entry), merge->file_key) <= 0;
 }
 
+/* A commit removes them, so they count towards the scans that bring it forward. */
+static void pass_tombstone(struct merge *merge)
+{
+    enum { TOMBSTONES_PER_SCAN = 1024 };
+
+    if (++merge->tombstones % TOMBSTONES_PER_SCAN == 0)
+        atomic_fetch_add_explicit(&merge->generations[0]->scans, 1, memory_order_relaxed);
+}
+
 static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice *value_out)
 {
     int status = merge->is_row_taken ? file_next(merge) : DKV_OK;
@@ -252,8 +261,10 @@ static int next(struct merge *merge, struct dkv_slice *key_out, struct dkv_slice
         status = key_take(merge, &entry);
         if (status != DKV_OK)
             return status;
-        if (entry->kind == DKV_DELETE)
+        if (entry->kind == DKV_DELETE) {
+            pass_tombstone(merge);
             continue;
+        }
         *key_out = entry_key(entry);
         *value_out = entry_value(entry);
         return DKV_OK;

@@ -21,6 +21,7 @@ struct merge {
     const struct run *runs[2];
     struct merge_item *heap;
     size_t count, capacity;
+    size_t tombstones; /* that were passed */
     struct cursor cursor;
     bool has_row;
     struct row row;              /* of the next short key, if has_row; its key is verified */
