@@ -9,13 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fd_write.h"
 #include "base/list.h"
 #include "base/mem.h"
 
@@ -67,13 +67,6 @@ static bool path_is_inside(const char *path)
         part = part[len] == '\0' ? NULL : part + len + 1;
     }
     return true;
-}
-
-static bool range_fits(uint64_t offset, size_t len)
-{
-    uint64_t end;
-
-    return !__builtin_add_overflow(offset, len, &end) && end <= INT64_MAX;
 }
 
 static int open_retry(int root, const char *path, int flags)
@@ -235,88 +228,12 @@ static int posix_read(struct fs_file *base, void *to, size_t len, uint64_t offse
 {
     struct posix_file *file = posix_file(base);
 
-    if (!range_fits(offset, len))
+    if (!fd_range_fits(offset, len))
         return DKV_EINVAL;
     pace(file, len);
     if (!file->is_direct)
         return read_buffered(file, to, len, offset, len_out);
     return has_bounce(file) ? read_direct(file, to, len, offset, len_out) : DKV_ENOMEM;
-}
-
-/* musl has pwritev2 and its flags only from 1.2.5 on. */
-#ifndef RWF_DSYNC
-#define RWF_DSYNC 0x2
-
-static ssize_t pwritev2(int fd, const struct iovec *iov, int iov_count, off_t offset, int flags)
-{
-    ssize_t n;
-
-    if (flags == 0)
-        return pwritev(fd, iov, iov_count, offset);
-    /* The kernel takes the offset in two words, and ignores the second on 64-bit targets. */
-    n = syscall(SYS_pwritev2, fd, iov, iov_count, offset, 0L, flags);
-    if (n < 0 && errno == ENOSYS)
-        errno = EOPNOTSUPP;
-    return n;
-}
-#endif
-
-/* The first iovec may be partly written already: its rest goes alone, so that the caller's array
- * need not be copied. */
-static ssize_t write_some(int fd, const struct iovec *iov, int iov_count, size_t skip,
-                          uint64_t offset, int flags)
-{
-    struct iovec rest;
-    ssize_t n;
-
-    if (skip > 0) {
-        rest = (struct iovec){(char *)iov->iov_base + skip, iov->iov_len - skip};
-        iov = &rest;
-        iov_count = 1;
-    }
-    do
-        n = pwritev2(fd, iov, iov_count < IOV_MAX ? iov_count : IOV_MAX, (off_t)offset, flags);
-    while (n < 0 && errno == EINTR);
-    return n;
-}
-
-static int write_all(int fd, const struct iovec *iov, int iov_count, uint64_t offset, int flags)
-{
-    size_t skip = 0;
-    int i = 0;
-
-    while (true) {
-        ssize_t n;
-
-        while (i < iov_count && skip >= iov[i].iov_len) {
-            skip -= iov[i].iov_len;
-            i++;
-        }
-        if (i == iov_count)
-            return DKV_OK;
-        if (!range_fits(offset, iov[i].iov_len - skip))
-            return DKV_EINVAL;
-        n = write_some(fd, iov + i, iov_count - i, skip, offset, flags);
-        if (n < 0)
-            return errno == EOPNOTSUPP ? DKV_ENOTSUP : status_from_errno(errno);
-        if (n == 0)
-            return DKV_EIO;
-        offset += (uint64_t)n;
-        skip += (size_t)n;
-    }
-}
-
-/* DKV_EINVAL: the file system does not do direct I/O, or not with this alignment. */
-static int write_direct(int fd, const struct iovec *iov, int iov_count, uint64_t offset, int flags)
-{
-    int status;
-
-    /* No other flag that F_SETFL changes is ever set. */
-    if (fcntl(fd, F_SETFL, O_DIRECT) != 0)
-        return DKV_EINVAL;
-    status = write_all(fd, iov, iov_count, offset, flags);
-    (void)fcntl(fd, F_SETFL, 0);
-    return status;
 }
 
 /* Copies `len` bytes of the vector, from `skip` on. */
@@ -341,14 +258,14 @@ static int write_bounced(struct posix_file *file, const struct iovec *iov, size_
 {
     int status = DKV_OK;
 
-    if (file->refuses_direct || (offset | len) % DIRECT_ALIGN != 0 || !range_fits(offset, len) ||
+    if (file->refuses_direct || (offset | len) % DIRECT_ALIGN != 0 || !fd_range_fits(offset, len) ||
         !has_bounce(file))
         return DKV_EINVAL;
     for (size_t at = 0; at < len && status == DKV_OK; at += DIRECT_CHUNK) {
         struct iovec chunk = {file->bounce, len - at < DIRECT_CHUNK ? len - at : DIRECT_CHUNK};
 
         gather(file->bounce, iov, at, chunk.iov_len);
-        status = write_direct(file->fd, &chunk, 1, offset + at, flags);
+        status = fd_write_direct(file->fd, &chunk, 1, offset + at, flags);
     }
     file->refuses_direct = status == DKV_EINVAL;
     return status;
@@ -360,7 +277,7 @@ static int write_blocks(struct posix_file *file, struct iovec bytes, uint64_t of
     const struct iovec head = {bytes.iov_base, bytes.iov_len % DIRECT_ALIGN};
     const struct iovec blocks = {(uint8_t *)bytes.iov_base + head.iov_len,
                                  bytes.iov_len - head.iov_len};
-    int status = write_all(file->fd, &head, 1, offset, 0);
+    int status = fd_write_all(file->fd, &head, 1, offset, 0);
 
     return status == DKV_OK ? write_bounced(file, &blocks, blocks.iov_len, offset + head.iov_len, 0)
                             : status;
@@ -377,7 +294,7 @@ static int posix_write(struct fs_file *base, const struct iovec *iov, int iov_co
     if (file->writes_direct && iov_count == 1 && iov->iov_len >= DIRECT_WRITE_MIN &&
         (offset + iov->iov_len) % DIRECT_ALIGN == 0)
         status = write_blocks(file, *iov, offset);
-    return status == DKV_EINVAL ? write_all(file->fd, iov, iov_count, offset, 0) : status;
+    return status == DKV_EINVAL ? fd_write_all(file->fd, iov, iov_count, offset, 0) : status;
 }
 
 static int write_sync_direct(struct posix_file *file, const struct iovec *iov, int iov_count,
@@ -389,7 +306,7 @@ static int write_sync_direct(struct posix_file *file, const struct iovec *iov, i
     for (int i = 0; i < iov_count; i++)
         len += iov[i].iov_len;
     if (len <= DIRECT_CHUNK)
-        return write_bounced(file, iov, len, offset, RWF_DSYNC);
+        return write_bounced(file, iov, len, offset, FD_WRITE_SYNC);
     status = write_bounced(file, iov, len, offset, 0);
     return status == DKV_OK ? file->base.fs->ops->sync(&file->base) : status;
 }
@@ -401,7 +318,7 @@ static int posix_write_sync(struct fs_file *base, const struct iovec *iov, int i
     int status = write_sync_direct(posix_file(base), iov, iov_count, offset);
 
     if (status == DKV_EINVAL)
-        status = write_all(posix_file(base)->fd, iov, iov_count, offset, RWF_DSYNC);
+        status = fd_write_all(posix_file(base)->fd, iov, iov_count, offset, FD_WRITE_SYNC);
     atomic_store_explicit(&fs->busy_until_us, clock_now_us() + BUSY_US, memory_order_relaxed);
     if (status != DKV_ENOTSUP)
         return status;
@@ -439,7 +356,7 @@ static int write_zeros_direct(struct fs_file *base, uint64_t len, uint64_t offse
             iov[count++] =
                 (struct iovec){zeros, chunk - at < sizeof(zeros) ? chunk - at : sizeof(zeros)};
         pace(posix_file(base), chunk);
-        status = write_direct(posix_file(base)->fd, iov, count, offset, 0);
+        status = fd_write_direct(posix_file(base)->fd, iov, count, offset, 0);
         offset += chunk;
         len -= chunk;
     }
