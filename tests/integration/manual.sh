@@ -131,7 +131,7 @@ systemctl() {
 sudo() {
     [ "$1 $2 $3" = '-u dkv dkvd' ] || return 1
     shift 3
-    [ "$1" != --check-config ] || set -- "$@" --config "$work/n$manual_node.conf"
+    [[ $1 != --check-config && $1 != --health ]] || set -- "$@" --config "$work/n$manual_node.conf"
     "$DKVD" "$@"
 }
 
