@@ -11,7 +11,8 @@ enum {
     OWN = 64,        /* log, storage, snapshots, event loops, listeners, standard streams */
     PER_MEMBER = 12, /* connections each way, old ones that are about to close, transfers */
     PER_WORKER = 10, /* its loop, its mailboxes, its listeners, two of its transport */
-    PER_READER = 18, /* the history's files and two mailboxes, for each serving thread */
+    PER_READER = 19, /* the history's files and three mailboxes, for each serving thread */
+    READ_POOL = 17,  /* four loops with a storage reader each, and the state machine's mailbox */
     CLIENTS_MIN = 16,
     TABLE_PLACES_MAX = 1 << 17 /* at the start; that is a megabyte of the kernel */
 };
@@ -48,7 +49,7 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers, uin
                         uint64_t *connections_out, struct dkv_error *err)
 {
     uint64_t own = OWN + PER_MEMBER * members + PER_WORKER * workers + storage;
-    uint64_t readers = PER_READER * (workers > 0 ? workers : 1), spare;
+    uint64_t readers = READ_POOL + PER_READER * (workers > 0 ? workers : 1), spare;
     struct rlimit limit;
 
     *connections_out = wanted;
@@ -66,7 +67,7 @@ int descriptors_reserve(uint64_t wanted, uint64_t members, uint64_t workers, uin
     }
     if (limit.rlim_cur < own + CLIENTS_MIN)
         return refuse(limit.rlim_cur, own + CLIENTS_MIN, storage, err);
-    /* Readers hold their files only while they work, so a very low limit does not cover them all. */
+    /* Readers open their files only when needed, so a very low limit does not cover them all. */
     spare = limit.rlim_cur - own;
     spare -= readers < spare / 4 ? readers : spare / 4;
     *connections_out = spare < wanted ? spare : wanted;
