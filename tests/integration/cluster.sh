@@ -278,9 +278,10 @@ fill() { # fill NODE FROM TO
         curl -s -f --fail-early -m 600 -X PUT --data-binary "@$work/filling" -K - -o /dev/null
 }
 
-# log_size and keep_size, a segment more at each end, three that are spare; 6 MB were written.
+# The limit is twice log_size and three segments. The open one, three spares and a recycled one make twelve,
+# and the small files need less than another. 6 MB were written.
 log_is_short() {
-    [ "$(du -sk "$work/n$1/wal" | cut -f1)" -lt 1536 ]
+    [ "$(du -sk "$work/n$1/wal" | cut -f1)" -lt $((13 * 128)) ]
 }
 
 # Sometimes it is sent the log instead. That a snapshot brings a node back is shown by
@@ -295,7 +296,8 @@ left_behind() {
     local name=$1 i away lead had
     shift
     rm -rf "$work"/n[123] "$work"/n[123].log
-    cluster_new 3 lmdb '[cluster]' 'value_max = 16KiB' '[wal]' 'segment_size = 128KiB' \
+    # A leader retains the log of an absent node for ten election timeouts, and each round waits for that.
+    cluster_new 3 lmdb '[raft]' 'election_timeout = 1s' '[cluster]' 'value_max = 16KiB' '[wal]' 'segment_size = 128KiB' \
         '[snapshot]' 'log_size = 256KiB' 'keep_size = 64KiB' 'chunk_size = 32KiB'
     for i in 1 2 3; do sed -i "s/^plugin = lmdb/plugin = ${!i}/" "$work/n$i.conf"; done
     # The log is cut below what LMDB has on disk, which is a second behind if nobody asks for more.
