@@ -131,7 +131,7 @@ static void test_two_commands_at_once_are_refused(void **state)
     expect_usage(*state, "--help", "--check-config",
                  "dkvd: only one of --check-config, --print-sample-config, --dump-config, "
                  "--check-recovery, --recover-alone, --plugin-help, --health, --make-token, "
-                 "--archive-check, --archive-list, --archive-extract, --help "
+                 "--archive-check, --archive-list, --archive-extract, --setup, --help "
                  "and --version at a time\n");
 }
 
