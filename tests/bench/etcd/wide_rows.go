@@ -67,6 +67,7 @@ var groups = []struct {
 		{"page-busy", "their first 500, under writes", one, underWrites(many, firstPage(many, pageKeys))},
 		{"put-page", "a put, then their first 500", one, both(putKey(many), firstPage(many, pageKeys))},
 		{"delete", "deleting them by prefix", one, deletePrefix(many)},
+		{"delete-5k", "deleting 10,000 keys of 5 kB by prefix", one, deletePrefix(shape{10_000, 5000})},
 	}},
 	{"write", []row{
 		{"delete", "a delete", one, deleteKeys(shape{400, 100}, 1, false)},
