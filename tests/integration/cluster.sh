@@ -297,8 +297,8 @@ left_behind() {
     shift
     rm -rf "$work"/n[123] "$work"/n[123].log
     # A leader retains the log of an absent node for ten election timeouts, and each round waits for that.
-    cluster_new 3 lmdb '[raft]' 'election_timeout = 1s' '[cluster]' 'value_max = 16KiB' '[wal]' 'segment_size = 128KiB' \
-        '[snapshot]' 'log_size = 256KiB' 'keep_size = 64KiB' 'chunk_size = 32KiB'
+    cluster_new 3 lmdb '[raft]' 'election_timeout = 1s' '[cluster]' 'value_max = 16KiB' \
+        '[wal]' 'segment_size = 128KiB' '[snapshot]' 'log_size = 256KiB' 'keep_size = 64KiB' 'chunk_size = 32KiB'
     for i in 1 2 3; do sed -i "s/^plugin = lmdb/plugin = ${!i}/" "$work/n$i.conf"; done
     # The log is cut below what LMDB has on disk, which is a second behind if nobody asks for more.
     for i in 1 2 3; do
