@@ -9,6 +9,7 @@
 enum {
     CALL_MS_MAX = 2,
     KEYS_PER_CLOCK_CHECK = 16,
+    LARGE_VALUE_BYTES = 16 << 10,
     /* Pieces grow, because emit() may have enough after any key. */
     PIECE_BYTES_MIN = 16 << 10,
     PIECE_BYTES_MAX = 512 << 10
@@ -44,12 +45,13 @@ static bool emit_record(void *ctx, struct dkv_slice key, struct dkv_slice value)
 {
     struct scan_job *s = ctx;
     struct dkv_read *read = (struct dkv_read *)s->job.op;
+    bool is_small = value.len < LARGE_VALUE_BYTES;
 
     value.len = MIN(value.len, s->value_len_max);
     s->keys_left = read->emit(read, key, value) == 0 ? s->keys_left - 1 : 0;
     if (s->keys_left == 0)
         return false;
-    return s->keys_left % KEYS_PER_CLOCK_CHECK != 0 ||
+    return (is_small && s->keys_left % KEYS_PER_CLOCK_CHECK != 0) ||
            s->host->now_ms(s->host->ctx) < s->call_ends_ms;
 }
 
