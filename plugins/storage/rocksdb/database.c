@@ -13,6 +13,9 @@ enum {
     STATE_VERSION = 1,
     STATE_BYTES = 9,
 
+    /* A compaction of level 0 rewrites all of the next level, so the two have about the same size. */
+    LEVEL0_FILES = 8,
+    BASE_LEVEL_BUFFERS = 5,
     LEVEL0_SLOWDOWN = 20,
     BLOOM_BITS = 10,
     /* A file with so many tombstones among consecutive entries is compacted at once. */
@@ -144,7 +147,8 @@ static void tune(rocksdb_options_t *options, struct database *database)
     rocksdb_options_set_max_open_files(options, is_new ? RESTORE_OPEN_FILES : (int)own->open_files);
     rocksdb_options_set_write_buffer_size(options, (size_t)own->write_buffer);
     rocksdb_options_set_target_file_size_base(options, 2 * own->write_buffer);
-    rocksdb_options_set_max_bytes_for_level_base(options, 8 * own->write_buffer);
+    rocksdb_options_set_max_bytes_for_level_base(options, BASE_LEVEL_BUFFERS * own->write_buffer);
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL0_FILES);
     rocksdb_options_set_max_compaction_bytes(options, 16 * own->write_buffer);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL0_SLOWDOWN);
     rocksdb_options_set_compression(options, compressions[own->compression]);
