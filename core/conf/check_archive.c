@@ -22,11 +22,11 @@ static bool is_section_valid(const struct conf *conf)
     return true;
 }
 
-static bool has_scheme(const char *url)
+size_t conf__scheme_len(const char *url)
 {
     size_t len = strspn(url, "abcdefghijklmnopqrstuvwxyz0123456789_-");
 
-    return len > 0 && strncmp(url + len, "://", 3) == 0;
+    return strncmp(url + len, "://", 3) == 0 ? len : 0;
 }
 
 static void check_url(struct conf *conf, const char *name, const char *url)
@@ -39,11 +39,11 @@ static void check_url(struct conf *conf, const char *name, const char *url)
         refuse(conf, name,
                "has a user or a query; credentials belong in archive.credentials_file or the "
                "environment");
-    else if (is_endpoint && !has_scheme(url))
+    else if (is_endpoint && conf__scheme_len(url) == 0)
         refuse(conf, name, "has no scheme; write https://HOST or https://HOST:PORT");
     else if (!is_endpoint && (strncmp(url, "http:", 5) == 0 || strncmp(url, "https:", 6) == 0))
         refuse(conf, name, "must be s3://BUCKET/PREFIX; the server belongs in archive.endpoint");
-    else if (!has_scheme(url))
+    else if (conf__scheme_len(url) == 0)
         refuse(conf, name, "has no scheme; write s3://BUCKET/PREFIX or file:///DIRECTORY");
 }
 

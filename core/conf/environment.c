@@ -156,16 +156,29 @@ static const char *chosen_plugin(const struct conf *conf, const char *kind)
     return value->count != 0 ? value->items[0].text : conf_schema_find(kind, "plugin")->fallback;
 }
 
+/* The scheme of an archive's URL names its plugin.  NULL if there is none. */
+static const char *archive_plugin(struct conf *conf, const char *key)
+{
+    const struct conf_entry *value = conf__value(conf, "archive", key);
+    const char *url = value->count != 0 ? value->items[0].text : "";
+    size_t len = conf__scheme_len(url);
+
+    return len != 0 ? conf__strndup(conf, url, len) : NULL;
+}
+
 static bool find_option(struct conf *conf, const char *variable, struct conf_scope *scope_out,
                         const char **key_out)
 {
-    static const char *const KINDS[] = {"storage", "transport"};
+    const struct conf_scope chosen[] = {
+        {.kind = "storage", .name = chosen_plugin(conf, "storage")},
+        {.kind = "transport", .name = chosen_plugin(conf, "transport")},
+        {.kind = "archive", .name = archive_plugin(conf, "url")},
+        {.kind = "archive", .name = archive_plugin(conf, "restore_from")}};
 
-    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++) {
-        const char *plugin = chosen_plugin(conf, KINDS[i]);
-
-        if (is_option_of(conf, variable, KINDS[i], plugin, key_out)) {
-            *scope_out = (struct conf_scope){.kind = KINDS[i], .name = plugin};
+    for (size_t i = 0; i < sizeof(chosen) / sizeof(chosen[0]); i++) {
+        if (chosen[i].name != NULL &&
+            is_option_of(conf, variable, chosen[i].kind, chosen[i].name, key_out)) {
+            *scope_out = chosen[i];
             return true;
         }
     }
@@ -279,23 +292,34 @@ static void read_variable(struct conf *conf, const char *variable, const char *v
     }
 }
 
+static bool chooses_plugin(const char *variable)
+{
+    static const char *const NAMES[] = {"DKV_STORAGE_PLUGIN", "DKV_TRANSPORT_PLUGIN",
+                                        "DKV_ARCHIVE_URL", "DKV_ARCHIVE_RESTORE_FROM"};
+
+    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
+        size_t len = strlen(NAMES[i]);
+
+        if (strncmp(variable, NAMES[i], len) == 0)
+            return variable[len] == '\0' || strcmp(variable + len, FILE_SUFFIX) == 0;
+    }
+    return false;
+}
+
 void conf__read_environment(struct conf *conf)
 {
     const char *const *variable = conf->input->environment;
 
-    /* DKV_STORAGE_PLUGIN tells whose the options are, so it has to be known before them. */
+    /* The plugins have to be known before their options. */
     for (int is_second = 0; is_second <= 1; is_second++) {
         for (size_t i = 0; variable != NULL && variable[i] != NULL; i++) {
             const char *equals = strchr(variable[i], '=');
             const char *name;
-            bool is_plugin;
 
             if (equals == NULL)
                 continue;
             name = conf__strndup(conf, variable[i], (size_t)(equals - variable[i]));
-            is_plugin = strcmp(name, "DKV_STORAGE_PLUGIN") == 0 ||
-                        strcmp(name, "DKV_TRANSPORT_PLUGIN") == 0;
-            if (is_plugin != (bool)is_second)
+            if (chooses_plugin(name) != (bool)is_second)
                 read_variable(conf, name, equals + 1);
         }
     }

@@ -148,5 +148,7 @@ uint64_t conf__segment_min(const struct conf *conf);
 /* Warns of sections of plugins that nothing names. */
 void conf__check_sections(struct conf *conf);
 void conf__check_archive_section(struct conf *conf, const struct conf_section *section);
+/* 0 if the URL has no scheme. */
+size_t conf__scheme_len(const char *url);
 
 #endif

@@ -210,6 +210,23 @@ static void test_what_kubernetes_says_of_a_service_is_left_alone(void **state)
     load_good(f, "");
 }
 
+static void test_variables_set_options_of_the_archive_without_a_section(void **state)
+{
+    static const char *const CHOICES[] = {"DKV_ARCHIVE_URL=s3://bucket", "DKV_ARCHIVE_URL_FILE=url",
+                                          "DKV_ARCHIVE_RESTORE_FROM=s3://bucket"};
+    static const char *environment[] = {"DKV_ARCHIVE_S3_PAGE_SIZE=5", NULL, NULL};
+    struct fixture *f = *state;
+
+    write_text("url", "s3://bucket\n");
+    f->input.environment = environment;
+    for (size_t i = 0; i < sizeof(CHOICES) / sizeof(CHOICES[0]); i++) {
+        environment[1] = CHOICES[i];
+        load_good(f, "[archive]\nurl = file:///archive\nencrypt = no\nrestore = if-present\n");
+        assert_string_equal(
+            conf_section_get(conf_section(f->conf, "archive", "s3"), "page_size")->text, "5");
+    }
+}
+
 static void test_a_variable_may_name_a_file_with_the_value(void **state)
 {
     static const char *const GOOD[] = {"DKV_NODE_NAME_FILE=secret",
@@ -317,6 +334,7 @@ int main(void)
         TEST(test_the_default_file_may_be_absent_if_something_else_configures),
         TEST(test_unknown_variables_are_errors_and_others_are_left_alone),
         TEST(test_what_kubernetes_says_of_a_service_is_left_alone),
+        TEST(test_variables_set_options_of_the_archive_without_a_section),
         TEST(test_a_variable_may_name_a_file_with_the_value),
         TEST(test_credentials_directory_is_expanded),
         TEST(test_set_takes_keys_lists_and_plugin_options),
