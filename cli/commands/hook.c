@@ -106,6 +106,24 @@ static int spawn(const char *const *argv, const struct environment *environment,
     return error;
 }
 
+/* Unlike execvp and the shell, posix_spawnp does not run a script that lacks "#!". */
+static int spawn_in_shell(const char *const *argv, const struct environment *environment, int input,
+                          const sigset_t *mask, pid_t *pid_out)
+{
+    static const char *const shell[] = {"/bin/sh", "-c", "exec \"$0\" \"$@\""};
+    struct buf words = {0};
+    size_t count = 0;
+    int error;
+
+    while (argv[count] != NULL)
+        count++;
+    buf_add(&words, (const void *)shell, sizeof(shell));
+    buf_add(&words, (const void *)argv, (count + 1) * sizeof(*argv));
+    error = spawn((void *)words.data, environment, input, mask, pid_out);
+    buf_fini(&words);
+    return error;
+}
+
 /* The signals are blocked, so one that is raised here ends dkvctl only when they are unblocked. */
 static int await_exit(pid_t pid, const sigset_t *signals)
 {
@@ -142,6 +160,8 @@ static int run(const char *const *argv, const struct environment *environment, i
     (void)signal(SIGCHLD, SIG_DFL);
     sigprocmask(SIG_BLOCK, &signals, &before);
     error = spawn(argv, environment, input, &before, &pid);
+    if (error == ENOEXEC)
+        error = spawn_in_shell(argv, environment, input, &before, &pid);
     if (error == 0)
         exit = await_exit(pid, &signals);
     else

@@ -108,6 +108,16 @@ def test_the_command_of_a_watch_gets_exact_bytes(shell):
     equal(output, b"<put %s>%s<put unset %s>z<delete %s>" % (both, BINARY, zero, both))
 
 
+def test_a_watch_runs_a_script_without_an_interpreter_line(shell):
+    watch = ["watch", "--since", revision_of(shell.node), "plain", "--"]
+    shell.node.put("plain", "value")
+    script = shell.file("a script", 'echo "$DKVCTL_WATCH_KEY $1 $(cat)"; exit 42')
+    script.chmod(0o700)
+    for name in (script, script.name):
+        output = shell.run(*watch, name, "$HOME; *", code=42, PATH=f"{shell.home}:{os.environ['PATH']}")
+        equal(output, b"plain $HOME; * value\n")
+
+
 def test_a_command_that_fails_ends_the_watch(shell):
     watch = ["watch", "--since", revision_of(shell.node)]
     revision = int(shell.node.ask("PUT", "/kv/-k", "v" * 100000).headers["ETag"].strip('"'))
