@@ -1,6 +1,8 @@
 /* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -53,6 +55,19 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
     return restore_room_check(&room, content, unwritten_bytes, err);
 }
 
+static int check_growth(void *ctx, uint64_t bytes, uint64_t more_bytes, struct dkv_error *err)
+{
+    const struct node *n = ctx;
+    char log_dir[PATH_MAX];
+
+    (void)snprintf(log_dir, sizeof(log_dir), "%s/wal", n->settings->node.data_dir);
+    if (backup_dir_shares_disk(&n->backup_dir, log_dir) ||
+        backup_dir_shares_disk(&n->backup_dir, n->settings->node.data_dir) ||
+        backup_dir_shares_disk(&n->backup_dir, storage_dir(n)))
+        return backup_dir_check_reserve(&n->backup_dir, bytes, more_bytes, err);
+    return DKV_OK;
+}
+
 /* The file may be replaced between two pieces, which its checksums then show. */
 static int read_founding(void *ctx, uint64_t offset, size_t len, struct buf *to,
                          struct dkv_error *err)
@@ -88,6 +103,7 @@ struct backup_host node__backup_host(struct node *n)
                                 .wall_clock_us = wall_clock_us,
                                 .open_dir = backup->dir[0] != '\0' ? open_dir : NULL,
                                 .check_room = check_room,
+                                .check_growth = check_growth,
                                 .read_founding =
                                     backup->restore_from[0] != '\0' ? read_founding : NULL,
                                 .founding_name = backup->restore_from,

@@ -391,6 +391,30 @@ def test_backups_follow_a_volume_that_comes_and_goes():
         equal(os.listdir(volume), [])
 
 
+def test_scheduled_backups_leave_room_for_the_log():
+    cluster = Cluster(1, conf="[backup]\ninterval = 1s\nkeep = 1000")
+    node = cluster.nodes[0]
+    with small_disk(node.path), cluster:
+        for i in range(8):
+            node.put(f"k{i}", VALUE)
+        leave_free(node.path, 38 * MIB)
+        wait_for(lambda: node.ask("GET", "/node").json()["backup"]["error"])
+        saved = set(Path(node.path).glob("backup/*.backup"))
+        for i in range(KEYS):
+            equal(node.ask("PUT", f"/kv/more{i}", VALUE).status // 100, 2)
+        wait_for_status(node, "must stay free for the log")
+        os.remove(node.path + "/filler")
+        wait_for(lambda: set(Path(node.path).glob("backup/*.backup")) > saved)
+
+
+def test_scheduled_backups_may_fill_a_disk_of_their_own():
+    volume = WORK + "/own"
+    with small_disk(volume, 16):
+        leave_free(volume, MIB)
+        with Cluster(1, conf=f"[backup]\ndir = {volume}/dkv\ninterval = 1h"):
+            wait_for(lambda: list(Path(volume).glob("dkv/*.backup")))
+
+
 def test_a_full_node_stays_ready():
     port = free_port()
     with Cluster(1, "lmdb", f'[storage "lmdb"]\nmap_size = 8MiB\n[etcd]\nlisten = 127.0.0.1:{port}') as cluster:

@@ -20,6 +20,9 @@ struct backup_host {
      * the storage all fit. DKV_ENOSPC: a disk is too full. BACKUP_ELIMITS: the storage is too small. */
     int (*check_room)(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
                       struct dkv_error *err);
+    /* Checks that a scheduled backup may grow from `bytes` by `more_bytes`. DKV_ENOSPC: it would
+     * take space that the log or the storage needs. */
+    int (*check_growth)(void *ctx, uint64_t bytes, uint64_t more_bytes, struct dkv_error *err);
     /* Appends up to `len` bytes of the backup that a new cluster is founded from; fewer only at its
      * end. Without it, this node asks for an empty cluster. */
     int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,

@@ -62,6 +62,16 @@ static int failed(struct backup_saver *s, const char *what, int status)
                             : dkv_error_set(&s->err, status, "%s: %s", what, status_text(status));
 }
 
+/* The size of a backup is not known in advance, and the log grows meanwhile. */
+static int check_growth(struct backup_saver *s, size_t more_bytes)
+{
+    const struct backup_host *host = &s->replica->config.backup_host;
+
+    if (host->check_growth == NULL || s != &s->replica->backup->schedule.saver)
+        return DKV_OK;
+    return host->check_growth(host->ctx, s->bytes, more_bytes, &s->err);
+}
+
 static int write_pieces(struct backup_saver *s, struct fs_file *file)
 {
     struct buf piece = {0};
@@ -72,6 +82,11 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
+        status = check_growth(s, piece.len);
+        if (status != DKV_OK) {
+            buf_fini(&piece);
+            return status;
+        }
         status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, s->bytes);
         if (status == DKV_OK)
             status = file->fs->ops->sync(file);
