@@ -98,8 +98,10 @@ spec:
             - {name: DKV_TRANSPORT_TLS_CRL, value: /etc/dkv/tls/crl.pem}
             - {name: DKV_TRANSPORT_TLS_CERT, value: "/etc/dkv/tls/$(DKV_NODE_NAME).pem"}
             - {name: DKV_TRANSPORT_TLS_KEY, value: "/etc/dkv/tls/$(DKV_NODE_NAME).key"}
+            - {name: DKV_TRANSPORT_TLS_CLIENT_CERTS, value: optional}
             - {name: DKV_ACCESS_MODE, value: token}
             - {name: DKV_ACCESS_TOKEN_FILE, value: /etc/dkv/token/root}
+            - {name: DKV_BACKUP_INTERVAL, value: 6h}
             # These are for `kubectl exec dkv-0 -- dkvctl status`.
             - {name: DKVCTL_ENDPOINTS, value: "https://127.0.0.1:8500"}
             - {name: DKVCTL_CACERT, value: /etc/dkv/tls/ca.pem}

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from nodes import PATIENCE_S, WORK, Tap, equal, free_port, note, tests_of, wait_for
+from nodes import PATIENCE_S, SRCDIR, WORK, Tap, equal, free_port, note, tests_of, wait_for
 
 DKVD, DKVCTL = os.environ["TEST_DKVD"], os.environ["TEST_DKVCTL"]
 HTTP, ETCD, PEER = [free_port() for _ in range(15)][::5]
@@ -66,9 +66,10 @@ def setup_command(name, source=None):
     return DKVD, "--setup", source or f"prod/{name}.bundle", "--root", name
 
 
-def start(name):
+def start(name, **options):
     with open(name + ".log", "a") as log:
-        running[name] = subprocess.Popen([DKVD, "--config", name + "/etc/dkv/dkv.conf"], stdout=log, stderr=log)
+        running[name] = subprocess.Popen([DKVD, "--config", name + "/etc/dkv/dkv.conf"], stdout=log, stderr=log,
+                                         **options)
 
 
 def stop(name):
@@ -315,6 +316,21 @@ def test_secrets_have_what_the_statefulset_mounts():
     equal(set(data), pairs | {"ca.pem", "crl.pem", "root", "key", "credentials"})
     certificate = ssl.PEM_cert_to_DER_cert(base64.b64decode(data["dkv-4.pem"]).decode())
     assert b"dkv://dkv/node/dkv-4" in certificate and b"dkv-4.dkv-peers" in certificate
+
+
+def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
+    init("dkv-0=127.0.0.1")
+    manifest = Path(SRCDIR, "contrib/kubernetes/dkv.yaml").read_text().replace("$(DKV_NODE_NAME)", "dkv-0")
+    for mounted, here in (("tls", "ca"), ("token/root", "root.token")):
+        manifest = manifest.replace("/etc/dkv/" + mounted, os.path.abspath("prod/" + here))
+    settings = dict(re.findall(r'name: (DKV_(?:TRANSPORT|ACCESS|BACKUP)_\w+), value: "?(.*?)"?}', manifest))
+    os.makedirs("pod/etc/dkv")
+    Path("pod/etc/dkv/dkv.conf").write_text(
+        f"[node]\nname = dkv-0\ndata_dir = {os.getcwd()}/pod/data\n[cluster]\nname = prod\n"
+        f"[http]\nlisten = 127.0.0.1:{HTTP}\n[etcd]\nlisten = 127.0.0.1:{ETCD}\n")
+    start("pod", env=os.environ | settings)
+    until_done("etcdctl", "put", "hello", "world", env=etcdctl_environment("app"))
+    wait_for(lambda: list(Path("pod/data/backup").glob("*.backup")), "a backup")
 
 
 def test_each_service_of_compose_mounts_its_own_bundle():
