@@ -1,9 +1,10 @@
-/* `dkvctl bundle add`, `replace`, `renew` and `revoke`.  They contact nobody. */
+/* `dkvctl bundle add`, `replace`, `move`, `renew` and `revoke`.  They contact nobody. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/init/directory.h"
+#include "setup/bundle.h"
 
 typedef void print_next_fn(const struct directory *d, const char *name);
 
@@ -49,7 +50,7 @@ static int add(struct ctl *ctl, struct directory *d)
     else if (known != NULL && !field_is(known, "host", field_text(node, "host")))
         exit = say_error(CTL_FAILED,
                          "there is a node %s at %s; \"dkvctl bundle replace\" gives its name to "
-                         "another machine",
+                         "an empty machine, and \"dkvctl bundle move\" keeps its data",
                          name, field_text(known, "host"));
     else if (known != NULL)
         json_object_update(known, node);
@@ -110,6 +111,58 @@ static int replace(struct ctl *ctl, struct directory *d)
     if (moved == NULL)
         return say_error(CTL_USAGE, "%s", d->err.text);
     exit = replace_node(ctl, d, field_text(moved, "name"), moved);
+    json_decref(moved);
+    return exit;
+}
+
+static void print_moved(const struct directory *d, const char *name)
+{
+    struct buf address = {0};
+
+    printf(
+        "Made the files for the new address of %s. Stop %s. For another machine, stop dkv there\n"
+        "too, and move " BUNDLE_CONF_DIR " and " BUNDLE_DATA_DIR
+        " in place of its own, with their owners.\nThen install the files on all nodes:\n",
+        name, name);
+    directory_print_install(d, NULL, true);
+    printf("Once %s runs, record its address:\n", name);
+    plan_add_address(&address, plan_find(d->plan, "nodes", name), "peer");
+    directory_print_command(d, path_format("members add %s --peer", name).text,
+                            path_for_shell(text_of_buf(&address)).text);
+    buf_fini(&address);
+}
+
+static int move_node(struct ctl *ctl, struct directory *d, json_t *moved)
+{
+    const char *name = field_text(moved, "name");
+    json_t *known = plan_find(d->plan, "nodes", name);
+
+    if (known == NULL)
+        return say_error(CTL_NOT_FOUND, "%s has no node %s", d->path.text, name);
+    /* With other addresses, empty nodes would bootstrap a second cluster beside the first. */
+    if (plan_node_count(d->plan) > 1)
+        plan_end_bootstrap(d->plan);
+    if (field_exists(known, "aliases") && !field_exists(moved, "aliases"))
+        json_object_set(moved, "aliases", json_object_get(known, "aliases"));
+    if (field_is_true(known, "bootstrap"))
+        json_object_set_new(moved, "bootstrap", json_true());
+    plan_remove(d->plan, "nodes", name);
+    if (plan_add_node(d->plan, moved, &d->err) != DKV_OK)
+        return say_error(CTL_USAGE, "%s", d->err.text);
+    return finish(ctl, d, print_moved, name);
+}
+
+static int move(struct ctl *ctl, struct directory *d)
+{
+    json_t *moved;
+    int exit;
+
+    if (!plan_is_for(d->plan, "machines"))
+        return say_error(CTL_USAGE, "containers are reached by their names, and need no move");
+    moved = plan_parse_node(d->plan, ctl->args.operands[0], &d->err);
+    if (moved == NULL)
+        return say_error(CTL_USAGE, "%s", d->err.text);
+    exit = move_node(ctl, d, moved);
     json_decref(moved);
     return exit;
 }
@@ -183,6 +236,11 @@ int run_bundle_add(struct ctl *ctl)
 int run_bundle_replace(struct ctl *ctl)
 {
     return directory_run(ctl, replace);
+}
+
+int run_bundle_move(struct ctl *ctl)
+{
+    return directory_run(ctl, move);
 }
 
 int run_bundle_renew(struct ctl *ctl)

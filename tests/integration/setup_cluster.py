@@ -180,6 +180,35 @@ def test_a_cluster_is_set_up_grown_repaired_and_renewed():
     assert token not in printed + "".join(log.read_text() for log in Path().glob("*.log"))
 
 
+def check_move(*operands):
+    names = [operand.split("=")[0] for operand in operands]
+    init(*operands)
+    install(*names)
+    admin("put", "hello", "world")
+    await_voters(len(names))
+    printed = bundle("move", "n1=127.0.0.6")
+    stop("n1")
+    install(*names)
+    until_done(DKVCTL, *shlex.split(printed.splitlines()[-1])[1:])
+    await_voters(len(names))
+    wait_for(lambda: f"127.0.0.6:{PEER}" in admin("members"))
+    stop(names[-1])
+    start(names[-1])
+    await_voters(len(names))
+    equal(admin(f"--endpoints=https://127.0.0.6:{HTTP}", "get", "hello"), "world")
+
+
+def test_a_node_moves_with_its_data():
+    check_move(*THREE)
+    assert "bootstrap = no" in Path("prod/n1.bundle").read_text()
+
+
+def test_the_only_node_moves_and_keeps_its_further_hosts():
+    check_move("n1=127.0.0.1,kv.test")
+    assert b"kv.test" in ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.6", HTTP)))
+    assert "bootstrap = no" not in Path("prod/n1.bundle").read_text()
+
+
 def test_nodes_on_one_host_get_their_own_ports_and_share_an_archive():
     ipv6 = Path("/proc/net/if_inet6")
     third = "[::1]" if ipv6.exists() and " lo\n" in ipv6.read_text() else "127.0.0.1"
@@ -214,6 +243,8 @@ def test_init_refuses_mistakes():
     refused(1, "--dir", DKVCTL, "bundle", "renew")
     refused(1, "bundle replace", DKVCTL, "bundle", "add", "--dir", "prod", "n1=::1")
     refused(3, "no node n9", DKVCTL, "bundle", "replace", "--dir", "prod", "n9")
+    refused(3, "no node n9", DKVCTL, "bundle", "move", "--dir", "prod", "n9=::1")
+    refused(2, "n1=HOST", DKVCTL, "bundle", "move", "--dir", "prod", "n1")
     refused(2, "another name", DKVCTL, "bundle", "client", "--dir", "prod", "root")
     refused(6, "nothing was issued", DKVCTL, "bundle", "client", "--dir", "prod", "app", "--timeout=1s")
 
@@ -336,6 +367,7 @@ def test_the_settings_of_the_statefulset_admit_clients_and_save_backups():
 def test_each_service_of_compose_mounts_its_own_bundle():
     init("--target=compose")
     bundle("add", "n4")
+    refused(2, "need no move", DKVCTL, "bundle", "move", "--dir", "prod", "n4=::1")
     mounts = re.findall(r'"\./(\S+):/bundle:ro"', Path("prod/compose.yml").read_text())
     equal(len(mounts), 4)
     assert "node n4" in run(*setup_command("n4", f"prod/{mounts[3]}/node.bundle"), "--any-host", "--keep-data")
