@@ -46,7 +46,7 @@ static int check_flags(const struct args *args)
 /* The daemon's own rules apply, so that no bundle is made which every node would refuse. */
 static int check_archive(const json_t *archive)
 {
-    const char *sets[PLAN_ARCHIVE_KEYS + 3] = {"node.name=n1", "node.data_dir=" BUNDLE_DATA_DIR,
+    const char *sets[PLAN_ARCHIVE_KEYS + 3] = {"node.name=n1", ("node.data_dir=" BUNDLE_DATA_DIR),
                                                "archive.encrypt=no"};
     struct conf_input input = {.sets = sets, .sets_count = 3};
     struct buf texts[PLAN_ARCHIVE_KEYS] = {0};
