@@ -169,7 +169,7 @@ char *render_compose(const json_t *plan)
                "  cap_drop: [ALL]\n"
                "  security_opt: [\"no-new-privileges:true\"]\n"
                "  stop_grace_period: 30s\n"
-               "  # Each start installs the bundle anew, so the node's key is in no volume.\n"
+               "  # Each start reinstalls the bundle, so the node's key is in no volume.\n"
                "  tmpfs: [\"" BUNDLE_CONF_DIR ":uid=10001,gid=10001\"]\n"
                "  entrypoint: [sh, -ec]\n"
                "  command: [\"" RENDER_COMPOSE_SETUP " --any-host --keep-data; exec dkvd\"]\n"
