@@ -148,7 +148,8 @@ static void check_count(struct service_range_count count, void (*between)(void))
 
 static struct service_range_count all_at(uint64_t revision)
 {
-    return (struct service_range_count){.keys = {KV_RANGE_PREFIX, {"", 0}}, .revision = revision};
+    return (struct service_range_count){.keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}},
+                                        .revision = revision};
 }
 
 static struct dkv_slice some_bound(void)
@@ -233,7 +234,7 @@ static void test_only_new_bounds_are_scanned(void **state)
 
 static void test_a_short_range_is_scanned_once(void **state)
 {
-    const struct service_range_count few = {.keys = {KV_RANGE_PREFIX, {"k12", 3}}};
+    const struct service_range_count few = {.keys = {.kind = KV_RANGE_PREFIX, .key = {"k12", 3}}};
 
     (void)state;
     check_count(few, NULL);
