@@ -13,7 +13,7 @@ from nodes import BUILDDIR, SRCDIR, WORK, Cluster, Tap, equal, tests_of, wait_fo
 METHODS = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"}
 NOT_NATIVE = {"*", "/key", "/join", "/status"}
 COMMON_HEADERS = {"date", "cache-control", "x-content-type-options", "content-type", "content-length", "connection",
-                  "transfer-encoding", "content-security-policy", "x-frame-options", "referrer-policy"}
+                  "transfer-encoding", "content-security-policy", "x-frame-options", "referrer-policy", "vary"}
 EXAMPLES = {"key": "absent", "id": "00000000000000ff", "name": "absent", "check": "raft_loop", "file": "index.html",
             "user": "absent", "role": "absent"}
 
