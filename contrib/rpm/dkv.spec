@@ -12,7 +12,7 @@ License:        Apache-2.0
 Source0:        %{name}-%{version}.tar.xz
 ExclusiveArch:  x86_64 aarch64 ppc64le riscv64
 
-BuildRequires:  findutils gcc make protobuf-c-compiler systemd-rpm-macros
+BuildRequires:  findutils gcc gzip make protobuf-c-compiler systemd-rpm-macros
 BuildRequires:  pkgconfig(libxcrypt)
 BuildRequires:  pkgconfig(hiredis) pkgconfig(jansson) pkgconfig(libcurl) pkgconfig(libevent_core)
 BuildRequires:  pkgconfig(libssl) pkgconfig(libxxhash) pkgconfig(lmdb) pkgconfig(libzstd) pkgconfig(expat)
