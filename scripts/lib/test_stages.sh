@@ -156,13 +156,13 @@ stage_tidy() {
 build_on_trixie() {
     local tree=$work/trixie
     debian_tree trixie "$tree" gcc libc6-dev libcrypt-dev libevent-dev libhiredis-dev libjansson-dev liblmdb-dev libssl-dev \
-        libxxhash-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev make pkgconf &&
+        libxxhash-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler zlib1g-dev gzip make pkgconf &&
         rm -rf "$tree/src" "$tree/build" && mkdir "$tree/src" "$tree/build" &&
         tar -c --exclude=./.git --exclude=./build --exclude=./build-demo --exclude="./${work##*/}" . |
         tar -x -C "$tree/src" &&
         touch "$tree/src/aclocal.m4" && touch "$tree/src/configure" "$tree/src/config.h.in" "$tree/src/Makefile.in" &&
         chroot "$tree" sh -c "cd /build && /src/configure -q --enable-werror --disable-dependency-tracking \
-            --with-storage-redis CC=gcc CFLAGS=-O2 && make -j$jobs"
+            --with-storage-redis CC=gcc CFLAGS=-O2 && make -k -j$jobs"
 }
 
 # This only builds: the compiler is newer and has more warnings.
