@@ -7,15 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "replica/backup/folder.h"
-
-enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };
 
 void backup_dir_init(struct backup_dir *dir, const struct settings *settings)
 {
@@ -66,31 +63,4 @@ int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out
     dir->has_existed = true;
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(dir->path, fs_out, err);
-}
-
-bool backup_dir_shares_disk(const struct backup_dir *dir, const char *path)
-{
-    struct stat own, other;
-
-    return stat(dir->path, &own) == 0 && stat(path, &other) == 0 && own.st_dev == other.st_dev;
-}
-
-int backup_dir_check_reserve(const struct backup_dir *dir, uint64_t bytes, uint64_t more_bytes,
-                             struct dkv_error *err)
-{
-    /* Compacting the log may take a snapshot, which is about as large as the backup. */
-    uint64_t reserve = LOG_RESERVE_BYTES + bytes + more_bytes, share;
-    struct statvfs disk;
-
-    if (statvfs(dir->path, &disk) != 0 || disk.f_blocks == 0)
-        return DKV_OK;
-    share = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_SHARE;
-    if (reserve > share)
-        reserve = share;
-    if ((uint64_t)disk.f_bavail * disk.f_frsize >= reserve + more_bytes)
-        return DKV_OK;
-    return dkv_error_set(err, DKV_ENOSPC,
-                         "no space: %llu MiB must stay free for the log; remove old backups, or "
-                         "put backup.dir on another disk",
-                         (unsigned long long)(reserve / MIB));
 }

@@ -16,9 +16,5 @@ void backup_dir_fini(struct backup_dir *dir);
 /* As open_dir of replica/backup/host.h, on one thread at a time. It never creates a parent. */
 int backup_dir_open(struct backup_dir *dir, struct fs **fs_out, uint64_t *id_out,
                     struct dkv_error *err);
-bool backup_dir_shares_disk(const struct backup_dir *dir, const char *path);
-/* As check_growth of replica/backup/host.h, for a directory on a disk that the node needs. */
-int backup_dir_check_reserve(const struct backup_dir *dir, uint64_t bytes, uint64_t more_bytes,
-                             struct dkv_error *err);
 
 #endif

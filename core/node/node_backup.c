@@ -4,6 +4,8 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -11,6 +13,8 @@
 #include "node/node_private.h"
 #include "node/restore_room.h"
 #include "replica/history/files.h"
+
+enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };
 
 static uint64_t wall_clock_us(void *ctx)
 {
@@ -55,17 +59,43 @@ static int check_room(void *ctx, const struct kv_footprint *content, uint64_t un
     return restore_room_check(&room, content, unwritten_bytes, err);
 }
 
-static int check_growth(void *ctx, uint64_t bytes, uint64_t more_bytes, struct dkv_error *err)
+static bool share_a_disk(const char *path, const char *other_path)
 {
-    const struct node *n = ctx;
+    struct stat one, other;
+
+    return stat(path, &one) == 0 && stat(other_path, &other) == 0 && one.st_dev == other.st_dev;
+}
+
+static bool needs_disk_of(const struct node *n, const char *dir)
+{
     char log_dir[PATH_MAX];
 
     (void)snprintf(log_dir, sizeof(log_dir), "%s/wal", n->settings->node.data_dir);
-    if (backup_dir_shares_disk(&n->backup_dir, log_dir) ||
-        backup_dir_shares_disk(&n->backup_dir, n->settings->node.data_dir) ||
-        backup_dir_shares_disk(&n->backup_dir, storage_dir(n)))
-        return backup_dir_check_reserve(&n->backup_dir, bytes, more_bytes, err);
-    return DKV_OK;
+    return share_a_disk(dir, log_dir) || share_a_disk(dir, n->settings->node.data_dir) ||
+           share_a_disk(dir, storage_dir(n));
+}
+
+static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint64_t more_bytes,
+                        struct dkv_error *err)
+{
+    const struct node *n = ctx;
+    const char *dir = place == BACKUP_IN_DATA_DIR ? n->settings->node.data_dir : n->backup_dir.path;
+    /* Compacting the log may take a snapshot, which is about as large as the backup. */
+    uint64_t reserve = LOG_RESERVE_BYTES + bytes + more_bytes, share;
+    struct statvfs disk;
+
+    if (!needs_disk_of(n, dir) || statvfs(dir, &disk) != 0 || disk.f_blocks == 0)
+        return DKV_OK;
+    share = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_SHARE;
+    if (reserve > share)
+        reserve = share;
+    if ((uint64_t)disk.f_bavail * disk.f_frsize >= reserve + more_bytes)
+        return DKV_OK;
+    return dkv_error_set(err, DKV_ENOSPC, "no space: %llu MiB must stay free for the log; %s",
+                         (unsigned long long)(reserve / MIB),
+                         place == BACKUP_IN_DATA_DIR
+                             ? "make room on the disk of the leader's data directory"
+                             : "remove old backups, or put backup.dir on another disk");
 }
 
 /* The file may be replaced between two pieces, which its checksums then show. */

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from buckets import Archive, flush
 from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Tap, equal, free_port, quote, tests_of, wait_for
 
 MIB = 1 << 20
@@ -413,6 +414,31 @@ def test_scheduled_backups_may_fill_a_disk_of_their_own():
         leave_free(volume, MIB)
         with Cluster(1, conf=f"[backup]\ndir = {volume}/dkv\ninterval = 1h"):
             wait_for(lambda: list(Path(volume).glob("dkv/*.backup")))
+
+
+def test_a_base_leaves_room_for_the_log_unless_a_founding_waits_for_it():
+    conf = Archive().conf(restore="if-present") + f"[backup]\ndir = {WORK}/elsewhere"
+    cluster = Cluster(1, conf=conf)
+    node = cluster.nodes[0]
+    with small_disk(node.path, 256), cluster:
+        node.put("key", "archived")
+        flush(node)
+        file = node.ask_settled("GET", "/snapshot").body
+        leave_free(node.path, 48 * MIB)
+        # A restore is followed by a new base.
+        equal(restore(node, file).get("keys"), 1)
+        wait_for_status(node, "must stay free for the log; make room")
+        node.put("key", "newer")
+        os.remove(node.path + "/filler")
+        wait_for(lambda: node.ask("POST", "/archive/flush").status == 200)
+    cluster = Cluster(1, conf=conf)
+    node = cluster.nodes[0]
+    with small_disk(node.path, 256), open(node.path + "/filler", "wb"):
+        leave_free(node.path, 60 * MIB)
+        # The open file keeps its space, and the data directory is empty.
+        os.remove(node.path + "/filler")
+        with cluster:
+            equal(node.get("key"), b"newer")
 
 
 def test_a_full_node_stays_ready():

@@ -9,6 +9,8 @@
 #include "base/fs.h"
 #include "kv/files/footprint.h"
 
+enum backup_place { BACKUP_IN_BACKUP_DIR, BACKUP_IN_DATA_DIR };
+
 struct backup_host {
     void *ctx;
     /* Since 1970. It follows corrections of the clock after the start. */
@@ -20,9 +22,10 @@ struct backup_host {
      * the storage all fit. DKV_ENOSPC: a disk is too full. BACKUP_ELIMITS: the storage is too small. */
     int (*check_room)(void *ctx, const struct kv_footprint *content, uint64_t unwritten_bytes,
                       struct dkv_error *err);
-    /* Checks that a scheduled backup may grow from `bytes` by `more_bytes`. DKV_ENOSPC: it would
-     * take space that the log or the storage needs. */
-    int (*check_growth)(void *ctx, uint64_t bytes, uint64_t more_bytes, struct dkv_error *err);
+    /* Checks that a scheduled backup or the archive's base may grow from `bytes` by `more_bytes`.
+     * DKV_ENOSPC: it would take space that the log or the storage needs. */
+    int (*check_growth)(void *ctx, enum backup_place place, uint64_t bytes, uint64_t more_bytes,
+                        struct dkv_error *err);
     /* Appends up to `len` bytes of the backup that a new cluster is founded from; fewer only at its
      * end. Without it, this node asks for an empty cluster. */
     int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,

@@ -66,10 +66,11 @@ static int failed(struct backup_saver *s, const char *what, int status)
 static int check_growth(struct backup_saver *s, size_t more_bytes)
 {
     const struct backup_host *host = &s->replica->config.backup_host;
+    enum backup_place place = s->copy_path != NULL ? BACKUP_IN_DATA_DIR : BACKUP_IN_BACKUP_DIR;
 
-    if (host->check_growth == NULL || s != &s->replica->backup->schedule.saver)
+    if (host->check_growth == NULL || !s->leaves_reserve)
         return DKV_OK;
-    return host->check_growth(host->ctx, s->bytes, more_bytes, &s->err);
+    return host->check_growth(host->ctx, place, s->bytes, more_bytes, &s->err);
 }
 
 static int write_pieces(struct backup_saver *s, struct fs_file *file)
@@ -193,6 +194,9 @@ void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replace
     saver->is_active = true;
     saver->has_run = false;
     saver->is_replaced_content = is_replaced_content;
+    /* A restore has its own check. A cluster that is founded from the archive serves only once it
+     * has a base, so the reserve would keep it down. */
+    saver->leaves_reserve = !is_replaced_content && !backup__awaits_content(r);
     saver->keep = r->config.backup_keep;
     atomic_store(&saver->is_cancelled, false);
 }

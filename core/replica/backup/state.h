@@ -54,7 +54,7 @@ struct backup_saver {
     atomic_bool is_cancelled;
     struct backup_source source;
     struct backup_folder folder;
-    bool is_replaced_content;
+    bool is_replaced_content, leaves_reserve;
     struct kv_footprint incoming; /* of the content that replaces it */
     const char *copy_path;        /* If set, the file goes there in the data directory instead. */
     uint64_t bytes;
