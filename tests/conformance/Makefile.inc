@@ -15,6 +15,7 @@ dkv_plugin_check_SOURCES = tests/conformance/suite/main.c tests/conformance/suit
     tests/conformance/storage/case_long_keys.c \
     tests/conformance/storage/case_snapshot.c tests/conformance/storage/case_summary.c \
     tests/conformance/storage/case_threads.c \
+    tests/conformance/storage/timing.c tests/conformance/storage/timing.h \
     tests/conformance/transport/kind.c tests/conformance/transport/case_basic.c \
     tests/conformance/transport/case_flush.c tests/conformance/transport/case_trouble.c \
     tests/conformance/transport/ends.c tests/conformance/transport/ends.h \

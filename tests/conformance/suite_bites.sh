@@ -64,6 +64,9 @@ many-files 36
 keys-limit 17
 BUGS
 
+# Sanitizers distort times, so case 42 does not judge them there.
+grep -q '^#define DKV_SANITIZED' "$DKV_BUILDDIR/config.h" || fails 42 'buggy(memory)' bug=sluggish
+
 fails 2 'faulty(memory)' fail=apply at=2
 fails 14 'faulty(memory)' fail=apply at=100 status=nospace
 fails 45 'faulty(memory)' fail=snapshot at=3

@@ -53,7 +53,7 @@ struct buggy_store {
     enum bug bug;
     uint64_t applied, before;
     uint64_t inner_applied;
-    unsigned snapshots;
+    _Atomic unsigned snapshots;
 };
 
 static struct buggy_store *store_of(struct dkv_store *base)
@@ -309,8 +309,14 @@ static int buggy_snapshot_open(struct dkv_store *base, struct dkv_snapshot **sna
     if (status != DKV_OK)
         return status;
     (*snapshot_out)->index = store_of(base)->applied;
-    store_of(base)->snapshots++; /* never fewer: only this thread counts */
+    store_of(base)->snapshots++;
     return DKV_OK;
+}
+
+static void buggy_snapshot_close(struct dkv_snapshot *base)
+{
+    store_of(base->store)->snapshots--;
+    dkv_wrap_snapshot_close(base);
 }
 
 /* The view is taken anew at the first read. */
@@ -421,7 +427,7 @@ static const struct dkv_storage_ops operations = {
     .sync = buggy_sync,
     .snapshot_open = buggy_snapshot_open,
     .snapshot_read = buggy_snapshot_read,
-    .snapshot_close = dkv_wrap_snapshot_close,
+    .snapshot_close = buggy_snapshot_close,
     .restore_open = buggy_restore_open,
     .restore_write = buggy_restore_write,
     .restore_commit = buggy_restore_commit,

@@ -1,15 +1,15 @@
 /* Snapshots: views of one index, whatever is written meanwhile. */
 #include <inttypes.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "db.h"
+#include "timing.h"
 
 enum { VIEWS = 100 };
 
@@ -153,23 +153,15 @@ static void copy_while_writing(void)
     db_close(&db);
 }
 
-static uint64_t now_us(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 /* How many of the batches there was time for: a store that is slow in itself gets fewer. */
 static uint64_t fill_many(struct db *db, uint64_t batches)
 {
     enum { AT_ONCE = 1000, ENOUGH_US = 3000000 };
-    uint64_t begun = now_us(), done = 0;
+    uint64_t begun = clock_now_us(), done = 0;
     struct dkv_mutation *batch = xcalloc(AT_ONCE, sizeof(*batch));
     char(*keys)[24] = xcalloc(AT_ONCE, sizeof(*keys));
 
-    for (uint64_t b = 0; b < batches && now_us() < begun + ENOUGH_US; b++) {
+    for (uint64_t b = 0; b < batches && clock_now_us() < begun + ENOUGH_US; b++) {
         for (size_t i = 0; i < AT_ONCE; i++) {
             (void)snprintf(keys[i], sizeof(keys[i]), "many-%012" PRIu64, b * AT_ONCE + i);
             batch[i] = (struct dkv_mutation){
@@ -189,10 +181,11 @@ static void open_quickly(struct db *db, uint64_t batches)
     uint64_t best = UINT64_MAX, bound_us = SUITE_SANITIZED ? 50000 : 5000;
 
     for (unsigned i = 0; i < 10 || (i < 50 && best > bound_us); i++) {
-        uint64_t started = now_us(), took;
+        uint64_t wait_us = timing_thread_wait_us(), started = clock_now_us(), took;
         struct dkv_snapshot *snapshot = snapshot_open(db);
 
-        took = now_us() - started;
+        took = clock_now_us() - started;
+        took = timing_excess(took, timing_excess(timing_thread_wait_us(), wait_us));
         best = took < best ? took : best;
         CHECK_STATUS(db_put(db, batches + 1 + i, "k", "v"), DKV_OK);
         snapshot_close(snapshot);
@@ -201,11 +194,11 @@ static void open_quickly(struct db *db, uint64_t batches)
     CHECK(best <= bound_us);
 }
 
-/* Reads a snapshot to its end, again and again, and keeps nothing. */
+/* Reads a snapshot to its end, and keeps nothing. */
 struct skimmer {
     pthread_t thread;
     struct dkv_snapshot *snapshot;
-    atomic_bool is_done;
+    pthread_barrier_t measured; /* The thread stays until then, or its waits would be lost. */
 };
 
 static int skim_one(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
@@ -224,8 +217,8 @@ static void *skim(void *context)
 
     while (!read.end)
         CHECK_STATUS(ops->snapshot_read(skimmer->snapshot, &read), DKV_OK);
+    (void)pthread_barrier_wait(&skimmer->measured);
     ops->snapshot_close(skimmer->snapshot);
-    skimmer->is_done = true;
     return NULL;
 }
 
@@ -236,52 +229,83 @@ static int compare_times(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* p99.9 of the time of one put, in microseconds, and no less than what a scheduler takes.  A store
- * that is slow in itself makes fewer. */
-static uint64_t apply_p999(struct db *db, uint64_t *index)
+enum { PUTS_MAX = 5000 };
+
+/* The times of single puts, in ascending order and up to p99.9. */
+struct put_times {
+    uint64_t us[PUTS_MAX];
+    size_t count;
+};
+
+/* A store that is slow in itself makes fewer puts. */
+static void time_puts(struct db *db, struct put_times *times_out)
 {
-    enum { PUTS = 5000, PUTS_MIN = 50, ENOUGH_US = 1000000, FLOOR_US = 200 };
-    uint64_t *took = xcalloc(PUTS, sizeof(*took)), begun = now_us(), p999;
+    enum { PUTS_MIN = 20, ENOUGH_US = 1000000 };
+    uint64_t index = db_applied(db), begun = clock_now_us();
     size_t count = 0;
     char key[32];
 
-    for (; count < PUTS_MIN || (count < PUTS && now_us() < begun + ENOUGH_US); count++) {
+    for (; count < PUTS_MIN || (count < PUTS_MAX && clock_now_us() < begun + ENOUGH_US); count++) {
         uint64_t started;
 
         (void)snprintf(key, sizeof(key), "many-%012zu", count * 7);
-        started = now_us();
-        CHECK_STATUS(db_put(db, ++*index, key, "new"), DKV_OK);
-        took[count] = now_us() - started;
+        started = clock_now_us();
+        CHECK_STATUS(db_put(db, ++index, key, "new"), DKV_OK);
+        times_out->us[count] = clock_now_us() - started;
     }
-    qsort(took, count, sizeof(*took), compare_times);
-    p999 = took[count - 1 - count / 1000];
-    free(took);
-    return p999 < FLOOR_US ? FLOOR_US : p999;
+    qsort(times_out->us, count, sizeof(times_out->us[0]), compare_times);
+    times_out->count = count - count / 1000;
 }
 
-/* One of some tries is enough: on a busy machine anything may be slow.  But not three times a hundred
- * times slower beside a snapshot only. */
-static void apply_is_not_slowed(struct db *db, uint64_t index)
+/* Returns how long all threads have waited for a processor meanwhile. */
+static uint64_t time_puts_beside_snapshot(struct db *db, struct put_times *times_out)
 {
-    enum { TRIES = 20, HOPELESS = 3 };
-    unsigned hopeless = 0;
-    bool is_fine = false;
+    struct skimmer skimmer = {.snapshot = snapshot_open(db)};
+    uint64_t wait_us = timing_process_wait_us();
 
-    for (unsigned i = 0; i < TRIES && !is_fine && hopeless < HOPELESS; i++) {
-        uint64_t alone = apply_p999(db, &index), beside;
-        struct skimmer skimmer = {.snapshot = snapshot_open(db)};
-        bool was_done;
+    CHECK_INT(pthread_barrier_init(&skimmer.measured, NULL, 2), 0);
+    CHECK_INT(pthread_create(&skimmer.thread, NULL, skim, &skimmer), 0);
+    time_puts(db, times_out);
+    wait_us = timing_excess(timing_process_wait_us(), wait_us);
+    (void)pthread_barrier_wait(&skimmer.measured);
+    (void)pthread_join(skimmer.thread, NULL);
+    (void)pthread_barrier_destroy(&skimmer.measured);
+    return wait_us;
+}
 
-        CHECK_EQ((uint64_t)pthread_create(&skimmer.thread, NULL, skim, &skimmer), 0);
-        beside = apply_p999(db, &index);
-        was_done = skimmer.is_done;
-        (void)pthread_join(skimmer.thread, NULL);
-        suite_note("p99.9 of apply %" PRIu64 " us alone, %" PRIu64 " us beside a snapshot%s", alone,
-                   beside, was_done ? " that ended before" : "");
-        is_fine = beside <= 2 * alone;
-        hopeless += beside > 100 * alone;
+/* Sums what puts beside a snapshot take beyond twice their usual p99.9, and returns the part that
+ * waiting for a processor does not explain.  The p99.9 of a slow store is its one slowest put, so a
+ * few outliers are free. */
+static uint64_t measure_slowdown_us(struct db *db)
+{
+    enum { FLOOR_US = 200, OUTLIERS = 3 };
+    struct put_times *times = xcalloc(1, sizeof(*times));
+    uint64_t alone_us, limit_us, wait_us, delay_us = 0;
+
+    time_puts(db, times);
+    alone_us = times->us[times->count - 1];
+    limit_us = 2 * (alone_us < FLOOR_US ? FLOOR_US : alone_us);
+    wait_us = time_puts_beside_snapshot(db, times);
+    for (size_t i = 0; i < times->count; i++)
+        delay_us += timing_excess(times->us[i], limit_us);
+    suite_note("p99.9 of apply %" PRIu64 " us alone, %" PRIu64 " us beside a snapshot; %" PRIu64
+               " us of delay, %" PRIu64 " us without a processor",
+               alone_us, times->us[times->count - 1], delay_us, wait_us);
+    free(times);
+    return timing_excess(delay_us, wait_us + OUTLIERS * limit_us);
+}
+
+/* One good try is enough, because a busy disk or server can spoil any. */
+static void apply_is_not_slowed(struct db *db)
+{
+    enum { TRIES = 20, HOPELESS = 3, HOPELESS_US = 500000 };
+    uint64_t slowdown_us = UINT64_MAX;
+
+    for (unsigned i = 0, hopeless = 0; i < TRIES && slowdown_us > 0 && hopeless < HOPELESS; i++) {
+        slowdown_us = measure_slowdown_us(db);
+        hopeless += slowdown_us > HOPELESS_US;
     }
-    CHECK(is_fine || SUITE_SANITIZED);
+    CHECK(slowdown_us == 0 || SUITE_SANITIZED);
 }
 
 static void snapshot_of_many(void)
@@ -292,7 +316,7 @@ static void snapshot_of_many(void)
     db_open(&db);
     batches = fill_many(&db, batches);
     open_quickly(&db, batches);
-    apply_is_not_slowed(&db, batches + 10);
+    apply_is_not_slowed(&db);
     db_close(&db);
 }
 
@@ -339,34 +363,16 @@ static uint64_t space_kb(void)
     return disk_kb(suite.folder) + (SUITE_SANITIZED ? 0 : memory_kb());
 }
 
-/* A clock that stands still while this thread waits for a processor, because a busy machine is not the
- * store's fault. */
-static uint64_t own_time_us(void)
-{
-    FILE *file = fopen("/proc/thread-self/schedstat", "re");
-    uint64_t waited_ns = 0;
-
-    if (file == NULL)
-        return now_us();
-    if (fscanf(file, "%*s %" SCNu64, &waited_ns) != 1)
-        waited_ns = 0;
-    (void)fclose(file);
-    return now_us() - waited_ns / 1000;
-}
-
-/* The time it took, in microseconds; it ends early when that is too long. */
+/* Returns the microseconds that it took, less the waits.  It ends early when that is too long. */
 static uint64_t write_for_a_while(struct db *db, struct model *model, uint64_t batches,
-                                  uint64_t too_long_us)
+                                  uint64_t (*wait_us)(void), uint64_t too_long_us)
 {
-    uint64_t started = own_time_us(), took = 0;
+    uint64_t waited_us = wait_us(), started = clock_now_us(), took = 0;
 
     for (uint64_t done = 0; done < batches && took < too_long_us; done += 20) {
-        uint64_t now;
-
         db_run(db, model, suite.seed, model->index + 20);
-        now = own_time_us();
-        took = now > started ? now - started
-                             : 0; /* the thread may wait between the clock's two readings */
+        took = clock_now_us() - started;
+        took = timing_excess(took, timing_excess(wait_us(), waited_us));
     }
     return took;
 }
@@ -375,9 +381,9 @@ static uint64_t write_for_a_while(struct db *db, struct model *model, uint64_t b
 static void write_past_the_limit(struct db *db, struct model *model)
 {
     enum { LIMIT_US = 1500000 };
-    uint64_t until = now_us() + LIMIT_US;
+    uint64_t until = clock_now_us() + LIMIT_US;
 
-    while (now_us() < until)
+    while (clock_now_us() < until)
         db_run(db, model, suite.seed, model->index + 20);
 }
 
@@ -385,7 +391,8 @@ static void write_past_the_limit(struct db *db, struct model *model)
  * never stops. */
 static void nobody_reads(void)
 {
-    enum { SLACK_KB = 24576, SLOWER = 10, FLOOR_US = 100000 };
+    enum { SLACK_KB = 24576, SLOWER = 10, FLOOR_US = 100000, TRIES = 3 };
+    unsigned tries = 0;
     uint64_t batches = suite_amount(1500), before_kb, after_kb;
     uint64_t alone_us, beside_us, too_long_us;
     struct model model = {.index = 0}, want = {.index = 0}, got;
@@ -394,16 +401,20 @@ static void nobody_reads(void)
     int status;
 
     db_open(&db);
-    alone_us = write_for_a_while(&db, &model, batches, UINT64_MAX);
+    /* The waits of several threads overlap, so their sum would make the limit too strict. */
+    alone_us = write_for_a_while(&db, &model, batches, timing_thread_wait_us, UINT64_MAX);
     too_long_us = SLOWER * (alone_us < FLOOR_US ? FLOOR_US : alone_us);
     snapshot = snapshot_open(&db);
     got = (struct model){.index = snapshot->index};
     (void)snapshot_step(snapshot, 1, &got, &status);
     CHECK_STATUS(status, DKV_OK);
     write_past_the_limit(&db, &model);
-    before_kb = space_kb();
-    beside_us = write_for_a_while(&db, &model, batches, too_long_us);
-    after_kb = space_kb();
+    /* A busy disk or server can spoil a try. */
+    do {
+        before_kb = space_kb();
+        beside_us = write_for_a_while(&db, &model, batches, timing_process_wait_us, too_long_us);
+        after_kb = space_kb();
+    } while (beside_us >= too_long_us && ++tries < TRIES);
     while (snapshot_step(snapshot, 4096, &got, &status))
         continue;
     snapshot_close(snapshot);

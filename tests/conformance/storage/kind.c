@@ -4,9 +4,9 @@
  * alone can't show, such as replicas that stay equal (tests/integration/backends.sh), and what only the
  * plugin's own tests know how to do, such as damage to its pages (tests/conformance/test_lmdb_damage.c). */
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "db.h"
 #include "disk.h"
 #include "suite_run.h"
@@ -21,30 +21,35 @@ static const struct suite_case *const groups[] = {
     long_cases,   long_key_cases, NULL,
 };
 
-static uint64_t now_us(void)
+/* A slow store gets less work, which finds fewer faults.  So one stall must not decide that. */
+static bool is_slow(struct db *db)
 {
-    struct timespec now;
+    enum { TRIES = 5, WRITES = 50, BUDGET_US = 20000 };
+    uint64_t index = 0;
 
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    for (unsigned i = 0; i < TRIES; i++) {
+        uint64_t until_us = clock_now_us() + BUDGET_US;
+
+        for (unsigned done = 0; clock_now_us() <= until_us; done++) {
+            if (done == WRITES)
+                return false;
+            (void)db_put(db, ++index, "k", "v");
+        }
+    }
+    return true;
 }
 
 static void probe(void)
 {
-    enum { WRITES = 50, SLOW_US = 400 };
     struct dkv_error err = {0};
     struct suite_probed probed;
-    uint64_t started;
     struct db db;
 
     if (db_try_open(&db, &err) != DKV_OK) {
         suite_note("%s", err.text);
         _exit(RUN_FAILED);
     }
-    started = now_us();
-    for (uint64_t i = 1; i <= WRITES; i++)
-        (void)db_put(&db, i, "k", "v");
-    probed.is_slow = now_us() - started > WRITES * SLOW_US;
+    probed.is_slow = is_slow(&db);
     probed.caps = db.store->caps;
     run_report(&probed, sizeof(probed));
     db_close(&db);
