@@ -31,7 +31,7 @@ libdkvctl_a_SOURCES = \
     cli/term/grid.c cli/term/grid.h cli/term/human.c cli/term/human.h cli/term/progress.c \
     cli/term/progress.h cli/term/term.c cli/term/term.h
 libdkvctl_a_SOURCES += cli/commands/backup_file.c cli/commands/backup_file.h cli/commands/to_etcd.c \
-    cli/etcd/load.c cli/etcd/load.h
+    cli/commands/patient_output.c cli/commands/patient_output.h cli/etcd/load.c cli/etcd/load.h
 libdkvctl_a_SOURCES += cli/commands/history.c cli/commands/moment.c cli/commands/revert.c \
     cli/revert/apply.c cli/revert/apply.h cli/revert/plan.c cli/revert/plan.h cli/revert/state.c \
     cli/revert/state.h

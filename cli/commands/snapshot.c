@@ -9,6 +9,7 @@
 #include "cli/commands/backup_file.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/new_file.h"
+#include "cli/commands/patient_output.h"
 #include "cli/etcd/copy.h"
 #include "cli/import/spool.h"
 #include "kv/files/backup.h"
@@ -23,11 +24,13 @@ struct backup {
 };
 
 struct download {
+    bool is_to_output;
+    struct patient_output output;
     struct new_file file;
     struct kv_backup_reader *reader;
     struct dkv_error error;
     struct progress progress;
-    uint64_t keys;
+    uint64_t keys, size;
 };
 
 static struct human time_of(const struct backup *backup)
@@ -82,8 +85,11 @@ static bool store(void *context, struct dkv_slice piece)
 {
     struct download *download = context;
 
-    return kv_backup_read(download->reader, piece.data, piece.len, &download->error) == DKV_OK &&
-           new_file_write(&download->file, piece);
+    if (kv_backup_read(download->reader, piece.data, piece.len, &download->error) != DKV_OK)
+        return false;
+    download->size += piece.len;
+    return download->is_to_output ? patient_output_write(&download->output, piece)
+                                  : new_file_write(&download->file, piece);
 }
 
 static bool on_data(struct call *call, struct dkv_slice piece)
@@ -91,7 +97,9 @@ static bool on_data(struct call *call, struct dkv_slice piece)
     struct download *download = call->context;
 
     download->progress.total = call->keys;
-    progress_update(&download->progress, download->keys);
+    /* The reader may be showing a prompt on the same terminal. */
+    if (!download->output.is_paused)
+        progress_update(&download->progress, download->keys);
     return store(download, piece);
 }
 
@@ -108,11 +116,11 @@ static int fetch_from_dkv(struct ctl *ctl, struct download *download, struct bac
     progress_finish(&download->progress);
     if (exit == CTL_OK)
         kv_backup_finish(download->reader, &backup_out->info, &download->error);
-    backup_out->size = download->file.size;
+    backup_out->size = download->size;
     if (download->error.status != DKV_OK)
         exit = say_error(CTL_FAILED, "%s has sent a bad backup: %s", call.endpoint->url,
                          download->error.text);
-    else if (download->file.error == 0)
+    else if (download->file.error == 0 && download->output.error == 0)
         call_report(&call);
     kv_backup_reader_free(&download->reader);
     call_fini(&call);
@@ -133,7 +141,7 @@ static int fetch_from_etcd(struct ctl *ctl, struct download *download, struct ba
         exit = copy_etcd(&gateway, &config);
     if (exit == CTL_OK)
         (void)kv_backup_finish(download->reader, &backup_out->info, &download->error);
-    backup_out->size = download->file.size;
+    backup_out->size = download->size;
     if (download->error.status != DKV_OK)
         exit =
             say_error(CTL_FAILED, "etcd's content gives no valid backup: %s", download->error.text);
@@ -146,19 +154,22 @@ typedef int fetch_fn(struct ctl *ctl, struct download *download, struct backup *
 
 static int save_to_output(struct ctl *ctl)
 {
-    struct download download = {.file = {.fd = STDOUT_FILENO}};
+    struct download download = {.is_to_output = true};
     struct backup backup = {0};
     int exit;
 
     if (term_is_terminal(stdout))
         return say_error(CTL_USAGE, "a backup is binary; redirect standard output, or name a file");
     exit = fetch_from_dkv(ctl, &download, &backup);
-    if (download.file.error != 0)
-        return say_error(exit_of_errno(download.file.error), "cannot write the output: %s",
-                         strerror(download.file.error));
+    if (exit == CTL_OK)
+        patient_output_flush(&download.output);
+    patient_output_fini(&download.output);
+    if (download.output.error != 0)
+        return say_error(exit_of_errno(download.output.error), "cannot write the output: %s",
+                         strerror(download.output.error));
     if (exit == CTL_UNREACHABLE && backup.size > 0)
-        say("The output is incomplete. If its reader has paused for the node's http.write_timeout, "
-            "save to a file instead.");
+        say("The output is incomplete. If its reader has paused for minutes, or takes less than "
+            "256 KiB/s, save to a file instead.");
     if (exit == CTL_OK && ctl->output == OUTPUT_TABLE)
         say("Wrote and verified %" PRIu64 " key%s at revision %" PRIu64 ", %s.", backup.info.keys,
             human_plural(backup.info.keys), backup.info.revision,

@@ -171,6 +171,17 @@ def test_backups_pass_through_pipes_and_need_only_their_right(shell):
     equal(row.split()[-2:], [restored["replaced"]["file"], "replaced"])
 
 
+def test_a_backup_is_downloaded_while_its_reader_pauses(_):
+    with Cluster(1) as cluster:
+        node, log = cluster.leader(), pathlib.Path(cluster.directory, "save.log")
+        node.put("large", BINARY[:600000])
+        with log.open("w") as errors, dkvctl.started([node], "snapshot", "save", "--debug", "-", stderr=errors) as save:
+            wait_for(lambda: "# 200 after" in log.read_text(), "the end of the download")
+            node.kill()
+            with dkvctl.started([node], "snapshot", "verify", "-", stdin=save.stdout) as verify:
+                equal((verify.wait(PATIENCE_S), save.wait(PATIENCE_S)), (0, 0))
+
+
 def test_closed_streams_and_a_limit_on_files_are_errors(shell):
     shell.node.put("small", "v" * 5000)
     environment = dkvctl.environment() | dict(DKVCTL_CONFIG=shell.home / "admin.conf")
