@@ -408,6 +408,24 @@ def test_scheduled_backups_leave_room_for_the_log():
         wait_for(lambda: set(Path(node.path).glob("backup/*.backup")) > saved)
 
 
+def test_retries_of_a_backup_without_room_write_nothing():
+    cluster = Cluster(1, conf="[backup]\ninterval = 1s\nkeep = 1000")
+    node = cluster.nodes[0]
+
+    def retry_leaves_directory_alone():
+        log, directory = Path(node.path + ".log"), Path(node.path, "backup")
+        changed, failures = directory.stat().st_mtime_ns, log.read_text().count("backup.failed")
+        wait_for(lambda: log.read_text().count("backup.failed") >= failures + 2)
+        return directory.stat().st_mtime_ns == changed
+
+    with small_disk(node.path), cluster:
+        for i in range(8):
+            node.put(f"k{i}", VALUE)
+        leave_free(node.path, 35 * MIB)
+        wait_for_status(node, "must stay free for the log")
+        wait_for(retry_leaves_directory_alone)
+
+
 def test_scheduled_backups_may_fill_a_disk_of_their_own():
     volume = WORK + "/own"
     with small_disk(volume, 16):

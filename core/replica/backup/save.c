@@ -11,6 +11,9 @@
 /* One sync of a large file would hold up those of the log, so each piece is synced. */
 enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
 
+/* The content may shrink, so a size that was refused counts only for so long. */
+#define REFUSAL_US SECONDS(15 * 60)
+
 struct backup_folder saver__folder(struct replica *r)
 {
     const struct replica_config *c = &r->config;
@@ -63,14 +66,17 @@ static int failed(struct backup_saver *s, const char *what, int status)
 }
 
 /* The size of a backup is not known in advance, and the log grows meanwhile. */
-static int check_growth(struct backup_saver *s, size_t more_bytes)
+static int check_growth(struct backup_saver *s, uint64_t bytes, uint64_t more_bytes)
 {
     const struct backup_host *host = &s->replica->config.backup_host;
     enum backup_place place = s->copy_path != NULL ? BACKUP_IN_DATA_DIR : BACKUP_IN_BACKUP_DIR;
+    int status;
 
     if (host->check_growth == NULL || !s->leaves_reserve)
         return DKV_OK;
-    return host->check_growth(host->ctx, place, s->bytes, more_bytes, &s->err);
+    status = host->check_growth(host->ctx, place, bytes, more_bytes, &s->err);
+    s->refused_bytes = status == DKV_OK ? 0 : bytes + more_bytes;
+    return status;
 }
 
 static int write_pieces(struct backup_saver *s, struct fs_file *file)
@@ -83,7 +89,7 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
-        status = check_growth(s, piece.len);
+        status = check_growth(s, s->bytes, piece.len);
         if (status != DKV_OK) {
             buf_fini(&piece);
             return status;
@@ -109,6 +115,10 @@ static int write_file(struct backup_saver *s, const char *path)
     if (status != DKV_OK)
         return failed(s, "create the directory", status);
     (void)fs->ops->remove(fs, path);
+    /* Otherwise each retry would write most of a backup to the log's disk, only to remove it. */
+    status = check_growth(s, 0, s->refused_bytes);
+    if (status != DKV_OK)
+        return status;
     status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | FS_BULK, &file);
     if (status != DKV_OK)
         return failed(s, "create", status);
@@ -197,6 +207,10 @@ void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replace
     /* A restore has its own check. A cluster that is founded from the archive serves only once it
      * has a base, so the reserve would keep it down. */
     saver->leaves_reserve = !is_replaced_content && !backup__awaits_content(r);
+    if (saver->refused_bytes == 0 || r->now_us >= saver->refused_until_us) {
+        saver->refused_bytes = 0;
+        saver->refused_until_us = r->now_us + REFUSAL_US;
+    }
     saver->keep = r->config.backup_keep;
     atomic_store(&saver->is_cancelled, false);
 }
