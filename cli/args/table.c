@@ -270,7 +270,8 @@ const struct command commands[] = {
     {.name = "bundle move", .operands = "NAME=HOST", .run = run_bundle_move, .is_offline = true,
      .flags = FLAG(DIR),
      .summary = "Give a node another host, to which it moves with its data",
-     .details = "The node stays a member, and its old certificates stay valid.",
+     .details = "The node stays a member, and its old certificates stay valid. To correct a "
+"host before any node has run, repeat init in a new directory instead.",
      .example = "dkvctl bundle move --dir prod n3=10.0.0.13"},
     {.name = "bundle renew", .operands = "", .run = run_bundle_renew, .is_offline = true,
      .flags = FLAG(DIR) | FLAG(DAYS),

@@ -119,17 +119,23 @@ static void print_moved(const struct directory *d, const char *name)
 {
     struct buf address = {0};
 
-    printf(
-        "Made the files for the new address of %s. Stop %s. For another machine, stop dkv there\n"
-        "too, and move " BUNDLE_CONF_DIR " and " BUNDLE_DATA_DIR
-        " in place of its own, with their owners.\nThen install the files on all nodes:\n",
-        name, name);
+    printf("Made the files for the new address of %s. Stop %s. If it moves to another machine:\n"
+           "  1. Disable dkvd on the old machine, and stop it on the new one.\n"
+           "  2. Replace " BUNDLE_CONF_DIR " and " BUNDLE_DATA_DIR
+           " on the new one with those of %s. Keep their owners.\n"
+           "Then install the files on all nodes:\n",
+           name, name, name);
     directory_print_install(d, NULL, true);
+    /* One of two nodes cannot commit the new address, and a reload leaves cluster.peers as it was. */
+    if (plan_node_count(d->plan) == 2)
+        printf("Restart the other node too; until then there is no leader.\n");
     printf("Once %s runs, record its address:\n", name);
     plan_add_address(&address, plan_find(d->plan, "nodes", name), "peer");
     directory_print_command(d, path_format("members add %s --peer", name).text,
                             path_for_shell(text_of_buf(&address)).text);
     buf_fini(&address);
+    if (json_array_size(json_object_get(d->plan, "clients")) > 0)
+        printf("Give the clients the new address.\n");
 }
 
 static int move_node(struct ctl *ctl, struct directory *d, json_t *moved)

@@ -189,6 +189,9 @@ def check_move(*operands):
     printed = bundle("move", "n1=127.0.0.6")
     stop("n1")
     install(*names)
+    if "Restart the other node" in printed:
+        stop("n2")
+        start("n2")
     until_done(DKVCTL, *shlex.split(printed.splitlines()[-1])[1:])
     await_voters(len(names))
     wait_for(lambda: f"127.0.0.6:{PEER}" in admin("members"))
@@ -203,10 +206,18 @@ def test_a_node_moves_with_its_data():
     assert "bootstrap = no" in Path("prod/n1.bundle").read_text()
 
 
+def test_one_of_two_nodes_moves():
+    check_move(*THREE[:2])
+
+
 def test_the_only_node_moves_and_keeps_its_further_hosts():
     check_move("n1=127.0.0.1,kv.test")
     assert b"kv.test" in ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.6", HTTP)))
     assert "bootstrap = no" not in Path("prod/n1.bundle").read_text()
+    bundle("add", "n2=127.0.0.2")
+    install("n2")
+    admin("members", "add", "n2")
+    await_voters(2)
 
 
 def test_nodes_on_one_host_get_their_own_ports_and_share_an_archive():
