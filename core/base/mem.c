@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+
+#include "base/mem_huge.h"
 
 enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 << 20 };
 
@@ -68,6 +71,15 @@ char *xstrndup(const char *text, size_t len)
 void *mem_try(size_t size)
 {
     return malloc(size == 0 ? 1 : size);
+}
+
+void mem_advise_huge(void *p, size_t size)
+{
+    enum { HUGE_BYTES = 2 << 20 };
+    size_t head = -(uintptr_t)p % HUGE_BYTES;
+
+    if (size >= head + HUGE_BYTES)
+        (void)madvise((char *)p + head, (size - head) / HUGE_BYTES * HUGE_BYTES, MADV_HUGEPAGE);
 }
 
 void mem_free_secret(void *p, size_t size)

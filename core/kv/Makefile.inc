@@ -1,5 +1,5 @@
 libdkvcore_a_SOURCES += \
-    core/kv/changes.h core/kv/changes.c \
+    core/kv/changes.h core/kv/changes_draft.h core/kv/changes.c \
     core/kv/check.h core/kv/check.c \
     core/kv/command.h core/kv/command.c \
     core/kv/lease.h core/kv/lease.c \

@@ -3,6 +3,9 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
+#include "base/mem_huge.h"
+#include "kv/changes_draft.h"
+#include "kv/txn.h"
 
 enum { HEADER_BYTES = 24, CHANGE_HEADER_BYTES = 20 };
 
@@ -86,6 +89,11 @@ static size_t new_size(const struct kv_change *change)
     return change->has_new ? kv_record_size(&change->new_record) : 0;
 }
 
+size_t kv_draft_change_bytes(const struct kv_change *change)
+{
+    return CHANGE_HEADER_BYTES + change->key.len + old_size(change) + new_size(change);
+}
+
 static uint8_t *write_change(uint8_t *at, const struct kv_change *change)
 {
     dkv_assert(change->key.len > 0 && (change->has_old || change->has_new));
@@ -96,11 +104,28 @@ static uint8_t *write_change(uint8_t *at, const struct kv_change *change)
     at += CHANGE_HEADER_BYTES;
     memcpy(at, change->key.data, change->key.len);
     at += change->key.len;
-    if (change->has_old)
-        at += kv_record_encode(at, &change->old_record).len;
+    /* A record of a draft is in its place already. */
+    if (change->has_old &&
+        change->old_record.value.data != at + kv_record_header_size(&change->old_record))
+        (void)kv_record_encode(at, &change->old_record);
+    at += old_size(change);
     if (change->has_new)
         at += kv_record_encode(at, &change->new_record).len;
     return at;
+}
+
+static struct blob *allocate(size_t len)
+{
+    return len <= UINT32_MAX ? blob_try((uint32_t)len) : NULL;
+}
+
+static void begin_in(struct blob *blob, struct kv_changes_encoder *encoder,
+                     const struct kv_change *changes, size_t count)
+{
+    put_u64(blob->bytes, changes[0].revision);
+    put_u64(blob->bytes + 8, changes[count - 1].revision);
+    put_u64(blob->bytes + 16, count);
+    *encoder = (struct kv_changes_encoder){.blob = blob, .len = HEADER_BYTES};
 }
 
 bool kv_changes_begin(struct kv_changes_encoder *encoder, const struct kv_change *changes,
@@ -111,16 +136,19 @@ bool kv_changes_begin(struct kv_changes_encoder *encoder, const struct kv_change
 
     dkv_assert(count > 0);
     for (size_t i = 0; i < count; i++)
-        len += CHANGE_HEADER_BYTES + changes[i].key.len + old_size(&changes[i]) +
-               new_size(&changes[i]);
-    blob = len <= UINT32_MAX ? blob_try((uint32_t)len) : NULL;
+        len += kv_draft_change_bytes(&changes[i]);
+    blob = allocate(len);
     if (blob == NULL)
         return false;
-    put_u64(blob->bytes, changes[0].revision);
-    put_u64(blob->bytes + 8, changes[count - 1].revision);
-    put_u64(blob->bytes + 16, count);
-    *encoder = (struct kv_changes_encoder){.blob = blob, .len = HEADER_BYTES};
+    begin_in(blob, encoder, changes, count);
     return true;
+}
+
+/* The window counts only the length of a blob, so a draft returns the room that it has not used. */
+static struct blob *shrink(struct blob *blob, size_t len)
+{
+    blob->len = (uint32_t)len;
+    return xrealloc(blob, sizeof(*blob) + len);
 }
 
 bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_change *changes,
@@ -136,6 +164,69 @@ bool kv_changes_encode(struct kv_changes_encoder *encoder, const struct kv_chang
         encoder->len += len;
         budget_spend(budget, len);
     }
-    dkv_assert(encoder->len == encoder->blob->len);
+    dkv_assert(encoder->len <= encoder->blob->len);
+    if (encoder->len < encoder->blob->len)
+        encoder->blob = shrink(encoder->blob, encoder->len);
+    return true;
+}
+
+/* --- drafts --- */
+
+void kv_draft_open(struct kv_draft *draft, size_t earlier_bytes)
+{
+    enum { ENTRY_BYTES = KV_CHANGE_BYTES_MAX + KV_CHANGE_KEYS_MAX * CHANGE_HEADER_BYTES };
+
+    dkv_assert(draft->blob == NULL);
+    draft->len = HEADER_BYTES + earlier_bytes;
+    draft->blob = allocate(draft->len + ENTRY_BYTES);
+    if (draft->blob != NULL)
+        mem_advise_huge(draft->blob->bytes, draft->blob->len);
+}
+
+void kv_draft_close(struct kv_draft *draft)
+{
+    blob_unref(draft->blob);
+    *draft = (struct kv_draft){0};
+}
+
+bool kv_draft_add(struct kv_draft *draft, struct dkv_slice key, struct dkv_slice *stored)
+{
+    size_t offset = draft->len + CHANGE_HEADER_BYTES + key.len;
+
+    if (draft->blob == NULL || stored->len == 0 || offset + stored->len > draft->blob->len)
+        return false;
+    stored->data = memcpy(draft->blob->bytes + offset, stored->data, stored->len);
+    draft->len = offset + stored->len;
+    return true;
+}
+
+/* Whether the changes fit, and those of their records that the draft has are in their places. */
+static bool was_guessed(const struct kv_draft *draft, const struct kv_change *changes, size_t count)
+{
+    size_t len = HEADER_BYTES, placed = 0;
+
+    for (size_t i = 0; i < count; len += kv_draft_change_bytes(&changes[i++])) {
+        const struct kv_record *old = &changes[i].old_record;
+        uintptr_t offset;
+
+        if (!changes[i].has_old)
+            continue;
+        offset = (uintptr_t)old->value.data - (uintptr_t)draft->blob->bytes;
+        if (offset > draft->len)
+            continue;
+        if (offset != len + CHANGE_HEADER_BYTES + changes[i].key.len + kv_record_header_size(old))
+            return false;
+        placed++;
+    }
+    return placed > 0 && len <= draft->blob->len;
+}
+
+bool kv_draft_begin(struct kv_draft *draft, struct kv_changes_encoder *encoder,
+                    const struct kv_change *changes, size_t count)
+{
+    if (draft->blob == NULL || !was_guessed(draft, changes, count))
+        return false;
+    begin_in(draft->blob, encoder, changes, count);
+    *draft = (struct kv_draft){0};
     return true;
 }

@@ -157,7 +157,8 @@ static int append_changes(struct kv_machine *m)
 
     if (!feeds_history(m) || count == 0)
         return DKV_OK;
-    if (encoder->blob == NULL && !kv_changes_begin(encoder, changes, count))
+    if (encoder->blob == NULL && !kv_draft_begin(&m->overlay.draft, encoder, changes, count) &&
+        !kv_changes_begin(encoder, changes, count))
         return DKV_ENOMEM;
     if (!kv_changes_encode(encoder, changes, &m->budget))
         return KV_EYIELD;

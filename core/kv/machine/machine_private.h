@@ -129,7 +129,7 @@ static inline int machine__of_storage(int status)
 /* Whether a read must wait for the next part.  The first entry of a part has the limits of kv/txn.h. */
 static inline bool machine__is_full(const struct kv_machine *m)
 {
-    return m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES && m->cursor > m->part.first;
+    return overlay_bytes(&m->overlay) > MACHINE__OVERLAY_BYTES && m->cursor > m->part.first;
 }
 
 /* machine.c.  A get or scan that was pending has ended. */

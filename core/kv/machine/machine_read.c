@@ -14,7 +14,7 @@ static int fetch_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
 
     budget_spend(&m->budget, key.len + value.len);
     /* Nobody knows the size of a record before it comes, so this is where memory is bounded. */
-    if (!item->is_awaited && m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES)
+    if (!item->is_awaited && overlay_bytes(&m->overlay) > MACHINE__OVERLAY_BYTES)
         item->is_dropped = m->has_dropped = true;
     else
         item->fetch_status = overlay_fill(&m->overlay, item, value);
@@ -140,7 +140,7 @@ static bool ask(struct kv_machine *m, struct dkv_slice key)
     struct overlay_item *item;
     int status;
 
-    if (m->reads_pending >= m->reads_max || m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
+    if (m->reads_pending >= m->reads_max || overlay_bytes(&m->overlay) > MACHINE__OVERLAY_BYTES ||
         m->read_error != DKV_OK)
         return true;
     /* A storage with a cache answers most of them at once, on this thread. */
@@ -238,7 +238,7 @@ void machine__read_ahead(struct kv_machine *m)
     size_round(m);
     m->round_spent = m->budget.spent;
     /* Without room, a long transaction would be decoded again for each of its keys. */
-    if (m->overlay.arena.bytes > MACHINE__OVERLAY_BYTES ||
+    if (overlay_bytes(&m->overlay) > MACHINE__OVERLAY_BYTES ||
         ask_for_entry(m, &batch->entries[m->cursor]))
         return;
     if (m->part.ahead <= m->cursor)

@@ -14,6 +14,8 @@ enum {
     /* A storage without order visits all its keys for each piece. */
     UNORDERED_PIECE_KEYS_MAX = 16384,
     PIECE_BYTES_PER_KEY = 1024,
+    /* A smaller delete is copied twice within memory that the allocator has at hand. */
+    DRAFT_BYTES_MIN = 2 << 20,
     /* A scan that finds nothing may still pass many deleted keys. */
     SCAN_WORK = BUDGET_STEP / 4
 };
@@ -37,6 +39,7 @@ struct found {
 struct machine_scan {
     struct kv_machine *machine;
     struct known_range known;
+    bool is_delete;
 
     struct dkv_scan scan;
     struct buf piece; /* struct overlay_item *, in order */
@@ -109,8 +112,12 @@ static void add_to_piece(struct machine_scan *s, struct dkv_slice key, struct dk
 {
     struct overlay *overlay = &s->machine->overlay;
     struct overlay_item *item = overlay_touch(overlay, key);
+    int status = DKV_OK;
 
-    if (item->state != OVERLAY_KNOWN && overlay_fill(overlay, item, stored) != DKV_OK)
+    if (item->state != OVERLAY_KNOWN)
+        status = s->is_delete ? overlay_fill_deleted(overlay, item, stored)
+                              : overlay_fill(overlay, item, stored);
+    if (status != DKV_OK)
         s->is_damaged = true;
     overlay_items_add(&s->piece, item);
     s->piece_bytes += key.len + stored.len;
@@ -236,6 +243,26 @@ static int start_scan(struct machine_scan *s, struct dkv_slice after)
     return m->store->ops->scan(m->reader, &s->scan);
 }
 
+/* The deletes to come are expected behind the changes of the part and the writes of the entry. */
+static void open_draft(struct kv_machine *m)
+{
+    const struct kv_change *changes = (const void *)m->part.changes.data;
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < m->part.changes.len / sizeof(*changes); i++)
+        bytes += kv_draft_change_bytes(&changes[i]);
+    for (size_t i = 0; i < m->effects.write_count; i++) {
+        const struct kv_write *write = &m->effects.writes[i];
+
+        bytes += kv_draft_change_bytes(&(struct kv_change){.key = write->key,
+                                                           .has_old = write->existed,
+                                                           .has_new = write->exists,
+                                                           .old_record = write->old_record,
+                                                           .new_record = write->record});
+    }
+    kv_draft_open(&m->overlay.draft, bytes);
+}
+
 static int read_piece(struct machine_scan *s)
 {
     struct kv_machine *m = s->machine;
@@ -248,6 +275,9 @@ static int read_piece(struct machine_scan *s)
         return KV_EYIELD;
     if (machine__is_full(m))
         return MACHINE__EFULL;
+    if (s->is_delete && m->overlay.draft.blob == NULL &&
+        m->progress.run.old_bytes >= DRAFT_BYTES_MIN)
+        open_draft(m);
     /* The bound of a scan is exclusive, so the first key of such a range takes a get. */
     if (after.len == 0 && known->range->kind == KV_RANGE_BETWEEN) {
         after = known->range->key;
@@ -319,6 +349,7 @@ int machine__next(struct kv_source *source, const struct kv_source_read *read,
     const struct overlay_item *item;
 
     dkv_assert(known->range == read->range);
+    s->is_delete = read->op != NULL && read->op->kind == KV_TXN_DELETE;
     while (known->next == overlay_items_count(&known->items)) {
         int status = known->is_whole ? DKV_ENOENT : read_piece(s);
 

@@ -38,7 +38,7 @@ void machine__mutate(struct kv_machine *m, uint64_t revision, struct dkv_slice s
     buf_add(&m->part.mutations, &mutation, sizeof(mutation));
 }
 
-/* The key and the values must be in the arena. */
+/* The key and the values must be in the overlay. */
 static void add_change(struct kv_machine *m, struct dkv_slice key, const struct kv_record *before,
                        const struct kv_record *after)
 {

@@ -21,6 +21,7 @@ void overlay_fini(struct overlay *o)
     kv_table_fini(&o->table);
     buf_fini(&o->created);
     kv_arena_fini(&o->arena);
+    kv_draft_close(&o->draft);
     *o = (struct overlay){0};
 }
 
@@ -29,6 +30,7 @@ void overlay_reset(struct overlay *o)
     kv_table_clear(&o->table, NULL);
     buf_reset(&o->created);
     kv_arena_reset(&o->arena);
+    kv_draft_close(&o->draft);
     o->first = o->last = NULL;
 }
 
@@ -59,13 +61,25 @@ struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key)
     return item;
 }
 
-int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
+static int fill(struct overlay_item *item, struct dkv_slice copy)
 {
     int status;
 
     dkv_assert(item->state != OVERLAY_KNOWN);
-    item->stored = kv_arena_copy(&o->arena, stored);
+    item->stored = copy;
     status = kv_record_decode(item->stored, &item->record);
     item->exists = item->existed = status == DKV_OK;
     return status;
+}
+
+int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
+{
+    return fill(item, kv_arena_copy(&o->arena, stored));
+}
+
+int overlay_fill_deleted(struct overlay *o, struct overlay_item *item, struct dkv_slice stored)
+{
+    if (!kv_draft_add(&o->draft, item->key, &stored))
+        return overlay_fill(o, item, stored);
+    return fill(item, stored);
 }

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "dkv/storage.h"
+#include "kv/changes_draft.h"
 #include "kv/machine/arena.h"
 #include "kv/record.h"
 #include "base/table.h"
@@ -34,6 +35,7 @@ struct overlay {
     struct overlay_item *first, *last;
     struct buf created;    /* the items of users' keys that were written, and are not stored */
     struct kv_arena arena; /* has the items, and all else that lives as long as they do */
+    struct kv_draft draft; /* has the records of a large delete, until the part is sealed */
 };
 
 void overlay_init(struct overlay *o, const uint64_t hash_key[2]);
@@ -45,6 +47,13 @@ struct overlay_item *overlay_touch(struct overlay *o, struct dkv_slice key);
 struct dkv_slice overlay_stored_key(struct overlay *o, struct dkv_slice key);
 /* Copies what the storage has for the item.  DKV_ECORRUPT if that is no record. */
 int overlay_fill(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
+/* The same for the key that is deleted next: its record goes into the draft, if that is open. */
+int overlay_fill_deleted(struct overlay *o, struct overlay_item *item, struct dkv_slice stored);
+
+static inline size_t overlay_bytes(const struct overlay *o)
+{
+    return o->arena.bytes + o->draft.len;
+}
 
 /* A buf as an array of items. */
 static inline void overlay_items_add(struct buf *items, struct overlay_item *item)
