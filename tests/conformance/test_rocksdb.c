@@ -507,6 +507,69 @@ static void nothing_is_removed_from_a_directory_with_foreign_files(void **state)
     assert_int_equal(access(inner, F_OK), 0);
 }
 
+static const char *in_folder(const char *name)
+{
+    static char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "%s/%s", folder, name);
+    return path;
+}
+
+static bool exists(const char *name)
+{
+    return access(in_folder(name), F_OK) == 0;
+}
+
+static void a_copy_with_a_close_number_is_neither_used_nor_removed(void **state)
+{
+    static const char *const copies[] = {"db.3", "db.1"};
+
+    (void)state;
+    restore_keys(BATCH_KEYS, SMALL);
+    for (size_t i = 0; i < 2; i++) {
+        close_store();
+        assert_int_equal(mkdir(in_folder(copies[i]), 0700), 0);
+        assert_int_equal(open_store(), DKV_EINVAL);
+        assert_int_equal(rmdir(in_folder(copies[i])), 0);
+        reopen();
+        assert_int_equal(await(begin_get(1, 0)), DKV_OK);
+    }
+}
+
+static void a_copy_in_the_way_of_a_restore_does_not_pass_for_its_result(void **state)
+{
+    struct dkv_restore *restore;
+
+    (void)state;
+    assert_int_equal(mkdir(in_folder("db.2"), 0700), 0);
+    assert_int_equal(close(creat(in_folder("db.2/LOCK"), 0600)), 0);
+    assert_int_equal(ops->restore_open(store, 1, &restore), DKV_OK);
+    assert_int_equal(ops->restore_commit(restore, &(struct dkv_op){0}), DKV_EIO);
+    close_store();
+    assert_int_equal(open_store(), DKV_EINVAL);
+}
+
+static void a_start_cleans_up_after_a_crash_at_each_step_of_a_restore(void **state)
+{
+    static const char *const markers[] = {"replaced.1", "replaced.2", "replaced.3"};
+    struct database *in_use = store_acquire(store_of(store));
+
+    (void)state;
+    restore_keys(BATCH_KEYS, SMALL);
+    assert_true(exists("db.1") && exists("replaced.1"));
+    store_release(in_use);
+    restore_keys(BATCH_KEYS, SMALL);
+    close_store();
+    assert_int_equal(mkdir(in_folder("db.2"), 0700), 0);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(close(creat(in_folder(markers[i]), 0600)), 0);
+    reopen();
+    assert_int_equal(await(begin_get(1, 0)), DKV_OK);
+    assert_false(exists("db.2"));
+    for (size_t i = 0; i < 3; i++)
+        assert_false(exists(markers[i]));
+}
+
 static void flip(const char *path, off_t bit)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -585,6 +648,9 @@ int main(void)
         TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
         TEST(a_newer_format_is_refused),
         TEST(nothing_is_removed_from_a_directory_with_foreign_files),
+        TEST(a_copy_with_a_close_number_is_neither_used_nor_removed),
+        TEST(a_copy_in_the_way_of_a_restore_does_not_pass_for_its_result),
+        TEST(a_start_cleans_up_after_a_crash_at_each_step_of_a_restore),
         TEST(no_flipped_bit_causes_a_wrong_answer),
     };
 

@@ -15,15 +15,15 @@
 
 #include "status.h"
 
-/* A crash leaves only the databases of the last few restores. A wider gap means an operator's copy. */
-enum { REPLACED_MAX = 8 };
+#define DATABASE_PREFIX "db."
+#define MARKER_PREFIX   "replaced."
 
 void folder_name(const struct folder *folder, uint64_t number, char path_out[PATH_MAX])
 {
     if (number == FOLDER_NEW)
         (void)snprintf(path_out, PATH_MAX, "%s/new", folder->path);
     else
-        (void)snprintf(path_out, PATH_MAX, "%s/db.%" PRIu64, folder->path, number);
+        (void)snprintf(path_out, PATH_MAX, "%s/" DATABASE_PREFIX "%" PRIu64, folder->path, number);
 }
 
 static void name_damaged(const struct folder *folder, char path_out[PATH_MAX])
@@ -31,15 +31,21 @@ static void name_damaged(const struct folder *folder, char path_out[PATH_MAX])
     (void)snprintf(path_out, PATH_MAX, "%s/damaged", folder->path);
 }
 
-/* Gives 0 for a name that is not that of a database. */
-static uint64_t number_of(const char *name)
+static void name_marker(const struct folder *folder, uint64_t number, char path_out[PATH_MAX])
 {
+    (void)snprintf(path_out, PATH_MAX, "%s/" MARKER_PREFIX "%" PRIu64, folder->path, number);
+}
+
+/* Gives 0 unless the name is the prefix and a number. */
+static uint64_t number_of(const char *name, const char *prefix)
+{
+    size_t len = strlen(prefix);
     uint64_t number;
     char *end;
 
-    if (strncmp(name, "db.", 3) != 0 || name[3] < '1' || name[3] > '9')
+    if (strncmp(name, prefix, len) != 0 || name[len] < '1' || name[len] > '9')
         return 0;
-    number = strtoull(name + 3, &end, 10);
+    number = strtoull(name + len, &end, 10);
     return *end == '\0' ? number : 0;
 }
 
@@ -73,14 +79,6 @@ static void remove_directory(const char *path)
     (void)rmdir(path);
 }
 
-void folder_remove(const struct folder *folder, uint64_t number)
-{
-    char path[PATH_MAX];
-
-    folder_name(folder, number, path);
-    remove_directory(path);
-}
-
 static int sync_directory(const struct folder *folder, const char *name, struct dkv_error *err)
 {
     int fd = openat(folder->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -91,58 +89,125 @@ static int sync_directory(const struct folder *folder, const char *name, struct 
     return status;
 }
 
+static int mark_replaced(const struct folder *folder, uint64_t number, struct dkv_error *err)
+{
+    char path[PATH_MAX];
+    int fd, status;
+
+    name_marker(folder, number, path);
+    fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return status_of_errno("create", path, err);
+    status = fsync(fd) == 0 ? sync_directory(folder, ".", err) : status_of_errno("sync", path, err);
+    (void)close(fd);
+    return status;
+}
+
+static bool is_marked(const struct folder *folder, uint64_t number)
+{
+    char path[PATH_MAX];
+
+    name_marker(folder, number, path);
+    return access(path, F_OK) == 0;
+}
+
+static void unmark(const struct folder *folder, uint64_t number)
+{
+    char path[PATH_MAX];
+
+    name_marker(folder, number, path);
+    if (unlink(path) == 0)
+        (void)fsync(folder->fd);
+}
+
+void folder_remove(const struct folder *folder, uint64_t number)
+{
+    char path[PATH_MAX];
+
+    folder_name(folder, number, path);
+    remove_directory(path);
+    /* The marker must outlast the database, also in a power cut. */
+    if (number != FOLDER_NEW && access(path, F_OK) != 0 && fsync(folder->fd) == 0)
+        unmark(folder, number);
+}
+
 struct listing {
-    uint64_t oldest, newest;
+    uint64_t oldest_unmarked, newest;
     bool has_entries, is_ours;
 };
 
-static void note_entry(struct listing *listing, int fd, const char *name)
+static void note_entry(struct listing *listing, const struct folder *folder, const char *name)
 {
-    uint64_t number = number_of(name);
+    uint64_t number = number_of(name, DATABASE_PREFIX);
     char lock[NAME_MAX + sizeof("/LOCK")];
     struct stat file;
 
     if (name[0] == '.' || strcmp(name, "lost+found") == 0)
         return;
     listing->has_entries = true;
-    if (strcmp(name, "reserve") == 0 && fstatat(fd, name, &file, 0) == 0 && file.st_size == 0)
+    if (strcmp(name, "reserve") == 0 && fstatat(folder->fd, name, &file, 0) == 0 &&
+        file.st_size == 0)
         listing->is_ours = true;
     if (number == 0)
         return;
     (void)snprintf(lock, sizeof(lock), "%s/LOCK", name);
-    if (faccessat(fd, lock, F_OK, 0) == 0)
+    if (faccessat(folder->fd, lock, F_OK, 0) == 0)
         listing->is_ours = true;
-    listing->oldest = listing->oldest == 0 ? number : MIN(listing->oldest, number);
+    if (!is_marked(folder, number))
+        listing->oldest_unmarked = MIN(listing->oldest_unmarked, number);
     listing->newest = MAX(listing->newest, number);
 }
 
-static int keep_newest(struct folder *folder, struct dkv_error *err)
+static int find_newest(struct folder *folder, DIR *dir, struct dkv_error *err)
 {
-    DIR *dir = opendir(folder->path);
+    struct listing found = {.oldest_unmarked = UINT64_MAX};
     const struct dirent *entry;
-    struct listing found = {0};
 
-    if (dir == NULL)
-        return status_of_errno("list", folder->path, err);
     while ((entry = readdir(dir)) != NULL)
-        note_entry(&found, folder->fd, entry->d_name);
-    (void)closedir(dir);
+        note_entry(&found, folder, entry->d_name);
     if (found.has_entries && !found.is_ours)
         return status_set(err, DKV_EINVAL, "%s has other files; set path to an empty directory",
                           folder->path);
-    if (found.newest - found.oldest > REPLACED_MAX)
+    if (found.oldest_unmarked < found.newest)
         return status_set(err, DKV_EINVAL,
                           "%s has both db.%" PRIu64 " and db.%" PRIu64 "; move the copy elsewhere",
-                          folder->path, found.oldest, found.newest);
-    for (uint64_t number = found.oldest; number < found.newest; number++) {
+                          folder->path, found.oldest_unmarked, found.newest);
+    folder->newest = found.newest;
+    return DKV_OK;
+}
+
+static void remove_leftovers(const struct folder *folder, DIR *dir)
+{
+    const struct dirent *entry;
+
+    /* A restore may have ended between its marker and its rename. */
+    unmark(folder, folder->newest);
+    folder_remove(folder, FOLDER_NEW);
+    rewinddir(dir);
+    while ((entry = readdir(dir)) != NULL) {
+        uint64_t number = number_of(entry->d_name, MARKER_PREFIX);
+
+        if (number == 0 || number == folder->newest)
+            continue;
         folder->host->log(folder->host->ctx, DKV_LOG_INFO,
                           "removing db.%" PRIu64 " in %s, which a restore has replaced", number,
                           folder->path);
         folder_remove(folder, number);
     }
-    folder_remove(folder, FOLDER_NEW);
-    folder->newest = found.newest;
-    return DKV_OK;
+}
+
+static int keep_newest(struct folder *folder, struct dkv_error *err)
+{
+    DIR *dir = opendir(folder->path);
+    int status;
+
+    if (dir == NULL)
+        return status_of_errno("list", folder->path, err);
+    status = find_newest(folder, dir, err);
+    if (status == DKV_OK)
+        remove_leftovers(folder, dir);
+    (void)closedir(dir);
+    return status;
 }
 
 int folder_open(struct folder *folder, struct dkv_error *err)
@@ -174,11 +239,16 @@ void folder_close(struct folder *folder)
 int folder_publish(struct folder *folder, struct dkv_error *err)
 {
     char from[PATH_MAX], to[PATH_MAX];
+    int status = folder->newest != 0 ? mark_replaced(folder, folder->newest, err) : DKV_OK;
 
     folder_name(folder, FOLDER_NEW, from);
     folder_name(folder, folder->newest + 1, to);
-    if (rename(from, to) != 0)
-        return status_of_errno("rename", from, err);
+    if (status == DKV_OK && rename(from, to) != 0)
+        status = status_of_errno("rename the new database to", to, err);
+    if (status != DKV_OK) {
+        unmark(folder, folder->newest);
+        return status;
+    }
     folder->newest++;
     return sync_directory(folder, ".", err);
 }

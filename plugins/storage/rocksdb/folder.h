@@ -1,9 +1,11 @@
 /* The store's directory. All calls may block.
  *
- *   db.N/     a complete database; the highest number is the content
- *   new/      one that is being filled, and counts only once it is renamed
- *   damaged/  what DKV_OPEN_ANEW has set aside
- *   reserve   see reserve.h */
+ *   db.N/       a complete database; the highest number is the content
+ *   replaced.N  marks db.N from before a restore's rename until it is removed. Without the marker,
+ *               two databases mean that one is an operator's copy, and the folder does not open.
+ *   new/        one that is being filled, and counts only once it is renamed
+ *   damaged/    what DKV_OPEN_ANEW has set aside
+ *   reserve     see reserve.h */
 #ifndef ROCKSDB_FOLDER_H
 #define ROCKSDB_FOLDER_H
 
