@@ -36,7 +36,8 @@ static struct dkv_reader *reader;
 static char folder[256];
 
 static _Atomic uint64_t clock_ms, announced;
-static atomic_bool flushes_hang, reads_hang;
+static atomic_bool flushes_hang, reads_hang, compactions_hang;
+static atomic_int compactions_to_hang;
 static atomic_int write_error;
 static _Thread_local unsigned own_reads;
 
@@ -53,10 +54,28 @@ DKV_EXPORT ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
     return syscall(SYS_pread64, fd, buf, nbytes, offset);
 }
 
+static bool is_table(int fd)
+{
+    char link[32], path[PATH_MAX] = "";
+
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, ".sst") != NULL;
+}
+
+static bool is_compaction_thread(void)
+{
+    char name[16] = "";
+
+    (void)pthread_getname_np(pthread_self(), name, sizeof(name));
+    return strstr(name, "rocksdb:low") == name;
+}
+
 DKV_EXPORT ssize_t write(int fd, const void *buf, size_t n)
 {
     int error = write_error;
 
+    if (compactions_hang && is_compaction_thread() && is_table(fd) && compactions_to_hang-- > 0)
+        hang_while(&compactions_hang);
     if (error == 0 || fd <= STDERR_FILENO)
         return syscall(SYS_write, fd, buf, n);
     errno = error;
@@ -148,7 +167,7 @@ static int remove_one(const char *path, const struct stat *file, int type, struc
 static int tear_down(void **state)
 {
     (void)state;
-    flushes_hang = reads_hang = false;
+    flushes_hang = reads_hang = compactions_hang = false;
     write_error = 0;
     close_store();
     event_base_free(loop);
@@ -432,6 +451,56 @@ static void small_blob_files_are_merged(void **state)
     WAIT_FOR(property_after_a_flush("rocksdb.num-blob-files") < 12);
 }
 
+static void hang_compactions(int count)
+{
+    options.write_buffer = 8 << 20;
+    reopen();
+    compactions_to_hang = count;
+    compactions_hang = true;
+}
+
+static void flush_without_a_stall(unsigned files)
+{
+    for (unsigned i = 0; i < files; i++)
+        assert_int_equal(property_after_a_flush("rocksdb.actual-delayed-write-rate"), 0);
+}
+
+static bool is_write_deferred(void)
+{
+    int status = begin_apply(0, SMALL)->status;
+
+    assert_int_equal(await(&writing), DKV_OK);
+    return status == DKV_PENDING;
+}
+
+static void one_long_compaction_does_not_slow_writes(void **state)
+{
+    (void)state;
+    hang_compactions(1);
+    flush_without_a_stall(8);
+    WAIT_FOR(compactions_to_hang <= 0);
+    flush_without_a_stall(24);
+    WAIT_FOR(database_level0_files(current()) < 20);
+    WAIT_FOR(!is_write_deferred());
+}
+
+static void writes_slow_down_with_the_backlog_and_recover_with_it(void **state)
+{
+    uint64_t delay = 0;
+
+    (void)state;
+    hang_compactions(INT_MAX);
+    for (unsigned round = 0; round < 2; round++) {
+        flush_without_a_stall(22);
+        WAIT_FOR(current()->delay_ns_per_byte > delay);
+        delay = current()->delay_ns_per_byte;
+        assert_true(is_write_deferred());
+    }
+    compactions_hang = false;
+    WAIT_FOR(current()->delay_ns_per_byte == 0);
+    assert_false(is_write_deferred());
+}
+
 static void fail_a_flush(int error)
 {
     write_keys(BATCH_KEYS, SMALL);
@@ -644,6 +713,8 @@ int main(void)
         TEST(tombstones_are_skipped_off_the_loop_and_then_compacted),
         TEST(blob_files_with_a_few_live_values_are_rewritten),
         TEST(small_blob_files_are_merged),
+        TEST(one_long_compaction_does_not_slow_writes),
+        TEST(writes_slow_down_with_the_backlog_and_recover_with_it),
         TEST(writes_resume_after_a_full_disk_and_sync_still_waits),
         TEST(it_asks_to_be_reopened_after_an_exceeded_quota),
         TEST(a_newer_format_is_refused),

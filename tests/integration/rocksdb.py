@@ -121,7 +121,7 @@ def test_quick_descriptors_are_reserved():
 
     equal(check_config(100).returncode, 0)
     refused = check_config(300)
-    assert refused.returncode == 78 and "364 of them for its storage" in refused.stderr, refused
+    assert refused.returncode == 78 and "400 of them for its storage" in refused.stderr, refused
 
 
 def test_long_exchange_with_each_storage():

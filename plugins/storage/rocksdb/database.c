@@ -17,6 +17,8 @@ enum {
     LEVEL0_FILES = 8,
     BASE_LEVEL_BUFFERS = 5,
     LEVEL0_SLOWDOWN = 20,
+    /* Near the stop, the daemon's usual limit of 4 MiB for a batch takes a second. */
+    DELAY_NS_PER_BYTE_MAX = 240,
     BLOOM_BITS = 10,
     /* A file with so many tombstones among consecutive entries is compacted at once. */
     TOMBSTONE_WINDOW = 8192,
@@ -33,6 +35,9 @@ static const char fixed_options[] =
     "avoid_flush_during_shutdown=true;"
     /* Raft's log shares the disk, so its syncs must not meet large bursts. */
     "bytes_per_sync=1048576;"
+    /* Collecting blobs can take minutes. From twice LEVEL0_FILES on, a second compaction merges the
+     * new files within level 0 meanwhile. */
+    "max_background_flushes=1;max_background_compactions=2;"
     "allow_fallocate=false;max_manifest_file_size=16777216;"
     "max_file_opening_threads=1;table_cache_numshardbits=2;"
     "allow_concurrent_memtable_write=false;max_write_buffer_number=3;"
@@ -150,7 +155,9 @@ static void tune(rocksdb_options_t *options, struct database *database)
     rocksdb_options_set_max_bytes_for_level_base(options, BASE_LEVEL_BUFFERS * own->write_buffer);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL0_FILES);
     rocksdb_options_set_max_compaction_bytes(options, 16 * own->write_buffer);
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL0_SLOWDOWN);
+    /* database_update_delay takes the place of RocksDB's slowdown. */
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, LEVEL0_STOP);
+    rocksdb_options_set_level0_stop_writes_trigger(options, LEVEL0_STOP);
     rocksdb_options_set_compression(options, compressions[own->compression]);
     rocksdb_options_set_min_blob_size(options, own->blob_min);
     rocksdb_options_set_blob_file_size(options, 2 * own->write_buffer);
@@ -346,9 +353,20 @@ uint64_t database_level0_files(const struct database *database)
     return files;
 }
 
+/* RocksDB's own slowdown cuts the rate by a third with each flush until a compaction ends, and the
+ * next one begins near that rate. One batch then takes so long that the storage counts as stuck. */
+void database_update_delay(struct database *database)
+{
+    uint64_t files = database_level0_files(database);
+    uint64_t excess = files > LEVEL0_SLOWDOWN ? files - LEVEL0_SLOWDOWN : 0;
+
+    atomic_store(&database->delay_ns_per_byte,
+                 DELAY_NS_PER_BYTE_MAX * excess / (LEVEL0_STOP - LEVEL0_SLOWDOWN));
+}
+
 bool database_is_backlogged(const struct database *database)
 {
-    return database_level0_files(database) >= LEVEL0_SLOWDOWN / 2 ||
+    return database_level0_files(database) >= LEVEL0_SLOWDOWN ||
            database_property(database, "rocksdb.actual-delayed-write-rate") != 0;
 }
 

@@ -12,6 +12,8 @@
 #include "dkv/storage.h"
 
 enum { KEY_MAX = 16 << 10, VALUE_MAX = 64 << 20, RESTORE_OPEN_FILES = 20 };
+/* With so many files in level 0, writes wait for a compaction. */
+enum { LEVEL0_STOP = 64 };
 
 /* The values of RocksDB's ReadTier, for which the C API has no names. */
 enum tier { TIER_ALL, TIER_MEMORY, TIER_PERSISTED, TIERS };
@@ -30,6 +32,8 @@ struct database {
     _Atomic uint64_t deletes;   /* since that flush */
     atomic_bool has_tombstones; /* Its files may; only a full disk makes it worth finding out. */
 
+    _Atomic uint64_t delay_ns_per_byte; /* for writes, while compactions are behind */
+
     atomic_uint users;
     atomic_bool is_retired; /* A restore has replaced it. */
     struct database *next_retired;
@@ -46,6 +50,7 @@ rocksdb_readoptions_t *database_read_options(enum tier tier);
 uint64_t database_property(const struct database *database, const char *name);
 uint64_t database_level0_files(const struct database *database);
 uint64_t database_file_bytes(const struct database *database);
+void database_update_delay(struct database *database);
 /* DKV_EINVAL or DKV_ETOOBIG leaves a part of the mutations in the batch. */
 int batch_add(rocksdb_writebatch_t *batch, const struct dkv_mutation *mutations, size_t count);
 void batch_set_index(rocksdb_writebatch_t *batch, uint64_t index);
@@ -59,7 +64,7 @@ void database_begin_flush(struct database *database);
 int database_sync(struct database *database, uint64_t *durable_out, struct dkv_error *err);
 /* Rewrites all tables. RocksDB's C API does not say whether that succeeded. */
 void database_compact(struct database *database);
-/* Whether these two would have to wait for a compaction. */
+/* Whether writes are slowed, so that these two may have to wait for a compaction. */
 bool database_is_backlogged(const struct database *database);
 
 #endif

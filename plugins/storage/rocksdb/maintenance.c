@@ -189,6 +189,7 @@ static void tick(struct store *store, struct progress *p)
         *p = (struct progress){
             .number = database->number, .flushed_ms = now_ms, .stuck_since_ms = now_ms};
     look_for_errors(store, database);
+    database_update_delay(database);
     measure_disk(store, database);
     reopen_if_stuck(store, p, now_ms);
     if (!atomic_load(&store->is_out_of_space)) {

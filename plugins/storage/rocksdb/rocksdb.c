@@ -13,7 +13,7 @@ enum {
     GETS_PER_BATCH = 128,
     WRITE_THREADS = 2, /* for one apply() and one sync() */
     /* Compactions and scans keep files open that RocksDB has already evicted. */
-    PINNED_FILES = 44
+    PINNED_FILES = LEVEL0_STOP + 16
 };
 
 static int check_options(const void *values, struct dkv_error *err)
@@ -203,6 +203,7 @@ static void store_stats(struct dkv_store *base,
     each(ctx, "index_bytes", database_property(database, "rocksdb.estimate-table-readers-mem"));
     each(ctx, "pending_compaction_bytes",
          database_property(database, "rocksdb.estimate-pending-compaction-bytes"));
+    each(ctx, "level_zero_files", database_level0_files(database));
     each(ctx, "flushes", atomic_load(&store->counters.flushes));
     each(ctx, "deferred_writes", atomic_load(&store->counters.deferred_writes));
     each(ctx, "deferred_gets", atomic_load(&store->counters.deferred_gets));

@@ -1,17 +1,23 @@
-/* apply() and sync(). A batch goes into the memtable in the call, unless it is large or RocksDB
- * stalls writes. Then it waits on a thread: a retry from a timer would starve, because RocksDB
+/* apply() and sync(). A batch goes into the memtable in the call, unless it is large or writes are
+ * delayed or stalled. Then it waits on a thread: a retry from a timer would starve, because RocksDB
  * charges each refused attempt to the rate that it allows. */
 #include <stdlib.h>
+#include <sys/param.h>
+#include <time.h>
 
 #include "store.h"
 
-enum { MUTATIONS_IN_CALL_MAX = 2048 };
+enum {
+    MUTATIONS_IN_CALL_MAX = 2048,
+    /* By default the daemon takes a storage for stuck after two seconds. */
+    DELAY_NS_MAX = 999999999
+};
 
 struct apply_job {
     struct job job;
     struct database *database;
     rocksdb_writebatch_t *batch;
-    uint64_t index, deletes;
+    uint64_t index, deletes, delay_ns;
 };
 
 struct sync_job {
@@ -40,9 +46,25 @@ static int write_batch(struct apply_job *a, bool may_wait)
     return status == DKV_ENOSPC ? status : store_report(store, status, &err);
 }
 
+static int write_in_call(struct apply_job *a, size_t mutations)
+{
+    size_t bytes;
+
+    (void)rocksdb_writebatch_data(a->batch, &bytes);
+    a->delay_ns = bytes * atomic_load(&a->database->delay_ns_per_byte);
+    if (a->delay_ns != 0 || mutations > MUTATIONS_IN_CALL_MAX)
+        return DKV_PENDING;
+    return write_batch(a, false);
+}
+
 static int apply_work(struct job *job)
 {
-    return write_batch((struct apply_job *)job, true);
+    struct apply_job *a = (struct apply_job *)job;
+    struct timespec delay = {.tv_nsec = (long)MIN(a->delay_ns, (uint64_t)DELAY_NS_MAX)};
+
+    if (a->delay_ns != 0)
+        (void)nanosleep(&delay, NULL);
+    return write_batch(a, true);
 }
 
 static void apply_release(struct job *job)
@@ -74,7 +96,7 @@ int store_apply(struct dkv_store *base, struct dkv_apply *apply)
     batch_set_index(a->batch, apply->index);
     status = batch_add(a->batch, apply->mutations, apply->count);
     if (status == DKV_OK)
-        status = apply->count <= MUTATIONS_IN_CALL_MAX ? write_batch(a, false) : DKV_PENDING;
+        status = write_in_call(a, apply->count);
     if (status != DKV_PENDING) {
         apply_release(&a->job);
         return status;
