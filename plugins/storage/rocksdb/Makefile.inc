@@ -29,7 +29,7 @@ endif
 if HAVE_CMOCKA
 check_PROGRAMS += tests/conformance/test_rocksdb
 tests_conformance_test_rocksdb_SOURCES = tests/conformance/test_rocksdb.c \
-    $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
+    tests/conformance/rocksdb_fixture.h $(plugins_storage_rocksdb_rocksdb_so_SOURCES)
 tests_conformance_test_rocksdb_CFLAGS = $(plugins_storage_rocksdb_rocksdb_so_CFLAGS) $(CMOCKA_CFLAGS)
 tests_conformance_test_rocksdb_LDADD = $(plugins_storage_rocksdb_rocksdb_so_LDADD) $(CMOCKA_LIBS)
 endif
