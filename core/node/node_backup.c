@@ -75,20 +75,29 @@ static bool needs_disk_of(const struct node *n, const char *dir)
            share_a_disk(dir, storage_dir(n));
 }
 
+/* Compacting the log may take a snapshot, which is about as large as the backup.  A base is soon
+ * removed, and must fit into what scheduled backups leave. */
+static uint64_t reserve_for(enum backup_place place, uint64_t file_bytes, uint64_t disk_bytes)
+{
+    bool is_base = place == BACKUP_IN_DATA_DIR;
+    uint64_t reserve = LOG_RESERVE_BYTES + (is_base ? 0 : file_bytes);
+
+    if (reserve > disk_bytes / RESERVE_SHARE)
+        reserve = disk_bytes / RESERVE_SHARE;
+    return is_base ? reserve / 2 : reserve;
+}
+
 static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint64_t more_bytes,
                         struct dkv_error *err)
 {
     const struct node *n = ctx;
     const char *dir = place == BACKUP_IN_DATA_DIR ? n->settings->node.data_dir : n->backup_dir.path;
-    /* Compacting the log may take a snapshot, which is about as large as the backup. */
-    uint64_t reserve = LOG_RESERVE_BYTES + bytes + more_bytes, share;
     struct statvfs disk;
+    uint64_t reserve;
 
     if (!needs_disk_of(n, dir) || statvfs(dir, &disk) != 0 || disk.f_blocks == 0)
         return DKV_OK;
-    share = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_SHARE;
-    if (reserve > share)
-        reserve = share;
+    reserve = reserve_for(place, bytes + more_bytes, (uint64_t)disk.f_blocks * disk.f_frsize);
     if ((uint64_t)disk.f_bavail * disk.f_frsize >= reserve + more_bytes)
         return DKV_OK;
     return dkv_error_set(err, DKV_ENOSPC, "no space: %llu MiB must stay free for the log; %s",

@@ -438,7 +438,7 @@ def test_a_base_leaves_room_for_the_log_unless_a_founding_waits_for_it():
     conf = Archive().conf(restore="if-present") + f"[backup]\ndir = {WORK}/elsewhere"
     cluster = Cluster(1, conf=conf)
     node = cluster.nodes[0]
-    with small_disk(node.path, 256), cluster:
+    with small_disk(node.path, 512), cluster:
         node.put("key", "archived")
         flush(node)
         file = node.ask_settled("GET", "/snapshot").body
@@ -447,11 +447,12 @@ def test_a_base_leaves_room_for_the_log_unless_a_founding_waits_for_it():
         equal(restore(node, file).get("keys"), 1)
         wait_for_status(node, "must stay free for the log; make room")
         node.put("key", "newer")
-        os.remove(node.path + "/filler")
+        # Scheduled backups leave more than this, so they cannot starve the archive.
+        os.truncate(node.path + "/filler", os.path.getsize(node.path + "/filler") - 48 * MIB)
         wait_for(lambda: node.ask("POST", "/archive/flush").status == 200)
     cluster = Cluster(1, conf=conf)
     node = cluster.nodes[0]
-    with small_disk(node.path, 256), open(node.path + "/filler", "wb"):
+    with small_disk(node.path, 512), open(node.path + "/filler", "wb"):
         leave_free(node.path, 60 * MIB)
         # The open file keeps its space, and the data directory is empty.
         os.remove(node.path + "/filler")
