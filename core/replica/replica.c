@@ -212,7 +212,7 @@ static void tick(struct replica *r)
     replica__check_storage(r);
     replica__scrub(r);
     replica__look_at_storage(r);
-    replica__tell_if_others_are_full(r);
+    replica__report_full_disks(r);
     replica__give_way(r);
     snapshot__tick(r);
     replica__maybe_compact(r);

@@ -460,6 +460,18 @@ def test_a_base_leaves_room_for_the_log_unless_a_founding_waits_for_it():
             equal(node.get("key"), b"newer")
 
 
+def test_a_node_says_when_its_log_lacks_room():
+    cluster = Cluster(1)
+    node = cluster.nodes[0]
+    log = Path(node.path + ".log")
+    with small_disk(node.path, 256), cluster:
+        leave_free(node.path, MIB)
+        wait_for(lambda: node.ask("PUT", "/kv/key", VALUE).status == 507, "a refusal")
+        wait_for(lambda: "event=wal.full " in log.read_text(), "the warning")
+        os.remove(node.path + "/filler")
+        wait_for(lambda: re.findall(r"event=wal\.(full|has_room) ", log.read_text())[-1] == "has_room")
+
+
 def test_a_full_node_stays_ready():
     port = free_port()
     with Cluster(1, "lmdb", f'[storage "lmdb"]\nmap_size = 8MiB\n[etcd]\nlisten = 127.0.0.1:{port}') as cluster:

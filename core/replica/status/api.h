@@ -25,7 +25,7 @@ bool replica__is_full(const struct replica *r); /* takes no entries */
 /* It is, or so many others are that no majority could store more. */
 bool replica__lacks_space(const struct replica *r);
 bool replica__lacks_reserve(const struct replica *r); /* of the logs: not even deletes */
-void replica__tell_if_others_are_full(struct replica *r);
+void replica__report_full_disks(struct replica *r);
 
 /* stats.c */
 void status__count_failed_write(struct replica *r, int status);

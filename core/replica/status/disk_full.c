@@ -91,7 +91,7 @@ void replica__name_the_full(const struct replica *r, char *names, size_t size)
 }
 
 /* Or people would look for what is wrong on the node that refuses. */
-void replica__tell_if_others_are_full(struct replica *r)
+static void report_others(struct replica *r)
 {
     bool are_full = r->role == RAFT_LEADER && !replica__is_full(r) && replica__lacks_space(r);
 
@@ -102,4 +102,22 @@ void replica__tell_if_others_are_full(struct replica *r)
                  LOG_U64("full", look_around(r, false).full), LOG_U64("members", r->voters_count),
                  LOG_END);
     r->status->reported_others_full = are_full;
+}
+
+static void report_own_log(struct replica *r)
+{
+    bool is_full = wal_is_full(r->wal);
+
+    if (is_full && !r->status->reported_log_full)
+        log_warn("wal", "wal.full",
+                 "no new segment can be made for the log: free space in node.data_dir", LOG_END);
+    if (!is_full && r->status->reported_log_full)
+        log_info("wal", "wal.has_room", "the log has space again", LOG_END);
+    r->status->reported_log_full = is_full;
+}
+
+void replica__report_full_disks(struct replica *r)
+{
+    report_own_log(r);
+    report_others(r);
 }
