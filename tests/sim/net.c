@@ -295,6 +295,9 @@ void net_node_changed(struct world *w, uint32_t n)
             w->links[n][i].is_up = false;
             w->links[n][i].epoch++;
             w->links[i][n].epoch++;
+        } else if (w->links[i][n].is_up) {
+            /* No connection outlasts a restart, even one that its peer has not noticed yet. */
+            net_disconnect(w, i, n);
         }
         net_look_later(w, n, i, is_up ? world_chance(w, CONNECT_US) : 0);
         net_look_later(w, i, n, is_up ? world_chance(w, call_us) : world_chance(w, 1000));
