@@ -17,7 +17,7 @@ libdkvcore_a_SOURCES += \
     core/base/log_line.h core/base/log_line.c \
     core/base/log_writer.h core/base/log_writer.c \
     core/base/mailbox.h core/base/mailbox.c \
-    core/base/mem.h core/base/mem_huge.h core/base/mem.c \
+    core/base/mem.h core/base/mem.c \
     core/base/port_owner.h core/base/port_owner.c \
     core/base/recent.h core/base/recent.c \
     core/base/redact.h core/base/redact.c \

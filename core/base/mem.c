@@ -8,8 +8,6 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "base/mem_huge.h"
-
 enum { MAPPED_BYTES = 32 << 20 /* the most that glibc takes */, KEPT_BYTES = 64 << 20 };
 
 static _Noreturn void out_of_memory(size_t size)

@@ -22,4 +22,8 @@ void mem_free_secret(void *p, size_t size);
  * GET does.  Once, before there are threads. */
 void mem_keep_freed(void);
 
+/* Asks for huge pages for memory that is about to be filled, because each page fault costs
+ * microseconds in a virtual machine. */
+void mem_advise_huge(void *p, size_t size);
+
 #endif

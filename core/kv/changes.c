@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
-#include "base/mem_huge.h"
+#include "base/mem.h"
 #include "kv/changes_draft.h"
 #include "kv/txn.h"
 
