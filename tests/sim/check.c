@@ -221,10 +221,31 @@ static raft_index must_have(const struct node *n)
     return index;
 }
 
+static bool has_synced_header(struct node *n, const struct wal__segment *s, size_t at,
+                              struct wal__record *record_out)
+{
+    uint8_t header[WAL__RECORD_HEADER];
+
+    return fs_mem_read_synced(n->host->fs, n->seen.segment_path, at, header, sizeof(header)) &&
+           wal__record_decode(header, s->super.salt, at, record_out);
+}
+
+/* A torn write may leave only the header's copy, which is enough for a start and for reads. */
+static bool has_synced_copy(struct node *n, const struct wal__segment *s, size_t at,
+                            struct wal__record *record_out)
+{
+    for (size_t slot = 0; !s->is_own && slot < wal__slots(s->super.file_bytes); slot++) {
+        if (has_synced_header(n, s, WAL__ZONE_OFFSET + slot * WAL__RECORD_HEADER, record_out) &&
+            (size_t)record_out->data_offset * 8 == at)
+            return true;
+    }
+    return false;
+}
+
 static bool is_synced_in(struct node *n, const struct wal__segment *s, raft_index index)
 {
     size_t at = (size_t)s->offsets[index - s->first] * 8;
-    uint8_t header[WAL__RECORD_HEADER], *payload;
+    uint8_t *payload;
     char *path = n->seen.segment_path;
     struct wal__record record;
     bool is_whole;
@@ -232,12 +253,11 @@ static bool is_synced_in(struct node *n, const struct wal__segment *s, raft_inde
     if (n->seen.segment_seq != s->super.seq)
         wal__segment_path(path, &s->super);
     n->seen.segment_seq = s->super.seq;
-    if (!fs_mem_read_synced(n->host->fs, path, at, header, sizeof(header)) ||
-        !wal__record_decode(header, s->super.salt, at, &record))
+    if (!has_synced_header(n, s, at, &record) && !has_synced_copy(n, s, at, &record))
         return false;
     payload = xmalloc(record.data_len);
     is_whole =
-        fs_mem_read_synced(n->host->fs, path, at + sizeof(header), payload, record.data_len) &&
+        fs_mem_read_synced(n->host->fs, path, at + WAL__RECORD_HEADER, payload, record.data_len) &&
         record.data_sum == wal__payload_sum(payload, record.data_len, index,
                                             raft__tail_term(&core_of(n)->tail, index),
                                             s->super.salt);
