@@ -232,6 +232,33 @@ static void test_only_new_bounds_are_scanned(void **state)
     assert_int_equal(scans, 0);
 }
 
+/* Such a batch has an index of its own, which spans its revisions. */
+static void test_counts_within_a_batch_of_many_changes(void **state)
+{
+    enum { KEYS_EACH = 700 };
+    const uint64_t old = visible();
+
+    (void)state;
+    check_count(all_at(old), NULL);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct kv_txn_op op = {
+            .kind = KV_TXN_DELETE,
+            .range = {KV_RANGE_BETWEEN, name_of(i * KEYS_EACH), name_of((i + 1) * KEYS_EACH)}};
+        const struct kv_txn txn = {.block = {.then_ops = &op, .then_count = 1}};
+        struct blob *command;
+
+        assert_int_equal(kv_txn_encode(&txn, &command), DKV_OK);
+        add_entry(command);
+    }
+    apply(DKV_OK);
+    for (unsigned i = 0; i <= 2; i++) {
+        struct service_range_count count = all_at(old + i);
+
+        assert_int_equal(run_count(&count, NULL), DKV_OK);
+        assert_int_equal(count.count, NAMES - i * KEYS_EACH);
+    }
+}
+
 static void test_a_short_range_is_scanned_once(void **state)
 {
     const struct service_range_count few = {.keys = {.kind = KV_RANGE_PREFIX, .key = {"k12", 3}}};
@@ -342,6 +369,7 @@ int main(void)
         WORLD_TEST(test_counts_within_the_window_match_the_model),
         WORLD_TEST(test_counts_from_files_match_the_model),
         WORLD_TEST(test_only_new_bounds_are_scanned),
+        WORLD_TEST(test_counts_within_a_batch_of_many_changes),
         WORLD_TEST(test_a_short_range_is_scanned_once),
         WORLD_TEST(test_deleting_the_newest_key_costs_one_scan),
         WORLD_TEST(test_the_newest_key_before_the_first_count),
