@@ -143,7 +143,7 @@ bool params_decode_base64(const struct call *call, const char *name, struct buf 
         if (text.data[i] == ' ')
             text.data[i] = '+';
     }
-    is_good = is_good && text_decode_base64(to, (const char *)text.data, text.len);
+    is_good = is_good && !is_bad && text_decode_base64(to, (const char *)text.data, text.len);
     buf_fini(&text);
     return is_good;
 }
