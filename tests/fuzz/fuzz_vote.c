@@ -158,6 +158,15 @@ static void check_node(const uint8_t *data, size_t size)
     fs->ops->free(fs);
 }
 
+/* The struct has padding, which memcmp would compare. */
+static bool is_same_peer(const struct datadir_peer *a, const struct datadir_peer *b)
+{
+    return a->id == b->id && a->incarnation == b->incarnation && a->key_max == b->key_max &&
+           a->value_max == b->value_max && a->acked_term == b->acked_term &&
+           a->acked_log_term == b->acked_log_term && a->acked_index == b->acked_index &&
+           a->entry_version == b->entry_version;
+}
+
 static void check_peers(const uint8_t *data, size_t size)
 {
     struct datadir_peer found[MEMBERS_MAX], again[MEMBERS_MAX];
@@ -169,7 +178,9 @@ static void check_peers(const uint8_t *data, size_t size)
         dkv_assert(count <= MEMBERS_MAX);
         dkv_assert(datadir_write_peers(fs, found, count) == DKV_OK);
         dkv_assert(datadir_read_peers(fs, again, &count_again, &err) == DKV_OK);
-        dkv_assert(count_again == count && memcmp(found, again, count * sizeof(found[0])) == 0);
+        dkv_assert(count_again == count);
+        for (uint32_t i = 0; i < count; i++)
+            dkv_assert(is_same_peer(&found[i], &again[i]));
     } else {
         dkv_assert(err.text[0] != '\0');
     }
