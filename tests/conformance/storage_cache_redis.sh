@@ -6,4 +6,4 @@ trap redis_stop EXIT
 trap 'exit 1' HUP INT TERM
 # shellcheck disable=SC2119
 redis_start
-"$(dirname "$0")/check_storage.sh" "$@" 'cache(redis)' size=1M redis.server="$redis_socket"
+"$(dirname "$0")/check_storage.sh" "$@" 'cache(redis)' size=1M redis.timeout=60s redis.server="$redis_socket"

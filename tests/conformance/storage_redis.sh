@@ -6,4 +6,4 @@ trap redis_stop EXIT
 trap 'exit 1' HUP INT TERM
 # shellcheck disable=SC2119
 redis_start
-"$(dirname "$0")/check_storage.sh" "$@" redis server="$redis_socket"
+"$(dirname "$0")/check_storage.sh" "$@" redis timeout=60s server="$redis_socket"
