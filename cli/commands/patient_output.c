@@ -72,7 +72,7 @@ static void drain(struct patient_output *output, size_t left_bytes, int timeout_
 
 bool patient_output_write(struct patient_output *output, struct dkv_slice bytes)
 {
-    /* A reader that is back gets two bytes for each new one, so the download never stands still. */
+    /* A reader that is back gets two bytes for each new one, so the download never stalls. */
     size_t left_bytes = output->backlog_bytes > bytes.len ? output->backlog_bytes - bytes.len : 0;
     struct output_chunk *chunk = xmalloc(sizeof(*chunk) + bytes.len);
 
