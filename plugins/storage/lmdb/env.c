@@ -117,6 +117,39 @@ static unsigned env_flags(const struct env_config *config)
     return flags;
 }
 
+/* LMDB does not sync the meta pages of a new file, and a file that has lost them in a power cut looks
+ * damaged.  So the file gets its name once they are on disk. */
+static int file_create(const char *name)
+{
+    char temporary[PATH_MAX + 4];
+    MDB_env *mdb;
+    int code = mdb_env_create(&mdb);
+
+    if (code != 0)
+        return code;
+    (void)snprintf(temporary, sizeof(temporary), "%s.new", name);
+    (void)unlink(temporary);
+    code = mdb_env_open(mdb, temporary, MDB_NOSUBDIR | MDB_NOLOCK, 0600);
+    if (code == 0)
+        code = mdb_env_sync(mdb, 1);
+    mdb_env_close(mdb);
+    if (code == 0 && rename(temporary, name) != 0)
+        code = errno;
+    return code;
+}
+
+static int file_create_if_missing(const char *path, struct dkv_error *err)
+{
+    char name[PATH_MAX];
+    struct stat info;
+    int code;
+
+    (void)snprintf(name, sizeof(name), "%s/data.mdb", path);
+    code = lstat(name, &info) != 0 && errno == ENOENT ? file_create(name) : 0;
+    return code == 0 ? DKV_OK
+                     : error_set(err, lmdb_status(code), "create %s: %s", name, mdb_strerror(code));
+}
+
 /* Linux keeps a page that it could not write as if it had: a root that the last process lost would be
  * read, and lost by the next power cut.  So the roots come from the disk; what they lead to was on disk
  * before they were written.  What a killed process has written is synced first. */
@@ -419,6 +452,8 @@ static int content_open(struct env *env, const struct env_config *config,
     uint64_t anchor;
     int dead, status = audit_file(config->path, &anchor, err);
 
+    if (status == DKV_OK)
+        status = file_create_if_missing(config->path, err);
     if (status == DKV_OK)
         status = mdb_open_smaller(env, config, err);
     if (status != DKV_OK)
