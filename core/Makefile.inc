@@ -16,6 +16,7 @@ include core/plugin/Makefile.inc
 include core/kv/Makefile.inc
 include core/access/Makefile.inc
 include core/net/Makefile.inc
+include core/history/Makefile.inc
 include core/replica/Makefile.inc
 include core/bucket/Makefile.inc
 include core/datadir/Makefile.inc

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "node/node_private.h"
 #include "node/restore_room.h"
-#include "replica/history/files.h"
+#include "history/files.h"
 
 enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };
 

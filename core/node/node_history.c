@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "node/node_private.h"
 #include "plugin/host.h"
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 
 static void lock(void *ctx)
 {

@@ -9,7 +9,7 @@
 #include "node/notify.h"
 #include "node/node_private.h"
 #include "node/system_stats.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 
 enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };
 

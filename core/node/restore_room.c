@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 #include "node/free_memory.h"
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 #include "replica/request_backup.h"
 
 enum {

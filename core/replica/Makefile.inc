@@ -1,32 +1,42 @@
-include core/replica/archive/Makefile.inc
-
 libdkvcore_a_SOURCES += \
     core/replica/apply.c \
     core/replica/apply_job.h \
-    core/replica/core.c \
-    core/replica/internal.h \
-    core/replica/invariants.c \
-    core/replica/log.c \
-    core/replica/relay.c \
-    core/replica/relay.h \
-    core/replica/replica.c \
-    core/replica/replica.h \
-    core/replica/request.h \
-    core/replica/request_backup.h \
-    core/replica/start.c \
-    core/replica/wire.c \
-    core/replica/wire.h \
-    core/replica/client/admission.c \
+    core/replica/archive/api.h \
+    core/replica/archive/base.c \
+    core/replica/archive/bucket.c \
+    core/replica/archive/bucket.h \
+    core/replica/archive/catalogue.c \
+    core/replica/archive/catalogue.h \
+    core/replica/archive/extract.c \
+    core/replica/archive/extract.h \
+    core/replica/archive/flush.c \
+    core/replica/archive/format.c \
+    core/replica/archive/format.h \
+    core/replica/archive/founding.c \
+    core/replica/archive/frames.c \
+    core/replica/archive/host.h \
+    core/replica/archive/plan.c \
+    core/replica/archive/plan.h \
+    core/replica/archive/retention.c \
+    core/replica/archive/segment.c \
+    core/replica/archive/stamps.c \
+    core/replica/archive/state.c \
+    core/replica/archive/state.h \
+    core/replica/archive/stop.h \
+    core/replica/archive/store.h \
+    core/replica/archive/survey.c \
+    core/replica/archive/writer.c \
+    core/replica/archive_view.h \
     core/replica/backup/api.h \
     core/replica/backup/copy.c \
     core/replica/backup/download.c \
     core/replica/backup/folder.c \
     core/replica/backup/folder.h \
-    core/replica/backup/list.c \
-    core/replica/backup/founding.c core/replica/backup/survivor.c \
+    core/replica/backup/founding.c \
     core/replica/backup/frames.c \
     core/replica/backup/host.h \
     core/replica/backup/install.c \
+    core/replica/backup/list.c \
     core/replica/backup/propose.c \
     core/replica/backup/save.c \
     core/replica/backup/schedule.c \
@@ -36,7 +46,9 @@ libdkvcore_a_SOURCES += \
     core/replica/backup/staged.c \
     core/replica/backup/state.c \
     core/replica/backup/state.h \
+    core/replica/backup/survivor.c \
     core/replica/backup/upload.c \
+    core/replica/client/admission.c \
     core/replica/client/api.h \
     core/replica/client/empty_txn.c \
     core/replica/client/forward.c \
@@ -50,19 +62,7 @@ libdkvcore_a_SOURCES += \
     core/replica/client/state.c \
     core/replica/client/state.h \
     core/replica/client/writes.c \
-    core/replica/history/files.h \
-    core/replica/history/reader.h \
-    core/replica/history/history.c \
-    core/replica/history/history.h \
-    core/replica/history/counts/blocks.h core/replica/history/counts/blocks.c \
-    core/replica/history/counts/counts.h core/replica/history/counts/counts.c \
-    core/replica/history/counts/growth.c \
-    core/replica/history/past.c \
-    core/replica/history/past.h \
-    core/replica/history/query.h core/replica/history/pass.c \
-    core/replica/history/timeline.h core/replica/history/timeline.c \
-    core/replica/history/segment.c \
-    core/replica/history/segment.h \
+    core/replica/core.c \
     core/replica/identity/api.h \
     core/replica/identity/conflict.c \
     core/replica/identity/contacts.c \
@@ -73,6 +73,8 @@ libdkvcore_a_SOURCES += \
     core/replica/identity/record.h \
     core/replica/identity/rivals.c \
     core/replica/identity/state.h \
+    core/replica/internal.h \
+    core/replica/invariants.c \
     core/replica/lease/api.h \
     core/replica/lease/clock.c \
     core/replica/lease/deadlines.c \
@@ -82,6 +84,7 @@ libdkvcore_a_SOURCES += \
     core/replica/lease/state.h \
     core/replica/lease/timers.c \
     core/replica/lease/timers.h \
+    core/replica/log.c \
     core/replica/members/acknowledged.c \
     core/replica/members/api.h \
     core/replica/members/change.c \
@@ -95,6 +98,8 @@ libdkvcore_a_SOURCES += \
     core/replica/members/state.h \
     core/replica/members/versions.c \
     core/replica/members/vouch.c \
+    core/replica/relay.c \
+    core/replica/relay.h \
     core/replica/repair/api.h \
     core/replica/repair/damage.c \
     core/replica/repair/digest_compare.c \
@@ -106,6 +111,10 @@ libdkvcore_a_SOURCES += \
     core/replica/repair/state.c \
     core/replica/repair/state.h \
     core/replica/repair/storage_scrub.c \
+    core/replica/replica.c \
+    core/replica/replica.h \
+    core/replica/request.h \
+    core/replica/request_backup.h \
     core/replica/snapshot/api.h \
     core/replica/snapshot/folder.c \
     core/replica/snapshot/folder.h \
@@ -115,36 +124,21 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/snapshot.c \
     core/replica/snapshot/state.c \
     core/replica/snapshot/state.h \
+    core/replica/start.c \
+    core/replica/stats.h \
     core/replica/status/api.h \
     core/replica/status/disk_full.c \
     core/replica/status/node_info.c \
     core/replica/status/state.c \
     core/replica/status/state.h \
-    core/replica/status/stats.c core/replica/stats.h \
+    core/replica/status/stats.c \
     core/replica/status/transfer.c \
-    core/replica/status/view.c
-
-libdkvcore_a_SOURCES += \
-    core/replica/history/disk/builder.c \
-    core/replica/history/disk/builder.h \
-    core/replica/history/disk/copy.c \
-    core/replica/history/disk/disk.h \
-    core/replica/history/disk/folder.c \
-    core/replica/history/disk/format.c \
-    core/replica/history/disk/format.h \
-    core/replica/history/disk/gaps.c \
-    core/replica/history/disk/index.c \
-    core/replica/history/disk/index.h \
-    core/replica/history/disk/limits.c \
-    core/replica/history/disk/private.h \
-    core/replica/history/disk/writer.c \
-    core/replica/history/files.c \
-    core/replica/history/private.h \
-    core/replica/history/reader.c \
-    core/replica/history/stamps.c \
+    core/replica/status/view.c \
     core/replica/undo/api.h \
     core/replica/undo/fetch.c \
     core/replica/undo/lag.c \
     core/replica/undo/state.c \
     core/replica/undo/state.h \
-    core/replica/undo/supply.c
+    core/replica/undo/supply.c \
+    core/replica/wire.c \
+    core/replica/wire.h

@@ -5,7 +5,7 @@
 #ifndef SERVICE_CHANGELOG_H
 #define SERVICE_CHANGELOG_H
 
-#include "replica/history/files.h"
+#include "history/files.h"
 #include "service/revisions.h"
 
 /* The front end owns it.  It starts zeroed, and release() calls service_changelog_fini. */
@@ -35,7 +35,7 @@ void service_changelog(struct service_op *op, struct service_changelog *log,
                        enum service_consistency consistency, service_done_fn *done);
 void service_changelog_fini(struct service_changelog *log);
 
-/* As history_stamp_at (replica/history/reader.h).  `stamp_out` is borrowed until release(), and
+/* As history_stamp_at (history/reader.h).  `stamp_out` is borrowed until release(), and
  * done() may start the next read. */
 void service_stamp_at(struct service_op *op, uint64_t time_ms, struct history_stamp *stamp_out,
                       service_done_fn *done);

@@ -5,7 +5,7 @@
 #define SERVICE_HISTORY_JOBS_H
 
 #include "base/env.h"
-#include "replica/history/query.h"
+#include "history/query.h"
 #include "service/reads.h"
 
 struct history_job;

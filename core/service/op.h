@@ -15,7 +15,7 @@
 #include "access/rule.h"
 #include "base/buf.h"
 #include "base/status.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 #include "service/service.h"
 
 struct access_token;

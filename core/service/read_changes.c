@@ -1,4 +1,4 @@
-/* A pass over the history (replica/history/query.h): two jobs, and the storage between them. */
+/* A pass over the history (history/query.h): two jobs, and the storage between them. */
 #include "service/history_jobs.h"
 
 #include <stdlib.h>

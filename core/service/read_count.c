@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "replica/history/counts/counts.h"
+#include "history/counts/counts.h"
 #include "service/history_jobs.h"
 
 enum { LOOKUP_WORK = 32 * BUDGET_KEY, KEYS_PER_PROGRESS = 128 };

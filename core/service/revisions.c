@@ -1,7 +1,7 @@
 /* Following the history window, and choosing the revision of a read. */
 #include "service/revisions.h"
 
-#include "replica/history/files.h"
+#include "history/files.h"
 #include "service/private.h"
 
 struct history *service_history(const struct service *service)

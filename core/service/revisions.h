@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "kv/txn.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 #include "service/barrier.h"
 
 enum {

@@ -16,7 +16,7 @@
 #include "kv/lease.h"
 #include "kv/machine/machine.h"
 #include "kv/timer.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 #include "replica/request_backup.h"
 #include "watch_log.h"
 

@@ -4,9 +4,9 @@
 #include "base/assert.h"
 #include "fs_mem.h"
 #include "kv/txn.h"
-#include "replica/history/disk/builder.h"
-#include "replica/history/private.h"
-#include "replica/history/reader.h"
+#include "history/disk/builder.h"
+#include "history/private.h"
+#include "history/reader.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

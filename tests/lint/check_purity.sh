@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 
 # Folders that must be pure, and the objects that they may lean on.
-pure='core/raft/*.o core/wal/*.o core/kv/*.o core/replica/*.o core/admission/*.o
+pure='core/raft/*.o core/wal/*.o core/kv/*.o core/history/*.o core/replica/*.o core/admission/*.o
 core/datadir/known_peers.o core/datadir/files.o'
 pure_base='address_parse assert blob buf cluster_identity codec error list map mem panic rng site table'
 # The log takes lines and decides nothing; a simulator captures them.

@@ -7,7 +7,7 @@
 #include "kv/command.h"
 #include "kv/machine/machine_private.h"
 #include "kv/files/snapshot.h"
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 
 static void store_becomes(struct host *h, struct fake_store *store)
 {

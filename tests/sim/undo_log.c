@@ -6,9 +6,9 @@
 
 #include "base/mem.h"
 #include "model.h"
-#include "replica/history/counts/counts.h"
-#include "replica/history/private.h"
-#include "replica/history/query.h"
+#include "history/counts/counts.h"
+#include "history/private.h"
+#include "history/query.h"
 #include "replica/internal.h"
 
 #define U(x) ((unsigned long long)(x))

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "replica/history/counts/counts.h"
-#include "replica/history/past.h"
+#include "history/counts/counts.h"
+#include "history/past.h"
 
 #define U(x) ((unsigned long long)(x))
 

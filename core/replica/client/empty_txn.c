@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "kv/txn.h"
-#include "replica/history/files.h"
+#include "history/files.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"

@@ -21,7 +21,7 @@
 #include "base/mem.h"
 #include "kv/files/snapshot.h"
 #include "replica/client/api.h"
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 #include "replica/snapshot/api.h"
 
 enum { TELL_US = 60 * 1000 * 1000, ABSTAIN_ELECTIONS = 10 };

@@ -16,7 +16,7 @@
 #include "base/site.h"
 #include "replica/archive/api.h"
 #include "replica/client/api.h"
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
 #include "replica/undo/api.h"

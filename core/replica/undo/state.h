@@ -5,7 +5,7 @@
 #ifndef REPLICA_UNDO_STATE_H
 #define REPLICA_UNDO_STATE_H
 
-#include "replica/history/disk/disk.h"
+#include "history/disk/disk.h"
 #include "replica/undo/api.h"
 
 enum undo_answer { UNDO_CHUNK, UNDO_NONE, UNDO_LATER };

@@ -14,7 +14,7 @@
 #include "base/buf.h"
 #include "http/http.h"
 #include "kv/machine/machine.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 
 static struct ask *ask_of(struct service_backend *backend)
 {

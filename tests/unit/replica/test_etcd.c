@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "kv/files/restore.h"
 #include "kv/txn.h"
-#include "replica/history/history.h"
+#include "history/history.h"
 #include "replica/internal.h"
 #include "restores.h"
 

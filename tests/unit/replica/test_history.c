@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "kv/machine/machine.h"
-#include "replica/history/past.h"
+#include "history/past.h"
 
 enum { LIMIT = 64 << 10, KEYS = 50 };
 

@@ -11,9 +11,9 @@
 #include "fs_mem.h"
 #include "kv/machine/machine.h"
 #include "kv/txn.h"
-#include "replica/history/disk/disk.h"
-#include "replica/history/disk/index.h"
-#include "replica/history/reader.h"
+#include "history/disk/disk.h"
+#include "history/disk/index.h"
+#include "history/reader.h"
 
 enum { WINDOW = 64 << 10, DISK = 1 << 20, VALUE = 1000, START_MS = 1000000 };
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "replica/history/files.h"
+#include "history/files.h"
 #include "replica/internal.h"
 #include "replicas.h"
 

@@ -2,8 +2,8 @@
 #include "revisions_world.h"
 
 #include "fs_mem.h"
-#include "replica/history/counts/counts.h"
-#include "replica/history/disk/disk.h"
+#include "history/counts/counts.h"
+#include "history/disk/disk.h"
 
 enum { NAMES = 4000, NAME_LEN = 5, MODEL_REVISIONS = 3000, RUN_MAX = 100 };
 

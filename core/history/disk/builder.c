@@ -1,0 +1,332 @@
+#include "history/disk/builder.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/txn.h"
+
+enum {
+    WRITE_BYTES = 256 << 10,
+    SYNC_BYTES = 4 << 20, /* A sync of the log waits for whatever else the disk is doing. */
+    LARGE_CHANGE_BYTES = 2048,
+    DIRECT_ALIGN = 4096,
+    LANDMARK_BYTES = 64 << 10,
+    /* Readers keep one key of each page in memory, so long keys get longer pages. */
+    PAGE_KEYS_MIN = 48
+};
+
+/* --- blocks --- */
+
+static uint64_t end_offset(const struct history_builder *b)
+{
+    return b->written + b->out.len;
+}
+
+static void write_out(struct history_builder *b, size_t len)
+{
+    dkv_assert(!b->has_open_block && len <= b->out.len);
+    if (len == 0)
+        return;
+    if (b->status == DKV_OK)
+        b->status = b->fs->ops->write(b->file, &(struct iovec){b->out.data, len}, 1, b->written);
+    b->written += len;
+    b->out.len -= len;
+    memmove(b->out.data, b->out.data + len, b->out.len);
+}
+
+/* Large old values would fill the page cache within seconds, and few are ever read.  So their writes
+ * end where FS_DIRECT applies. */
+static size_t bytes_to_write(const struct history_builder *b)
+{
+    bool has_large_values = end_offset(b) / LARGE_CHANGE_BYTES >= b->index.count;
+
+    return b->out.len - (has_large_values ? end_offset(b) % DIRECT_ALIGN : 0);
+}
+
+static void sync_file(struct history_builder *b)
+{
+    write_out(b, b->out.len);
+    if (b->status == DKV_OK && b->synced_bytes < b->written)
+        b->status = b->fs->ops->sync(b->file);
+    b->synced_bytes = b->written;
+}
+
+/* The caller appends the payload to the buffer that this returns. */
+static struct buf *begin_block(struct history_builder *b)
+{
+    dkv_assert(!b->has_open_block);
+    b->has_open_block = true;
+    b->block = b->out.len;
+    (void)buf_reserve(&b->out, HISTORY_BLOCK_HEADER);
+    b->out.len += HISTORY_BLOCK_HEADER;
+    return &b->out;
+}
+
+static void end_block(struct history_builder *b, enum history_block_type type)
+{
+    dkv_assert(b->has_open_block);
+    b->has_open_block = false;
+    history_block_finish(b->out.data + b->block, b->out.len - b->block, type,
+                         b->written + b->block);
+    if (b->out.len >= WRITE_BYTES)
+        write_out(b, bytes_to_write(b));
+    if (end_offset(b) - b->synced_bytes >= SYNC_BYTES)
+        sync_file(b);
+}
+
+/* --- its life --- */
+
+struct history_builder *history_builder_new(struct fs *fs, const char *path, unsigned flags,
+                                            const struct history_head *head)
+{
+    struct history_builder *b = xcalloc(1, sizeof(*b));
+
+    b->fs = fs;
+    b->path = path;
+    b->head = *head;
+    b->through = b->marked = b->last_revision = head->after;
+    (void)fs->ops->remove(fs, path);
+    b->status = fs->ops->open(fs, path, FS_WRITE | FS_CREATE | flags, &b->file);
+    history_head_encode(begin_block(b), head);
+    end_block(b, HISTORY_HEAD);
+    return b;
+}
+
+void history_builder_free(struct history_builder **builder)
+{
+    struct history_builder *b = *builder;
+
+    if (b == NULL)
+        return;
+    *builder = NULL;
+    if (b->file != NULL)
+        (void)b->fs->ops->close(b->file);
+    buf_fini(&b->out);
+    buf_fini(&b->stamps);
+    history_index_fini(&b->index);
+    history_table_encoder_fini(&b->landmarks);
+    free(b);
+}
+
+void history_builder_discard(struct history_builder **builder)
+{
+    const struct history_builder *b = *builder;
+
+    if (b != NULL)
+        (void)b->fs->ops->remove(b->fs, b->path);
+    history_builder_free(builder);
+}
+
+/* --- changes and stamps --- */
+
+static void begin_changes(struct history_builder *b)
+{
+    const struct history_row landmark = {.revision = b->last_revision, .value = end_offset(b)};
+
+    if (landmark.value - b->landmark_offset >= LANDMARK_BYTES) {
+        history_table_add(&b->landmarks, &landmark, false);
+        b->landmark_offset = landmark.value;
+    }
+    (void)begin_block(b);
+}
+
+void history_builder_add(struct history_builder *b, const struct kv_change *change)
+{
+    struct history_row row = {.key = change->key, .revision = change->revision};
+
+    dkv_assert(change->revision > b->through && change->revision >= b->last_revision);
+    /* Reading a small change should not cost as much as reading a large neighbour. */
+    if (b->has_open_block && change->has_old && change->old_record.value.len > HISTORY_BLOCK_BYTES)
+        end_block(b, HISTORY_CHANGES);
+    if (!b->has_open_block)
+        begin_changes(b);
+    row.value =
+        history_place(b->written + b->block, b->out.len - b->block - HISTORY_BLOCK_HEADER, change);
+    history_index_add(&b->index, &row);
+    history_change_encode(&b->out, change);
+    b->last_revision = change->revision;
+    if (b->out.len - b->block >= HISTORY_BLOCK_BYTES)
+        end_block(b, HISTORY_CHANGES);
+}
+
+static struct history_stamp *stamps_of(const struct history_builder *b)
+{
+    return (void *)b->stamps.data;
+}
+
+size_t history_builder_stamps(const struct history_builder *b)
+{
+    return b->stamps.len / sizeof(struct history_stamp);
+}
+
+static void add_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
+{
+    size_t count = history_builder_stamps(b);
+    struct history_stamp *last = count == 0 ? NULL : &stamps_of(b)[count - 1];
+    uint64_t after = last == NULL ? b->head.after : last->through;
+
+    if (stamp.after < after)
+        stamp.after = after;
+    if (stamp.through > through)
+        stamp.through = through;
+    if (stamp.after >= stamp.through)
+        return;
+    if (last != NULL && stamp.until_ms < last->until_ms)
+        stamp.until_ms = last->until_ms;
+    if (last != NULL && count > b->stamps_marked && stamp.from_ms != 0 &&
+        stamp.from_ms == last->from_ms) {
+        last->through = stamp.through;
+        last->until_ms = stamp.until_ms;
+        return;
+    }
+    buf_add(&b->stamps, &stamp, sizeof(stamp));
+}
+
+/* A file may begin with an empty stamp, which says since when the state before it was current.
+ * That lets a time before its first change be looked up without an older file. */
+void history_builder_stamp(struct history_builder *b, struct history_stamp stamp, uint64_t through)
+{
+    uint64_t after = b->head.after;
+
+    if (history_builder_stamps(b) == 1 && b->stamps_marked == 0 && stamps_of(b)->through == after &&
+        (stamp.after < after || history_stamp_begin_ms(&stamp) < stamps_of(b)->until_ms))
+        buf_reset(&b->stamps);
+    if (stamp.through > after) {
+        add_stamp(b, stamp, through);
+    } else if (history_builder_stamps(b) == 0 && stamp.until_ms != 0) {
+        stamp = (struct history_stamp){after, after, stamp.until_ms, stamp.until_ms};
+        buf_add(&b->stamps, &stamp, sizeof(stamp));
+    }
+}
+
+static void encode_stamps(const struct history_builder *b, size_t first, struct buf *to)
+{
+    for (size_t i = first; i < history_builder_stamps(b); i++)
+        history_stamp_encode(to, &stamps_of(b)[i]);
+}
+
+static void write_mark(struct history_builder *b)
+{
+    dkv_assert(b->last_revision <= b->through);
+    if (b->marked == b->through)
+        return;
+    if (b->has_open_block)
+        end_block(b, HISTORY_CHANGES);
+    buf_add_u64(begin_block(b), b->through);
+    encode_stamps(b, b->stamps_marked, &b->out);
+    end_block(b, HISTORY_MARK);
+    b->marked = b->through;
+    b->stamps_marked = history_builder_stamps(b);
+}
+
+int history_builder_sync(struct history_builder *b)
+{
+    write_mark(b);
+    sync_file(b);
+    if (b->status == DKV_OK && !b->is_name_synced)
+        b->status = b->fs->ops->sync_dir(b->fs, HISTORY_DIR);
+    b->is_name_synced = true;
+    return b->status;
+}
+
+/* --- sealing --- */
+
+static void write_table(struct history_builder *b, struct history_table_encoder *table,
+                        enum history_block_type type)
+{
+    history_table_encode(table, begin_block(b));
+    end_block(b, type);
+}
+
+static void write_pages(struct history_builder *b, struct history_table_encoder *directory)
+{
+    struct history_table_encoder page = {0};
+    struct dkv_slice previous = {0};
+
+    history_index_sort(&b->index);
+    for (size_t i = 0; i < b->index.count; i++) {
+        struct history_row row = history_index_row(&b->index, i);
+        size_t bytes;
+
+        history_table_add(&page, &row, kv_key_compare(row.key, previous) == 0);
+        previous = row.key;
+        bytes = page.rows.len + page.keys.len;
+        if (i + 1 < b->index.count &&
+            (bytes < HISTORY_BLOCK_BYTES || bytes < PAGE_KEYS_MIN * row.key.len))
+            continue;
+        row.value = end_offset(b);
+        history_table_add(directory, &row, false);
+        write_table(b, &page, HISTORY_PAGE);
+    }
+    history_table_encoder_fini(&page);
+}
+
+static void write_tail(struct history_builder *b, struct history_file *file)
+{
+    struct history_table_encoder directory = {0};
+
+    write_mark(b);
+    file->index_offset = end_offset(b);
+    write_pages(b, &directory);
+    file->stamps_offset = end_offset(b);
+    encode_stamps(b, 0, begin_block(b));
+    end_block(b, HISTORY_STAMPS);
+    file->directory_offset = end_offset(b);
+    write_table(b, &directory, HISTORY_DIRECTORY);
+    write_table(b, &b->landmarks, HISTORY_LANDMARKS);
+    history_foot_encode(begin_block(b), file);
+    end_block(b, HISTORY_FOOT);
+    file->bytes = end_offset(b);
+    history_table_encoder_fini(&directory);
+}
+
+static struct history_file *describe(const struct history_builder *b)
+{
+    struct history_file *file = xcalloc(1, sizeof(*file));
+    size_t stamps = history_builder_stamps(b);
+
+    atomic_init(&file->refs, 1);
+    file->base = b->head.base;
+    file->after = b->head.after;
+    file->through = b->through;
+    file->changes = b->index.count;
+    file->from_ms = stamps == 0 ? 0 : history_stamp_begin_ms(stamps_of(b));
+    file->until_ms = stamps == 0 ? 0 : stamps_of(b)[stamps - 1].until_ms;
+    return file;
+}
+
+static int publish(struct history_builder *b, struct history_file *file)
+{
+    char path[HISTORY_PATH_MAX];
+    int status;
+
+    dkv_assert(file->through > file->after);
+    write_tail(b, file);
+    sync_file(b);
+    history_path(path, file->after, file->through);
+    status = b->status == DKV_OK ? b->fs->ops->rename(b->fs, b->path, path) : b->status;
+    if (status != DKV_OK)
+        return status;
+    status = b->fs->ops->sync_dir(b->fs, HISTORY_DIR);
+    if (status != DKV_OK)
+        (void)b->fs->ops->remove(b->fs, path);
+    return status;
+}
+
+int history_builder_seal(struct history_builder **builder, struct history_file **file_out)
+{
+    struct history_builder *b = *builder;
+    struct history_file *file = describe(b);
+    int status = b->status == DKV_OK ? publish(b, file) : b->status;
+
+    if (status != DKV_OK) {
+        free(file);
+        history_builder_discard(builder);
+        return status;
+    }
+    history_builder_free(builder);
+    *file_out = file;
+    return DKV_OK;
+}

@@ -1,0 +1,222 @@
+/* What the files may take, and which of them go. */
+#include "history/disk/private.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "history/reader.h"
+
+enum {
+    FREE_SHARE = 4, /* The history takes a quarter of what would be free without it. */
+    /* Files are dropped whole, so the budget holds several; a read may ask each, so not too many. */
+    FILES_MIN = 8,
+    FILES_WANTED_MAX = 2048,
+    FILES_MAX = 8192,
+    FILE_BYTES_MAX = 32 << 20, /* A start copies one file, and sealing sorts one in memory. */
+    BUDGET_MIN = 16 << 10,
+    TIGHT_BYTES = 4 << 20 /* A storage that lacks space may still leave a little. */
+};
+
+static uint64_t used_bytes(const struct history_disk *d)
+{
+    return d->files_bytes + (d->open == NULL ? 0 : d->open->written);
+}
+
+static void publish_budget(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+    uint64_t bytes;
+
+    history__lock(h);
+    bytes = history__min(h->config.max_bytes / HISTORY_FILES_PER_WINDOW, FILE_BYTES_MAX);
+    bytes = history__max(history__min(bytes, d->budget / FILES_MIN), d->budget / FILES_WANTED_MAX);
+    if (d->failure != DKV_OK)
+        bytes = 0;
+    h->disk_bytes_max = d->budget;
+    if (h->file_bytes != bytes || h->fills_gaps != (d->budget != 0)) {
+        h->file_bytes = bytes;
+        h->fills_gaps = d->budget != 0;
+        history__files_changed(h);
+    }
+    history__unlock(h);
+}
+
+void disk__set_budget(struct history_disk *d, bool is_disk_full)
+{
+    uint64_t free_bytes =
+        d->config.free_bytes == NULL ? UINT64_MAX : d->config.free_bytes(d->config.ctx);
+
+    d->budget = atomic_load(&d->max_bytes);
+    if (free_bytes != UINT64_MAX)
+        d->budget = history__min(d->budget, (free_bytes + used_bytes(d)) / FREE_SHARE);
+    if (is_disk_full && used_bytes(d) > 0)
+        log_warn("storage", "history.disk_full",
+                 "the disk is full, so the files of the history are removed",
+                 LOG_U64("bytes", used_bytes(d)), LOG_END);
+    if (is_disk_full || d->is_distrusted || d->budget < BUDGET_MIN) {
+        d->budget = 0;
+        history_builder_discard(&d->open);
+    }
+    publish_budget(d);
+}
+
+/* The window still has the changes of the open file, so the next attempt writes them again. */
+void disk__fail(struct history_disk *d, int status)
+{
+    if (!d->has_reported_failure)
+        log_error("storage", "history.write_failed",
+                  "the history cannot be written; it is tried again every second",
+                  LOG_STR("err", status_text(status)), LOG_END);
+    d->has_reported_failure = true;
+    d->failure = status;
+    history_builder_discard(&d->open);
+    disk__set_budget(d, status == DKV_ENOSPC);
+    disk__drop_excess(d);
+}
+
+void disk__give_up_through(struct history_disk *d, uint64_t revision)
+{
+    struct history *h = d->config.history;
+
+    history__lock(h);
+    h->unwanted = history__max(h->unwanted, revision);
+    history__files_changed(h);
+    history__unlock(h);
+}
+
+static bool is_wanted(struct history *h, const struct history_file *file)
+{
+    bool wanted;
+
+    history__lock(h);
+    wanted = file->through > h->unwanted && file->base >= h->base;
+    history__unlock(h);
+    return wanted;
+}
+
+/* Room is kept for the open file to fill. */
+static bool is_over_budget(const struct history_disk *d)
+{
+    const struct history *h = d->config.history;
+
+    return history__max(used_bytes(d), d->files_bytes + h->file_bytes) > d->budget ||
+           h->files_count > FILES_MAX;
+}
+
+void disk__drop_excess(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+
+    while (h->files_count > 0 && (is_over_budget(d) || !is_wanted(h, h->files[0]))) {
+        disk__give_up_through(d, h->files[0]->through);
+        disk__remove(d, 0);
+    }
+    history__lock(h);
+    h->disk_bytes = used_bytes(d);
+    history__unlock(h);
+}
+
+void disk__drop_damaged(struct history_disk *d)
+{
+    const struct history *h = d->config.history;
+
+    for (size_t i = h->files_count; i > 0; i--) {
+        const struct history_file *file = h->files[i - 1];
+        char path[HISTORY_PATH_MAX];
+
+        if (!atomic_load(&file->is_damaged))
+            continue;
+        history_path(path, file->after, file->through);
+        disk__report_damage(d, path, DKV_ECORRUPT);
+        disk__remove(d, i - 1);
+    }
+}
+
+/* An open file goes only once it is sealed, which few writes would put off for months. */
+static void seal_if_unwanted(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+    uint64_t unwanted;
+
+    history__lock(h);
+    unwanted = h->unwanted;
+    history__unlock(h);
+    if (d->open != NULL && (d->open->head.after < unwanted || d->open->written > d->budget))
+        disk__seal(d);
+}
+
+/* A compaction is how a secret is purged, so the oldest file loses its compacted part too. */
+static void purge_compacted(struct history_disk *d)
+{
+    const struct history *h = d->config.history;
+    uint64_t last = history__last_compacted(h);
+    struct history_file *file = h->files_count == 0 ? NULL : h->files[0];
+    char path[HISTORY_PATH_MAX];
+    int status;
+
+    if (file == NULL || file->after >= last || file->through <= last)
+        return;
+    history_path(path, file->after, file->through);
+    status = disk__add_copy(d, path, &(struct history_span){file->base, last, file->through});
+    if (status == DKV_ECORRUPT || status == DKV_ENOENT || status == DKV_EIO)
+        atomic_store(&file->is_damaged, true);
+}
+
+/* A quiet cluster's file can span months, and history_expire cannot read its stamps. */
+static void find_expired(struct history_disk *d)
+{
+    struct history *h = d->config.history;
+    uint64_t now_ms = history__now_ms(h), age_ms = atomic_load(&h->retain_ms);
+    struct history_reader *reader;
+    struct history_stamp stamp;
+
+    if (age_ms == 0 || now_ms <= age_ms || h->files_count == 0 ||
+        h->files[0]->from_ms > now_ms - age_ms)
+        return;
+    reader = history_reader_new(h, d->config.fs);
+    if (history_stamp_before(reader, h->files[0], now_ms - age_ms, &stamp) == DKV_OK) {
+        history__lock(h);
+        h->expired = stamp;
+        history__unlock(h);
+    }
+    history_reader_free(&reader);
+}
+
+void history_disk_maintain(struct history_disk *disk, bool is_disk_full)
+{
+    disk__lock(disk);
+    if (disk->failure != DKV_OK)
+        disk->failure = disk__make_folder(disk);
+    disk__set_budget(disk, is_disk_full);
+    disk__drop_damaged(disk);
+    disk__sync(disk);
+    seal_if_unwanted(disk);
+    disk__drop_excess(disk);
+    purge_compacted(disk);
+    find_expired(disk);
+    disk__unlock(disk);
+}
+
+bool history_disk_is_tight(const struct history_disk *disk)
+{
+    return disk->config.free_bytes != NULL &&
+           disk->config.free_bytes(disk->config.ctx) < TIGHT_BYTES;
+}
+
+void history_disk_set_max_bytes(struct history_disk *disk, uint64_t max_bytes)
+{
+    atomic_store(&disk->max_bytes, max_bytes);
+}
+
+void history_disk_distrust(struct history_disk *disk)
+{
+    if (disk == NULL)
+        return;
+    disk__lock(disk);
+    if (!disk->is_distrusted) {
+        disk->is_distrusted = true;
+        disk__set_budget(disk, false);
+        disk__drop_excess(disk);
+        (void)disk->config.fs->ops->sync_dir(disk->config.fs, HISTORY_DIR);
+    }
+    disk__unlock(disk);
+}

@@ -1,0 +1,51 @@
+/* Private to core/replica/history/disk.  The writer's lock is taken before the window's. */
+#ifndef HISTORY_DISK_PRIVATE_H
+#define HISTORY_DISK_PRIVATE_H
+
+#include "history/disk/builder.h"
+#include "history/disk/disk.h"
+#include "history/private.h"
+
+struct history_disk {
+    struct history_disk_config config;
+    _Atomic uint64_t max_bytes;
+    _Atomic uint64_t due_bytes; /* of history.appended_bytes */
+
+    /* The rest is under the writer's lock. */
+    struct history_builder *open; /* NULL: there is no open file */
+    uint64_t open_epoch;
+    uint64_t open_cost; /* what its changes take in the window */
+    uint64_t files_bytes;
+    uint64_t budget; /* max_bytes, or less on a small disk */
+    int failure;     /* of a write; nothing more is written until the next history_disk_maintain */
+    bool has_reported_failure, is_distrusted, is_receiving;
+};
+
+void disk__lock(const struct history_disk *d);
+void disk__unlock(const struct history_disk *d);
+
+/* All below need the writer's lock. */
+
+/* writer.c */
+void disk__follow(struct history_disk *d); /* writes what the window has */
+void disk__sync(struct history_disk *d);
+void disk__seal(struct history_disk *d);
+
+/* folder.c */
+void disk__load(struct history_disk *d);
+int disk__make_folder(struct history_disk *d);
+/* Takes the reference.  The file replaces those that it overlaps. */
+void disk__add(struct history_disk *d, struct history_file *file);
+void disk__remove(struct history_disk *d, size_t i);
+/* Adds a file with this part of the one at `path`. */
+int disk__add_copy(struct history_disk *d, const char *path, const struct history_span *span);
+void disk__report_damage(struct history_disk *d, const char *path, int status);
+
+/* limits.c */
+void disk__set_budget(struct history_disk *d, bool is_disk_full);
+void disk__drop_excess(struct history_disk *d);
+void disk__drop_damaged(struct history_disk *d);
+void disk__give_up_through(struct history_disk *d, uint64_t revision);
+void disk__fail(struct history_disk *d, int status);
+
+#endif

@@ -1,0 +1,166 @@
+#include "history/private.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+struct history_file *history__file_ref(struct history_file *file)
+{
+    atomic_fetch_add_explicit(&file->refs, 1, memory_order_relaxed);
+    return file;
+}
+
+void history__file_unref(struct history_file *file)
+{
+    if (file == NULL || atomic_fetch_sub_explicit(&file->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    free(atomic_load(&file->directory));
+    free(atomic_load(&file->page_growths));
+    free(file);
+}
+
+static bool is_usable(const struct history *h, const struct history_file *file)
+{
+    return file->base == h->base && !atomic_load(&file->is_damaged);
+}
+
+/* The first file that ends after the revision; h->files_count if none does. */
+static size_t find_file(const struct history *h, uint64_t revision)
+{
+    size_t low = 0, high = h->files_count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (h->files[middle]->through > revision)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+struct history_file *history__next_file(const struct history *h, uint64_t revision)
+{
+    for (size_t i = find_file(h, revision); i < h->files_count; i++) {
+        if (is_usable(h, h->files[i]))
+            return h->files[i];
+    }
+    return NULL;
+}
+
+uint64_t history__files_begin(const struct history *h, uint64_t revision)
+{
+    if (revision <= h->unwanted)
+        return revision;
+    for (size_t i = h->files_count; i > 0; i--) {
+        const struct history_file *file = h->files[i - 1];
+
+        if (file->through < revision)
+            break;
+        if (file->after < revision && is_usable(h, file))
+            revision = file->after;
+    }
+    return history__max(revision, h->unwanted);
+}
+
+/* After a start the log is applied again, and the files have many of its changes already. */
+void history__advance_sealed(struct history *h)
+{
+    const struct history_file *file;
+
+    h->sealed = history__max(h->sealed, history__max(h->floor, h->unwanted));
+    while ((file = history__next_file(h, h->sealed)) != NULL && file->after <= h->sealed)
+        h->sealed = file->through;
+}
+
+static int check(const struct history *h, uint64_t after)
+{
+    if (after >= h->floor || after >= history__files_begin(h, h->floor))
+        return DKV_OK;
+    return h->fills_gaps && after >= h->unwanted ? HISTORY_EFETCHING : HISTORY_ECOMPACTED;
+}
+
+int history_files_check(struct history *history, uint64_t after)
+{
+    int status;
+
+    history__lock(history);
+    status = check(history, after);
+    history__unlock(history);
+    return status;
+}
+
+int history_files_get(struct history *history, uint64_t after, struct history_files *files_out)
+{
+    int status;
+
+    history__lock(history);
+    *files_out = (struct history_files){.window_floor = history->floor, .epoch = history->epoch};
+    status = check(history, after);
+    if (status == DKV_OK && after < history->floor) {
+        size_t first = find_file(history, after), last = find_file(history, history->floor - 1);
+
+        dkv_assert(first <= last && last < history->files_count);
+        files_out->files = xreallocarray(NULL, last - first + 1, sizeof(struct history_file *));
+        for (size_t i = first; i <= last; i++)
+            files_out->files[files_out->count++] = history__file_ref(history->files[i]);
+    }
+    history__unlock(history);
+    return status;
+}
+
+void history_files_release(struct history_files *files)
+{
+    for (size_t i = 0; i < files->count; i++)
+        history__file_unref(files->files[i]);
+    free(files->files);
+    files->files = NULL;
+    files->count = 0;
+}
+
+struct fs *history_fs(const struct history *history)
+{
+    return history->fs;
+}
+
+static uint64_t time_of_next_change(const struct history *h, uint64_t revision)
+{
+    struct history_stamp stamp;
+    const struct history_file *file = history__find_stamp(h, revision, 0, &stamp);
+
+    if (file != NULL)
+        return file->after < revision && revision == h->since ? h->since_ms : file->from_ms;
+    return stamp.through != 0 ? history_stamp_begin_ms(&stamp) : h->quiet_ms;
+}
+
+/* The first change after a restore or an upgrade can be undone by a time before it. */
+static uint64_t earliest_time(const struct history *h, uint64_t oldest)
+{
+    uint64_t next_ms = time_of_next_change(h, oldest);
+
+    return oldest <= h->since ? history__min(next_ms, h->since_ms) : next_ms;
+}
+
+void history__get_reach(const struct history *h, struct history_reach *reach_out)
+{
+    uint64_t oldest = history__files_begin(h, h->floor);
+
+    *reach_out =
+        (struct history_reach){.oldest = oldest,
+                               .oldest_ms = earliest_time(h, oldest),
+                               .floor = h->fills_gaps ? history__min(oldest, h->unwanted) : oldest,
+                               .disk_bytes = h->disk_bytes,
+                               .disk_bytes_max = h->disk_bytes_max,
+                               .files = h->files_count,
+                               .fetched_bytes = h->fetched_bytes,
+                               .damaged_files = h->damaged_files};
+}
+
+void history_get_reach(struct history *history, struct history_reach *reach_out)
+{
+    history__lock(history);
+    history__get_reach(history, reach_out);
+    history__unlock(history);
+}

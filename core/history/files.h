@@ -1,0 +1,73 @@
+/* The history below the window: which files this node has, and how far back they reach.
+ *
+ * A sealed file is immutable and has every change in (after, through].  The window keeps a change
+ * until a sealed file has it, so readers never need the file that is being written.  Any thread;
+ * nothing here does I/O.  reader.h reads the files. */
+#ifndef HISTORY_FILES_H
+#define HISTORY_FILES_H
+
+#include <stdatomic.h>
+
+#include "history/history.h"
+
+#define HISTORY_DIR "history" /* in the data directory */
+
+struct history_file {
+    uint64_t after, through;
+    uint64_t changes, bytes;
+    uint64_t from_ms, until_ms; /* Its changes were made between these times. */
+
+    /* The rest is private to the files' reader and writer. */
+    uint64_t base; /* of struct kv_state; a restore raises it */
+    uint64_t index_offset, stamps_offset, directory_offset;
+    _Atomic uint32_t refs;
+    atomic_bool is_damaged, is_removed;
+    _Atomic(struct history_directory *) directory; /* The first reader loads it. */
+    _Atomic(struct page_growth *) page_growths;    /* The first count allocates them. */
+};
+
+/* References to consecutive files, the oldest first. */
+struct history_files {
+    struct history_file **files;
+    size_t count;
+    uint64_t window_floor, epoch; /* as they were at the call */
+};
+
+/* Gives the files with the changes in (after, window_floor]; none if the window has them all.  The
+ * last one may reach into the window, and after a start even beyond `visible`.
+ * DKV_OK; HISTORY_ECOMPACTED; HISTORY_EFETCHING while a part is missing that a peer may supply.
+ * history_version() rises when that may have changed. */
+int history_files_get(struct history *history, uint64_t after, struct history_files *files_out);
+void history_files_release(struct history_files *files);
+/* What history_files_get would return. */
+int history_files_check(struct history *history, uint64_t after);
+/* The data directory, for history_reader_new; NULL if the history has no files. */
+struct fs *history_fs(const struct history *history);
+
+struct history_reach {
+    uint64_t oldest;    /* Files and window have every change after this revision. */
+    uint64_t oldest_ms; /* the earliest time that can be looked up, since 1970; 0: no clock */
+    uint64_t floor;     /* What is below is compacted.  From here to `oldest` is being fetched. */
+    uint64_t disk_bytes, disk_bytes_max, files;
+    uint64_t fetched_bytes, damaged_files; /* since the start */
+};
+
+void history_get_reach(struct history *history, struct history_reach *reach_out);
+
+/* The changes in (after, through] were made between two times, in milliseconds since 1970.  These
+ * are at most HISTORY_STAMP_MS apart, unless the node applied the changes late, as it caught up.
+ * Then from_ms may be 0. */
+struct history_stamp {
+    uint64_t after, through;
+    uint64_t from_ms, until_ms;
+};
+
+enum { HISTORY_STAMP_MS = 100 };
+
+/* The earliest time that the stamp knows. */
+static inline uint64_t history_stamp_begin_ms(const struct history_stamp *stamp)
+{
+    return stamp->from_ms != 0 ? stamp->from_ms : stamp->until_ms;
+}
+
+#endif

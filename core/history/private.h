@@ -1,0 +1,111 @@
+/* Private to core/replica/history: the window, its files and its stamps, which share one lock. */
+#ifndef HISTORY_PRIVATE_H
+#define HISTORY_PRIVATE_H
+
+#include "base/buf.h"
+#include "history/counts/blocks.h"
+#include "history/files.h"
+
+/* One file fills while another is sealed, and the rest absorbs a slow disk. */
+enum { HISTORY_FILES_PER_WINDOW = 3 };
+
+struct history {
+    struct history_config config;
+    struct fs *fs;
+    _Atomic uint64_t visible, version, compacted;
+    _Atomic uint64_t reset_floor, retain_ms;
+    _Atomic uint64_t appended_bytes; /* since the start, as the window counts them */
+    atomic_bool awaits_files;
+    _Atomic unsigned open_files;          /* of all readers */
+    _Atomic uint64_t current_ms, late_ms; /* of history_note_current */
+
+    /* The rest is under the lock, as is config.max_bytes. */
+    uint64_t floor, epoch;
+    bool is_open;
+    struct segment **segments; /* the oldest first; none is empty */
+    size_t count, capacity;
+    size_t bytes;
+    uint64_t changes;
+    struct blocks blocks; /* at `visible` */
+    struct list pins;
+    struct list dropped;      /* segments, which history__unlock releases */
+    uint64_t base, next_base; /* of struct kv_state */
+    uint64_t complete;        /* The last change; a start from this content has its floor here. */
+
+    /* Only the writer changes this array, so it may read it without the lock. */
+    struct history_file **files; /* the oldest first; they may leave gaps, but do not overlap */
+    size_t files_count;
+    uint64_t unwanted; /* No file is needed for the changes up to here. */
+    uint64_t sealed;   /* The window's changes up to here are in files, or are unwanted. */
+    /* The writer seals a file after so many of the window's bytes.  0: it is not writing, and the
+     * window does not wait for it. */
+    uint64_t file_bytes;
+    bool fills_gaps;
+    uint64_t disk_bytes, disk_bytes_max, fetched_bytes, damaged_files;
+
+    struct buf stamps;            /* of the window's changes */
+    size_t stamps_first;          /* Those before it have left the window. */
+    uint64_t quiet_ms;            /* Nothing has changed since. */
+    uint64_t since, since_ms;     /* This revision had been reached by that time. */
+    struct history_stamp expired; /* the last one that the writer found too old in a file */
+};
+
+static inline uint64_t history__min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t history__max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* A watch may still start at the revision of a COMPACT, so the changes of that one stay. */
+static inline uint64_t history__last_compacted(const struct history *h)
+{
+    return history__max(history_compacted(h), 1) - 1;
+}
+
+void history__lock(const struct history *h);
+void history__unlock(struct history *h);
+
+struct history_file *history__file_ref(struct history_file *file);
+void history__file_unref(struct history_file *file); /* NULL is fine */
+
+/* All below need the lock. */
+
+/* history.c */
+/* After a change of the files or of their limits: moves `sealed`, trims the window, wakes readers. */
+void history__files_changed(struct history *h);
+void history__fill_run(const struct history *h, uint64_t after, uint64_t until,
+                       struct history_run *run);
+/* Moves blocks from a revision on to `visible`.  False: the window lacks the changes, or they are too
+ * many, and the blocks are of no use. */
+bool history__update_blocks(const struct history *h, struct blocks *blocks, uint64_t after,
+                            size_t changes_max);
+
+/* files.c */
+/* The first intact file of this content that ends after the revision, or NULL.  Borrowed. */
+struct history_file *history__next_file(const struct history *h, uint64_t revision);
+/* How far back the files reach from a revision without a gap. */
+uint64_t history__files_begin(const struct history *h, uint64_t revision);
+void history__advance_sealed(struct history *h);
+void history__get_reach(const struct history *h, struct history_reach *reach_out);
+
+/* stamps.c */
+uint64_t history__now_ms(const struct history *h);
+void history__stamp(struct history *h, const struct blob *changes);
+void history__trim_stamps(struct history *h);
+/* The window's first stamp that ends after both the revision and the time, or NULL.  Borrowed. */
+const struct history_stamp *history__next_stamp(const struct history *h, uint64_t revision,
+                                                uint64_t time_ms);
+/* The same in window and files.  It returns the file that has the stamp, or else fills *stamp_out,
+ * whose `through` is 0 if there is none. */
+struct history_file *history__find_stamp(const struct history *h, uint64_t revision,
+                                         uint64_t time_ms, struct history_stamp *stamp_out);
+/* The time by which the stamps up to this revision of the window had ended; 0: unknown. */
+uint64_t history__reached_ms(const struct history *h, uint64_t revision);
+/* The last revision whose changes are known to be older than the time; 0: none. */
+uint64_t history__revision_before(const struct history *h, uint64_t time_ms);
+
+#endif

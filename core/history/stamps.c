@@ -1,0 +1,130 @@
+/* When the window's changes were made.  The log has no times, so a node notes when it applies a
+ * change.  That is the change's time only if the node was current a moment before. */
+#include "history/private.h"
+
+#include <string.h>
+
+static struct history_stamp *stamps_of(const struct history *h)
+{
+    return (void *)h->stamps.data;
+}
+
+static size_t count_of(const struct history *h)
+{
+    return h->stamps.len / sizeof(struct history_stamp);
+}
+
+uint64_t history__now_ms(const struct history *h)
+{
+    return h->config.wall_ms == NULL ? 0 : h->config.wall_ms(h->config.ctx);
+}
+
+void history_note_current(struct history *history, uint64_t age_ms, uint64_t grace_ms)
+{
+    uint64_t now_ms = history__now_ms(history), then_ms = now_ms - history__min(age_ms, now_ms);
+
+    atomic_store(&history->current_ms, then_ms);
+    atomic_store(&history->late_ms, then_ms + grace_ms);
+}
+
+void history__stamp(struct history *h, const struct blob *changes)
+{
+    struct history_stamp stamp = {.after = kv_changes_first(changes) - 1,
+                                  .through = kv_changes_last(changes)};
+    uint64_t now_ms = history__now_ms(h);
+    struct history_stamp *last;
+
+    if (now_ms == 0)
+        return;
+    /* Stamps are searched by time, so they pause while a clock that was set back catches up. */
+    stamp.from_ms = stamp.until_ms = h->quiet_ms = history__max(now_ms, h->quiet_ms);
+    if (now_ms > atomic_load(&h->late_ms))
+        stamp.from_ms = history__min(atomic_load(&h->current_ms), now_ms);
+    last = count_of(h) > h->stamps_first ? &stamps_of(h)[count_of(h) - 1] : NULL;
+    if (last != NULL && stamp.from_ms >= last->from_ms &&
+        (stamp.from_ms == last->from_ms || stamp.until_ms <= last->from_ms + HISTORY_STAMP_MS)) {
+        last->through = stamp.through;
+        last->until_ms = stamp.until_ms;
+        return;
+    }
+    buf_add(&h->stamps, &stamp, sizeof(stamp));
+}
+
+static size_t search(const struct history *h, uint64_t revision, uint64_t time_ms)
+{
+    size_t low = h->stamps_first, high = count_of(h);
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (stamps_of(h)[middle].through > revision && stamps_of(h)[middle].until_ms > time_ms)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+void history__trim_stamps(struct history *h)
+{
+    h->stamps_first = search(h, h->floor, 0);
+    if (h->stamps_first <= count_of(h) / 2)
+        return;
+    h->stamps.len -= h->stamps_first * sizeof(struct history_stamp);
+    memmove(h->stamps.data, stamps_of(h) + h->stamps_first, h->stamps.len);
+    h->stamps_first = 0;
+}
+
+const struct history_stamp *history__next_stamp(const struct history *h, uint64_t revision,
+                                                uint64_t time_ms)
+{
+    size_t i = search(h, revision, time_ms);
+
+    return i < count_of(h) ? &stamps_of(h)[i] : NULL;
+}
+
+/* A file knows better than the window, which stamps a change again when the log is replayed. */
+struct history_file *history__find_stamp(const struct history *h, uint64_t revision,
+                                         uint64_t time_ms, struct history_stamp *stamp_out)
+{
+    *stamp_out = (struct history_stamp){0};
+    for (;;) {
+        struct history_file *file = history__next_file(h, revision);
+        const struct history_stamp *stamp = history__next_stamp(h, revision, time_ms);
+
+        if (stamp != NULL && (file == NULL || history__max(stamp->after, revision) < file->after)) {
+            *stamp_out = *stamp;
+            stamp_out->after = history__max(stamp->after, revision);
+            return NULL;
+        }
+        if (file == NULL || file->until_ms > time_ms)
+            return file;
+        revision = file->through;
+    }
+}
+
+uint64_t history__reached_ms(const struct history *h, uint64_t revision)
+{
+    const struct history_file *file = revision == 0 ? NULL : history__next_file(h, revision - 1);
+    size_t next = search(h, revision, 0);
+
+    if (file != NULL && file->through == revision)
+        return file->until_ms;
+    if (next > h->stamps_first)
+        return stamps_of(h)[next - 1].until_ms;
+    return h->since == h->floor ? h->since_ms : 0;
+}
+
+uint64_t history__revision_before(const struct history *h, uint64_t time_ms)
+{
+    size_t young = search(h, 0, time_ms);
+    uint64_t revision = young > h->stamps_first ? stamps_of(h)[young - 1].through : 0;
+
+    if (h->expired.until_ms <= time_ms)
+        revision = history__max(revision, h->expired.through);
+    for (size_t i = 0; i < h->files_count && h->files[i]->until_ms <= time_ms; i++) {
+        if (h->files[i]->until_ms != 0)
+            revision = history__max(revision, h->files[i]->through);
+    }
+    return revision;
+}
