@@ -63,6 +63,12 @@ libdkvcore_a_SOURCES += \
     core/replica/client/state.h \
     core/replica/client/writes.c \
     core/replica/core.c \
+    core/replica/history/api.h \
+    core/replica/history/fetch.c \
+    core/replica/history/lag.c \
+    core/replica/history/state.c \
+    core/replica/history/state.h \
+    core/replica/history/supply.c \
     core/replica/identity/api.h \
     core/replica/identity/conflict.c \
     core/replica/identity/contacts.c \
@@ -134,11 +140,5 @@ libdkvcore_a_SOURCES += \
     core/replica/status/stats.c \
     core/replica/status/transfer.c \
     core/replica/status/view.c \
-    core/replica/undo/api.h \
-    core/replica/undo/fetch.c \
-    core/replica/undo/lag.c \
-    core/replica/undo/state.c \
-    core/replica/undo/state.h \
-    core/replica/undo/supply.c \
     core/replica/wire.c \
     core/replica/wire.h

@@ -19,7 +19,7 @@
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
 

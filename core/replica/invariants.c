@@ -10,7 +10,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 void replica__check_invariants(struct replica *r)
 {

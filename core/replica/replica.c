@@ -19,7 +19,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */

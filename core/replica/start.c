@@ -18,7 +18,7 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 #include "replica/wire.h"
 
 /* An operator has said so, and it has not begun yet.  It waits for the storage, which may have more than the log. */

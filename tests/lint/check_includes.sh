@@ -15,8 +15,8 @@ core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
-core/replica base/ replica/undo/api.h replica/backup/host.h replica/stats.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h replica/archive_view.h
-core/replica/client base/ replica/undo/api.h history/files.h replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
+core/replica base/ replica/history/api.h replica/backup/host.h replica/stats.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h replica/archive_view.h
+core/replica/client base/ replica/history/api.h history/files.h replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
 core/replica/archive base/ replica/archive/ kv/ raft/types.h replica/internal.h replica/backup/api.h replica/archive_view.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/repair/api.h replica/status/api.h dkv/storage.h xxhash.h
 core/replica/backup base/ kv/files/footprint.h replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
 core/history base/ kv/machine/arena.h history/ kv/changes.h kv/machine/machine.h kv/txn.h
@@ -24,13 +24,13 @@ core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/i
 core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/status/api.h
 core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
 core/replica/repair base/ history/disk/disk.h replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
-core/replica/snapshot base/ replica/undo/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
-core/replica/status base/ replica/undo/api.h replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h replica/archive/api.h
+core/replica/snapshot base/ replica/history/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
+core/replica/status base/ replica/history/api.h replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h replica/archive/api.h
 core/history/counts base/ history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/txn.h
-core/replica/undo base/ replica/undo/ kv/command.h history/disk/disk.h replica/internal.h
+core/replica/history base/ replica/history/ kv/command.h history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
-core/bucket base/ common/archive.h conf/conf.h plugin/archive.h replica/archive/store.h dkv/archive.h openssl/
+core/bucket base/ common/archive.h conf/conf.h plugin/archive.h replica/archive/store.h dkv/archive.h openssl/ bucket/bucket.h bucket/envelope.h bucket/io_thread.h bucket/key_file.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/

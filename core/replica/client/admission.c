@@ -9,7 +9,7 @@
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 static struct request_write *write_at(struct list *link)
 {

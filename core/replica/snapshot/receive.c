@@ -11,7 +11,7 @@
 #include "base/site.h"
 #include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 

@@ -19,7 +19,7 @@
 #include "history/disk/disk.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 bool replica__is_full(const struct replica *r)
 {

@@ -1,4 +1,4 @@
-#include "replica/undo/state.h"
+#include "replica/history/state.h"
 
 #include <stdlib.h>
 

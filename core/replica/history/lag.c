@@ -1,6 +1,6 @@
 /* Tells the history when this node was current, so that changes which it applies late, as after a
  * restart or a partition, are not stamped as if they had just been made. */
-#include "replica/undo/state.h"
+#include "replica/history/state.h"
 
 enum { GRACE_US = 1000 * 1000, GRACE_HEARTBEATS = 4, SAMPLE_US = 20 * 1000 };
 

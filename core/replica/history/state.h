@@ -2,11 +2,11 @@
  *
  *   FRAME_HISTORY_WANTED  u64 ticket | u64 base | u64 revision | u64 offset
  *   FRAME_HISTORY         u64 ticket | u8 answer | u64 after | u64 through | u64 total | bytes */
-#ifndef REPLICA_UNDO_STATE_H
-#define REPLICA_UNDO_STATE_H
+#ifndef REPLICA_HISTORY_STATE_H
+#define REPLICA_HISTORY_STATE_H
 
 #include "history/disk/disk.h"
-#include "replica/undo/api.h"
+#include "replica/history/api.h"
 
 enum undo_answer { UNDO_CHUNK, UNDO_NONE, UNDO_LATER };
 

@@ -1,5 +1,5 @@
 /* Answers a peer that has a gap in its history.  Nothing is kept between its requests. */
-#include "replica/undo/state.h"
+#include "replica/history/state.h"
 
 #include "base/codec.h"
 

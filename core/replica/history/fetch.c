@@ -1,6 +1,6 @@
 /* Fetches the newest gap of the history from its end backwards, one chunk at a time.  The gap is
  * given up when every member has said that it lacks it, or none has supplied anything for a while. */
-#include "replica/undo/state.h"
+#include "replica/history/state.h"
 
 #include "base/codec.h"
 #include "base/error.h"

@@ -1,7 +1,7 @@
 /* The undo room drives the undo log, which is the history's files (history/disk/disk.h).  It runs
  * their writer in the background, fetches gaps from peers, and answers the peers' requests. */
-#ifndef REPLICA_UNDO_API_H
-#define REPLICA_UNDO_API_H
+#ifndef REPLICA_HISTORY_API_H
+#define REPLICA_HISTORY_API_H
 
 #include "replica/internal.h"
 
