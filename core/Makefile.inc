@@ -17,8 +17,8 @@ include core/kv/Makefile.inc
 include core/access/Makefile.inc
 include core/net/Makefile.inc
 include core/history/Makefile.inc
+include core/archive/Makefile.inc
 include core/replica/Makefile.inc
-include core/bucket/Makefile.inc
 include core/datadir/Makefile.inc
 include core/admission/Makefile.inc
 include core/service/Makefile.inc

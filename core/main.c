@@ -7,7 +7,7 @@
 #include "base/exit_codes.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "conf/cmdline.h"
 #include "datadir/datadir.h"
 #include "setup/setup.h"

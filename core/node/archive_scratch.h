@@ -4,7 +4,7 @@
 #define NODE_ARCHIVE_SCRATCH_H
 
 #include "conf/conf.h"
-#include "replica/archive/extract.h"
+#include "archive/extract.h"
 
 /* Main thread. The storage will be in `parent`/`name`, which is removed now and after each use.
  * Nothing is borrowed. */

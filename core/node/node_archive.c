@@ -1,6 +1,6 @@
 /* The daemon's side of replica/archive/host.h. */
 #include "base/error.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "node/archive_scratch.h"
 #include "node/node_private.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "conf/options.h"
 #include "kv/command.h"
 #include "node/size_limits.h"

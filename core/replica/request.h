@@ -13,7 +13,7 @@
 #include "base/list.h"
 #include "base/status.h"
 #include "kv/reader.h"
-#include "replica/archive_view.h"
+#include "archive/view.h"
 
 struct blob;
 

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "conf/conf.h"
 
 #define PROBE_PREFIX "check/"

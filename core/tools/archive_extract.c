@@ -14,7 +14,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "node/archive_scratch.h"
 #include "tools/archive_read.h"
 

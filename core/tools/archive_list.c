@@ -6,9 +6,9 @@
 #include "access/timestamp.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 #include "conf/conf.h"
-#include "replica/archive/catalogue.h"
+#include "archive/catalogue.h"
 #include "tools/archive_read.h"
 
 struct listing {

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 #include "common/archive.h"
 #include "input.h"
 

@@ -15,9 +15,9 @@ core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
-core/replica base/ replica/history/api.h replica/backup/host.h replica/stats.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h replica/archive_view.h
+core/replica base/ replica/history/api.h replica/backup/host.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h archive/view.h
 core/replica/client base/ replica/history/api.h history/files.h replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
-core/replica/archive base/ replica/archive/ kv/ raft/types.h replica/internal.h replica/backup/api.h replica/archive_view.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/repair/api.h replica/status/api.h dkv/storage.h xxhash.h
+core/replica/archive base/ replica/archive/ replica/internal.h replica/backup/api.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/repair/api.h replica/status/api.h archive/extract.h archive/store.h
 core/replica/backup base/ kv/files/footprint.h replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
 core/history base/ kv/machine/arena.h history/ kv/changes.h kv/machine/machine.h kv/txn.h
 core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
@@ -30,7 +30,8 @@ core/history/counts base/ history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/txn.h
 core/replica/history base/ replica/history/ kv/command.h history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
-core/bucket base/ common/archive.h conf/conf.h plugin/archive.h replica/archive/store.h dkv/archive.h openssl/ bucket/bucket.h bucket/envelope.h bucket/io_thread.h bucket/key_file.h
+core/archive/store base/ common/archive.h conf/conf.h plugin/archive.h archive/store.h dkv/archive.h openssl/ archive/store/bucket.h archive/store/envelope.h archive/store/io_thread.h archive/store/key_file.h
+core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/state.h raft/types.h xxhash.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
@@ -45,12 +46,12 @@ core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/metho
 core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/revisions.h service/rights.h service/service.h service/txn.h service/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
 core/api/native base/ service/archive.h event2/buffer.h service/revisions.h service/lock.h service/lock_list.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h access/guard.h service/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
-core/node    base/ bucket/bucket.h admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h history/disk/disk.h history/files.h history/history.h
+core/node    base/ archive/store/bucket.h admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h history/disk/disk.h history/files.h history/history.h archive/extract.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/
-core/tools   base/ access/timestamp.h node/archive_scratch.h replica/archive/catalogue.h bucket/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
+core/tools   base/ access/timestamp.h node/archive_scratch.h archive/catalogue.h archive/store/bucket.h conf/ wal/ plugin/ datadir/ replica/snapshot/folder.h admission/identity.h node/addresses.h node/descriptors.h node/first_token.h node/plugins.h tools/ dkv/ event2/ jansson.h
 core/setup   base/ setup/ conf/ admission/identity.h datadir/ kv/command.h kv/txn.h node/first_token.h node/plugins.h wal/inspect.h openssl/sha.h
-core/main.c  setup/setup.h tools/ bucket/bucket.h base/ conf/ datadir/ node/ dkv/ event2/
+core/main.c  setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ node/ dkv/ event2/
 include/dkv  dkv/ event2/
 TABLE
 

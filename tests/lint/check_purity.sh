@@ -6,7 +6,7 @@
 
 # Folders that must be pure, and the objects that they may lean on.
 pure='core/raft/*.o core/wal/*.o core/kv/*.o core/history/*.o core/replica/*.o core/admission/*.o
-core/datadir/known_peers.o core/datadir/files.o'
+core/archive/*.o core/datadir/known_peers.o core/datadir/files.o'
 pure_base='address_parse assert blob buf cluster_identity codec error list map mem panic rng site table'
 # The log takes lines and decides nothing; a simulator captures them.
 log='log__event log__level'
@@ -37,8 +37,9 @@ list_objects()
 }
 
 set -f
+# The archive's store calls the plugin on a thread, and the simulator replaces it.
 # shellcheck disable=SC2086
-list_objects $pure >"$scratch/pure"
+list_objects $pure | grep -v /core/archive/store/ >"$scratch/pure"
 for name in $pure_base; do
     list_objects "core/base/$name.o"
 done >"$scratch/base"

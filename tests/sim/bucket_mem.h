@@ -3,7 +3,7 @@
 #define SIM_BUCKET_MEM_H
 
 #include "fake_store.h"
-#include "replica/archive/extract.h"
+#include "archive/extract.h"
 
 enum bucket_call { BUCKET_PUT, BUCKET_GET, BUCKET_LIST, BUCKET_REMOVE, BUCKET_CALLS };
 

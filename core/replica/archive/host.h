@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "replica/archive/store.h"
+#include "archive/store.h"
 
 struct archive_scratch;
 
@@ -21,7 +21,7 @@ struct archive_host {
     enum archive_restore restore;
     struct archive_store *source;    /* It may be `store`. */
     const char *source_timeline;     /* 32 hexadecimal digits; NULL or "": the latest */
-    struct archive_scratch *scratch; /* replica/archive/extract.h */
+    struct archive_scratch *scratch; /* archive/extract.h */
 
     /* Tests make objects small with this. 0 selects the usual size. */
     uint32_t object_bytes;

@@ -12,7 +12,7 @@
 #define REPLICA_ARCHIVE_STATE_H
 
 #include "replica/archive/api.h"
-#include "replica/archive/extract.h"
+#include "archive/extract.h"
 #include "replica/backup/api.h"
 
 #define SECONDS(n)    ((uint64_t)(n)*1000 * 1000)

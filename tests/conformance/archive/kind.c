@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 #include "conf/conf.h"
 #include "plugin/archive.h"
 #include "plugin/loader.h"

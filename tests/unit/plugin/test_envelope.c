@@ -9,7 +9,7 @@
 
 #include "base/codec.h"
 #include "base/xxh3.h"
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 
 #define NAME "timeline/log/1"
 

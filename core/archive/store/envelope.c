@@ -1,4 +1,4 @@
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 
 #include <string.h>
 #include <sys/random.h>

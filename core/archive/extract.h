@@ -1,14 +1,14 @@
 /* Makes a backup file of one archived revision: it loads a base into a scratch storage, replays the
  * log with the state machine, and exports the result. It blocks, and needs no replica. */
-#ifndef REPLICA_ARCHIVE_EXTRACT_H
-#define REPLICA_ARCHIVE_EXTRACT_H
+#ifndef ARCHIVE_EXTRACT_H
+#define ARCHIVE_EXTRACT_H
 
 #include <stdatomic.h>
 
 #include "base/fs.h"
 #include "dkv/storage.h"
-#include "replica/archive/catalogue.h"
-#include "replica/archive_view.h"
+#include "archive/catalogue.h"
+#include "archive/view.h"
 
 /* An empty storage with scans and snapshots, whose home is the thread that extracts. */
 struct archive_scratch {

@@ -1,4 +1,4 @@
-#include "replica/archive/extract.h"
+#include "archive/extract.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "kv/files/backup_io.h"
 #include "kv/machine/arena.h"
 #include "kv/machine/machine.h"
-#include "replica/archive/plan.h"
+#include "archive/plan.h"
 
 enum { BATCH_MAX = 1024, PIECE_BYTES = 1 << 20, SYNC_PIECES = 16, GET_RETRIES = 2 };
 

@@ -2,11 +2,11 @@
  *
  * Nothing interrupts a system call on a dead network disk.  So the thread owns all that a call
  * uses, and is abandoned if the call does not return. */
-#ifndef BUCKET_IO_THREAD_H
-#define BUCKET_IO_THREAD_H
+#ifndef ARCHIVE_STORE_IO_THREAD_H
+#define ARCHIVE_STORE_IO_THREAD_H
 
 #include "dkv/archive.h"
-#include "replica/archive/store.h"
+#include "archive/store.h"
 
 struct conf;
 struct io_thread;

@@ -2,10 +2,10 @@
  *
  * A chain is a base with the segments that continue it without a hole. A writer uploads a segment
  * only to continue a chain, so a hole after the newest base always means a lost object. */
-#ifndef REPLICA_ARCHIVE_CATALOGUE_H
-#define REPLICA_ARCHIVE_CATALOGUE_H
+#ifndef ARCHIVE_CATALOGUE_H
+#define ARCHIVE_CATALOGUE_H
 
-#include "replica/archive/bucket.h"
+#include "archive/bucket.h"
 
 struct archive_listed {
     struct archive_name name;

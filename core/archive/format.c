@@ -1,4 +1,4 @@
-#include "replica/archive/format.h"
+#include "archive/format.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "replica/archive/plan.h"
+#include "archive/plan.h"
 
 #include <inttypes.h>
 

@@ -1,12 +1,12 @@
 /* The names and the content of the archive's objects (docs/archive-format.md). Nothing here does
  * I/O, and any thread may call it. */
-#ifndef REPLICA_ARCHIVE_FORMAT_H
-#define REPLICA_ARCHIVE_FORMAT_H
+#ifndef ARCHIVE_FORMAT_H
+#define ARCHIVE_FORMAT_H
 
 #include "base/codec.h"
 #include "kv/state.h"
 #include "raft/types.h"
-#include "replica/archive/store.h"
+#include "archive/store.h"
 
 enum { ARCHIVE_VERSION = 1, ARCHIVE_ID_TEXT_SIZE = 33 };
 

@@ -1,4 +1,4 @@
-#include "bucket/key_file.h"
+#include "archive/store/key_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* The archive_store of the daemon and its tools: an archive plugin, with each object in an envelope.
  *
  * The key file is read for each object, so a new key needs no restart. */
-#ifndef BUCKET_BUCKET_H
-#define BUCKET_BUCKET_H
+#ifndef ARCHIVE_STORE_BUCKET_H
+#define ARCHIVE_STORE_BUCKET_H
 
-#include "replica/archive/store.h"
+#include "archive/store.h"
 
 struct conf;
 

@@ -1,12 +1,12 @@
-#include "bucket/bucket.h"
+#include "archive/store/bucket.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "bucket/io_thread.h"
-#include "bucket/key_file.h"
+#include "archive/store/io_thread.h"
+#include "archive/store/key_file.h"
 #include "common/archive.h"
 #include "conf/conf.h"
 

@@ -1,6 +1,6 @@
 /* What a node shows of the archive. struct node_view has it. */
-#ifndef REPLICA_ARCHIVE_VIEW_H
-#define REPLICA_ARCHIVE_VIEW_H
+#ifndef ARCHIVE_VIEW_H
+#define ARCHIVE_VIEW_H
 
 #include <stdbool.h>
 #include <stdint.h>

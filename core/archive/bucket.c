@@ -1,4 +1,4 @@
-#include "replica/archive/bucket.h"
+#include "archive/bucket.h"
 
 #include "base/assert.h"
 #include "base/error.h"

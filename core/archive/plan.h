@@ -1,8 +1,8 @@
 /* Private to the extraction: which base it loads, and how far it replays. */
-#ifndef REPLICA_ARCHIVE_PLAN_H
-#define REPLICA_ARCHIVE_PLAN_H
+#ifndef ARCHIVE_PLAN_H
+#define ARCHIVE_PLAN_H
 
-#include "replica/archive/extract.h"
+#include "archive/extract.h"
 
 struct archive_plan {
     struct archive_extraction *x;

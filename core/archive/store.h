@@ -2,8 +2,8 @@
  *
  * Names are relative to the prefix of the URL. Objects are plain here: the implementation
  * compresses and encrypts them. All calls block, and one thread at a time makes them. */
-#ifndef REPLICA_ARCHIVE_STORE_H
-#define REPLICA_ARCHIVE_STORE_H
+#ifndef ARCHIVE_STORE_H
+#define ARCHIVE_STORE_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /* The form of an object in the bucket: compressed with zstd, encrypted with AES-256-GCM, and bound
  * to its name.  docs/archive-format.md has the layout.  Any thread. */
-#ifndef BUCKET_ENVELOPE_H
-#define BUCKET_ENVELOPE_H
+#ifndef ARCHIVE_STORE_ENVELOPE_H
+#define ARCHIVE_STORE_ENVELOPE_H
 
 #include <stdbool.h>
 

@@ -1,9 +1,9 @@
 /* Reads and writes the objects of format.h in a store. All calls block. An error is the store's or
  * the format's, and its text begins with the name of the object. */
-#ifndef REPLICA_ARCHIVE_BUCKET_H
-#define REPLICA_ARCHIVE_BUCKET_H
+#ifndef ARCHIVE_BUCKET_H
+#define ARCHIVE_BUCKET_H
 
-#include "replica/archive/format.h"
+#include "archive/format.h"
 
 /* The owner sets `store`, and frees `object`. */
 struct archive_bucket {

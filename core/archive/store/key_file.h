@@ -1,8 +1,8 @@
 /* Reads archive.key_file, which has one key of 64 hexadecimal digits on each line.  Any thread. */
-#ifndef BUCKET_KEY_FILE_H
-#define BUCKET_KEY_FILE_H
+#ifndef ARCHIVE_STORE_KEY_FILE_H
+#define ARCHIVE_STORE_KEY_FILE_H
 
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 
 /* Gives at least one key, or DKV_EINVAL with a text that quotes nothing from the file.  The caller
  * wipes the keys, also after an error. */

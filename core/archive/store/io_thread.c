@@ -1,4 +1,4 @@
-#include "bucket/io_thread.h"
+#include "archive/store/io_thread.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/thread.h"
-#include "bucket/envelope.h"
+#include "archive/store/envelope.h"
 #include "common/archive.h"
 #include "plugin/archive.h"
 

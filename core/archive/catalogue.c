@@ -1,4 +1,4 @@
-#include "replica/archive/catalogue.h"
+#include "archive/catalogue.h"
 
 #include <inttypes.h>
 #include <stdio.h>
