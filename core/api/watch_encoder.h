@@ -5,7 +5,7 @@
 #ifndef API_WATCH_ENCODER_H
 #define API_WATCH_ENCODER_H
 
-#include "service/watch.h"
+#include "service/watch/watch.h"
 
 struct evbuffer;
 

@@ -1,34 +1,73 @@
 libdkvcore_a_SOURCES += \
-    core/service/backup.h core/service/backup.c \
-    core/service/backend.h core/service/op.h core/service/private.h \
-    core/service/barrier.h core/service/barrier.c \
-    core/service/changelog.h core/service/changelog.c \
-    core/service/count.c \
-    core/service/election.h core/service/election_campaign.c core/service/election_observe.c \
-    core/service/history_jobs.h core/service/history_jobs.c core/service/read_changes.c \
-    core/service/health.h core/service/health.c \
-    core/service/keys.h core/service/keys.c \
-    core/service/leases.h core/service/leases.c \
-    core/service/txn.h core/service/txn_private.h core/service/txn.c core/service/txn_check.c \
-    core/service/txn_read.c \
-    core/service/txn_source.h core/service/txn_source.c core/service/txn_receipt.c core/service/txn_results.c \
-    core/service/list.c \
-    core/service/lock.h core/service/lock.c \
-    core/service/lock_list.h core/service/lock_list.c \
-    core/service/lock_lease.h core/service/lock_lease.c \
-    core/service/lock_queue.h core/service/lock_queue.c \
-    core/service/watch.h core/service/watch_private.h core/service/watch.c \
-    core/service/watch_deliver.c core/service/watch_index.h core/service/watch_index.c \
-    core/service/watch_match.c core/service/watch_replay.c core/service/watch_sweep.c \
-    core/service/members.h core/service/members.c \
-    core/service/read_count.h core/service/read_count.c \
-    core/service/read_key.c core/service/read_range.c \
-    core/service/revisions.h core/service/revisions.c \
-    core/service/reads.h core/service/reads.c \
-    core/service/lease_share.h core/service/lease_share.c \
-    core/service/passwords.h core/service/passwords.c \
-    core/service/users.h core/service/users.c \
-    core/service/login.c \
-    core/service/rights.h core/service/rights.c \
-    core/service/service.h core/service/service.c
-libdkvcore_a_SOURCES += core/service/archive.h core/service/archive.c
+    core/service/archive.c \
+    core/service/archive.h \
+    core/service/auth/login.c \
+    core/service/auth/passwords.c \
+    core/service/auth/passwords.h \
+    core/service/auth/rights.c \
+    core/service/auth/rights.h \
+    core/service/auth/users.c \
+    core/service/auth/users.h \
+    core/service/backend.h \
+    core/service/backup.c \
+    core/service/backup.h \
+    core/service/barrier.c \
+    core/service/barrier.h \
+    core/service/health.c \
+    core/service/health.h \
+    core/service/keys.c \
+    core/service/keys.h \
+    core/service/lock/election.h \
+    core/service/lock/election_campaign.c \
+    core/service/lock/election_observe.c \
+    core/service/lock/lock.c \
+    core/service/lock/lock.h \
+    core/service/lock/lock_lease.c \
+    core/service/lock/lock_lease.h \
+    core/service/lock/lock_list.c \
+    core/service/lock/lock_list.h \
+    core/service/lock/lock_queue.c \
+    core/service/lock/lock_queue.h \
+    core/service/members.c \
+    core/service/members.h \
+    core/service/op.h \
+    core/service/private.h \
+    core/service/read/changelog.c \
+    core/service/read/changelog.h \
+    core/service/read/count.c \
+    core/service/read/history_jobs.c \
+    core/service/read/history_jobs.h \
+    core/service/read/list.c \
+    core/service/read/read_changes.c \
+    core/service/read/read_count.c \
+    core/service/read/read_count.h \
+    core/service/read/read_key.c \
+    core/service/read/read_range.c \
+    core/service/read/reads.c \
+    core/service/read/reads.h \
+    core/service/read/revisions.c \
+    core/service/read/revisions.h \
+    core/service/service.c \
+    core/service/service.h \
+    core/service/txn/lease_share.c \
+    core/service/txn/lease_share.h \
+    core/service/txn/leases.c \
+    core/service/txn/leases.h \
+    core/service/txn/txn.c \
+    core/service/txn/txn.h \
+    core/service/txn/txn_check.c \
+    core/service/txn/txn_private.h \
+    core/service/txn/txn_read.c \
+    core/service/txn/txn_receipt.c \
+    core/service/txn/txn_results.c \
+    core/service/txn/txn_source.c \
+    core/service/txn/txn_source.h \
+    core/service/watch/watch.c \
+    core/service/watch/watch.h \
+    core/service/watch/watch_deliver.c \
+    core/service/watch/watch_index.c \
+    core/service/watch/watch_index.h \
+    core/service/watch/watch_match.c \
+    core/service/watch/watch_private.h \
+    core/service/watch/watch_replay.c \
+    core/service/watch/watch_sweep.c

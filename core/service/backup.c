@@ -1,7 +1,7 @@
 #include "service/backup.h"
 
 #include "service/private.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 static void on_answered(struct request *head)
 {

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "service/private.h"
-#include "service/revisions.h"
+#include "service/read/revisions.h"
 
 enum {
     TRY_WAIT_MAX_US = 1000 * 1000,

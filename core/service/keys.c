@@ -1,9 +1,9 @@
 /* Reads and writes of one key. */
 #include "service/keys.h"
 
-#include "service/reads.h"
-#include "service/revisions.h"
-#include "service/rights.h"
+#include "service/read/reads.h"
+#include "service/read/revisions.h"
+#include "service/auth/rights.h"
 
 /* --- get --- */
 

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/status.h"
-#include "service/read_count.h"
+#include "service/read/read_count.h"
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
  * which saves a copy of the value, so it cannot start another operation on this op.

@@ -5,7 +5,7 @@
 #include "base/address.h"
 #include "base/name.h"
 #include "service/private.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 static void on_changed(struct request *request)
 {

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "service/backend.h"
-#include "service/revisions.h"
+#include "service/read/revisions.h"
 
 /* Reading, checking and sending a megabyte takes about half a millisecond.  Raft may run on this
  * thread, and has to send its heartbeats in between. */

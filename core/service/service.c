@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 #include "replica/stats.h"
-#include "service/passwords.h"
+#include "service/auth/passwords.h"
 #include "service/private.h"
-#include "service/watch.h"
+#include "service/watch/watch.h"
 
 struct service *service_new(struct service_backend *backend)
 {

@@ -35,17 +35,22 @@ core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h
 core/http    base/ http/ plugin/transport.h dkv/ event2/
-core/service base/ kv/machine/arena.h kv/lease.h kv/changes.h history/history.h history/past.h history/query.h history/counts/counts.h history/files.h access/secret.h kv/txn.h kv/txn_run.h replica/stats.h service/ access/edit.h access/password.h access/users.h access/guard.h access/rule.h access/table.h kv/reader.h replica/request.h dkv/types.h replica/request_backup.h
-core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch.h event2/buffer.h
-core/api/rest base/ access/timestamp.h service/changelog.h service/watch.h conf/units.h kv/lease.h service/revisions.h service/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
+core/service base/ history/history.h replica/stats.h service/ access/password.h access/guard.h access/rule.h kv/reader.h replica/request.h replica/request_backup.h
+core/service/auth base/ service/ access/edit.h access/table.h access/users.h kv/txn.h
+core/service/lock base/ service/ access/secret.h kv/changes.h kv/lease.h kv/txn.h
+core/service/read base/ service/ history/counts/counts.h history/files.h history/history.h history/query.h kv/txn.h
+core/service/txn base/ service/ access/secret.h access/users.h kv/lease.h kv/machine/arena.h kv/txn.h kv/txn_run.h
+core/service/watch base/ service/ kv/changes.h kv/txn.h
+core/api     base/ api/exposition.h api/json_large.h api/meter.h api/origins.h dkv/types.h jansson.h api/buf_move.h api/watch_encoder.h service/watch/watch.h event2/buffer.h
+core/api/rest base/ access/timestamp.h service/read/changelog.h service/watch/watch.h conf/units.h kv/lease.h service/read/revisions.h service/txn/txn.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/secret.h replica/request.h dkv/ event2/buffer.h jansson.h
 core/api/etcd base/ api/etcd/ api/meter.h service/ event2/event.h
 core/api/etcd/errors.c base/ api/etcd/errors.h service/
 core/api/etcd/server.c api/etcd/server.h event2/event.h
 core/api/etcd/server.h base/ api/etcd/module.h service/service.h
 core/api/etcd/handlers base/ api/etcd/handlers/ api/etcd/errors.h api/etcd/methods.h api/etcd/wire/message.h api/etcd/wire/rpc.h service/ kv/txn.h event2/buffer.h openssl/evp.h api/watch_encoder.h api/buf_move.h
-core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/revisions.h service/rights.h service/service.h service/txn.h service/watch.h event2/
+core/api/etcd/wire base/ api/etcd/wire/ api/etcd/errors.h api/etcd/limit_log.h api/etcd/etcd.pb-c.h api/etcd/server.h api/rest/api.h api/json_large.h api/meter.h http/http.h service/op.h service/read/revisions.h service/auth/rights.h service/service.h service/txn/txn.h service/watch/watch.h event2/
 core/api/hraftd base/ api/hraftd/ api/rest/ api/native/members.h service/ jansson.h
-core/api/native base/ service/archive.h event2/buffer.h service/revisions.h service/lock.h service/lock_list.h service/watch.h service/leases.h service/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/rights.h access/change.h access/guard.h service/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
+core/api/native base/ service/archive.h event2/buffer.h service/read/revisions.h service/lock/lock.h service/lock/lock_list.h service/watch/watch.h service/txn/leases.h service/txn/txn.h replica/stats.h api/ http/ service/service.h service/op.h service/barrier.h service/keys.h service/members.h service/auth/rights.h access/change.h access/guard.h service/auth/users.h dkv/ jansson.h service/backup.h access/timestamp.h service/health.h
 core/node    base/ archive/store/bucket.h admission/admission.h admission/identity.h conf/ raft/ wal/ plugin/ kv/ replica/ datadir/ net/ http/ api/ access/ node/ dkv/ event2/ jansson.h xxhash.h history/disk/disk.h history/files.h history/history.h archive/extract.h
 core/node/storage base/ conf/ kv/ plugin/ replica/apply_job.h node/storage/ dkv/ event2/ openssl/sha.h
 core/node/serve base/ conf/ http/ api/ service/backend.h service/service.h node/serve/ dkv/ event2/ plugin/

@@ -1,7 +1,7 @@
 #include "api/etcd/errors.h"
 
 #include "base/assert.h"
-#include "service/revisions.h"
+#include "service/read/revisions.h"
 
 /* Clients compare status and text byte for byte.  Texts without this prefix are dkv's own. */
 #define ETCD "etcdserver: "

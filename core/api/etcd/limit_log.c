@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "service/service.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 /* The log limits the rate of each call site, so with a macro one limit cannot hide another. */
 #define LOG_LIMIT(limit, ...)                                                                      \

@@ -16,7 +16,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "service/keys.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 /* Go's net/http finds this type by looking at the body. */
 static const char sniffed[] = "text/plain; charset=utf-8";

@@ -7,7 +7,7 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/mem.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 struct delete_state {
     struct service_delete request;

@@ -10,8 +10,8 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "base/mem.h"
-#include "service/leases.h"
-#include "service/users.h"
+#include "service/txn/leases.h"
+#include "service/auth/users.h"
 
 enum { PAGE_ITEMS = 1000, BODY_VALUES_MAX = 4096 };
 

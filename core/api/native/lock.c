@@ -9,7 +9,7 @@
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "base/mem.h"
-#include "service/lock.h"
+#include "service/lock/lock.h"
 
 /* Two clients with one ticket would share the lock, so it must be long enough to be unique. */
 enum { TICKET_BYTES_MIN = 16, TICKET_BYTES_MAX = 64 };

@@ -11,8 +11,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "service/keys.h"
-#include "service/revisions.h"
-#include "service/watch.h"
+#include "service/read/revisions.h"
+#include "service/watch/watch.h"
 
 struct long_poll {
     struct service_watch watch;

@@ -2,7 +2,7 @@
 #include "api/rest/routes.h"
 
 #include "api/rest/reply.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 static void on_revision_checked(struct service_op *op, int status)
 {

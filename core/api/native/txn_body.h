@@ -3,7 +3,7 @@
 #define API_NATIVE_TXN_BODY_H
 
 #include "api/rest/fields.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 enum { TXN_PAGE_ITEMS = 1000 };
 

@@ -7,7 +7,7 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
-#include "service/users.h"
+#include "service/auth/users.h"
 
 enum { PARTS_MAX = 3, BODY_VALUES_MAX = 32 };
 

@@ -12,8 +12,8 @@
 #include "api/rest/reply.h"
 #include "api/watch_encoder.h"
 #include "base/mem.h"
-#include "service/revisions.h"
-#include "service/watch.h"
+#include "service/read/revisions.h"
+#include "service/watch/watch.h"
 
 /* Their sum is the index of the encoding that watches with these options share. */
 enum { FORMAT_SSE = 1, FORMAT_KEYS = 2, FORMAT_PREVIOUS = 4 };

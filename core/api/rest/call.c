@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "service/keys.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 enum { FREE_CALLS_MAX = 256 };
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "service/changelog.h"
+#include "service/read/changelog.h"
 
 struct call;
 

@@ -11,9 +11,9 @@
 #include "api/rest/params.h"
 #include "base/text.h"
 #include "base/assert.h"
-#include "service/revisions.h"
-#include "service/txn.h"
-#include "service/watch.h"
+#include "service/read/revisions.h"
+#include "service/txn/txn.h"
+#include "service/watch/watch.h"
 #include "service/keys.h"
 
 const struct problem problem_bad_key = {400, "bad_key", "The key is not acceptable", OUTCOME_NONE};

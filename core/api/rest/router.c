@@ -11,7 +11,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
-#include "service/watch.h"
+#include "service/watch/watch.h"
 
 enum {
     HRAFTD_BODY_ROOM = 64 << 10, /* for keys, and many small values */

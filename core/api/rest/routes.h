@@ -4,7 +4,7 @@
 #define API_REST_ROUTES_H
 
 #include "api/rest/call.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 enum route_kind {
     ROUTE_EXACT,

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "service/keys.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 struct write_state {
     struct service_txn txn;

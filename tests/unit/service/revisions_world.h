@@ -18,7 +18,7 @@
 #include "kv/machine/machine.h"
 #include "service/backend.h"
 #include "service/keys.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 enum { KEYS = 64, KEY_LEN_MAX = 4, REVISIONS_MAX = 8000, BATCH_MAX = 6, LIMIT = 64 << 10 };
 

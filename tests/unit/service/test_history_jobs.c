@@ -4,7 +4,7 @@
 #include "base/env.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "service/changelog.h"
+#include "service/read/changelog.h"
 
 enum { KEYS = 10, REVISIONS = 1500, WATCHES = 200, READERS = 4200 };
 

@@ -2,8 +2,8 @@
 #include "watch_world.h"
 
 #include "kv/machine/machine.h"
-#include "service/lock.h"
-#include "service/watch_private.h"
+#include "service/lock/lock.h"
+#include "service/watch/watch_private.h"
 
 enum { CLIENTS = 12, LONG_MS = 600000, GATE = 1 };
 

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "service/backend.h"
-#include "service/passwords.h"
+#include "service/auth/passwords.h"
 #include "service/service.h"
 
 enum { ADMITTED = 256, DELAYED = 1024 };

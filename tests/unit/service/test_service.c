@@ -18,8 +18,8 @@
 #include "service/health.h"
 #include "service/keys.h"
 #include "service/members.h"
-#include "service/rights.h"
-#include "service/users.h"
+#include "service/auth/rights.h"
+#include "service/auth/users.h"
 
 #define SECRET      "the-secret-of-app"
 #define APP_RULES   "\"allow read app/\",\"allow write app/\",\"allow list app/\""

@@ -1,8 +1,8 @@
 /* What the service's transactions offer beyond the native API, over the real state machine. */
 #include "txn_world.h"
 
-#include "service/leases.h"
-#include "service/rights.h"
+#include "service/txn/leases.h"
+#include "service/auth/rights.h"
 
 struct caller {
     struct service_op op;

@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "fake_store.h"
 #include "kv/machine/machine.h"
-#include "service/lock_lease.h"
+#include "service/lock/lock_lease.h"
 
 struct world world;
 

@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "service/rights.h"
-#include "service/watch_private.h"
+#include "service/auth/rights.h"
+#include "service/watch/watch_private.h"
 
 #define ALL_RULES "\"allow read *\",\"allow write *\",\"allow list *\""
 

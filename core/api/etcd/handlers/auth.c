@@ -4,7 +4,7 @@
 #include "api/etcd/methods.h"
 #include "base/text.h"
 #include "service/barrier.h"
-#include "service/users.h"
+#include "service/auth/users.h"
 
 /* --- logging in --- */
 

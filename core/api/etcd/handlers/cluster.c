@@ -6,7 +6,7 @@
 #include "service/barrier.h"
 #include "service/health.h"
 #include "service/members.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 #include "service/service.h"
 
 /* --- Cluster/MemberList --- */

@@ -1,5 +1,5 @@
 /* The services v3lock and v3election.  A lock is an election without a value. */
-#include "service/election.h"
+#include "service/lock/election.h"
 
 #include "api/etcd/handlers/write.h"
 #include "api/etcd/methods.h"

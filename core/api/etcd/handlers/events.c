@@ -6,8 +6,8 @@
 
 #include "api/buf_move.h"
 #include "api/etcd/handlers/keys.h"
-#include "service/revisions.h"
-#include "service/watch.h"
+#include "service/read/revisions.h"
+#include "service/watch/watch.h"
 
 enum {
     FIRST_ENCODING = SERVICE_ENCODINGS_MAX - EVENTS_FORMS,

@@ -5,7 +5,7 @@
 #include "api/etcd/methods.h"
 #include "base/codec.h"
 #include "base/xxh3.h"
-#include "service/revisions.h"
+#include "service/read/revisions.h"
 
 enum { RECORDS_PER_PROGRESS = 16 };
 

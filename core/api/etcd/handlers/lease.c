@@ -3,9 +3,9 @@
 #include <stdatomic.h>
 
 #include "api/etcd/methods.h"
-#include "service/leases.h"
-#include "service/revisions.h"
-#include "service/rights.h"
+#include "service/txn/leases.h"
+#include "service/read/revisions.h"
+#include "service/auth/rights.h"
 
 enum { TTL_MIN_S = 2, MS_PER_S = 1000, BATCH_MAX = 4096, RENEWALS_MAX = 12288 };
 

@@ -3,7 +3,7 @@
 
 #include "api/etcd/methods.h"
 #include "base/budget.h"
-#include "service/leases.h"
+#include "service/txn/leases.h"
 
 struct item {
     uint64_t remaining_ms, revision, id;

@@ -8,8 +8,8 @@
 #include "kv/txn.h"
 #include "service/keys.h"
 #include "service/op.h"
-#include "service/revisions.h"
-#include "service/rights.h"
+#include "service/read/revisions.h"
+#include "service/auth/rights.h"
 #include "service/service.h"
 
 enum {

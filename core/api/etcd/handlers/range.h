@@ -7,7 +7,7 @@
 
 #include "api/etcd/wire/rpc.h"
 #include "api/etcd/handlers/selection.h"
-#include "service/read_count.h"
+#include "service/read/read_count.h"
 #include "service/barrier.h"
 
 struct range_read {

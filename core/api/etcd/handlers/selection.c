@@ -6,7 +6,7 @@
 #include "api/etcd/errors.h"
 #include "base/mem.h"
 #include "kv/txn.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 #include "base/assert.h"
 
 enum { CHUNK_BYTES = 8 << 10, POP_WORK = 2 * BUDGET_KEY };

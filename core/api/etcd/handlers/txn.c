@@ -8,7 +8,7 @@
 #include "api/etcd/handlers/write.h"
 #include "service/op.h"
 #include "service/service.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 #include "base/mem.h"
 
 enum { RESPONSES_FIELD = 3 }; /* of TxnResponse */

@@ -15,8 +15,8 @@
 #include "base/table.h"
 #include "kv/txn.h"
 #include "service/barrier.h"
-#include "service/revisions.h"
-#include "service/watch.h"
+#include "service/read/revisions.h"
+#include "service/watch/watch.h"
 
 enum {
     /* Each of the stream's watches may add one revision to an output that is full. */

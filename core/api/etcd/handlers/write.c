@@ -6,10 +6,10 @@
 #include "api/etcd/methods.h"
 #include "api/etcd/handlers/plan.h"
 #include "service/keys.h"
-#include "service/revisions.h"
-#include "service/rights.h"
+#include "service/read/revisions.h"
+#include "service/auth/rights.h"
 #include "service/service.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 /* A put uses only the transaction of `request`. */
 struct write {

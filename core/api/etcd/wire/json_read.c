@@ -8,7 +8,7 @@
 #include "api/json_large.h"
 #include "base/assert.h"
 #include "base/text.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 enum { LENGTH_BYTES = 5, END_OF_TEXT = -1 };
 

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "service/txn.h"
+#include "service/txn/txn.h"
 
 enum {
     CHUNK_BYTES = 8 << 10,

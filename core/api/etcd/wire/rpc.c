@@ -14,10 +14,10 @@
 #include "api/rest/api.h"
 #include "base/slowlog.h"
 #include "service/op.h"
-#include "service/revisions.h"
-#include "service/rights.h"
+#include "service/read/revisions.h"
+#include "service/auth/rights.h"
 #include "service/service.h"
-#include "service/watch.h"
+#include "service/watch/watch.h"
 
 enum { SPARE_MAX = 256, DRAIN_STREAMS_US = 2 * 1000 * 1000, TURN_US = 2 * 1000 };
 

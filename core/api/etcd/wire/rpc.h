@@ -9,7 +9,7 @@
 #include "api/etcd/errors.h"
 #include "api/etcd/wire/message.h"
 #include "api/etcd/server.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 enum {
     RPC_PREFIX_BYTES = 5,

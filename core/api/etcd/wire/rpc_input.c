@@ -4,7 +4,7 @@
 
 #include "api/etcd/wire/gzip.h"
 #include "api/etcd/wire/rpc.h"
-#include "service/rights.h"
+#include "service/auth/rights.h"
 
 enum {
     /* Several of the longest requests, and more renewals than share a commit. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "api/etcd/wire/rpc.h"
-#include "service/revisions.h"
+#include "service/read/revisions.h"
 
 /* A write has a revision of its own.  Streams decide for each request, and clients need the member
  * list to find another node. */

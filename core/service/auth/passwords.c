@@ -1,0 +1,290 @@
+/* A hash takes some 50 ms, so a few clients can fill the queue.  Logins from addresses and for names
+ * with fewer recent failures therefore go first, and push the others out of a full queue.
+ *
+ * A flood must also leave the CPU to other requests.  Once the queue has overflowed, refusals and the
+ * logins of those who keep failing wait for the next sweep.
+ *
+ * etcd's clients log in for each connection and stream, so right passwords are cached.  The cache is
+ * asked only when a job's turn has come: otherwise a full queue would test guesses for free. */
+#include "service/auth/passwords.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "base/mem.h"
+#include "base/siphash.h"
+#include "service/private.h"
+
+enum {
+    QUEUE_MAX = 256,
+    REFUSED_MAX = 1024,
+    SOURCES = 1024,
+    FAILURES_HALF_LIFE = 1024,
+    CACHED = 256
+};
+
+struct cached_secret {
+    uint64_t tag[2];
+    char secret[ACCESS_SECRET_LEN + 1]; /* empty: the slot is free */
+};
+
+struct passwords {
+    struct service *service;
+    struct service_password *waiting[QUEUE_MAX]; /* the oldest first */
+    size_t count;
+    struct list refused; /* operations */
+    size_t refused_count;
+    bool has_overflowed; /* since the last sweep */
+    bool is_paused;      /* A password was wrong since then. */
+    struct service_password *running;
+    struct service_hash hash;
+    uint64_t key[2];
+    uint16_t failures[SOURCES];
+    unsigned failures_count;
+    struct cached_secret cache[CACHED];
+};
+
+static struct passwords *passwords_of(struct service *service)
+{
+    if (service->passwords == NULL) {
+        struct passwords *p = xcalloc(1, sizeof(*p));
+        ssize_t got = getrandom(p->key, sizeof(p->key), 0);
+
+        dkv_assert(got == sizeof(p->key));
+        p->service = service;
+        list_init(&p->refused);
+        service->passwords = p;
+    }
+    return service->passwords;
+}
+
+/* --- the order --- */
+
+static uint16_t source_of(const struct passwords *p, const char *text)
+{
+    uint64_t hash[2];
+
+    siphash13_wide(text, strlen(text), p->key, hash);
+    return (uint16_t)(hash[0] % SOURCES);
+}
+
+static unsigned penalty_of(const struct passwords *p, const struct service_password *job)
+{
+    if (job->user == NULL)
+        return 0;
+    return (unsigned)p->failures[job->address_source] + p->failures[job->name_source];
+}
+
+static bool keeps_failing(const struct passwords *p, const struct service_password *job)
+{
+    return job->user != NULL && p->failures[job->address_source] > 0 &&
+           p->failures[job->name_source] > 0;
+}
+
+/* SIZE_MAX if no job may run. */
+static size_t find_best(const struct passwords *p)
+{
+    size_t best = SIZE_MAX;
+
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->is_paused && keeps_failing(p, p->waiting[i]))
+            continue;
+        if (best == SIZE_MAX || penalty_of(p, p->waiting[i]) < penalty_of(p, p->waiting[best]))
+            best = i;
+    }
+    return best;
+}
+
+static size_t find_worst(const struct passwords *p)
+{
+    size_t worst = 0;
+
+    for (size_t i = 1; i < p->count; i++) {
+        if (penalty_of(p, p->waiting[i]) >= penalty_of(p, p->waiting[worst]))
+            worst = i;
+    }
+    return worst;
+}
+
+static struct service_password *take(struct passwords *p, size_t index)
+{
+    struct service_password *job = p->waiting[index];
+
+    dkv_assert(index < p->count);
+    p->count--;
+    for (size_t i = index; i < p->count; i++)
+        p->waiting[i] = p->waiting[i + 1];
+    return job;
+}
+
+void passwords__record(struct service *service, const struct service_password *job, bool is_right)
+{
+    struct passwords *p = service->passwords;
+
+    if (is_right) {
+        struct cached_secret *slot = &p->cache[job->tag[0] % CACHED];
+
+        memcpy(slot->tag, job->tag, sizeof(slot->tag));
+        memcpy(slot->secret, job->secret, sizeof(slot->secret));
+        return;
+    }
+    p->is_paused = p->has_overflowed;
+    p->failures[job->address_source]++;
+    p->failures[job->name_source]++;
+    if (++p->failures_count % FAILURES_HALF_LIFE != 0)
+        return;
+    for (size_t i = 0; i < SOURCES; i++)
+        p->failures[i] /= 2;
+}
+
+/* --- hashing --- */
+
+static int check_still_wanted(const struct service_password *job)
+{
+    if (job->op->service->is_draining)
+        return DKV_ECANCELED;
+    if (!job->op->front_end->is_connected(job->op))
+        return SERVICE_EGONE;
+    return job->user != NULL && service_op_is_overdue(job->op) ? SERVICE_EPASSWORDS_BUSY : DKV_OK;
+}
+
+static void drop_unwanted(struct passwords *p)
+{
+    for (size_t i = 0; i < p->count;) {
+        int status = check_still_wanted(p->waiting[i]);
+
+        if (status == DKV_OK)
+            i++;
+        else
+            service__finish(take(p, i)->op, status);
+    }
+}
+
+static void on_hashed(struct service_hash *hash);
+
+/* DKV_PENDING: the backend has the job. */
+static int start(struct passwords *p, struct service_password *job)
+{
+    struct service_backend *backend = p->service->backend;
+    const struct cached_secret *slot;
+
+    p->hash = (struct service_hash){.done = on_hashed};
+    memcpy(p->hash.input.password, job->password, strnlen(job->password, ACCESS_PASSWORD_MAX));
+    memcpy(p->hash.input.salt, job->salt, sizeof(job->salt));
+    siphash13_wide(&p->hash.input, sizeof(p->hash.input), p->key, job->tag);
+    slot = &p->cache[job->tag[0] % CACHED];
+    if (slot->secret[0] != '\0' && memcmp(slot->tag, job->tag, sizeof(job->tag)) == 0) {
+        memcpy(job->secret, slot->secret, sizeof(job->secret));
+        return DKV_OK;
+    }
+    if (backend->hash == NULL || !backend->hash(backend, &p->hash))
+        return SERVICE_EPASSWORDS_BUSY;
+    return DKV_PENDING;
+}
+
+static void finish_running(struct passwords *p, int status)
+{
+    struct service_op *op = p->running->op;
+
+    explicit_bzero(&p->hash, sizeof(p->hash));
+    p->running = NULL;
+    service__finish(op, status);
+}
+
+static void run_next(struct passwords *p)
+{
+    size_t best;
+
+    while (p->running == NULL && (best = find_best(p)) != SIZE_MAX) {
+        int status;
+
+        p->running = take(p, best);
+        status = start(p, p->running);
+        if (status != DKV_PENDING)
+            finish_running(p, status);
+    }
+}
+
+static void on_hashed(struct service_hash *hash)
+{
+    struct passwords *p = container_of(hash, struct passwords, hash);
+
+    memcpy(p->running->secret, hash->secret, sizeof(hash->secret));
+    finish_running(p, hash->is_derived ? DKV_OK : SERVICE_ENO_BCRYPT);
+    drop_unwanted(p);
+    run_next(p);
+}
+
+/* --- overflow --- */
+
+static void refuse(struct passwords *p, struct service_password *job)
+{
+    if (!p->has_overflowed)
+        p->service->backend->sweep_wanted(p->service->backend);
+    p->has_overflowed = true;
+    if (!job->may_linger || p->refused_count == REFUSED_MAX || p->service->is_draining) {
+        service__finish(job->op, SERVICE_EPASSWORDS_BUSY);
+        return;
+    }
+    list_push(&p->refused, &job->op->link);
+    p->refused_count++;
+}
+
+static void send_refusals(struct passwords *p)
+{
+    struct list *node;
+
+    while ((node = list_pop(&p->refused)) != NULL) {
+        p->refused_count--;
+        service__finish(container_of(node, struct service_op, link), SERVICE_EPASSWORDS_BUSY);
+    }
+}
+
+void passwords__sweep(struct service *service)
+{
+    struct passwords *p = service->passwords;
+
+    if (p == NULL || !p->has_overflowed)
+        return;
+    p->has_overflowed = p->is_paused = false;
+    send_refusals(p);
+    drop_unwanted(p);
+    run_next(p);
+}
+
+void passwords__derive(struct service_op *op, struct service_password *job, service_done_fn *done)
+{
+    struct passwords *p = passwords_of(op->service);
+
+    dkv_assert(p->count < QUEUE_MAX);
+    service__begin(op, done);
+    job->op = op;
+    if (job->user != NULL) {
+        job->address_source = source_of(p, op->front_end->peer(op));
+        job->name_source = source_of(p, job->user);
+    }
+    p->waiting[p->count++] = job;
+    run_next(p);
+    /* Logins need no token, so they must not use up the clients' share of requests in flight. */
+    if (p->count == QUEUE_MAX || p->count > op->service->backend->reads_max / 2)
+        refuse(p, take(p, find_worst(p)));
+}
+
+void passwords__cancel(struct service *service)
+{
+    struct passwords *p = service->passwords;
+
+    if (p == NULL)
+        return;
+    dkv_assert(service->is_draining);
+    send_refusals(p);
+    drop_unwanted(p);
+    if (p->running != NULL)
+        finish_running(p, DKV_ECANCELED);
+}
+
+void passwords__free(struct service *service)
+{
+    mem_free_secret(service->passwords, sizeof(struct passwords));
+}

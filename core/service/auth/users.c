@@ -1,0 +1,252 @@
+/* A change edits this node's table after a barrier, and writes it on the condition that the table is
+ * still the same.  The changes of one thread take turns, because all but one would lose that race. */
+#include "service/auth/users.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "service/keys.h"
+#include "service/auth/passwords.h"
+#include "service/private.h"
+#include "service/auth/rights.h"
+
+/* A node that lacks a change for this long refuses tokens, and the leader refuses its writes. */
+enum { SPREAD_MAX_US = 500 * 1000 };
+
+/* --- reading --- */
+
+const struct access_users *service_users(const struct service *service)
+{
+    return access_table_users(service_tokens(service));
+}
+
+int service_find_user(struct service_op *op, const char *name, const struct access_user **user_out)
+{
+    int status = service_admit(op, NEEDS_TOKEN);
+    const struct access_user *self = status == DKV_OK ? service_caller_user(op) : NULL;
+
+    if (status == DKV_OK && (self == NULL || strcmp(self->name, name) != 0))
+        status = service_admit(op, NEEDS_ADMIN_OF_ALL);
+    *user_out = access_users_find(service_users(op->service), name);
+    return status == DKV_OK && *user_out == NULL ? ACCESS_ENO_USER : status;
+}
+
+int service_find_role(struct service_op *op, const char *name, const struct access_role **role_out)
+{
+    int status = service_admit(op, NEEDS_TOKEN);
+    const struct access_user *self = status == DKV_OK ? service_caller_user(op) : NULL;
+
+    if (status == DKV_OK && (self == NULL || !access_user_has_role(self, name)))
+        status = service_admit(op, NEEDS_ADMIN_OF_ALL);
+    *role_out = access_users_find_role(service_users(op->service), name);
+    return status == DKV_OK && *role_out == NULL ? ACCESS_ENO_ROLE : status;
+}
+
+/* --- waiting for the other nodes --- */
+
+static bool have_all_applied(const struct cluster_view *view, uint64_t index)
+{
+    for (uint32_t i = 0; i < view->members_count; i++) {
+        const struct member_view *member = &view->members[i];
+
+        if (member->is_reachable && !member->is_joining && member->applied_index < index)
+            return false;
+    }
+    return true;
+}
+
+static void on_applied(struct service_op *op, int status);
+
+/* The change is done, so from here on a failure only ends the wait.  Barriers pace the questions. */
+static void on_described(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+
+    if (status != DKV_OK || have_all_applied(&e->cluster.request.view, e->index) ||
+        clock_now_us() >= e->deadline_us || op->service->is_draining)
+        e->done(op, DKV_OK);
+    else
+        service_barrier(op, on_applied);
+}
+
+static void on_applied(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+
+    if (status != DKV_OK || op->service->is_draining) {
+        e->done(op, DKV_OK);
+        return;
+    }
+    if (e->index == 0) {
+        struct node_view view;
+
+        service_node_view(op->service, &view);
+        e->index = service_write_result(op)->revision - (view.revision - view.applied_index);
+        e->deadline_us = clock_now_us() + SPREAD_MAX_US;
+    }
+    memset(&e->cluster, 0, sizeof(e->cluster));
+    service_describe_cluster(op, &e->cluster, on_described);
+}
+
+/* --- taking turns --- */
+
+static void attempt(struct service_op *op, int status);
+
+static void on_turn(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+
+    if (status != DKV_OK) {
+        e->done(op, status);
+        return;
+    }
+    op->service->is_editing = true;
+    service_barrier(op, attempt);
+}
+
+void users__run_edits(struct service *service)
+{
+    while (!list_is_empty(&service->edits) && (!service->is_editing || service->is_draining)) {
+        struct service_edit *e = container_of(list_pop(&service->edits), struct service_edit, link);
+        int status = clock_now_us() < e->deadline_us ? DKV_OK : DKV_ENOMEM;
+
+        service__finish(e->op, service->is_draining ? DKV_ECANCELED : status);
+    }
+}
+
+static void await_turn(struct service_op *op, struct service_edit *e)
+{
+    e->deadline_us = clock_now_us() + op->service->backend->request_timeout_us;
+    service__begin(op, on_turn);
+    list_push(&op->service->edits, &e->link);
+    users__run_edits(op->service);
+}
+
+/* The answer comes first, because a denial refers to the present table. */
+static void end_turn(struct service_op *op, service_done_fn *next, int status)
+{
+    struct service *service = op->service;
+
+    service->is_editing = false;
+    next(op, status);
+    users__run_edits(service);
+}
+
+/* --- the write --- */
+
+/* A user that anybody could add would outlast the step to access.mode = token, for which
+ * access.token_file prepares. */
+static int authorize(struct service_op *op)
+{
+    int status = service_admit(op, NEEDS_ADMIN_OF_ALL);
+
+    if (status != DKV_OK || !op->is_free || !access_guard_has_first(op->service->backend->guard))
+        return status;
+    status = service_admit(op, NEEDS_ADMIN);
+    if (status != DKV_OK)
+        return status == SERVICE_EUNAUTHENTICATED ? SERVICE_EUSERS_GUARDED : status;
+    return service_authorize_prefix(op, ACCESS_ADMIN, (struct dkv_slice){"", 0});
+}
+
+static void spread(struct service_op *op, int status)
+{
+    if (op->service->is_draining)
+        on_applied(op, status);
+    else
+        service_barrier(op, on_applied);
+}
+
+static void on_written(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+    unsigned outcome = status == DKV_OK ? service_write_result(op)->outcome : KV_OUTCOME_NONE;
+    bool has_lost = outcome == KV_OUTCOME_CONDITION || status == REQUEST_EOUTDATED;
+
+    if (has_lost && clock_now_us() < e->deadline_us && !op->service->is_draining)
+        service_barrier(op, attempt);
+    else if (has_lost)
+        end_turn(op, e->done, DKV_ENOMEM);
+    else if (outcome == KV_OUTCOME_NONE)
+        end_turn(op, e->done, status == DKV_OK ? DKV_EUNCERTAIN : status);
+    else
+        end_turn(op, spread, DKV_OK);
+}
+
+static void audit(const struct service_op *op, const struct access_edit *edit)
+{
+    char names[2 * ACCESS_USER_NAME_MAX];
+
+    (void)snprintf(names, sizeof(names), "%s%s%s", edit->user != NULL ? edit->user : "",
+                   edit->user != NULL && edit->role != NULL ? " " : "",
+                   edit->role != NULL ? edit->role : "");
+    service_audit(op, access_edit_text(edit->kind), names);
+}
+
+static int write_draft(struct service *service, const struct access_edit *edit,
+                       struct buf *text_out)
+{
+    struct access_draft *draft = access_draft_new(service_tokens(service));
+    int status = access_draft_edit(draft, edit);
+
+    access_draft_write(draft, text_out);
+    access_draft_free(&draft);
+    return status;
+}
+
+static void attempt(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+    struct buf text = {0};
+
+    if (status == DKV_OK)
+        status = authorize(op);
+    if (status == DKV_OK)
+        status = write_draft(op->service, &e->edit, &text);
+    if (text.len == 0) {
+        end_turn(op, e->done, status);
+        return;
+    }
+    if (!e->is_audited)
+        audit(op, &e->edit);
+    e->is_audited = true;
+    service_write_tokens(op, (struct dkv_slice){text.data, text.len},
+                         !access_edit_grows(e->edit.kind), on_written);
+    buf_fini(&text);
+}
+
+static void on_hashed(struct service_op *op, int status)
+{
+    struct service_edit *e = op->compound;
+
+    if (status != DKV_OK) {
+        e->done(op, status);
+        return;
+    }
+    memcpy(e->verifier.salt, e->hashing.salt, sizeof(e->verifier.salt));
+    access_hash_of((struct dkv_slice){e->hashing.secret, ACCESS_SECRET_LEN}, &e->verifier.hash);
+    explicit_bzero(e->hashing.secret, sizeof(e->hashing.secret));
+    e->edit.verifier = &e->verifier;
+    await_turn(op, e);
+}
+
+void service_edit_users(struct service_op *op, struct service_edit *edit, service_done_fn *done)
+{
+    int status = authorize(op);
+
+    op->is_write = true;
+    op->compound = edit;
+    edit->op = op;
+    edit->done = done;
+    if (status != DKV_OK) {
+        done(op, status);
+    } else if (edit->password == NULL) {
+        await_turn(op, edit);
+    } else if (strlen(edit->password) > ACCESS_PASSWORD_MAX) {
+        done(op, ACCESS_EPASSWORD_TOO_LONG);
+    } else {
+        edit->hashing.password = edit->password;
+        access_salt_make(edit->hashing.salt);
+        passwords__derive(op, &edit->hashing, on_hashed);
+    }
+}

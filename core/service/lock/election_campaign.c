@@ -1,0 +1,335 @@
+/* A candidate writes its key, counts the older keys once, and then counts their deletions with a
+ * watch.  So a handover costs one log entry, which is the holder's delete. */
+#include "base/clock.h"
+#include "service/lock/election.h"
+#include "service/keys.h"
+#include "service/private.h"
+
+enum {
+    /* A lagging node may see the turn of a key that has long expired, so a longer wait ends with a
+     * linearizable read.  This is a quarter of the shortest lease of etcd's clients. */
+    UNVERIFIED_MAX_US = 500 * 1000,
+    RETRY_PAUSE_US = 100 * 1000,
+    WITHDRAWALS_MAX = 16
+};
+
+static struct service_campaign *campaign_of(const struct service_op *op)
+{
+    return container_of(op->compound, struct service_campaign, txn);
+}
+
+static bool has_client(const struct service_campaign *c)
+{
+    return c->watch.op->front_end->is_connected(c->watch.op);
+}
+
+static struct kv_range candidates(const struct service_campaign *c)
+{
+    return (struct kv_range){.kind = KV_RANGE_PREFIX, .key = c->prefix};
+}
+
+static bool lacks_leader(int status)
+{
+    return status == DKV_EUNAVAIL || status == DKV_EUNCERTAIN;
+}
+
+static void finish(struct service_campaign *c, int status)
+{
+    service_done_fn *done = c->done;
+
+    dkv_assert(done != NULL && !service_watch_is_active(&c->watch));
+    c->done = NULL;
+    done(c->watch.op, status);
+}
+
+/* --- leaving the queue --- */
+
+static void fail(struct service_campaign *c, int status);
+
+static void on_withdrawn(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    c->may_withdraw =
+        (lacks_leader(status) || status == DKV_ENOMEM || status == REQUEST_EOUTDATED) &&
+        ++c->withdrawals < WITHDRAWALS_MAX;
+    fail(c, c->failure);
+}
+
+/* The client may have asked again with the same lease, and even have won.  That request has written
+ * the key again, so the condition protects it. */
+static void withdraw(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    if (status == DKV_ECANCELED) {
+        finish(c, c->failure);
+        return;
+    }
+    c->condition.target = KV_TARGET_REVISION;
+    c->condition.number = c->put_revision;
+    c->ops[0] = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = c->condition.range};
+    c->txn.txn.block = (struct kv_txn_block){
+        .conditions = &c->condition, .condition_count = 1, .then_ops = c->ops, .then_count = 1};
+    service_txn(op, &c->txn, on_withdrawn);
+}
+
+/* The withdrawal is deferred, because a closing node takes no requests. */
+static void fail(struct service_campaign *c, int status)
+{
+    struct service_op *op = c->watch.op;
+
+    dkv_assert(status != DKV_OK);
+    service_watch_cancel(&c->watch);
+    service_unpin(op);
+    c->failure = status;
+    if (c->may_withdraw && status != SERVICE_ECANDIDATE_GONE && !op->service->is_draining &&
+        !op->is_held)
+        service_defer(op, withdraw);
+    else
+        finish(c, status);
+}
+
+void service_campaign_abandon(struct service_campaign *campaign)
+{
+    if (service_watch_is_active(&campaign->watch))
+        fail(campaign, SERVICE_EGONE);
+}
+
+/* --- waiting --- */
+
+static void on_readable(struct service_op *op, int status);
+
+static void verify(struct service_op *op, int status)
+{
+    campaign_of(op)->verified_us = clock_now_us();
+    if (status == DKV_OK)
+        service_await_revision(op, 0, SERVICE_LINEARIZABLE, on_readable);
+    else
+        on_readable(op, status);
+}
+
+static void count_again(struct service_campaign *c)
+{
+    service_watch_cancel(&c->watch);
+    (void)c->park(c->watch.op);
+    service_defer(c->watch.op, verify);
+}
+
+static void win(struct service_campaign *c)
+{
+    service_watch_cancel(&c->watch);
+    if (has_client(c))
+        finish(c, DKV_OK);
+    else
+        fail(c, SERVICE_EGONE);
+}
+
+/* One transaction may delete a key and create it again. */
+static bool ends_candidate(const struct kv_change *change)
+{
+    return change->has_old && (!change->has_new || change->new_record.create_revision !=
+                                                       change->old_record.create_revision);
+}
+
+static enum service_delivery on_changes(struct service_watch *watch,
+                                        struct service_changes *changes)
+{
+    struct service_campaign *c = container_of(watch, struct service_campaign, watch);
+    struct kv_change change;
+    size_t cursor = 0;
+
+    while (service_changes_next(changes, &cursor, &change)) {
+        if (!ends_candidate(&change))
+            continue;
+        if (kv_key_compare(change.key, c->key) == 0) {
+            fail(c, SERVICE_ECANDIDATE_GONE);
+            return SERVICE_TAKEN;
+        }
+        c->ahead -= change.old_record.create_revision < c->create_revision;
+    }
+    c->revision = changes->revision;
+    if (c->ahead == 0 && clock_now_us() - c->verified_us <= UNVERIFIED_MAX_US)
+        win(c);
+    else if (c->ahead == 0)
+        count_again(c);
+    return SERVICE_TAKEN;
+}
+
+static void on_ended(struct service_watch *watch, int status)
+{
+    struct service_campaign *c = container_of(watch, struct service_campaign, watch);
+
+    if (status == SERVICE_ECOMPACTED || status == SERVICE_EWAIT_OVER)
+        count_again(c);
+    else
+        fail(c, status);
+}
+
+static void wait_after(struct service_campaign *c, uint64_t revision, uint64_t deadline_us)
+{
+    const struct service_watch_scope scope = {.keys = candidates(c), .deadline_us = deadline_us};
+    int status = SERVICE_EGONE;
+
+    service_unpin(c->watch.op);
+    if (has_client(c))
+        status =
+            c->park(c->watch.op) ? service_watch_start(&c->watch, &scope, revision) : DKV_ENOMEM;
+    if (status != DKV_OK)
+        on_ended(&c->watch, status);
+}
+
+/* --- counting the older keys --- */
+
+/* A watch that begins after all revisions serves as the timer of the next attempt. */
+static void on_read_failed(struct service_campaign *c, int status)
+{
+    if (lacks_leader(status) || status == DKV_ENOMEM || status == SERVICE_ECOMPACTED ||
+        status == SERVICE_EREPLACED || status == REQUEST_ERESTORING)
+        wait_after(c, INT64_MAX, clock_now_us() + RETRY_PAUSE_US);
+    else
+        fail(c, status);
+}
+
+static bool count_key(struct service_range *range, struct dkv_slice key,
+                      const struct kv_record *record)
+{
+    struct service_campaign *c = container_of(range, struct service_campaign, range);
+
+    (void)key;
+    c->ahead += record->create_revision < c->create_revision;
+    return true;
+}
+
+static void on_counted(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    if (status != DKV_OK) {
+        on_read_failed(c, status);
+        return;
+    }
+    service_range_fini(&c->range);
+    if (c->ahead == 0) {
+        win(c);
+        return;
+    }
+    c->may_withdraw = true;
+    wait_after(c, c->revision, 0);
+}
+
+static void on_key(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    if (status == DKV_ENOENT || (status == DKV_OK && op->record->create_revision > c->put_revision))
+        status = SERVICE_ECANDIDATE_GONE;
+    if (status != DKV_OK) {
+        on_read_failed(c, status);
+        return;
+    }
+    c->create_revision = op->record->create_revision;
+    c->ahead = 0;
+    buf_fini(&op->past.value);
+    service_range_fini(&c->range);
+    c->range = (struct service_range){
+        .keys = candidates(c), .revision = c->revision, .keys_only = true, .item = count_key};
+    service_read_range(op, &c->range, on_counted);
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    if (status != DKV_OK) {
+        on_read_failed(c, status);
+        return;
+    }
+    c->revision = op->revision;
+    service_read_key(op, c->key, c->revision, on_key);
+}
+
+/* --- entering the queue --- */
+
+static void on_put(struct service_op *op, int status);
+
+static void put_again(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        service_txn(op, &campaign_of(op)->txn, on_put);
+    else
+        finish(campaign_of(op), DKV_EUNCERTAIN);
+}
+
+/* A repeated put keeps the key's place, so the loss of the leader need not fail the request. */
+static void on_put(struct service_op *op, int status)
+{
+    struct service_campaign *c = campaign_of(op);
+
+    if (status == DKV_EUNCERTAIN && !op->service->is_draining) {
+        c->failure = status;
+        service_defer(op, put_again);
+        return;
+    }
+    if (status != DKV_OK) {
+        /* An earlier attempt may have taken effect. */
+        finish(c, c->failure != DKV_OK ? c->failure : status);
+        return;
+    }
+    c->put_revision = c->txn.result.revision;
+    c->may_withdraw = kv_result_outcome(&c->txn.result) == KV_OUTCOME_SUCCEEDED;
+    if (c->put_revision <= service_newest_revision(op->service))
+        service_await_revision(op, 0, SERVICE_STALE, on_readable);
+    else
+        on_read_failed(c, DKV_EUNCERTAIN);
+}
+
+static void build_put(struct service_campaign *c)
+{
+    const struct kv_range key = {.kind = KV_RANGE_KEY, .key = c->key};
+    size_t skipped = c->ttl_ms == 0 ? 1 : 0;
+
+    c->condition = (struct kv_condition){.range = key, .target = KV_TARGET_EXISTS};
+    c->ops[0] = (struct kv_txn_op){.kind = KV_TXN_GRANT, .lease = c->lease, .ttl_ms = c->ttl_ms};
+    c->ops[1] =
+        (struct kv_txn_op){.kind = KV_TXN_PUT, .range = key, .value = c->value, .lease = c->lease};
+    c->ops[2] = c->ops[1];
+    c->ops[2].flags = c->keeps_value ? KV_PUT_IGNORE_VALUE : 0;
+    c->txn.awaits_apply = true;
+    c->txn.txn.block = (struct kv_txn_block){.conditions = &c->condition,
+                                             .condition_count = 1,
+                                             .then_ops = &c->ops[skipped],
+                                             .then_count = 2 - skipped,
+                                             .else_ops = &c->ops[2],
+                                             .else_count = 1};
+}
+
+void service_campaign(struct service_op *op, struct service_campaign *campaign,
+                      service_done_fn *done)
+{
+    static const struct service_watch_ops ops = {
+        .changes = on_changes, .ended = on_ended, .outlives_leader = true};
+    const struct kv_range keys = candidates(campaign);
+    int status;
+
+    dkv_assert(done != NULL && campaign->done == NULL && campaign->park != NULL);
+    dkv_assert(campaign->lease != 0 && (!campaign->keeps_value || campaign->value.len == 0));
+    campaign->done = done;
+    campaign->watch = (struct service_watch){.op = op, .ops = &ops, .kind = SERVICE_WATCH_KEYS};
+    campaign->verified_us = clock_now_us();
+    build_put(campaign);
+    status = service_check_key(op->service, campaign->key);
+    if (status == DKV_OK)
+        status = service_watch_authorize(&campaign->watch, &keys);
+    if (status == DKV_OK)
+        service_txn(op, &campaign->txn, on_put);
+    else
+        finish(campaign, status);
+}
+
+void service_campaign_fini(struct service_campaign *campaign)
+{
+    dkv_assert(campaign->done == NULL);
+    service_txn_fini(&campaign->txn);
+    service_range_fini(&campaign->range);
+}

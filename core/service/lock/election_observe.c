@@ -1,0 +1,191 @@
+/* An observer waits for a change of the leader's key, and then reads the election at that revision.
+ * So it misses no leader, and holds no queue for a client that reads slowly. */
+#include "service/lock/election.h"
+#include "service/keys.h"
+#include "service/read/reads.h"
+
+static struct kv_range candidates(const struct service_observer *o)
+{
+    return (struct kv_range){.kind = KV_RANGE_PREFIX, .key = o->prefix};
+}
+
+static int authorize(struct service_observer *o)
+{
+    const struct kv_range keys = candidates(o);
+
+    return service_watch_authorize(&o->watch, &keys);
+}
+
+static void finish(struct service_observer *o, int status)
+{
+    service_done_fn *done = o->done;
+
+    dkv_assert(done != NULL);
+    o->done = NULL;
+    service_watch_cancel(&o->watch);
+    service_unpin(o->watch.op);
+    done(o->watch.op, status);
+}
+
+static void on_readable(struct service_op *op, int status);
+
+static void read_present(struct service_op *op, int status)
+{
+    struct service_observer *o = op->compound;
+
+    o->revision = o->create_revision = 0;
+    if (status == DKV_OK)
+        service_await_revision(op, 0, SERVICE_LINEARIZABLE, on_readable);
+    else
+        finish(o, status);
+}
+
+static void on_failed(struct service_observer *o, int status)
+{
+    if (!o->is_following || (status != SERVICE_ECOMPACTED && status != SERVICE_EREPLACED)) {
+        finish(o, status);
+        return;
+    }
+    (void)o->park(o->watch.op);
+    service_defer(o->watch.op, read_present);
+}
+
+/* --- waiting --- */
+
+static void await_change(struct service_observer *o)
+{
+    struct service_watch_scope scope = {.keys = candidates(o)};
+    struct service_op *op = o->watch.op;
+    int status = SERVICE_EGONE;
+
+    if (o->create_revision != 0)
+        scope.keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = reads_slice(&o->key)};
+    service_unpin(op);
+    if (op->front_end->is_connected(op))
+        status = o->park(op) ? service_watch_start(&o->watch, &scope, o->revision) : DKV_ENOMEM;
+    if (status != DKV_OK)
+        on_failed(o, status);
+}
+
+static void read_changed(struct service_op *op, int status)
+{
+    struct service_observer *o = op->compound;
+
+    if (status == DKV_OK)
+        service_await_revision(op, o->revision, SERVICE_STALE, on_readable);
+    else
+        finish(o, status);
+}
+
+static enum service_delivery on_changes(struct service_watch *watch,
+                                        struct service_changes *changes)
+{
+    struct service_observer *o = container_of(watch, struct service_observer, watch);
+    struct kv_change change;
+    size_t cursor = 0;
+
+    if (!service_changes_next(changes, &cursor, &change) || !change.has_new ||
+        change.new_record.create_revision != o->create_revision)
+        o->create_revision = 0;
+    o->revision = changes->revision;
+    service_watch_cancel(watch);
+    (void)o->park(watch->op);
+    service_defer(watch->op, read_changed);
+    return SERVICE_TAKEN;
+}
+
+static void on_ended(struct service_watch *watch, int status)
+{
+    on_failed(container_of(watch, struct service_observer, watch), status);
+}
+
+/* --- reading --- */
+
+static void on_key(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        finish(op->compound, authorize(op->compound));
+    else
+        on_failed(op->compound, status);
+}
+
+static void on_searched(struct service_op *op, int status)
+{
+    struct service_observer *o = op->compound;
+
+    if (status != DKV_OK)
+        on_failed(o, status);
+    else if (o->create_revision != 0)
+        service_read_key(op, reads_slice(&o->key), o->revision, on_key);
+    else if (o->is_following)
+        await_change(o);
+    else
+        finish(o, SERVICE_ENO_CANDIDATE);
+}
+
+static bool keep_oldest(struct service_range *range, struct dkv_slice key,
+                        const struct kv_record *record)
+{
+    struct service_observer *o = container_of(range, struct service_observer, range);
+
+    if (o->create_revision == 0 || record->create_revision < o->create_revision) {
+        o->create_revision = record->create_revision;
+        buf_reset(&o->key);
+        buf_add(&o->key, key.data, key.len);
+    }
+    return true;
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    struct service_observer *o = op->compound;
+
+    if (status == DKV_OK && o->revision == 0)
+        o->revision = op->revision;
+    /* Revision 0 means that nothing was written yet. */
+    if (status != DKV_OK || o->create_revision != 0 || o->revision == 0) {
+        on_searched(op, status);
+        return;
+    }
+    service_range_fini(&o->range);
+    o->range = (struct service_range){
+        .keys = candidates(o), .revision = o->revision, .keys_only = true, .item = keep_oldest};
+    service_read_range(op, &o->range, on_searched);
+}
+
+void service_observe(struct service_op *op, struct service_observer *observer,
+                     service_done_fn *done)
+{
+    static const struct service_watch_ops ops = {
+        .changes = on_changes, .ended = on_ended, .outlives_leader = true};
+    int status = service_check_key(op->service, observer->prefix);
+
+    dkv_assert(done != NULL && observer->watch.op == NULL);
+    op->compound = observer;
+    observer->done = done;
+    observer->watch = (struct service_watch){.op = op, .ops = &ops, .kind = SERVICE_WATCH_VALUES};
+    read_present(op, status == DKV_OK ? authorize(observer) : status);
+}
+
+void service_observe_next(struct service_observer *observer, service_done_fn *done)
+{
+    dkv_assert(done != NULL && observer->done == NULL && observer->park != NULL);
+    observer->done = done;
+    observer->is_following = true;
+    /* No limit counts the last value while the observer waits. */
+    buf_fini(&observer->watch.op->past.value);
+    await_change(observer);
+}
+
+void service_observer_abandon(struct service_observer *observer)
+{
+    if (service_watch_is_active(&observer->watch))
+        finish(observer, SERVICE_EGONE);
+}
+
+void service_observer_fini(struct service_observer *observer)
+{
+    dkv_assert(observer->done == NULL);
+    buf_fini(&observer->key);
+    service_range_fini(&observer->range);
+}

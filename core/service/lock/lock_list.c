@@ -1,0 +1,259 @@
+/* One scan of the leases' attachments finds the names of a page, so keys without a lease cost
+ * nothing.  Each lock is then read in turn. */
+#include "service/lock/lock_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "service/read/reads.h"
+
+/* --- the names of the page --- */
+
+static bool strip_suffix(struct dkv_slice *key, const char *suffix)
+{
+    size_t len = strlen(suffix);
+
+    if (key->len <= len || memcmp((const char *)key->data + key->len - len, suffix, len) != 0)
+        return false;
+    key->len -= len;
+    return true;
+}
+
+/* etcd's lease ids are signed. */
+static bool strip_lease(struct dkv_slice *key, uint64_t lease)
+{
+    bool is_negative = lease > INT64_MAX;
+    char suffix[sizeof("/-ffffffffffffffff")];
+
+    (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
+                   is_negative ? UINT64_MAX - lease + 1 : lease);
+    return strip_suffix(key, suffix);
+}
+
+static bool is_wanted(const struct service_lock_list *list, struct dkv_slice name)
+{
+    const struct dkv_slice start = {name.data, list->prefix.len};
+
+    return name.len >= start.len && kv_key_compare(start, reads_slice(&list->prefix)) == 0 &&
+           kv_key_compare(name, reads_slice(&list->after)) > 0;
+}
+
+static void add_name(struct service_lock_list *list, struct dkv_slice name, enum lock_kind kind)
+{
+    struct listed_name *names = list->names;
+    size_t at = list->count;
+
+    while (at > 0 && kv_key_compare(reads_slice(&names[at - 1].name), name) > 0)
+        at--;
+    if (at > 0 && kv_key_compare(reads_slice(&names[at - 1].name), name) == 0) {
+        names[at - 1].kinds |= kind;
+        return;
+    }
+    if (list->count == list->limit) {
+        list->has_more = true;
+        if (at == list->count)
+            return;
+        buf_fini(&names[--list->count].name);
+    }
+    memmove(&names[at + 1], &names[at], (list->count++ - at) * sizeof(*names));
+    names[at] = (struct listed_name){.kinds = kind};
+    buf_add(&names[at].name, name.data, name.len);
+}
+
+static bool on_attachment(struct service_range *range, struct dkv_slice key,
+                          const struct kv_record *record)
+{
+    struct service_lock_list *list = container_of(range, struct service_lock_list, range);
+    struct kv_attachment attachment;
+    enum lock_kind kind;
+
+    list->is_corrupt = kv_attachment_decode(key, record->value, &attachment) != DKV_OK;
+    if (list->is_corrupt)
+        return false;
+    kind = strip_lease(&attachment.key, attachment.lease) ? LOCK_KIND_ETCD : LOCK_KIND_DKV;
+    if (is_wanted(list, attachment.key))
+        add_name(list, attachment.key, kind);
+    return true;
+}
+
+/* --- the candidates of one lock --- */
+
+static void drop_last(struct lock_report *report)
+{
+    struct lock_candidate *last = &report->candidates[--report->count];
+
+    buf_fini(&last->key);
+    buf_fini(&last->value);
+}
+
+static void clear_report(struct lock_report *report)
+{
+    while (report->count > 0)
+        drop_last(report);
+    report->total = 0;
+}
+
+/* Inserts by revision, but not before `first`.  NULL if the candidate is too far behind. */
+static struct lock_candidate *add_candidate(struct lock_report *report, size_t first,
+                                            uint64_t revision)
+{
+    struct lock_candidate *all = report->candidates;
+    size_t at = report->count;
+
+    report->total++;
+    while (at > first && all[at - 1].revision > revision)
+        at--;
+    if (at > LOCK_WAITERS_MAX)
+        return NULL;
+    if (report->count > LOCK_WAITERS_MAX)
+        drop_last(report);
+    memmove(&all[at + 1], &all[at], (report->count++ - at) * sizeof(*all));
+    all[at] = (struct lock_candidate){.revision = revision};
+    return &all[at];
+}
+
+/* Text stays UTF-8 only if the cut falls between characters. */
+static size_t shown_len(struct dkv_slice value)
+{
+    enum { CONTINUATIONS_MAX = 3 };
+    const uint8_t *bytes = value.data;
+    size_t len = LOCK_VALUE_BYTES;
+
+    if (value.len <= len)
+        return value.len;
+    while (len > LOCK_VALUE_BYTES - CONTINUATIONS_MAX && (bytes[len] & 0xc0) == 0x80)
+        len--;
+    return len;
+}
+
+static bool on_key(struct service_range *range, struct dkv_slice key,
+                   const struct kv_record *record)
+{
+    struct service_lock_list *list = container_of(range, struct service_lock_list, range);
+    struct lock_candidate *candidate = add_candidate(&list->report, 0, record->create_revision);
+
+    if (candidate != NULL) {
+        candidate->lease = record->lease;
+        candidate->value_bytes = record->value.len;
+        buf_add(&candidate->key, key.data, key.len);
+        buf_add(&candidate->value, record->value.data, shown_len(record->value));
+    }
+    return true;
+}
+
+static bool on_ticket(struct service_range *range, struct dkv_slice key,
+                      const struct kv_record *record)
+{
+    struct service_lock_list *list = container_of(range, struct service_lock_list, scan.range);
+
+    /* A ticket may be older than the holder's key. */
+    if (lock_scan_ticket_in(&list->scan, key, record) != 0)
+        (void)add_candidate(&list->report, 1, record->create_revision);
+    return true;
+}
+
+/* --- the steps --- */
+
+static void read_next(struct service_op *op, int status);
+
+static void on_lock_read(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+
+    /* The lock may have been released since its name was found. */
+    if (status == DKV_OK && list->report.count > 0)
+        list->item(list, &list->report);
+    clear_report(&list->report);
+    if (list->names[list->next].kinds == 0) {
+        list->last = list->report.name;
+        list->next++;
+        if (status == DKV_OK && list->is_full) {
+            list->has_more |= list->next < list->count;
+            list->next = list->count;
+        }
+    }
+    read_next(op, status);
+}
+
+static void on_keys_read(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+
+    if (status != DKV_OK || list->report.kind == LOCK_KIND_ETCD || list->report.count == 0) {
+        on_lock_read(op, status);
+        return;
+    }
+    lock_name_init(&list->scan.name, list->report.name);
+    list->scan.range.item = on_ticket;
+    lock_scan_start(op, &list->scan, on_lock_read);
+}
+
+static void read_keys(struct service_op *op, struct service_lock_list *list)
+{
+    struct listed_name *next = &list->names[list->next];
+    struct lock_report *report = &list->report;
+    struct buf *prefix = &list->candidate_prefix;
+
+    report->name = reads_slice(&next->name);
+    report->kind = (next->kinds & LOCK_KIND_DKV) != 0 ? LOCK_KIND_DKV : LOCK_KIND_ETCD;
+    next->kinds &= ~(unsigned)report->kind;
+    list->range.keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = report->name};
+    if (report->kind == LOCK_KIND_ETCD) {
+        buf_reset(prefix);
+        buf_add(prefix, report->name.data, report->name.len);
+        buf_add_u8(prefix, '/');
+        list->range.keys = (struct kv_range){.kind = KV_RANGE_PREFIX, .key = reads_slice(prefix)};
+    }
+    list->range.is_own = false;
+    list->range.item = on_key;
+    buf_reset(&list->range.after);
+    service_read_range(op, &list->range, on_keys_read);
+}
+
+static void read_next(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+
+    if (list->is_corrupt)
+        status = DKV_ECORRUPT;
+    if (status != DKV_OK || list->next == list->count)
+        list->done(op, status);
+    else
+        read_keys(op, list);
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    struct service_lock_list *list = op->compound;
+
+    if (status == DKV_OK)
+        service_read_range(op, &list->range, read_next);
+    else
+        list->done(op, status);
+}
+
+void service_lock_list(struct service_op *op, struct service_lock_list *list, service_done_fn *done)
+{
+    dkv_assert((op->rights & ACCESS_LIST) != 0 && (op->rights & ACCESS_READ) != 0);
+    dkv_assert(list->limit >= 1 && list->limit <= LOCK_LIST_MAX && list->done == NULL);
+    op->compound = list;
+    list->done = done;
+    list->range = (struct service_range){
+        .keys = {.kind = KV_RANGE_PREFIX, .key = {KV_ATTACHMENT_PREFIX, KV_OWN_PREFIX_BYTES}},
+        .is_own = true,
+        .item = on_attachment};
+    service_await_readable(op, SERVICE_LINEARIZABLE, on_readable);
+}
+
+void service_lock_list_fini(struct service_lock_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        buf_fini(&list->names[i].name);
+    clear_report(&list->report);
+    buf_fini(&list->prefix);
+    buf_fini(&list->after);
+    buf_fini(&list->candidate_prefix);
+    service_range_fini(&list->range);
+    service_range_fini(&list->scan.range);
+}

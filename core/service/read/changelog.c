@@ -1,0 +1,184 @@
+#include "service/read/changelog.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "service/read/history_jobs.h"
+
+/* Passes that find nothing, or lose a file to a compaction, are followed by so many more. */
+enum { RETRIES_MAX = 8, LIMIT_MAX = 10000 };
+
+struct changelog_state {
+    struct changes_read read;
+    struct history_pass_range range;
+    struct service_changelog *log;
+    service_done_fn *done;
+    struct buf stamps; /* one for each change */
+    bool ends_at_gap;
+    unsigned retries;
+};
+
+static struct changelog_state *state_of(const struct service_op *op)
+{
+    return container_of(op->compound, struct changelog_state, read);
+}
+
+static void finish_job(struct history_job *job, int status)
+{
+    service__finish(job->op, status);
+}
+
+/* --- times --- */
+
+static int find_stamp_at(struct history_job *job)
+{
+    return history_stamp_at(job->reader, job->time_ms, job->ctx);
+}
+
+void service_stamp_at(struct service_op *op, uint64_t time_ms, struct history_stamp *stamp_out,
+                      service_done_fn *done)
+{
+    struct history_job *job;
+
+    service__begin(op, done);
+    op->is_list = false;
+    job = history_job_new(op, stamp_out);
+    job->time_ms = time_ms;
+    history_job_submit(job, find_stamp_at, finish_job);
+}
+
+static int find_stamps(struct history_job *job)
+{
+    struct changelog_state *s = job->ctx;
+    struct history_stamp stamp = {0};
+    struct kv_change change;
+
+    for (size_t offset = 0; kv_changes_next(s->range.changes, &offset, &change);) {
+        bool is_known = change.revision > stamp.after && change.revision <= stamp.through;
+
+        if (!is_known && history_stamp_of(job->reader, change.revision, &stamp) != DKV_OK)
+            stamp = (struct history_stamp){0};
+        buf_add(&s->stamps, &stamp, sizeof(stamp));
+    }
+    return DKV_OK;
+}
+
+/* --- a page --- */
+
+static void on_stamps(struct history_job *job, int status)
+{
+    struct changelog_state *s = job->ctx;
+    const struct history_stamp *stamps = (const void *)s->stamps.data;
+    struct kv_change change;
+
+    for (size_t at = 0; status == DKV_OK && kv_changes_next(s->range.changes, &at, &change);) {
+        s->log->stamp = *stamps++;
+        s->log->item(s->log, &change);
+    }
+    service_fill_turn(job->op->service);
+    service__finish(job->op, status);
+}
+
+static void note_next_page(const struct changelog_state *s)
+{
+    struct service_changelog *log = s->log;
+
+    log->has_more = !s->range.is_done || s->ends_at_gap;
+    log->revision = s->range.is_done ? s->range.after : s->range.until;
+    buf_reset(&log->after);
+    if (!s->range.is_done)
+        buf_add(&log->after, s->range.after_key.data, s->range.after_key.len);
+}
+
+static void read_page(struct service_op *op);
+
+static void on_changes(struct service_op *op, int status)
+{
+    struct changelog_state *s = state_of(op);
+    bool may_go_on = status == SERVICE_ECOMPACTED || status == HISTORY_EFETCHING;
+
+    if (status == DKV_OK) {
+        note_next_page(s);
+        may_go_on = s->log->has_more;
+    }
+    if (status == DKV_OK && s->range.changes != NULL) {
+        service__begin(op, s->done);
+        history_job_submit(history_job_new(op, s), find_stamps, on_stamps);
+    } else if (may_go_on && s->retries++ < RETRIES_MAX) {
+        read_page(op);
+    } else {
+        s->done(op, status);
+    }
+}
+
+static void read_page(struct service_op *op)
+{
+    struct changelog_state *s = state_of(op);
+    struct service_changelog *log = s->log;
+    struct history_pass *pass = &s->read.pass;
+    struct history_reach reach;
+
+    history_get_reach(service_history(op->service), &reach);
+    log->oldest = reach.floor;
+    s->ends_at_gap = reach.floor < reach.oldest && log->since < reach.oldest;
+    history_pass_fini(pass);
+    s->range =
+        (struct history_pass_range){.keys = log->keys,
+                                    .after = log->since > reach.oldest ? log->since : reach.oldest,
+                                    .until = log->revision,
+                                    .limit = log->limit < LIMIT_MAX ? log->limit : LIMIT_MAX};
+    if (s->range.until <= s->range.after) {
+        bool is_in_gap = log->revision > log->since && log->revision > reach.floor;
+
+        log->has_more = false;
+        s->done(op, is_in_gap ? HISTORY_EFETCHING : DKV_OK);
+        return;
+    }
+    *pass = (struct history_pass){.ranges = &s->range,
+                                  .count = 1,
+                                  .is_backward = true,
+                                  .keys_only = log->keys_only,
+                                  .deletes_only = log->deletes_only};
+    s->range.after_key = kv_arena_copy(&pass->arena, reads_slice(&log->after));
+    service__read_changes(op, &s->read, on_changes);
+}
+
+static void on_revision(struct service_op *op, int status)
+{
+    struct changelog_state *s = state_of(op);
+
+    service_unpin(op);
+    if (status != DKV_OK) {
+        s->done(op, status);
+        return;
+    }
+    if (s->log->revision == 0)
+        s->log->revision = op->revision;
+    read_page(op);
+}
+
+void service_changelog(struct service_op *op, struct service_changelog *log,
+                       enum service_consistency consistency, service_done_fn *done)
+{
+    dkv_assert(log->limit > 0 && log->item != NULL);
+    if (log->state == NULL)
+        log->state = xcalloc(1, sizeof(*log->state));
+    log->state->log = log;
+    log->state->done = done;
+    log->state->retries = 0;
+    buf_reset(&log->state->stamps);
+    op->compound = &log->state->read;
+    op->seen_keys = kv_range_prefix(&log->keys);
+    service_await_revision(op, log->revision, consistency, on_revision);
+}
+
+void service_changelog_fini(struct service_changelog *log)
+{
+    buf_fini(&log->after);
+    if (log->state == NULL)
+        return;
+    history_pass_fini(&log->state->read.pass);
+    buf_fini(&log->state->stamps);
+    free(log->state);
+    log->state = NULL;
+}

@@ -1,0 +1,402 @@
+/* A range of keys at a revision, in pieces.
+ *
+ * Each piece is one short scan, because a long one holds up the thread, and fails beside writes on
+ * a storage that is a server.  The piece is copied, and then merged with the history's changes
+ * of the same keys.  So it does not matter that each piece shows another moment. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "service/read/history_jobs.h"
+
+enum {
+    PIECE_KEYS = 1001, /* a full page of a list, and the key that shows that there is another */
+    PIECE_BYTES = 1 << 20,
+    /* A storage may verify the checksums of values that nobody wants. */
+    PIECE_STORED_BYTES = 16 << 20,
+    /* A full piece fills a turn, and short ones share it. */
+    SCAN_WORK = SERVICE_TURN_BYTES_MAX / 32,
+    ITEM_WORK = SERVICE_TURN_BYTES_MAX / PIECE_KEYS,
+    BYTE_WORK = SERVICE_TURN_BYTES_MAX / PIECE_BYTES,
+    /* Only its time shows that a scan has passed many deleted keys, or has waited for the disk. */
+    SLOW_SCAN_US = 500
+};
+
+/* In range_state.piece, followed by the bytes of key and value. */
+struct piece_item {
+    struct dkv_slice key;
+    struct kv_record record;
+};
+
+struct range_state {
+    struct service_op *op;
+    struct service_range *range;
+    struct kv_list scan;
+    struct buf position; /* The next piece begins after this key; empty: with the prefix. */
+    struct buf last;     /* the greatest key that the range can have */
+
+    struct buf piece;
+    size_t piece_count, piece_limit;
+    size_t piece_bytes;  /* that the storage had to fetch */
+    size_t stored_bytes; /* with the values that were left out */
+    size_t last_item;    /* its offset */
+    bool is_cut;         /* The storage may have more keys of the range. */
+
+    size_t pieces;                /* that were begun */
+    struct history_status window; /* before the first piece; only for a read of the present */
+};
+
+/* --- bounds --- */
+
+static void set_key(struct buf *to, struct dkv_slice key)
+{
+    buf_reset(to);
+    buf_add(to, key.data, key.len);
+}
+
+/* Makes it the greatest key that begins with it. */
+static void pad_key(struct buf *key, const struct service_range *range)
+{
+    size_t len = range->is_own ? KV_READER_KEY_MAX : KV_KEY_BYTES_MAX;
+
+    dkv_assert(key->len <= len);
+    memset(buf_reserve(key, len - key->len), 0xff, len - key->len);
+    key->len = len;
+}
+
+/* The greatest key below a key.  A scan knows only an exclusive lower bound. */
+static void set_predecessor(struct buf *to, struct dkv_slice key, const struct service_range *range)
+{
+    dkv_assert(key.len > 0);
+    set_key(to, key);
+    if (to->data[to->len - 1] == 0) {
+        to->len--;
+        return;
+    }
+    to->data[to->len - 1]--;
+    pad_key(to, range);
+}
+
+static void set_bounds(struct range_state *s)
+{
+    const struct service_range *range = s->range;
+    const struct kv_range *keys = &range->keys;
+
+    buf_reset(&s->position);
+    if (kv_key_compare(reads_slice(&range->after), keys->key) >= 0)
+        set_key(&s->position, reads_slice(&range->after));
+    else if (keys->key.len > kv_range_prefix(keys).len)
+        set_predecessor(&s->position, keys->key, range);
+
+    if (keys->kind == KV_RANGE_BETWEEN && keys->end.len > 0) {
+        set_predecessor(&s->last, keys->end, range);
+        return;
+    }
+    set_key(&s->last, kv_range_prefix(keys));
+    if (keys->kind != KV_RANGE_KEY)
+        pad_key(&s->last, range);
+}
+
+/* --- merging a piece with the history --- */
+
+/* False at the end of the piece. */
+static bool read_item(const struct range_state *s, size_t *offset, struct piece_item *item_out)
+{
+    if (*offset == s->piece.len)
+        return false;
+    memcpy(item_out, s->piece.data + *offset, sizeof(*item_out));
+    *offset += sizeof(*item_out);
+    item_out->key.data = s->piece.data + *offset;
+    *offset += item_out->key.len;
+    item_out->record.value.data = s->piece.data + *offset;
+    *offset += item_out->record.value.len;
+    dkv_assert(*offset <= s->piece.len);
+    return true;
+}
+
+static struct dkv_slice last_key_of_piece(const struct range_state *s)
+{
+    size_t offset = s->last_item;
+    struct piece_item item;
+    bool is_there = read_item(s, &offset, &item);
+
+    dkv_assert(is_there);
+    return item.key;
+}
+
+/* The keys that the piece covers, with those between its items. */
+static struct history_keys keys_of_piece(const struct range_state *s)
+{
+    struct history_keys keys = {.first = s->range->keys.key, .last = reads_slice(&s->last)};
+
+    if (s->position.len > 0) {
+        keys.first = reads_slice(&s->position);
+        keys.skips_first = true;
+    }
+    if (s->is_cut)
+        keys.last = last_key_of_piece(s);
+    return keys;
+}
+
+/* False: the caller wants no more. */
+static bool offer(struct service_range *range, struct dkv_slice key, struct kv_record record)
+{
+    if (range->keys_only)
+        record.value.len = 0;
+    range->has_more = !range->item(range, key, &record);
+    if (!range->has_more)
+        set_key(&range->after, key);
+    return !range->has_more;
+}
+
+/* The window has users' keys and own keys in one order. */
+static bool offer_old(struct service_range *range, const struct kv_change *change)
+{
+    size_t bytes = change->key.len + (range->keys_only ? 0 : change->old_record.value.len);
+
+    service_spend(range->state->op->service, ITEM_WORK + BYTE_WORK * bytes);
+    if (!change->has_old || kv_key_is_own(change->key) != range->is_own)
+        return true;
+    return offer(range, change->key, change->old_record);
+}
+
+/* What must be undone comes from the window or from a job.  A read of the present has neither. */
+struct later_changes {
+    struct history_past *past;
+    const struct history_undo *undo;
+    size_t offset;
+};
+
+static bool next_change(struct later_changes *later, struct kv_change *change_out)
+{
+    if (later->past != NULL)
+        return history_past_next(later->past, change_out);
+    if (later->undo == NULL || later->offset == later->undo->changes.len)
+        return false;
+    memcpy(change_out, later->undo->changes.data + later->offset, sizeof(*change_out));
+    later->offset += sizeof(*change_out);
+    return true;
+}
+
+static bool ends_piece(const struct later_changes *later, size_t work, size_t work_max)
+{
+    if (later->undo != NULL)
+        return later->undo->is_cut && later->offset == later->undo->changes.len;
+    return work + history_past_work(later->past) >= work_max;
+}
+
+/* True: the range goes on after s->position. */
+static bool merge(struct range_state *s, struct later_changes later)
+{
+    struct piece_item item;
+    struct kv_change change;
+    size_t offset = 0, work = 0;
+    size_t work_max = BUDGET_STEP + (later.past != NULL ? history_past_work(later.past) : 0);
+    bool has_item = read_item(s, &offset, &item);
+    bool has_change = next_change(&later, &change);
+
+    while (has_item || has_change) {
+        int order =
+            has_item && has_change ? kv_key_compare(item.key, change.key) : has_change - has_item;
+
+        if (!(order < 0 ? offer(s->range, item.key, item.record) : offer_old(s->range, &change)))
+            return false;
+        if (order >= 0)
+            work += BUDGET_KEY + (s->range->keys_only ? 0 : change.old_record.value.len);
+        if (order >= 0 && ends_piece(&later, work, work_max)) {
+            set_key(&s->position, change.key);
+            return true;
+        }
+        if (order <= 0)
+            has_item = read_item(s, &offset, &item);
+        if (order >= 0)
+            has_change = next_change(&later, &change);
+    }
+    if (s->is_cut)
+        set_key(&s->position, last_key_of_piece(s));
+    return s->is_cut;
+}
+
+static void scan_piece(struct service_op *op);
+
+/* One scan is atomic, but a restore may fall between two. While the window is closed, nobody knows
+ * which content the storage shows. */
+static bool may_mix_contents(const struct range_state *s)
+{
+    struct history_status now;
+
+    if (s->pieces == 1)
+        return false;
+    history_get_status(service_history(s->op->service), &now);
+    return !s->window.is_open || now.epoch != s->window.epoch;
+}
+
+static void leave_piece(struct range_state *s, int status, bool goes_on)
+{
+    /* A thousand reads may wait for their next turn, and no limit counts their pieces. */
+    buf_fini(&s->piece);
+    if (!goes_on) {
+        reads_finish_list(s->op, status);
+        return;
+    }
+    /* Many of the storage's keys may be newer than the revision. */
+    s->piece_limit = s->piece_limit < PIECE_KEYS / 4 ? 4 * s->piece_limit : PIECE_KEYS;
+    service__defer(s->op, scan_piece);
+}
+
+static void on_files_read(struct history_job *job, int status)
+{
+    struct range_state *s = ((struct service_range *)job->op->query)->state;
+    bool goes_on = status == DKV_OK && merge(s, (struct later_changes){.undo = &job->undo});
+
+    leave_piece(s, status, goes_on);
+}
+
+static enum history_detail detail_of(const struct service_range *range)
+{
+    return range->keys_only ? HISTORY_HEADERS : HISTORY_VALUES;
+}
+
+static void end_piece(struct range_state *s, int status)
+{
+    struct service_op *op = s->op;
+    struct history_past *past = NULL;
+    bool goes_on;
+
+    if (status == DKV_OK && op->past.revision != 0) {
+        struct history_keys keys = keys_of_piece(s);
+
+        status = history_past_open(service_history(op->service), op->past.revision, op->past.epoch,
+                                   &keys, &past);
+        if (status == HISTORY_ECOMPACTED) {
+            history_jobs_undo(op, &keys, s->piece_limit, detail_of(s->range), on_files_read);
+            return;
+        }
+    } else if (status == DKV_OK && may_mix_contents(s)) {
+        status = SERVICE_EREPLACED;
+    }
+    goes_on = status == DKV_OK && merge(s, (struct later_changes){.past = past});
+    if (past != NULL)
+        service_spend(op->service, 2 * history_past_work(past));
+    history_past_close(&past);
+    leave_piece(s, status, goes_on);
+}
+
+/* --- scanning a piece --- */
+
+static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_record *record)
+{
+    struct range_state *s = container_of(scan, struct range_state, scan);
+    struct piece_item item = {key, *record};
+    uint8_t *to;
+
+    /* The sweep may have failed the read already. */
+    if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
+        return 1;
+    if (s->range->keys_only)
+        item.record.value.len = 0;
+    s->last_item = s->piece.len;
+    to = buf_reserve(&s->piece, sizeof(item) + key.len + item.record.value.len);
+    memcpy(to, &item, sizeof(item));
+    memcpy(to + sizeof(item), key.data, key.len);
+    memcpy(to + sizeof(item) + key.len, record->value.data, item.record.value.len);
+    s->piece.len += sizeof(item) + key.len + item.record.value.len;
+    /* One key beyond the bytes of a page shows that there is another page. */
+    s->is_cut = ++s->piece_count == s->piece_limit || s->piece_bytes >= PIECE_BYTES ||
+                s->stored_bytes >= PIECE_STORED_BYTES;
+    s->stored_bytes += record->value.len;
+    /* A storage that answers later fetches the values even if they are not wanted. */
+    s->piece_bytes += key.len + (s->op->is_held ? record->value.len : item.record.value.len);
+    return s->is_cut;
+}
+
+static void on_scan_done(struct kv_list *scan, int status)
+{
+    struct range_state *s = container_of(scan, struct range_state, scan);
+
+    if (reads_end(s->op))
+        end_piece(s, status);
+}
+
+static void scan_piece(struct service_op *op)
+{
+    struct service_range *range = op->query;
+    struct range_state *s = range->state;
+    uint64_t begun_us;
+    int status;
+
+    if (!reads_have_client(op) || !reads_may_begin(op) || !reads_prepare_past(op, scan_piece))
+        return;
+    if (s->pieces++ == 0 && op->past.revision == 0)
+        history_get_status(service_history(op->service), &s->window);
+    buf_reset(&s->piece);
+    s->piece_count = s->piece_bytes = s->stored_bytes = 0;
+    s->is_cut = false;
+    s->scan.keys_only = range->keys_only;
+    s->scan.item = on_item;
+    s->scan.done = on_scan_done;
+    s->scan.deadline_ms = reads_deadline_ms(op);
+    begun_us = clock_now_us();
+    status = (range->is_own ? kv_reader_list_own : kv_reader_list)(
+        op->service->backend->reader, &s->scan, kv_range_prefix(&range->keys),
+        reads_slice(&s->position), s->piece_limit);
+    if (status == DKV_PENDING || clock_now_us() - begun_us >= SLOW_SCAN_US)
+        service_fill_turn(op->service);
+    if (status == DKV_PENDING) {
+        reads_wait(op);
+        return;
+    }
+    service_spend(op->service, SCAN_WORK + ITEM_WORK * s->piece_count + BYTE_WORK * s->piece_bytes +
+                                   s->stored_bytes);
+    end_piece(s, status);
+}
+
+static void begin_range(struct service_op *op, struct service_range *range)
+{
+    struct range_state *s = range->state != NULL ? range->state : xcalloc(1, sizeof(*s));
+
+    dkv_assert(range->item != NULL && range->after.len <= KV_READER_KEY_MAX);
+    dkv_assert(range->keys.key.len <= KV_KEY_BYTES_MAX && range->keys.end.len <= KV_KEY_BYTES_MAX);
+    op->query = range;
+    op->is_list = true;
+    range->state = s;
+    range->has_more = false;
+    s->op = op;
+    s->pieces = 0;
+    s->range = range;
+    s->piece_limit =
+        range->expected > 0 && range->expected < PIECE_KEYS ? range->expected : PIECE_KEYS;
+    set_bounds(s);
+    reads_begin_past(op, range->revision);
+}
+
+void reads_range(struct service_op *op, struct service_range *range)
+{
+    begin_range(op, range);
+    service__defer(op, scan_piece);
+}
+
+void reads_range_now(struct service_op *op, struct service_range *range)
+{
+    begin_range(op, range);
+    scan_piece(op);
+}
+
+void service_read_range(struct service_op *op, struct service_range *range, service_done_fn *done)
+{
+    service__begin(op, done);
+    reads_range(op, range);
+}
+
+void service_range_fini(struct service_range *range)
+{
+    buf_fini(&range->after);
+    if (range->state == NULL)
+        return;
+    buf_fini(&range->state->position);
+    buf_fini(&range->state->last);
+    buf_fini(&range->state->piece);
+    free(range->state);
+    range->state = NULL;
+}

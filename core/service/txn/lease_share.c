@@ -1,0 +1,214 @@
+#include "service/txn/lease_share.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "access/users.h"
+#include "base/mem.h"
+#include "kv/lease.h"
+#include "service/private.h"
+#include "service/auth/rights.h"
+
+struct lease_share {
+    struct service_op *op;
+    void *outer; /* op->compound */
+    service_done_fn *done;
+    struct buf ids; /* of uint64_t, sorted; the last is being checked */
+    enum access_right right;
+    int status;
+    bool has_barrier, is_looping, overrides_owner;
+    struct service_range range;
+    uint8_t own_key[KV_LEASE_KEY_BYTES];
+};
+
+bool lease_share_applies(const struct service_op *op)
+{
+    return service_caller_user(op) != NULL && !service_is_admin_of_all(op);
+}
+
+bool lease_share_covers(struct service_op *op, struct dkv_slice owner)
+{
+    const size_t prefix_len = strlen(ACCESS_USER_PREFIX);
+
+    if (!lease_share_applies(op) || kv_key_compare(owner, service_caller_name(op)) == 0)
+        return false;
+    return owner.len == 0 ||
+           (owner.len > prefix_len && memcmp(owner.data, ACCESS_USER_PREFIX, prefix_len) == 0);
+}
+
+static uint64_t last_id(const struct lease_share *s)
+{
+    uint64_t id;
+
+    dkv_assert(s->ids.len >= sizeof(id));
+    memcpy(&id, s->ids.data + s->ids.len - sizeof(id), sizeof(id));
+    return id;
+}
+
+static void on_record(struct service_op *op, int status);
+
+/* A read may end before its function returns, and thousands of them must not nest. */
+static void go_on(struct lease_share *s)
+{
+    if (s->is_looping)
+        return;
+    while (s->status == DKV_OK && s->ids.len > 0) {
+        s->is_looping = true;
+        service_read_key(s->op, kv_lease_key(s->own_key, last_id(s)), 0, on_record);
+        s->is_looping = false;
+        if (s->op->done != NULL)
+            return;
+    }
+    s->op->compound = s->outer;
+    s->done(s->op, s->status);
+}
+
+static void on_lease_checked(struct service_op *op, int status)
+{
+    struct lease_share *s = op->compound;
+    uint64_t id = last_id(s);
+
+    if (status != DKV_OK)
+        s->status = status;
+    while (s->ids.len > 0 && last_id(s) == id)
+        s->ids.len -= sizeof(id);
+    go_on(s);
+}
+
+static bool on_attachment(struct service_range *range, struct dkv_slice key,
+                          const struct kv_record *record)
+{
+    struct lease_share *s = container_of(range, struct lease_share, range);
+    struct kv_attachment attachment;
+
+    if (kv_attachment_decode(key, record->value, &attachment) != DKV_OK) {
+        s->status = DKV_ECORRUPT;
+        return false;
+    }
+    s->status = service_refresh_caller(s->op);
+    if (s->status == DKV_OK &&
+        !service_allows_range(s->op, s->right,
+                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = attachment.key}))
+        s->status = SERVICE_ENOT_OWNER;
+    return s->status == DKV_OK;
+}
+
+static void read_attachments(struct lease_share *s)
+{
+    struct dkv_slice prefix = {KV_ATTACHMENT_PREFIX, KV_OWN_PREFIX_BYTES};
+
+    if (last_id(s) != 0)
+        prefix = kv_attachment_key(s->own_key, last_id(s), (struct dkv_slice){"", 0});
+    service_range_fini(&s->range);
+    s->range = (struct service_range){
+        .keys = {.kind = KV_RANGE_PREFIX, .key = prefix}, .is_own = true, .item = on_attachment};
+    service_read_range(s->op, &s->range, on_lease_checked);
+}
+
+static void on_barrier(struct service_op *op, int status)
+{
+    struct lease_share *s = op->compound;
+
+    s->has_barrier = true;
+    s->status = status;
+    go_on(s);
+}
+
+/* DKV_PENDING: the keys decide. */
+static int judge_owner(struct lease_share *s)
+{
+    struct dkv_slice key = {s->own_key, sizeof(s->own_key)};
+    int status = service_refresh_caller(s->op);
+    struct kv_lease lease;
+
+    if (status != DKV_OK)
+        return status;
+    if (kv_lease_decode(key, s->op->record->value, &lease) != DKV_OK)
+        return DKV_ECORRUPT;
+    if (lease_share_covers(s->op, lease.owner))
+        return DKV_PENDING;
+    return kv_lease_allows(lease.owner, service_caller_name(s->op), service_is_admin_of_all(s->op))
+               ? DKV_OK
+               : SERVICE_ENOT_OWNER;
+}
+
+/* The caller's own lease needs no barrier, and the state machine reports a missing one. */
+static void on_record(struct service_op *op, int status)
+{
+    struct lease_share *s = op->compound;
+
+    if (status == DKV_OK)
+        status = judge_owner(s);
+    if (!s->has_barrier &&
+        (status == DKV_PENDING || status == DKV_ENOENT || status == SERVICE_ENOT_OWNER)) {
+        service_barrier(op, on_barrier);
+    } else if (status == DKV_PENDING) {
+        s->overrides_owner = true;
+        read_attachments(s);
+    } else {
+        on_lease_checked(op, status == DKV_ENOENT ? DKV_OK : status);
+    }
+}
+
+static struct lease_share *begin(struct service_op *op, enum access_right right,
+                                 service_done_fn *done)
+{
+    struct lease_share *s = xmalloc(sizeof(*s));
+
+    *s = (struct lease_share){.op = op, .outer = op->compound, .done = done, .right = right};
+    op->compound = s;
+    return s;
+}
+
+void lease_share_check_keys(struct service_op *op, struct lease_share **share, uint64_t id,
+                            enum access_right right, service_done_fn *done)
+{
+    lease_share_free(share);
+    *share = begin(op, right, done);
+    buf_add(&(*share)->ids, &id, sizeof(id));
+    read_attachments(*share);
+}
+
+static int collect(void *ids, const struct kv_txn_op *op)
+{
+    if ((op->kind == KV_TXN_PUT || op->kind == KV_TXN_REVOKE) && op->lease != 0)
+        buf_add(ids, &op->lease, sizeof(op->lease));
+    return 0;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint64_t));
+}
+
+void lease_share_check_txn(struct service_op *op, struct lease_share **share,
+                           const struct kv_txn *txn, service_done_fn *done)
+{
+    struct buf ids = {0};
+
+    lease_share_free(share);
+    (void)kv_txn_walk(txn, &(struct kv_txn_walker){.op = collect, .ctx = &ids});
+    if (ids.len == 0) {
+        done(op, DKV_OK);
+        return;
+    }
+    qsort(ids.data, ids.len / sizeof(uint64_t), sizeof(uint64_t), compare_ids);
+    *share = begin(op, ACCESS_WRITE, done);
+    (*share)->ids = ids;
+    go_on(*share);
+}
+
+bool lease_share_overrides_owner(const struct lease_share *share)
+{
+    return share != NULL && share->overrides_owner;
+}
+
+void lease_share_free(struct lease_share **share)
+{
+    if (*share == NULL)
+        return;
+    buf_fini(&(*share)->ids);
+    service_range_fini(&(*share)->range);
+    free(*share);
+    *share = NULL;
+}

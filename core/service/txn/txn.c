@@ -1,0 +1,297 @@
+/* The course of a transaction: checks, the proposal or a read barrier, and the results.
+ *
+ * It runs several operations on the op in turn, and keeps the front end's done() meanwhile. */
+#include "service/txn/lease_share.h"
+#include "service/auth/rights.h"
+#include "service/txn/txn_private.h"
+
+static void finish(struct service_txn *t, int status)
+{
+    service_done_fn *done = t->done;
+
+    dkv_assert(done != NULL);
+    service_unpin(t->op);
+    t->done = NULL;
+    done(t->op, status);
+}
+
+/* --- proposals --- */
+
+static void on_proposed(struct request *request)
+{
+    service__finish(container_of(request, struct service_op, write.head), request->status);
+}
+
+/* Takes the command, which is NULL if memory was out. */
+static void propose(struct service_op *op, struct blob *command, service_done_fn *done)
+{
+    struct service_backend *backend = op->service->backend;
+
+    dkv_assert(op->is_write);
+    service__begin(op, done);
+    op->write = (struct request_write){.head = {.kind = REQUEST_WRITE,
+                                                .tokens_revision = op->tokens_revision,
+                                                .done = on_proposed},
+                                       .command = command};
+    if (command == NULL)
+        service__finish(op, DKV_ENOMEM);
+    else
+        backend->ops->ask(backend, &op->write.head);
+}
+
+static int status_of(const struct kv_result *result)
+{
+    switch (kv_result_outcome(result)) {
+    case KV_OUTCOME_NO_LEASE:
+        return SERVICE_ENO_LEASE;
+    case KV_OUTCOME_LEASE_EXISTS:
+        return SERVICE_ELEASE_EXISTS;
+    case KV_OUTCOME_NOT_OWNER:
+        return SERVICE_ENOT_OWNER;
+    case KV_OUTCOME_NO_KEY:
+        return SERVICE_ENO_KEY;
+    case KV_OUTCOME_TOO_MANY:
+        return SERVICE_ETOO_MANY_CHANGES;
+    case KV_OUTCOME_LEASE_FULL:
+        return SERVICE_ELEASE_FULL;
+    case KV_OUTCOME_KEY_REUSED:
+        return SERVICE_EKEY_REUSED;
+    default:
+        /* A newer leader may know further outcomes. */
+        return kv_result_outcome(result) == KV_OUTCOME_NONE ||
+                       kv_result_outcome(result) > KV_OUTCOME_REQUIRE
+                   ? DKV_EUNCERTAIN
+                   : DKV_OK;
+    }
+}
+
+/* --- a transaction that writes --- */
+
+/* The write is done, so an error only means that there are no results. */
+static void on_results(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (status != DKV_OK)
+        t->results_error = status;
+    finish(t, DKV_OK);
+}
+
+/* These results need no read, so neither a time-out nor a stop withholds them. */
+static void show_result(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    (void)status;
+    txn__show_result(t);
+    finish(t, DKV_OK);
+}
+
+static bool wants_records(const struct service_txn *t)
+{
+    unsigned outcome = kv_result_outcome(&t->result);
+
+    return outcome != KV_OUTCOME_REQUIRE && outcome != KV_OUTCOME_CONDITION &&
+           outcome != KV_OUTCOME_NOT_FOUND && txn__needs_records(t, outcome != KV_OUTCOME_ELSE);
+}
+
+static void on_applied(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (wants_records(t)) {
+        if (status == DKV_OK)
+            txn__evaluate(t, t->result.revision - 1, on_results);
+        else
+            finish(t, DKV_OK);
+        return;
+    }
+    if (t->visitor == NULL || (t->txn.flags & KV_TXN_PLAIN) != 0 ||
+        kv_result_outcome(&t->result) == KV_OUTCOME_REQUIRE)
+        finish(t, DKV_OK);
+    else if (status == DKV_OK && service_is_turn_full(op->service) && txn__has_many_ops(t))
+        service_defer(op, show_result);
+    else
+        show_result(op, DKV_OK);
+}
+
+static void on_written(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (status == DKV_OK) {
+        t->result = op->write.result;
+        status = status_of(&t->result);
+    }
+    if (status != DKV_OK)
+        finish(t, status);
+    else if (t->awaits_apply || wants_records(t))
+        service_await_applied(op, t->result.revision, on_applied);
+    else
+        on_applied(op, DKV_OK);
+}
+
+/* A client is better served by another node than by a write whose results it cannot get. */
+static int prepare_to_read(const struct service_txn *t)
+{
+    struct node_view view;
+
+    if (!txn__needs_records(t, true) && !txn__needs_records(t, false))
+        return DKV_OK;
+    service_pin(t->op);
+    service_node_view(t->op->service, &view);
+    if (view.storage_trouble[0] != '\0')
+        return SERVICE_EAWAY;
+    return view.content == VIEW_CONTENT_LOST ? SERVICE_EREBUILDING : DKV_OK;
+}
+
+static void begin_write(struct service_txn *t)
+{
+    struct blob *command = NULL;
+    int status = prepare_to_read(t);
+
+    t->txn.flags &= KV_TXN_PLAIN;
+    if (service_is_admin_of_all(t->op))
+        t->txn.flags |= KV_TXN_ADMIN;
+    if (lease_share_overrides_owner(t->share))
+        t->txn.flags |= KV_TXN_ADMIN;
+    if (status == DKV_OK && t->idempotency_key.len > 0)
+        status = txn__add_receipt(t);
+    /* The name lives only until the tokens change. */
+    t->txn.caller = service_caller_name(t->op);
+    if (status == DKV_OK)
+        status = kv_txn_encode(&t->txn, &command);
+    t->txn.caller = (struct dkv_slice){NULL, 0};
+    dkv_assert(status != DKV_EINVAL);
+    if (status == DKV_OK)
+        propose(t->op, command, on_written);
+    else
+        finish(t, status == DKV_ETOOBIG ? SERVICE_ETXN_TOO_LARGE : status);
+}
+
+/* The rights may have changed while leases were read. */
+static void on_leases_checked(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    if (status == DKV_OK && t->share != NULL)
+        status = txn__authorize(t);
+    if (status == DKV_OK)
+        begin_write(t);
+    else
+        finish(t, status);
+}
+
+/* --- a transaction that only reads --- */
+
+static void on_evaluated(struct service_op *op, int status)
+{
+    struct service_txn *t = op->compound;
+
+    finish(t, status == DKV_OK ? status_of(&t->result) : status);
+}
+
+static void on_readable(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        txn__evaluate(op->compound, op->revision, on_evaluated);
+    else
+        finish(op->compound, status);
+}
+
+void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn *done)
+{
+    int status;
+
+    dkv_assert(done != NULL && txn->done == NULL && op->done == NULL);
+    op->compound = txn;
+    txn->op = op;
+    txn->done = done;
+    txn->has_results = false;
+    txn->bad_condition = NULL;
+    txn->bad_op = NULL;
+    status = op->is_held ? SERVICE_EAWAY : txn__validate(txn);
+    if (status == DKV_OK) {
+        op->is_write = !kv_txn_is_read_only(&txn->txn);
+        status = txn__authorize(txn);
+    }
+    if (status != DKV_OK)
+        finish(txn, status);
+    else if (op->is_write && lease_share_applies(op))
+        lease_share_check_txn(op, &txn->share, &txn->txn, on_leases_checked);
+    else if (op->is_write)
+        begin_write(txn);
+    else
+        service_await_revision(op, 0, txn->consistency, on_readable);
+}
+
+void service_txn_fini(struct service_txn *txn)
+{
+    txn__free_reader(txn);
+    lease_share_free(&txn->share);
+}
+
+/* --- a range in steps --- */
+
+static int check_next_step(const struct service_op *op)
+{
+    struct node_view view;
+
+    if (!op->front_end->is_connected(op))
+        return SERVICE_EGONE;
+    service_node_view(op->service, &view);
+    return view.is_stopping ? DKV_ECANCELED : DKV_OK;
+}
+
+static void on_step(struct service_op *op, int status)
+{
+    struct service_delete *request = container_of(op->compound, struct service_delete, step);
+    const struct service_txn *step = &request->step;
+    bool has_more = status == DKV_OK && kv_result_outcome(&step->result) == KV_OUTCOME_PARTIAL;
+
+    if (status == DKV_OK) {
+        request->deleted += kv_result_deleted(&step->result);
+        request->revision = step->result.revision;
+        request->lacks_results |= step->visitor != NULL && !step->has_results;
+    }
+    if (has_more)
+        status = check_next_step(op);
+    if (has_more && status == DKV_OK)
+        service_txn(op, &request->step, on_step);
+    else
+        request->done(op, status);
+}
+
+void service_delete_range(struct service_op *op, struct service_delete *request,
+                          service_done_fn *done)
+{
+    dkv_assert(done != NULL && request->revision == 0);
+    request->done = done;
+    request->delete_op = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = request->range};
+    if (request->wants_previous)
+        request->delete_op.flags |= KV_OP_PREVIOUS;
+    /* One receipt cannot stand for several entries. */
+    if (request->step.idempotency_key.len == 0)
+        request->delete_op.flags |= KV_DELETE_STEP;
+    request->step.txn.block =
+        (struct kv_txn_block){.then_ops = &request->delete_op, .then_count = 1};
+    service_txn(op, &request->step, on_step);
+}
+
+/* --- etcd's Compact --- */
+
+void service_compact(struct service_op *op, uint64_t revision, service_done_fn *done)
+{
+    const struct kv_range all_keys = {.kind = KV_RANGE_PREFIX, .key = {"", 0}};
+    int status = service_refresh_caller(op);
+
+    op->is_write = true;
+    if (status == DKV_OK)
+        status = service_check_range(op, ACCESS_WRITE, &all_keys);
+    if (status == DKV_OK && service_caller_user(op) != NULL)
+        status = service_authorize_prefix(op, ACCESS_ADMIN, all_keys.key);
+    if (status == DKV_OK)
+        propose(op, kv_command_encode_compact(revision), done);
+    else
+        done(op, status);
+}

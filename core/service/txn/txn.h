@@ -1,0 +1,90 @@
+/* Transactions, and the other writes that need a command of version 3.
+ *
+ * They follow the contract of op.h, on the thread of the service.  The op was admitted with any
+ * needs but NEEDS_NOTHING.  The service validates the request, and checks its rights by the newest
+ * tokens.  The front end owns the structs, which start zeroed.  They and all that they point to are
+ * borrowed until release(). */
+#ifndef SERVICE_TXN_TXN_H
+#define SERVICE_TXN_TXN_H
+
+#include "base/status.h"
+#include "kv/txn_run.h"
+#include "service/barrier.h"
+
+struct txn_reader;
+
+struct service_txn {
+    /* The front end sets `block`, and KV_TXN_PLAIN.  The service adds the rest. */
+    struct kv_txn txn;
+    /* Unless it is empty, a repetition of a write gets the first result and changes nothing. */
+    struct dkv_slice idempotency_key;
+    /* What identifies the request in its receipt, if attempts differ; NULL: txn.block. */
+    const struct kv_txn_block *receipt_block;
+    enum service_consistency consistency; /* of a transaction without writes */
+    bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
+    /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
+     * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
+    const struct kv_txn_visitor *visitor;
+    size_t page_bytes; /* A get ends once it has given so many bytes; 0: no limit. */
+    /* Runs after each step of reading, with the bytes that the service holds for it, and ends the
+     * reading with an error.  If it is NULL, the visitor gets at most 16 MiB, and DKV_ENOMEM comes
+     * earlier while other transactions hold much memory. */
+    int (*on_progress)(struct service_op *op, size_t held_bytes);
+
+    /* Results with DKV_OK.  The outcome is at most KV_OUTCOME_REQUIRE.  Without writes, the
+     * revision is the one that was read. */
+    struct kv_result result;
+    /* If not, the write is done, but the client must not see what the visitor has heard. */
+    bool has_results;
+    int results_error; /* the last error in reading the results of a write */
+
+    /* Results of a request that is invalid or forbidden: its member at fault, if there is one. */
+    const struct kv_condition *bad_condition;
+    const struct kv_txn_op *bad_op;
+
+    /* The service's own. */
+    struct service_op *op;
+    service_done_fn *done;
+    struct txn_reader *reader;
+    struct lease_share *share;
+    uint32_t new_leases;
+    bool has_receipt_name;
+};
+
+/* An id for a grant in this transaction.  It is derived from the idempotency key, so that a repetition
+ * names the same leases.  Without one it has 15 bits of the time and 48 random ones. */
+uint64_t service_txn_new_lease(struct service_op *op, struct service_txn *txn);
+
+/* Sets op->is_write.  A transaction without writes is a read, and makes no entry.  After done() the
+ * struct may be used again. */
+void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn *done);
+/* In release(), also for the one in a struct service_delete. */
+void service_txn_fini(struct service_txn *txn);
+
+/* Deletes a range in as many entries as its size needs.  With an idempotency key it is one entry,
+ * or fails with SERVICE_ETOO_MANY_CHANGES. */
+struct service_delete {
+    /* The front end may set the idempotency key, awaits_apply, and a visitor for each step. */
+    struct service_txn step;
+    struct kv_range range;
+    bool wants_previous; /* KV_OP_PREVIOUS */
+
+    /* Results, also after an error: earlier steps stay done. */
+    uint64_t deleted;
+    uint64_t revision;  /* of the last step; 0: there was none */
+    bool lacks_results; /* The visitor has missed a step. */
+
+    /* The service's own. */
+    struct kv_txn_op delete_op;
+    service_done_fn *done;
+};
+
+/* It also ends between two steps with SERVICE_EGONE or DKV_ECANCELED. */
+void service_delete_range(struct service_op *op, struct service_delete *request,
+                          service_done_fn *done);
+
+/* Stores etcd's compacted revision, and needs `write` on all keys.  With DKV_OK, op->write.result
+ * has KV_OUTCOME_SUCCEEDED, KV_OUTCOME_COMPACTED or KV_OUTCOME_FUTURE. */
+void service_compact(struct service_op *op, uint64_t revision, service_done_fn *done);
+
+#endif

@@ -1,0 +1,226 @@
+/* Evaluates a transaction on the state at one revision, for the records of its answer.
+ *
+ * One run streams the records to the front end's visitor, and pauses for each read and whenever its
+ * budget is spent.  So keys that are only counted or compared take no memory. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "service/txn/txn_private.h"
+#include "service/txn/txn_source.h"
+
+/* These limits are for front ends without on_progress(). */
+enum {
+    SHOWN_BYTES_MAX = 16 << 20,
+    /* While the other readers of its thread hold more than the first, none grows beyond the second. */
+    OTHER_READERS_BYTES_MAX = 48 << 20,
+    SMALL_READER_BYTES = 64 << 10
+};
+
+/* For each byte that the front end encodes, besides the copy that the run counts. */
+enum { ENCODING_WORK = 3 };
+
+struct txn_reader {
+    struct service *service;
+    struct service_txn *t;
+    service_done_fn *done;
+    struct txn_source source;
+    struct kv_txn_visitor filter;
+    struct kv_txn_run run;
+    struct kv_effects effects;
+    struct budget budget;
+    size_t page_bytes, shown_bytes;
+    size_t held_bytes;             /* its share of service.txn_reader_bytes */
+    int status;                    /* After an error the visitor hears no more. */
+    bool is_starting, has_fetched; /* A read may end before its function returns. */
+};
+
+/* --- the visitor of the run --- */
+
+static void visit_begin(void *ctx, const struct kv_txn_op *op, bool succeeded)
+{
+    struct txn_reader *r = ctx;
+    struct service_txn *t = r->t;
+    bool is_else = !kv_txn_run_succeeds(&r->run);
+
+    if (!t->op->is_write)
+        t->result =
+            (struct kv_result){is_else ? KV_OUTCOME_ELSE : KV_OUTCOME_SUCCEEDED, r->run.revision};
+    else if (is_else != (kv_result_outcome(&t->result) == KV_OUTCOME_ELSE))
+        r->status = DKV_EIO;
+    r->page_bytes = 0;
+    if (r->status == DKV_OK && t->visitor->begin != NULL)
+        t->visitor->begin(t->visitor->ctx, op, succeeded);
+}
+
+static bool visit_record(void *ctx, const struct kv_txn_op *op, struct dkv_slice key,
+                         const struct kv_record *record)
+{
+    struct txn_reader *r = ctx;
+    const struct service_txn *t = r->t;
+
+    if (r->status != DKV_OK ||
+        (op->kind == KV_TXN_GET && t->page_bytes != 0 && r->page_bytes >= t->page_bytes))
+        return false;
+    r->page_bytes += key.len + record->value.len;
+    r->shown_bytes += kv_change_size(key, record);
+    budget_spend(&r->budget, ENCODING_WORK * record->value.len);
+    return t->visitor->record == NULL || t->visitor->record(t->visitor->ctx, op, key, record);
+}
+
+static void visit_end(void *ctx, const struct kv_txn_op *op, const struct kv_op_result *result)
+{
+    const struct txn_reader *r = ctx;
+    const struct kv_txn_visitor *visitor = r->t->visitor;
+
+    if (r->status == DKV_OK && visitor->end != NULL)
+        visitor->end(visitor->ctx, op, result);
+}
+
+/* --- one step --- */
+
+static int account_memory(struct txn_reader *r)
+{
+    size_t others = r->service->txn_reader_bytes - r->held_bytes;
+
+    if (r->t->on_progress != NULL)
+        return r->t->on_progress(r->t->op, txn_source_bytes(&r->source));
+    r->held_bytes = r->shown_bytes + txn_source_bytes(&r->source);
+    r->service->txn_reader_bytes = others + r->held_bytes;
+    if (r->shown_bytes > SHOWN_BYTES_MAX)
+        return SERVICE_EANSWER_TOO_LARGE;
+    return r->held_bytes > SMALL_READER_BYTES && others > OTHER_READERS_BYTES_MAX ? DKV_ENOMEM
+                                                                                  : DKV_OK;
+}
+
+static int conclude(struct service_txn *t, const struct kv_result *result)
+{
+    int status = txn__authorize(t);
+
+    if (status != DKV_OK)
+        return status;
+    if (!t->op->is_write)
+        t->result = *result;
+    /* Only a damaged storage can lead to another outcome than the state machine's. */
+    if (kv_result_outcome(result) != kv_result_outcome(&t->result))
+        return DKV_EIO;
+    t->has_results = t->visitor != NULL && kv_result_outcome(result) < KV_OUTCOME_REQUIRE;
+    return DKV_OK;
+}
+
+/* DKV_PENDING or KV_EYIELD if the run has only paused. */
+static int step(struct txn_reader *r)
+{
+    size_t spent = r->budget.spent;
+    struct kv_result result;
+    int status;
+
+    if (r->status != DKV_OK)
+        return r->status;
+    status = kv_txn_run(&r->run, &result);
+    service_spend(r->service, r->budget.spent - spent);
+    if (r->status == DKV_OK)
+        r->status = account_memory(r);
+    if (r->status != DKV_OK)
+        return r->status;
+    return status == DKV_OK ? conclude(r->t, &result) : status;
+}
+
+/* --- pauses --- */
+
+static void advance(struct txn_reader *r);
+
+static struct txn_reader *reader_of(const struct service_op *op)
+{
+    return ((const struct service_txn *)op->compound)->reader;
+}
+
+static void on_fetched(struct service_op *op, int status)
+{
+    struct txn_reader *r = reader_of(op);
+
+    r->status = txn_source_fetched(&r->source, status);
+    r->has_fetched = true;
+    if (!r->is_starting)
+        advance(r);
+}
+
+/* The step after the count meets an error again. */
+static void on_count_progress(struct service_op *op)
+{
+    (void)account_memory(reader_of(op));
+}
+
+static void on_turn(struct service_op *op, int status)
+{
+    reader_of(op)->status = status;
+    advance(reader_of(op));
+}
+
+/* False: the read goes on, and calls advance() at its end. */
+static bool fetch(struct txn_reader *r)
+{
+    r->is_starting = true;
+    r->has_fetched = false;
+    txn_source_fetch(&r->source, on_fetched);
+    r->is_starting = false;
+    return r->has_fetched;
+}
+
+static void advance(struct txn_reader *r)
+{
+    struct service_op *op = r->t->op;
+    service_done_fn *done = r->done;
+    int status;
+
+    r->budget.spent = 0;
+    while ((status = step(r)) == DKV_PENDING) {
+        if (!fetch(r))
+            return;
+    }
+    if (status == KV_EYIELD) {
+        service_fill_turn(r->service);
+        service_defer(op, on_turn);
+        return;
+    }
+    /* A storage that has missed its deadline may still use the source. */
+    if (!op->is_held)
+        txn__free_reader(r->t);
+    done(op, status);
+}
+
+void txn__free_reader(struct service_txn *t)
+{
+    struct txn_reader *r = t->reader;
+
+    if (r == NULL)
+        return;
+    dkv_assert(r->service->txn_reader_bytes >= r->held_bytes);
+    r->service->txn_reader_bytes -= r->held_bytes;
+    txn_source_fini(&r->source);
+    kv_effects_fini(&r->effects);
+    free(r);
+    t->reader = NULL;
+}
+
+void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *done)
+{
+    struct txn_reader *r = xcalloc(1, sizeof(*r));
+
+    dkv_assert(t->op->compound == t && !t->op->is_held);
+    txn__free_reader(t);
+    t->reader = r;
+    r->service = t->op->service;
+    r->t = t;
+    r->done = done;
+    txn_source_init(&r->source, t->op, revision);
+    r->source.total.on_progress = on_count_progress;
+    r->filter = (struct kv_txn_visitor){visit_begin, visit_record, visit_end, r};
+    r->run = (struct kv_txn_run){.txn = &t->txn,
+                                 .source = &r->source.base,
+                                 .revision = revision + (t->op->is_write ? 1 : 0),
+                                 .visitor = t->visitor != NULL ? &r->filter : NULL,
+                                 .effects = &r->effects,
+                                 .budget = &r->budget,
+                                 .count = txn_source_count};
+    advance(r);
+}

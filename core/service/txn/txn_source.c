@@ -1,0 +1,165 @@
+#include "service/txn/txn_source.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+
+enum { PIECE_ITEMS = 1000, PIECE_BYTES = 1 << 20 };
+
+/* In the piece, followed by the bytes of key and value. */
+struct item {
+    size_t key_len;
+    struct kv_record record;
+};
+
+static struct txn_source *source_of(struct kv_source *base)
+{
+    return container_of(base, struct txn_source, base);
+}
+
+static int miss(struct txn_source *s, const struct kv_source_read *read)
+{
+    s->wanted = *read;
+    /* Nothing was written yet, and to the reads revision 0 would mean the present. */
+    return s->revision == 0 ? DKV_ENOENT : DKV_PENDING;
+}
+
+static int get(struct kv_source *base, const struct kv_source_read *read,
+               struct kv_record *record_out)
+{
+    struct txn_source *s = source_of(base);
+
+    if (kv_key_compare(s->key, read->range->key) != 0)
+        return miss(s, read);
+    if (s->record == NULL)
+        return DKV_ENOENT;
+    *record_out = *s->record;
+    if (!read->needs_values)
+        record_out->value.len = 0;
+    if (read->op != NULL && (read->op->flags & KV_PUT_IGNORE_VALUE))
+        record_out->value = kv_arena_copy(&s->kept, record_out->value);
+    return DKV_OK;
+}
+
+static void clear_piece(struct txn_source *s)
+{
+    buf_fini(&s->piece);
+    s->offset = s->count = 0;
+}
+
+static void seek(struct kv_source *base, const struct kv_range *range)
+{
+    struct txn_source *s = source_of(base);
+
+    clear_piece(s);
+    buf_reset(&s->range.after);
+    s->range.keys = *range;
+    s->has_more = true;
+}
+
+static int next(struct kv_source *base, const struct kv_source_read *read,
+                struct dkv_slice *key_out, struct kv_record *record_out)
+{
+    struct txn_source *s = source_of(base);
+    const uint8_t *key;
+    struct item item;
+
+    if (s->offset == s->piece.len)
+        return s->has_more ? miss(s, read) : DKV_ENOENT;
+    dkv_assert(!read->needs_values || !s->range.keys_only);
+    memcpy(&item, s->piece.data + s->offset, sizeof(item));
+    key = s->piece.data + s->offset + sizeof(item);
+    s->offset += sizeof(item) + item.key_len + item.record.value.len;
+    *key_out = (struct dkv_slice){key, item.key_len};
+    *record_out = item.record;
+    record_out->value.data = key + item.key_len;
+    if (read->op != NULL && read->op->kind == KV_TXN_DELETE)
+        *key_out = kv_arena_copy(&s->kept, *key_out);
+    return DKV_OK;
+}
+
+/* The run repeats the call after the fetch. */
+int txn_source_count(struct kv_source *base, const struct kv_source_read *read, uint64_t *count_out)
+{
+    struct txn_source *s = source_of(base);
+
+    if (!s->wants_total && s->revision != 0) {
+        s->wants_total = true;
+        return miss(s, read);
+    }
+    s->wants_total = false;
+    *count_out = s->total.count;
+    return DKV_OK;
+}
+
+/* Declining the last expected item ends the read within its first scan. */
+static bool on_item(struct service_range *range, struct dkv_slice key,
+                    const struct kv_record *record)
+{
+    struct txn_source *s = container_of(range, struct txn_source, range);
+    const struct item item = {key.len, *record};
+
+    if (++s->count == range->expected || s->piece.len >= PIECE_BYTES)
+        return false;
+    buf_add(&s->piece, &item, sizeof(item));
+    buf_add(&s->piece, key.data, key.len);
+    buf_add(&s->piece, record->value.data, record->value.len);
+    return true;
+}
+
+void txn_source_fetch(struct txn_source *source, service_done_fn *done)
+{
+    const struct kv_source_read *wanted = &source->wanted;
+    /* Later pieces grow, because the transaction may have deleted the keys that they have. */
+    uint64_t items = wanted->expected > 2 * source->count ? wanted->expected : 2 * source->count;
+
+    clear_piece(source);
+    if (source->wants_total) {
+        source->total.keys = *wanted->range;
+        service_read_count(source->op, &source->total, done);
+        return;
+    }
+    if (wanted->range->kind == KV_RANGE_KEY) {
+        service_read_key(source->op, wanted->range->key, source->revision, done);
+        return;
+    }
+    source->range.keys_only = !wanted->needs_values;
+    source->range.expected =
+        1 + (wanted->expected > 0 && items < PIECE_ITEMS ? items : PIECE_ITEMS);
+    service_read_range(source->op, &source->range, done);
+}
+
+int txn_source_fetched(struct txn_source *source, int status)
+{
+    if (source->wanted.range->kind != KV_RANGE_KEY) {
+        source->has_more = source->range.has_more;
+        return status;
+    }
+    source->key = source->wanted.range->key;
+    source->record = status == DKV_OK ? source->op->record : NULL;
+    return status == DKV_ENOENT ? DKV_OK : status;
+}
+
+size_t txn_source_bytes(const struct txn_source *source)
+{
+    /* A piece that has been read is freed before the run waits. */
+    return (source->offset < source->piece.len ? source->piece.len : 0) + source->kept.bytes;
+}
+
+void txn_source_init(struct txn_source *source, struct service_op *op, uint64_t revision)
+{
+    *source = (struct txn_source){.base = {.get = get, .seek = seek, .next = next},
+                                  .op = op,
+                                  .revision = revision,
+                                  .key = {"", 0},
+                                  .range = {.revision = revision, .item = on_item},
+                                  .total = {.revision = revision}};
+}
+
+void txn_source_fini(struct txn_source *source)
+{
+    service_range_fini(&source->range);
+    service_range_count_fini(&source->total);
+    buf_fini(&source->piece);
+    kv_arena_fini(&source->kept);
+}

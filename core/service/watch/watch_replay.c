@@ -1,0 +1,200 @@
+/* Watches that are far behind get their changes through the indexes of the history.
+ *
+ * They share one pass at a time.  Within it, those of one range and of about the same position share
+ * their changes.  A pass serves the oldest revisions first, so the watches take turns in rounds: one
+ * that has moved waits until all others have. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "service/read/history_jobs.h"
+#include "service/watch/watch_private.h"
+
+enum { PASS_WATCHES = 1024, RANGE_CHANGES = 4096 };
+
+struct watch_replay {
+    struct service_op op;
+    struct watchers *watchers;
+    struct changes_read read;
+    struct list *members; /* the watches of each range */
+    size_t next_range;    /* The members of the one before it are in `replaying`. */
+    bool is_read;
+    int status;
+};
+
+/* --- the front end of its own reads --- */
+
+static bool is_connected(const struct service_op *op)
+{
+    return service_watch_count(op->service) > 0;
+}
+
+static uint64_t age_us(const struct service_op *op)
+{
+    (void)op;
+    return 0;
+}
+
+static void release(struct service_op *op)
+{
+    struct watch_replay *replay = container_of(op, struct watch_replay, op);
+    struct history_pass_range *ranges = replay->read.pass.ranges;
+
+    history_pass_fini(&replay->read.pass);
+    free(ranges);
+    free(replay->members);
+    free(replay);
+}
+
+static const struct service_front_end front_end = {
+    .is_connected = is_connected, .age_us = age_us, .release = release};
+
+void watch__close_replay(struct watchers *w)
+{
+    if (w->replay != NULL)
+        service_op_close(&w->replay->op);
+    w->replay = NULL;
+}
+
+/* --- beginning a pass --- */
+
+/* Neighbouring keys share the pages of an index. */
+static int by_range_then_position(const void *left, const void *right)
+{
+    const struct service_watch *a = *(struct service_watch *const *)left;
+    const struct service_watch *b = *(struct service_watch *const *)right;
+    int order = kv_key_compare(watch__keys(a->group).key, watch__keys(b->group).key);
+
+    if (order != 0)
+        return order;
+    if (a->group != b->group)
+        return (uintptr_t)a->group < (uintptr_t)b->group ? -1 : 1;
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+/* The keys are copied, because a group ends with its last watch. */
+static void add_range(struct watch_replay *replay, const struct service_watch *watch)
+{
+    struct history_pass *pass = &replay->read.pass;
+    struct kv_range keys = watch__keys(watch->group);
+
+    keys.key = kv_arena_copy(&pass->arena, keys.key);
+    keys.end = kv_arena_copy(&pass->arena, keys.end);
+    list_init(&replay->members[pass->count]);
+    pass->ranges[pass->count++] = (struct history_pass_range){
+        .keys = keys, .after = watch->position, .until = UINT64_MAX, .limit = RANGE_CHANGES};
+}
+
+static void on_read(struct service_op *op, int status)
+{
+    struct watch_replay *replay = container_of(op, struct watch_replay, op);
+
+    replay->is_read = true;
+    replay->status = status;
+    watch__want_turn(replay->watchers);
+}
+
+static void read_for(struct watchers *w, struct service_watch **watches, size_t count)
+{
+    struct watch_replay *replay = xcalloc(1, sizeof(*replay));
+    struct history_pass *pass = &replay->read.pass;
+
+    w->replay = replay;
+    replay->watchers = w;
+    replay->members = xreallocarray(NULL, count, sizeof(*replay->members));
+    pass->ranges = xreallocarray(NULL, count, sizeof(*pass->ranges));
+    qsort((void *)watches, count, sizeof(struct service_watch *), by_range_then_position);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || watches[i]->group != watches[i - 1]->group ||
+            watches[i]->position - pass->ranges[pass->count - 1].after > WATCH_NEAR_REVISIONS)
+            add_range(replay, watches[i]);
+        list_push(&replay->members[pass->count - 1], &watches[i]->link);
+    }
+    service_op_init(&replay->op, w->service, &front_end);
+    service__read_changes(&replay->op, &replay->read, on_read);
+}
+
+static void begin_pass(struct watchers *w)
+{
+    struct service_watch *watches[PASS_WATCHES];
+    struct history_reach reach;
+    size_t count = 0;
+
+    if (list_is_empty(&w->far_due))
+        list_splice(&w->far_due, &w->far);
+    history_get_reach(service_history(w->service), &reach);
+    for (size_t i = 0; i < PASS_WATCHES && !list_is_empty(&w->far_due); i++) {
+        struct service_watch *watch =
+            container_of(list_pop(&w->far_due), struct service_watch, link);
+
+        /* After the stall, watch__catch_up ends it unless the gap is still being filled. */
+        if (watch->position < reach.oldest)
+            watch__stall(w, watch);
+        else
+            watches[count++] = watch;
+    }
+    if (count > 0)
+        read_for(w, watches, count);
+    else
+        watch__want_turn(w);
+}
+
+/* --- its results --- */
+
+static void deliver(struct watchers *w, struct service_watch *watch,
+                    const struct history_pass_range *range)
+{
+    const struct history_run run = {
+        .blobs = {range->changes}, .count = range->changes != NULL, .through = range->after};
+    bool moves = watch->position < run.through;
+
+    if (moves && !watch__deliver_run(w, watch, &run))
+        return;
+    if (watch->position < run.through) {
+        list_push_front(&w->replaying, &watch->link);
+    } else if (range->is_done) {
+        watch->is_far = false;
+        watch__place(w, watch);
+    } else {
+        list_push(moves ? &w->far : &w->far_due, &watch->link);
+    }
+}
+
+/* False: the budget is spent before all members have been served. */
+static bool serve_members(struct watchers *w, struct watch_replay *replay)
+{
+    const struct history_pass *pass = &replay->read.pass;
+
+    watch__refresh_rights(w);
+    while (watch__has_budget(w)) {
+        struct service_watch *watch;
+
+        if (list_is_empty(&w->replaying)) {
+            if (replay->next_range == pass->count)
+                return true;
+            list_splice(&w->replaying, &replay->members[replay->next_range++]);
+            continue;
+        }
+        watch = container_of(list_pop(&w->replaying), struct service_watch, link);
+        w->spent += WATCH_LOOK_COST;
+        if (replay->status == DKV_OK)
+            deliver(w, watch, &pass->ranges[replay->next_range - 1]);
+        else if (replay->status == DKV_EIO)
+            watch__end(w, watch, SERVICE_EAWAY);
+        else
+            watch__stall(w, watch);
+    }
+    return false;
+}
+
+void watch__replay(struct watchers *w)
+{
+    if (w->replay != NULL && w->replay->is_read) {
+        if (serve_members(w, w->replay))
+            watch__close_replay(w);
+        else
+            watch__want_turn(w);
+        watch__forget_encodings(w);
+    }
+    if (w->replay == NULL && !(list_is_empty(&w->far) && list_is_empty(&w->far_due)))
+        begin_pass(w);
+}
