@@ -25,7 +25,9 @@ include core/service/Makefile.inc
 include core/http/Makefile.inc
 include core/api/Makefile.inc
 include core/api/etcd/Makefile.inc
+include core/os/Makefile.inc
 include core/node/Makefile.inc
+include core/tools/Makefile.inc
 include core/setup/Makefile.inc
 
 sbin_PROGRAMS += dkvd

@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "datadir/auth_mark.h"
-#include "node/first_token.h"
-#include "node/jwt_file.h"
+#include "os/first_token.h"
+#include "os/jwt_file.h"
 #include "node/node_private.h"
 
 struct node_access {

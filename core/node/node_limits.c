@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "base/log.h"
-#include "node/descriptors.h"
+#include "os/descriptors.h"
 #include "node/node_private.h"
 
 static const struct settings *latest_settings(const struct node *n)

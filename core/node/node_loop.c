@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
-#include "node/notify.h"
+#include "os/notify.h"
 #include "node/node_private.h"
 #include "plugin/host.h"
 #include "replica/archive/stop.h"

@@ -6,9 +6,9 @@
 #include "api/meter.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "node/notify.h"
+#include "os/notify.h"
 #include "node/node_private.h"
-#include "node/system_stats.h"
+#include "os/system_stats.h"
 #include "history/history.h"
 
 enum { PUBLISH_US = 100 * 1000, SAMPLE_US = 1000 * 1000, RATE_SAMPLES = 11 };

@@ -11,7 +11,7 @@
 #include "net/links.h"
 #include "node/size_limits.h"
 #include "node/storage/applier.h"
-#include "node/backup_dir.h"
+#include "node/storage/backup_dir.h"
 #include "node/daemon_env.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"

@@ -9,7 +9,7 @@
 #include "conf/options.h"
 #include "kv/command.h"
 #include "node/size_limits.h"
-#include "node/plain_peers.h"
+#include "node/peers/plain_peers.h"
 #include "api/etcd/module.h"
 #include "plugin/loader.h"
 #include "plugin/storage.h"

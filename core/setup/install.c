@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "datadir/fs_kind.h"
-#include "node/first_token.h"
+#include "os/first_token.h"
 #include "node/plugins.h"
 #include "setup/internal.h"
 

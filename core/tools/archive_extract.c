@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "archive/store/bucket.h"
-#include "node/archive_scratch.h"
+#include "node/storage/archive_scratch.h"
 #include "tools/archive_read.h"
 
 enum { REPORT_US = 2 * 1000 * 1000, TEMPORARY_MAX = 64 };

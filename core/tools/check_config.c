@@ -13,8 +13,8 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "datadir/datadir.h"
-#include "node/addresses.h"
-#include "node/descriptors.h"
+#include "os/addresses.h"
+#include "os/descriptors.h"
 #include "node/plugins.h"
 #include "admission/identity.h"
 

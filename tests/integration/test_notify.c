@@ -1,5 +1,5 @@
 /* The datagrams of sd_notify, received on a socket of our own. */
-#include "node/notify.h"
+#include "os/notify.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "node/free_memory.h"
-#include "node/restore_room.h"
+#include "os/free_memory.h"
+#include "node/storage/restore_room.h"
 #include "replica/request_backup.h"
 
 static void create(const char *root, const char *name, const char *text)

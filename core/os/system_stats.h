@@ -1,6 +1,6 @@
 /* Asks the operating system about this process and its disk. Blocking; any thread. */
-#ifndef NODE_SYSTEM_STATS_H
-#define NODE_SYSTEM_STATS_H
+#ifndef OS_SYSTEM_STATS_H
+#define OS_SYSTEM_STATS_H
 
 #include "replica/stats.h"
 

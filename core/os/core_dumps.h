@@ -1,7 +1,7 @@
 /* Whether the kernel may write down this process's memory.  It holds tokens, passwords, the key of TLS
  * and everybody's data, in buffers of libraries that nobody can keep clean. */
-#ifndef NODE_CORE_DUMPS_H
-#define NODE_CORE_DUMPS_H
+#ifndef OS_CORE_DUMPS_H
+#define OS_CORE_DUMPS_H
 
 #include <stdbool.h>
 

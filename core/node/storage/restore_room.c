@@ -1,11 +1,11 @@
-#include "node/restore_room.h"
+#include "node/storage/restore_room.h"
 
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "base/error.h"
-#include "node/free_memory.h"
+#include "os/free_memory.h"
 #include "history/disk/disk.h"
 #include "replica/request_backup.h"
 

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "node/node_private.h"
-#include "node/restore_room.h"
+#include "node/storage/restore_room.h"
 #include "history/files.h"
 
 enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };

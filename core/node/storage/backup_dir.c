@@ -1,4 +1,4 @@
-#include "node/backup_dir.h"
+#include "node/storage/backup_dir.h"
 
 #include <errno.h>
 #include <libgen.h>

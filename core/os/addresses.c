@@ -1,4 +1,4 @@
-#include "node/addresses.h"
+#include "os/addresses.h"
 
 #include <netdb.h>
 #include <signal.h>
@@ -10,7 +10,7 @@
 #include "base/address.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "node/notify.h"
+#include "os/notify.h"
 
 enum { WAIT_MS = 250, SAY_AGAIN = 60 * 1000 / WAIT_MS };
 

@@ -1,4 +1,4 @@
-#include "node/system_stats.h"
+#include "os/system_stats.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "node/core_dumps.h"
+#include "os/core_dumps.h"
 
 #include <sys/prctl.h>
 #include <sys/resource.h>

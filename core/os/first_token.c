@@ -1,4 +1,4 @@
-#include "node/first_token.h"
+#include "os/first_token.h"
 
 #include <errno.h>
 #include <fcntl.h>

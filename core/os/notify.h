@@ -2,8 +2,8 @@
  *
  * Without NOTIFY_SOCKET in the environment every call does nothing.  A lost message is not an
  * error: nothing that dkv promises depends on it.  Any thread may call; never blocks. */
-#ifndef NODE_NOTIFY_H
-#define NODE_NOTIFY_H
+#ifndef OS_NOTIFY_H
+#define OS_NOTIFY_H
 
 #include "dkv/types.h"
 

@@ -1,7 +1,7 @@
 /* The scratch storage of an extraction: lmdb in a directory of its own, or the plugin memory where
  * lmdb is not installed. It ignores the options of the node's storage. */
-#ifndef NODE_ARCHIVE_SCRATCH_H
-#define NODE_ARCHIVE_SCRATCH_H
+#ifndef NODE_STORAGE_ARCHIVE_SCRATCH_H
+#define NODE_STORAGE_ARCHIVE_SCRATCH_H
 
 #include "conf/conf.h"
 #include "archive/extract.h"

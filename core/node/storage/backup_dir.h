@@ -1,7 +1,7 @@
 /* The directory for this node's backups. It is opened by its path for each use, because a volume may
  * be mounted there, or unmounted, at any time. */
-#ifndef NODE_BACKUP_DIR_H
-#define NODE_BACKUP_DIR_H
+#ifndef NODE_STORAGE_BACKUP_DIR_H
+#define NODE_STORAGE_BACKUP_DIR_H
 
 #include "base/fs.h"
 #include "conf/settings.h"

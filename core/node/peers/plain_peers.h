@@ -3,8 +3,8 @@
  * A new cluster needs peer.insecure for that.  A member whose data directory shows that it has done
  * so before goes on with a warning, on no more addresses than it had.  `caps` are those of the
  * transport between nodes. */
-#ifndef NODE_PLAIN_PEERS_H
-#define NODE_PLAIN_PEERS_H
+#ifndef NODE_PEERS_PLAIN_PEERS_H
+#define NODE_PEERS_PLAIN_PEERS_H
 
 #include "conf/conf.h"
 #include "datadir/datadir.h"

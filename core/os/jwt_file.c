@@ -1,4 +1,4 @@
-#include "node/jwt_file.h"
+#include "os/jwt_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

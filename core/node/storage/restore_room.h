@@ -2,8 +2,8 @@
  *
  * A storage builds the new content beside the old. Its capabilities and statistics, which decorators
  * pass on, tell where it keeps it. The sizes are estimates, and nothing is reserved. */
-#ifndef NODE_RESTORE_ROOM_H
-#define NODE_RESTORE_ROOM_H
+#ifndef NODE_STORAGE_RESTORE_ROOM_H
+#define NODE_STORAGE_RESTORE_ROOM_H
 
 #include "dkv/storage.h"
 #include "kv/files/footprint.h"

@@ -1,6 +1,6 @@
 /* How much more memory this process can use. It reads /proc and /sys, on any thread. */
-#ifndef NODE_FREE_MEMORY_H
-#define NODE_FREE_MEMORY_H
+#ifndef OS_FREE_MEMORY_H
+#define OS_FREE_MEMORY_H
 
 #include <stdint.h>
 

@@ -1,4 +1,4 @@
-#include "node/notify.h"
+#include "os/notify.h"
 
 #include <pthread.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "node/archive_scratch.h"
+#include "node/storage/archive_scratch.h"
 
 #include <dirent.h>
 #include <errno.h>

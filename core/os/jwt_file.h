@@ -1,6 +1,6 @@
 /* Reads the key of access.jwt_key_file. */
-#ifndef NODE_JWT_FILE_H
-#define NODE_JWT_FILE_H
+#ifndef OS_JWT_FILE_H
+#define OS_JWT_FILE_H
 
 #include "access/jwt.h"
 #include "conf/conf.h"

@@ -1,4 +1,4 @@
-#include "node/free_memory.h"
+#include "os/free_memory.h"
 
 #include <limits.h>
 #include <stdbool.h>

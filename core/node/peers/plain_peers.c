@@ -1,4 +1,4 @@
-#include "node/plain_peers.h"
+#include "node/peers/plain_peers.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* The token in a file that has all rights on this node: with it the others are made.
  *
  * At start, and beside the loop: it reads a file. */
-#ifndef NODE_FIRST_TOKEN_H
-#define NODE_FIRST_TOKEN_H
+#ifndef OS_FIRST_TOKEN_H
+#define OS_FIRST_TOKEN_H
 
 #include "access/secret.h"
 #include "conf/conf.h"

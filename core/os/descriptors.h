@@ -1,7 +1,7 @@
 /* How many files this process may open, and how many of them clients may use: a log that cannot
  * open its next segment must end the node, so clients never get the last descriptors. */
-#ifndef NODE_DESCRIPTORS_H
-#define NODE_DESCRIPTORS_H
+#ifndef OS_DESCRIPTORS_H
+#define OS_DESCRIPTORS_H
 
 #include <stdint.h>
 

@@ -1,7 +1,7 @@
 /* The addresses that the configuration names, seen from this machine: can it listen there, and do the
  * names lead where they lead elsewhere?  Used at the start and by --check-config. */
-#ifndef NODE_ADDRESSES_H
-#define NODE_ADDRESSES_H
+#ifndef OS_ADDRESSES_H
+#define OS_ADDRESSES_H
 
 #include <stdatomic.h>
 

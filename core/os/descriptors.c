@@ -1,4 +1,4 @@
-#include "node/descriptors.h"
+#include "os/descriptors.h"
 
 #include <fcntl.h>
 #include <stdio.h>

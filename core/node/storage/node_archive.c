@@ -1,7 +1,7 @@
 /* The daemon's side of replica/archive/host.h. */
 #include "base/error.h"
 #include "archive/store/bucket.h"
-#include "node/archive_scratch.h"
+#include "node/storage/archive_scratch.h"
 #include "node/node_private.h"
 
 static const enum archive_restore RESTORE_MODES[] = {
