@@ -1,4 +1,4 @@
-/* Private to core/replica/history: the window, its files and its stamps, which share one lock. */
+/* Private to core/history: the window, its files and its stamps, which share one lock. */
 #ifndef HISTORY_PRIVATE_H
 #define HISTORY_PRIVATE_H
 

@@ -1,4 +1,4 @@
-/* Private to core/replica/history: a run of consecutive blobs, which leaves the window as a whole.
+/* Private to core/history: a run of consecutive blobs, which leaves the window as a whole.
  *
  * Only the newest segment grows, under the window's lock.  The others are immutable but for their
  * index, so a reader that has a reference needs no lock. */

@@ -1,4 +1,4 @@
-/* Private to core/replica/history: the changes after a revision, as consecutive spans.
+/* Private to core/history: the changes after a revision, as consecutive spans.
  *
  * A span is a file or a segment of the window, with a cursor in its index.  The first error stays in
  * the timeline, and ends the cursor that met it.  So results count only if the status is DKV_OK. */

@@ -30,7 +30,7 @@ core/history/counts base/ history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/txn.h
 core/replica/history base/ replica/history/ kv/command.h history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
-core/archive/store base/ common/archive.h conf/conf.h plugin/archive.h archive/store.h dkv/archive.h openssl/ archive/store/bucket.h archive/store/envelope.h archive/store/io_thread.h archive/store/key_file.h
+core/archive/store base/ archive/store/ archive/store.h common/archive.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
 core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/state.h raft/types.h xxhash.h
 core/admission base/ admission/ conf/settings.h datadir/datadir.h datadir/known_peers.h kv/command.h net/hello.h replica/replica.h replica/identity/identity.h xxhash.h
 core/net     base/ net/ plugin/transport.h dkv/ event2/ xxhash.h

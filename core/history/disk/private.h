@@ -1,4 +1,4 @@
-/* Private to core/replica/history/disk.  The writer's lock is taken before the window's. */
+/* Private to core/history/disk.  The writer's lock is taken before the window's. */
 #ifndef HISTORY_DISK_PRIVATE_H
 #define HISTORY_DISK_PRIVATE_H
 

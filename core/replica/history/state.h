@@ -1,4 +1,4 @@
-/* Private to core/replica/undo.
+/* Private to core/replica/history.
  *
  *   FRAME_HISTORY_WANTED  u64 ticket | u64 base | u64 revision | u64 offset
  *   FRAME_HISTORY         u64 ticket | u8 answer | u64 after | u64 through | u64 total | bytes */
