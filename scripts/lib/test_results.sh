@@ -83,13 +83,14 @@ judge_tap() {
     return 0
 }
 
-# run_script STAGE SCRIPT [ARGUMENT...]: runs a program that prints TAP, on the build with gcc.
+# run_script STAGE SCRIPT [ARGUMENT...]: runs a program that prints TAP, on the build with gcc or $script_build.
 run_script() {
-    local stage=$1 log rc=0
+    local stage=$1 log launcher=() rc=0
     shift
     pending_among "$stage" <<<"$1" >/dev/null || return 0
     log=$logs/$stage-$(basename "$1").log
-    DKV_BUILDDIR=$work/gcc measured "$stage $1" "$@" >"$log" 2>&1 </dev/null || rc=$?
+    [[ $1 != *.py ]] || launcher=(tests/python.sh)
+    DKV_BUILDDIR=$work/${script_build:-gcc} measured "$stage $1" "${launcher[@]}" "$@" >"$log" 2>&1 </dev/null || rc=$?
     note_skips "$stage" "$1" "$log"
     judge_tap "$log" "$1" "$rc" || note_failed_test "$stage" "$1"
 }

@@ -74,20 +74,20 @@ stage_etcd() {
 
 stage_etcd37() {
     ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
-    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.sh
-    ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.sh
-    COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.sh
-    run_script etcd37 tests/etcd/programs/rabbitmq.sh
+    REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.py
+    ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
+    COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py
+    run_script etcd37 tests/etcd/programs/rabbitmq.py
     ETCD=$work/etcd37/etcd ETCDUTL=$work/etcd37/etcdutl run_script etcd37 tests/integration/to_etcd.sh
 }
 
 stage_archive() {
-    VERSITYGW=$work/versitygw/versitygw run_script archive tests/integration/archive_s3.sh
-    run_script archive tests/integration/archive_packages.sh
+    VERSITYGW=$work/versitygw/versitygw run_script archive tests/integration/archive_s3.py
+    run_script archive tests/integration/archive_packages.py
 }
 
 stage_noetcd() {
-    run_script noetcd tests/integration/without_etcd.sh "$work/noetcd"
+    script_build=noetcd run_script noetcd tests/integration/without_etcd.py
 }
 
 stage_nemeses() {
@@ -99,7 +99,7 @@ stage_demo() {
 }
 
 stage_page() {
-    run_script page tests/page/run.sh
+    run_script page tests/page/main.py
 }
 
 # The Go programs stay in the work directory for the next run.
@@ -114,7 +114,7 @@ stage_monitoring() {
 }
 
 stage_upgrade() {
-    run_script upgrade tests/integration/rolling_upgrade_0.3.sh "$work/release-0.3.0"
+    run_script upgrade tests/integration/rolling_upgrade.py "$work/release-0.3.0"
     [ "$mode" = ci ] || run_script upgrade tests/integration/rolling_upgrade.sh "$work/release-0.2.0"
 }
 

@@ -6,7 +6,7 @@
 full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench|selftest_runner)\.sh'
 # Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
 full_only+='|/(recovery_manual|backends|plugin_outside|check_musl)\.sh'
-full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.sh'
+full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.(sh|py)'
 # It repeats commands under strace, with a kill at each of their renames.
 full_only+='|/setup_machine\.sh'
 
@@ -22,7 +22,7 @@ not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|storage_bench|suite_
 not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
 not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis|rocksdb))\.sh'
 
-has_threads='/(integration|conformance)/.*\.sh|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
+has_threads='/(integration|conformance)/.*\.(sh|py)|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
 has_threads+='|/etcd/(methods|cluster)\.sh'
 # These start no node, or send requests one by one to one thread; rest_workers.sh repeats rest.sh with more threads.
 not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
@@ -59,7 +59,7 @@ all_tests() {
 select_tests() {
     local with_gcc="$main_scripts|$need_plain_build|$not_for_sanitizers"
     case $mode:$1 in
-    *:main) grep -E "$programs|$main_scripts|/archive_s3\.sh" | grep -v -E "$full_only" ;;
+    *:main) grep -E "$programs|$main_scripts|/archive_s3\.py" | grep -v -E "$full_only" ;;
     ci:lint) grep /lint/ | grep -v -E "$full_only" ;;
     *:lint) grep /lint/ ;;
     ci:gcc) grep -E "$programs|$with_gcc" | grep -v -E "/lint/|$full_only" ;;
@@ -88,7 +88,7 @@ list_tests() {
 
 # These two turn lines of tests into a value for make.
 programs_among() {
-    grep -v '\.sh$' | xargs
+    grep -v -E '\.(sh|py)$' | xargs
 }
 
 slowest_first() {
@@ -115,7 +115,7 @@ run_suite() {
     cp "$dir/$summary" "$logs/"
     count_suite "$stage" "$dir/$summary" || rc=1
     for test in $tests; do
-        note_test "$stage" "$test" "$dir/${test%.sh}"
+        note_test "$stage" "$test" "$dir/${test%.@(sh|py)}"
     done
     [ "$rc" = 0 ] || show_failures "$stage" "$output" "$dir"
     return "$rc"
@@ -146,9 +146,9 @@ show_failures() {
     grep -a -E '^(FAIL|ERROR|XPASS):' "$2" | sort -u | sed "s/^/$1: /" | tee -a "$state/failures" | sed -n 1,40p
     grep -a -E '^(FAIL|ERROR):' "$2" | awk '{print $2}' | sort -u | head -n 5 |
         while IFS= read -r name; do
-            [ -f "$3/${name%.sh}.log" ] || continue
+            [ -f "$3/${name%.@(sh|py)}.log" ] || continue
             say "$name:"
-            grep -a -v -E '^(ok|PASS:)' "$3/${name%.sh}.log" | tail -n 30
+            grep -a -v -E '^(ok|PASS:)' "$3/${name%.@(sh|py)}.log" | tail -n 30
         done
     say "$1: the output of the failed tests is in $logs/$1-suite.log"
 }

@@ -72,15 +72,13 @@ tests_bench_features_features_SOURCES = tests/bench/features/features.h tests/be
 tests_bench_features_features_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_features_features_LDADD = $(LOAD_LIBS)
 EXTRA_DIST += tests/bench/features.sh
-EXTRA_DIST += tests/bench/steps.sh tests/bench/steps/main.py tests/bench/steps/meter.c \
-    tests/bench/steps/scenarios_shapes.py \
-    tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py \
-    tests/bench/steps/scenarios_wire.py
+EXTRA_DIST += tests/bench/steps/main.py tests/bench/steps/meter.c tests/bench/steps/scenarios_shapes.py \
+    tests/bench/steps/scenarios_keys.py tests/bench/steps/scenarios_watches.py tests/bench/steps/scenarios_wire.py
 
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh
 EXTRA_DIST += tests/bench/security.sh tests/bench/reads.sh tests/bench/repair.sh tests/bench/replace.sh tests/bench/dkvctl.sh
 EXTRA_DIST += tests/bench/slow.sh tests/bench/commits.sh tests/bench/growth.sh
-EXTRA_DIST += tests/bench/users.sh tests/bench/users.py
+EXTRA_DIST += tests/bench/users.py
 EXTRA_DIST += tests/bench/backup.sh tests/bench/page.sh tests/bench/page.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh

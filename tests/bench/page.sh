@@ -119,7 +119,7 @@ make_work
 mkfifo "$work/to_browser" "$work/from_browser"
 TEST_WORK=$work TEST_PORTS=$(free_ports 1) TEST_DKVD=$DKVD TEST_SRCDIR=$lib_srcdir TEST_BUILDDIR=$lib_builddir \
     PYTHONPATH=$lib_srcdir/tests/integration:$lib_srcdir/tests/page \
-    "${PYTHON:-/usr/bin/python3}" -B "$bench_dir/page.py" <"$work/to_browser" >"$work/from_browser" &
+    "$PYTHON" -B "$bench_dir/page.py" <"$work/to_browser" >"$work/from_browser" &
 browser=$!
 exec {to_browser}>"$work/to_browser" {from_browser}<"$work/from_browser"
 trap close_browser EXIT

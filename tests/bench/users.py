@@ -84,7 +84,7 @@ def figure_flood(cluster, root, token, options):
 
 def main():
     figures = {"token": figure_token, "flood": figure_flood}
-    parser = argparse.ArgumentParser("tests/bench/users.sh", description=__doc__)
+    parser = argparse.ArgumentParser("tests/python.sh tests/bench/users.py", description=__doc__)
     parser.add_argument("--only", choices=figures)
     for name, default in ("rounds", 5), ("seconds", 2), ("flood-seconds", 15), ("permissions", 100):
         parser.add_argument("--" + name, type=int, default=default, help="default: %(default)s")

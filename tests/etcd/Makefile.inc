@@ -1,13 +1,13 @@
 EXTRA_DIST += tests/etcd/check_results.py
-EXTRA_DIST += tests/etcd/election_messages.py tests/integration/etcd_cluster.py tests/integration/etcd_services.py
+EXTRA_DIST += tests/etcd/election_messages.py tests/integration/etcd_cluster.py
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/integration/etcd_services.sh
+dist_check_SCRIPTS += tests/integration/etcd_services.py
 dist_check_SCRIPTS += tests/etcd/results.sh
 dist_check_SCRIPTS += tests/etcd/differential.sh tests/etcd/methods.sh tests/etcd/cluster.sh \
     tests/etcd/access.sh tests/etcd/limits.sh tests/etcd/flow.sh
 if PLUGIN_STORAGE_REDIS
 if PLUGIN_STORAGE_CACHE
-dist_check_SCRIPTS += tests/integration/write_limits.sh
+dist_check_SCRIPTS += tests/integration/write_limits.py
 endif
 endif
 endif

@@ -4,7 +4,7 @@ set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool openssl
-need_python grpc etcd3 hpack
+need_module grpc etcd3 hpack
 umask 077
 make_work
 "$DKVD" --make-token "$work/token" || give_up "a token is made"

@@ -4,7 +4,7 @@ set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl
-need_python grpc etcd3
+need_module grpc etcd3
 [ -e "$DKV_PLUGIN_PATH/lmdb.so" ] || skip_all "missing: the storage plugin lmdb is not built"
 
 # A node must notice the loss of its leader before requests time out.

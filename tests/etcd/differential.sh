@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/conformance/redis_server.sh
 . "$lib_srcdir/tests/conformance/redis_server.sh"
 need_tool curl "$ETCD"
-need_python grpc etcd3
+need_module grpc etcd3
 storage=${STORAGE:-lmdb}
 [ -e "$DKV_PLUGIN_PATH/$storage.so" ] || skip_all "missing: the storage plugin $storage is not built"
 read -r -d '' -a seeds <<<"${SEEDS:-1 2 3 4}"

@@ -3,7 +3,7 @@
 set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
-need_python grpc etcd3 hpack
+need_module grpc etcd3 hpack
 
 nodes_begin 1 memory '[etcd]' 'max_response_bytes = 32MiB' '[history]' 'max_size = 8MiB' 'disk_size = 0' '[http]' \
     'max_requests_in_flight = 4' 'max_bytes_in_flight = 1MiB' 'body_timeout = 2m' 'write_timeout = 2m'

@@ -5,8 +5,6 @@ lib_etcd_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/integration/lib.sh
 . "$lib_etcd_dir/../integration/lib.sh"
 
-# Debian's modules are installed for this interpreter, whichever is first in the PATH.
-PYTHON=${PYTHON:-/usr/bin/python3}
 ETCD=${ETCD:-etcd}
 etcd=()
 real_etcd=
@@ -47,15 +45,6 @@ real_etcd_start() {
 lib_real_etcd_serves() {
     kill -0 "$real_etcd_pid" 2>/dev/null || give_up "etcd has exited"
     [[ $(get "$real_etcd" /health) = *'"health":"true"'* ]]
-}
-
-# need_python MODULE...
-need_python() {
-    local module find='import importlib.util, sys; sys.exit(not importlib.util.find_spec(sys.argv[1]))'
-    for module in "$@"; do
-        "$PYTHON" -c "$find" "$module" 2>/dev/null ||
-            skip_all "missing: the module $module of $PYTHON is not installed"
-    done
 }
 
 # python_checks FILE [ARGUMENT...]: runs a program of this folder, and counts the results of tap.py.

@@ -4,7 +4,7 @@ set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool prlimit
-need_python grpc etcd3 hpack
+need_module grpc etcd3 hpack
 
 nodes_begin 1 memory '[etcd]' 'max_watches = 1000' 'max_response_bytes = 16MiB' \
     '[http]' 'max_bytes_in_flight = 32MiB' 'body_timeout = 2m' 'write_timeout = 2m'

@@ -5,7 +5,7 @@ set -u
 # shellcheck source=tests/etcd/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl
-need_python grpc etcd3 hpack
+need_module grpc etcd3 hpack
 
 nodes_begin 1 memory '[http]' 'allowed_origins = https://console.example' 'allowed_hosts = kv.example, n1' \
     '[etcd]' 'progress_interval = 250ms'

@@ -8,17 +8,15 @@ dist_check_SCRIPTS += tests/integration/cmdline.sh tests/integration/rest.sh tes
     tests/integration/alone.sh tests/integration/two_clusters.sh tests/integration/recovery_manual.sh
 dist_check_SCRIPTS += tests/integration/plain_peers.sh tests/integration/typed.sh
 
-dist_check_SCRIPTS += tests/integration/history_files.sh
-EXTRA_DIST += tests/integration/history_files.py tests/integration/data_history_1.tar.xz
+dist_check_SCRIPTS += tests/integration/history_files.py
+EXTRA_DIST += tests/integration/data_history_1.tar.xz
 dist_check_SCRIPTS += tests/integration/moves.sh tests/integration/dkvctl.sh tests/integration/footprint.sh
 dist_check_SCRIPTS += tests/integration/watch.sh tests/integration/recipes.sh
-dist_check_SCRIPTS += tests/integration/locks.sh tests/integration/dkvctl_writes.sh
-dist_check_SCRIPTS += tests/integration/dkvctl_scripts.sh tests/integration/listings.sh
-EXTRA_DIST += tests/integration/dkvctl_scripts.py tests/integration/listings.py
-EXTRA_DIST += tests/integration/locks.py tests/integration/dkvctl_writes.py tests/integration/dkvctl.py
-dist_check_SCRIPTS += tests/integration/undo.sh
-EXTRA_DIST += tests/integration/undo.py
-EXTRA_DIST += tests/integration/setup_cluster.py tests/integration/bundle_1.tar.xz
+dist_check_SCRIPTS += tests/integration/locks.py tests/integration/dkvctl_writes.py
+dist_check_SCRIPTS += tests/integration/dkvctl_scripts.py tests/integration/listings.py
+EXTRA_DIST += tests/integration/dkvctl.py
+dist_check_SCRIPTS += tests/integration/undo.py
+EXTRA_DIST += tests/integration/bundle_1.tar.xz
 dist_check_SCRIPTS += tests/integration/metrics.sh
 EXTRA_DIST += tests/integration/monitoring.sh tests/bench/metrics.sh
 
@@ -40,8 +38,10 @@ dist_check_SCRIPTS += tests/integration/tls.sh tests/integration/tls_options.sh 
     tests/integration/dkvctl_access.sh \
     tests/integration/make_certs.sh tests/integration/tls_ports.sh tests/integration/refusals.sh \
     tests/integration/secrets.sh tests/integration/storm.sh tests/integration/strangers.sh
-dist_check_SCRIPTS += tests/integration/setup.sh tests/integration/setup_machine.sh \
-    tests/integration/upgrade_bundle.sh
+dist_check_SCRIPTS += tests/integration/setup_machine.sh tests/integration/upgrade_bundle.sh
+if ETCD_MODULE
+dist_check_SCRIPTS += tests/integration/setup_cluster.py
+endif
 noinst_PROGRAMS += tests/integration/impostor
 tests_integration_impostor_SOURCES = tests/integration/impostor.c
 tests_integration_impostor_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)
@@ -63,58 +63,48 @@ EXTRA_DIST += tests/integration/lib.sh tests/integration/data_0.1.tar.xz tests/i
 dist_check_SCRIPTS += tests/integration/plugin_abi.sh
 EXTRA_DIST += tests/plugins/abi-1.0
 dist_check_SCRIPTS += tests/integration/volumes.sh
-dist_check_SCRIPTS += tests/integration/mixed_members.sh
-EXTRA_DIST += tests/integration/mixed_cluster.py tests/integration/mixed_members.py \
-    tests/integration/write_limits.py tests/integration/data_0.3_long_key.tar.xz
-dist_check_SCRIPTS += tests/integration/sizes.sh
-EXTRA_DIST += tests/integration/sizes.py tests/integration/data_0.4_sizes.tar.xz
+dist_check_SCRIPTS += tests/integration/mixed_members.py
+EXTRA_DIST += tests/integration/mixed_cluster.py tests/integration/data_0.3_long_key.tar.xz
+dist_check_SCRIPTS += tests/integration/sizes.py
+EXTRA_DIST += tests/integration/data_0.4_sizes.tar.xz
 EXTRA_DIST += tests/integration/data_0.4_states.tar.xz
 dist_check_SCRIPTS += tests/integration/backup.sh tests/integration/upgrade_backup.sh
-dist_check_SCRIPTS += tests/integration/upgrade_archive.sh
-EXTRA_DIST += tests/integration/upgrade_archive.py tests/integration/archive_1.tar.xz
+dist_check_SCRIPTS += tests/integration/upgrade_archive.py
+EXTRA_DIST += tests/integration/archive_1.tar.xz
 EXTRA_DIST += tests/integration/backup_1.backup
 dist_check_SCRIPTS += tests/integration/upgrade_0.2.sh tests/integration/upgrade_0.3.sh
 EXTRA_DIST += tests/integration/data_0.2.tar.xz tests/integration/data_0.3.tar.xz
 EXTRA_DIST += tests/integration/sample.sh tests/integration/make_sample.sh
 dist_check_SCRIPTS += tests/integration/upgrade_0.3.0.sh
 EXTRA_DIST += tests/integration/data_0.3.0.tar.xz tests/integration/backup_0.3.0.backup
-EXTRA_DIST += tests/integration/rolling_upgrade.sh tests/integration/rolling_upgrade_0.3.sh \
-    tests/integration/rolling_upgrade.py tests/integration/build_release.sh
+EXTRA_DIST += tests/integration/rolling_upgrade.sh tests/integration/rolling_upgrade.py \
+    tests/integration/build_release.sh
 EXTRA_DIST += tests/plugins/outside/tiny.c tests/plugins/outside/tally.c tests/plugins/outside/sorted.c \
     tests/plugins/outside/plain.c \
     tests/plugins/outside/Makefile
 dist_check_SCRIPTS += tests/integration/txn.sh
 EXTRA_DIST += tests/integration/packages_watch.sh
-EXTRA_DIST += tests/integration/without_etcd.sh tests/integration/without_etcd.py
-EXTRA_DIST += tests/integration/etcd_rolling.py
-EXTRA_DIST += tests/integration/etcd_restarts.py tests/integration/history_reads.py
+EXTRA_DIST += tests/integration/without_etcd.py
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/integration/etcd_rolling.sh
-dist_check_SCRIPTS += tests/integration/etcd_restarts.sh tests/integration/to_etcd.sh
-dist_check_SCRIPTS += tests/integration/history_reads.sh tests/integration/archive_users.sh
-dist_check_SCRIPTS += tests/integration/signed_tokens.sh
-EXTRA_DIST += tests/integration/signed_tokens.py
+dist_check_SCRIPTS += tests/integration/etcd_rolling.py
+dist_check_SCRIPTS += tests/integration/etcd_restarts.py tests/integration/to_etcd.sh
+dist_check_SCRIPTS += tests/integration/history_reads.py tests/integration/archive_users.py
+dist_check_SCRIPTS += tests/integration/signed_tokens.py
 dist_check_SCRIPTS += tests/integration/from_etcd.sh tests/integration/etcd_listener.sh \
-    tests/integration/users.sh \
-    tests/integration/etcd_ranges.sh tests/integration/etcd_members.sh
+    tests/integration/users.py \
+    tests/integration/etcd_ranges.sh tests/integration/etcd_members.py
 endif
 EXTRA_DIST += tests/integration/to_etcd.py tests/etcd/way_back.sh
-EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py \
-    tests/integration/users.py tests/integration/users_lib.py tests/integration/users_0.4.backup \
-    tests/integration/etcd_members.py
+EXTRA_DIST += tests/integration/etcd_ranges.py tests/integration/from_etcd.py tests/integration/users_lib.py \
+    tests/integration/users_0.4.backup
 
 if PLUGIN_ARCHIVE_S3
-dist_check_SCRIPTS += tests/integration/archive_s3.sh tests/integration/archive_outages.sh
+dist_check_SCRIPTS += tests/integration/archive_s3.py tests/integration/archive_outages.py
 endif
-EXTRA_DIST += tests/integration/archive_s3.py tests/integration/archive_outages.py \
-    tests/integration/archive_packages.sh tests/integration/archive_packages.py \
-    tests/integration/buckets.py tests/integration/swift_server.py tests/integration/archive_users.py
+EXTRA_DIST += tests/integration/archive_packages.py tests/integration/buckets.py tests/integration/swift_server.py
 
-dist_check_SCRIPTS += tests/integration/cold_reads.sh
-EXTRA_DIST += tests/integration/cold_reads.py
+dist_check_SCRIPTS += tests/integration/cold_reads.py
 
-dist_check_SCRIPTS += tests/integration/worst_day.sh
-EXTRA_DIST += tests/integration/worst_day.py
+dist_check_SCRIPTS += tests/integration/worst_day.py
 
-dist_check_SCRIPTS += tests/integration/tutorial.sh
-EXTRA_DIST += tests/integration/tutorial.py
+dist_check_SCRIPTS += tests/integration/tutorial.py

@@ -1,4 +1,5 @@
 """Nodes whose archive is slow, full, gone, refusing or damaged."""
+# needs: curl module:swift
 import os
 import re
 import tarfile

@@ -2,6 +2,7 @@
 
 The steps build on each other.  STANZAS limits the number of packages.
 """
+# needs: curl apt-cache module:swift
 import itertools
 import json
 import os

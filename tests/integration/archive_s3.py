@@ -1,4 +1,5 @@
 """The S3 plugin against a real server, and the causes that dkvd --archive-check names."""
+# needs: curl openssl module:swift
 import email.utils
 import os
 import time

@@ -1,4 +1,5 @@
 """A node's revisions never fall, and a watch can begin with each one that it gives out."""
+# needs: module:grpc module:etcd3 plugin:lmdb
 import concurrent.futures
 import importlib
 import subprocess

@@ -1,4 +1,5 @@
 """etcd's clients never repeat a write after a status, so a node that starts or stops must give none."""
+# needs: module:grpc module:etcd3 module:hpack plugin:lmdb
 import importlib
 
 import nodes

@@ -1,7 +1,8 @@
 """v3lock, v3election, hashes, probes and gzip.
 
-The functions common_* hold for etcd 3.7 too. node_* share one node, and cluster_* three.
+The functions common_* hold for etcd 3.7 too, which REFERENCE may name. node_* share one node, and cluster_* three.
 """
+# needs: module:grpc module:etcd3 module:hpack
 import concurrent.futures
 import contextlib
 import gzip

@@ -1,4 +1,5 @@
 """Reads and watches that reach the history's files agree with a model that forgets nothing."""
+# needs: module:grpc module:etcd3 plugin:lmdb
 import collections
 import concurrent.futures
 import glob

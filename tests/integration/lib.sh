@@ -19,6 +19,8 @@ lib_find_build() {
 lib_builddir=${DKV_BUILDDIR:-$(lib_find_build)}
 DKVD=${DKVD:-$lib_builddir/dkvd}
 DKVCTL=${DKVCTL:-$lib_builddir/dkvctl}
+# Debian's modules are installed for this interpreter, whichever is first in the PATH.
+PYTHON=${PYTHON:-/usr/bin/python3}
 # The developer's own file may name a real cluster.
 export DKVCTL_CONFIG=/dev/null
 LOAD=${LOAD:-$lib_builddir/tests/bench/load/load}
@@ -493,6 +495,15 @@ need_tool() {
         command -v "$tool" >/dev/null || skip_all "missing: $tool is not installed"
     done
     [ -x "$DKVD" ] || give_up "no dkvd at $DKVD: build it, or set DKVD or DKV_BUILDDIR"
+}
+
+# need_module MODULE...: of Python. They are not imported, because that takes long.
+need_module() {
+    local module find='import importlib.util, sys; sys.exit(not importlib.util.find_spec(sys.argv[1]))'
+    for module in "$@"; do
+        "$PYTHON" -c "$find" "$module" 2>/dev/null ||
+            skip_all "missing: the module $module of $PYTHON is not installed"
+    done
 }
 
 # need_release VERSION PREFIX: builds that release unless it is installed there.

@@ -1,4 +1,4 @@
-"""The scenarios of mixed_members.sh."""
+"""Members with other storages or settings, and members that are down, apply the same log."""
 import contextlib
 import os
 import subprocess

@@ -1,6 +1,6 @@
 """Real nodes on loopback for tests in Python, and their results in TAP.
 
-run_python in nodes.sh provides the work directory, the ports and the programs.
+tests/python.sh runs such a test, and provides the work directory, the ports and the programs.
 """
 import http.client
 import itertools

@@ -1,4 +1,5 @@
 """Compares /openapi.json with the router, and validates requests and answers of every operation against it."""
+# needs: module:jsonschema
 import copy
 import json
 import re

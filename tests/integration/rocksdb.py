@@ -1,4 +1,4 @@
-"""Real nodes on the storage rocksdb."""
+"""Real nodes on the storage rocksdb. rocksdb_long.py runs the scenarios that take longer."""
 import base64
 import contextlib
 import glob
@@ -246,7 +246,13 @@ def test_long_damaged_files_are_set_aside_and_rebuilt():
             check(node, content)
 
 
-tap = Tap()
-for test in tests_of(globals()):
-    tap.run(test)
-tap.finish()
+def main(prefix):
+    tap = Tap()
+    for test in tests_of(globals()):
+        if test.__name__.startswith(prefix):
+            tap.run(test)
+    tap.finish()
+
+
+if __name__ == "__main__":
+    main("test_quick")

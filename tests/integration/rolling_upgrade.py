@@ -1,5 +1,6 @@
-"""A cluster of the release in TEST_RELEASE upgrades node by node, and each version leads the other on the way.
+"""A cluster of release 0.3.0 upgrades node by node, and each version leads the other on the way.
 
+The first argument is the prefix where 0.3.0 is installed. If it is not there, it is built from git's history.
 The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
 """
 import itertools
@@ -12,7 +13,7 @@ import sys
 from mixed_cluster import MixedCluster, log_of
 from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
 
-RELEASE = os.environ["TEST_RELEASE"]
+RELEASE = os.path.realpath(sys.argv.pop(1)) if sys.argv[1:] else sys.exit("usage: rolling_upgrade.py PREFIX")
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
 serial = itertools.count()
 
@@ -170,7 +171,17 @@ def the_new_sizes_wait_for_the_last_upgrade():
         cluster.await_agreement()
 
 
+def install_release():
+    built = subprocess.run([SRCDIR + "/tests/integration/build_release.sh", "0.3.0", RELEASE], text=True,
+                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if built.returncode == 77:
+        print("1..0 # SKIP git's history lacks release 0.3.0")
+        sys.exit()
+    assert built.returncode == 0, "release 0.3.0 cannot be built:\n" + built.stdout[-2000:]
+
+
 def main():
+    install_release()
     tap, sessions = Tap(), []
     tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
     tap.run(the_new_sizes_wait_for_the_last_upgrade)

@@ -1,4 +1,5 @@
 """The procedures and refusals of docs/setup.md."""
+# needs: etcdctl plugin:lmdb
 import base64
 import contextlib
 import http.client

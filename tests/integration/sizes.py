@@ -1,4 +1,4 @@
-"""The scenarios of sizes.sh."""
+"""The default sizes of keys and values, when they take effect, and long transactions."""
 import base64
 import json
 import os

@@ -1,4 +1,5 @@
 """Runs each console block of docs/tutorial.md in a shell, on three nodes like those of scripts/demo."""
+# needs: curl plugin:lmdb
 import os
 import re
 import subprocess

@@ -1,4 +1,8 @@
-"""A sample has two encrypted timelines.  The second continues the first, and deletes a key."""
+"""This version lists, extracts and continues the sample of each version of the archive's format.
+
+A sample has two encrypted timelines.  The second continues the first, and deletes a key.
+The arguments `make FILE` write a new sample.
+"""
 import os
 import re
 import subprocess

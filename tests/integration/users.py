@@ -1,4 +1,8 @@
-"""The scenarios of users.sh."""
+"""Users, roles and passwords through etcd's gateway, REST and dkvctl.
+
+If ETCD names an etcd 3.7, random calls must also get the same answers from both.
+"""
+# needs: openssl
 import concurrent.futures
 import json
 import os

@@ -1,4 +1,5 @@
-"""A dkvd that was configured --without-etcd."""
+"""A dkvd that was configured --without-etcd. DKV_BUILDDIR names that build."""
+# needs: readelf
 import os
 import subprocess
 

@@ -1,4 +1,5 @@
 """Rebuilt clusters, restores without room, and backup volumes that come and go."""
+# needs: redis-server redis-cli namespace:mount
 import contextlib
 import functools
 import http.client

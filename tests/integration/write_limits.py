@@ -1,5 +1,9 @@
 """A property test: with random configurations, a write within the limits is applied by every node, and one beyond
-them is refused with the limit's name.  No node exits, also after a restart with other settings."""
+them is refused with the limit's name.  No node exits, also after a restart with other settings.
+
+TEST_SEEDS="$(seq 100)" tries more configurations.
+"""
+# needs: module:grpc module:etcd3 redis-server
 import concurrent.futures
 import contextlib
 import json

@@ -84,7 +84,7 @@ mirror_build() {
 program_of() {
     case $1 in
     plans | sim:*) echo tests/sim/dkv-sim ;;
-    *.sh) echo "$DKV_SRCDIR/tests/$1" ;;
+    *.sh | *.py) echo "$DKV_SRCDIR/tests/$1" ;;
     *) echo "tests/unit/$1" ;;
     esac
 }
@@ -95,6 +95,7 @@ passes() {
     case $1 in
     plans) set -- "$2" --plan "$DKV_SRCDIR"/tests/sim/regress/*.plan ;;
     sim:*) set -- "$2" --profile "${1#sim:}" --minutes 3 --seeds 1..60 --stop ;;
+    *.py) set -- "$DKV_SRCDIR/tests/python.sh" "$2" ;;
     *) set -- "$2" ;;
     esac
     { timeout 600 "$@" || [ $? = 124 ]; } >"$own/output" 2>&1 </dev/null && ! grep -aq '^not ok' "$own/output"
@@ -104,7 +105,7 @@ passes() {
 kills() {
     local program with_mutant=$own/program
     program=$(program_of "$1")
-    if [[ $1 = *.sh ]]; then
+    if [[ $1 = *.sh || $1 = *.py ]]; then
         build all
         relink dkvd "$own/build/dkvd"
         [[ $files != *cli/* ]] || relink dkvctl "$own/build/dkvctl"
@@ -125,7 +126,7 @@ candidates() {
     named=$(awk -v n="$number" '/^[0-9]/ && $1 == n { print $2 }' "$table")
     units=$(tr ' ' '\n' <<<"${var[check_PROGRAMS]}" | sed -n 's|^tests/unit/||p')
     echo "$named"
-    [[ $named != *.sh ]] || return 0
+    [[ $named != *.sh && $named != *.py ]] || return 0
     grep "^${folder%%/*}/" <<<"$units"
     printf '%s\n' plans sim:swarm sim:members
     grep -E '^(raft|wal|kv|replica|datadir)/' <<<"$units"

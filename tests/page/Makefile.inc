@@ -1,18 +1,17 @@
 # What the page needs of the API, without a browser.
-dist_check_SCRIPTS += tests/integration/browsers.sh tests/integration/separator.sh tests/integration/openapi.sh
-EXTRA_DIST += tests/integration/nodes.sh tests/integration/nodes.py tests/integration/separator.py \
-    tests/integration/openapi.py
+dist_check_SCRIPTS += tests/integration/browsers.sh tests/integration/separator.py tests/integration/openapi.py
+EXTRA_DIST += tests/integration/nodes.py
 noinst_PROGRAMS += tests/integration/routes
 tests_integration_routes_SOURCES = tests/integration/routes.c
 tests_integration_routes_LDADD = $(CORE_LIBS)
 
 # Not part of `make check`, because it needs a browser. scripts/test --ci runs it.
-EXTRA_DIST += tests/page/run.sh tests/page/main.py tests/page/browser.py tests/page/test_access.py \
-    tests/page/test_catching_up.py tests/page/test_cluster.py tests/page/test_keys.py tests/page/test_layout.py \
-    tests/page/test_archive.py tests/page/test_history.py tests/page/test_leases.py tests/page/test_users.py
+EXTRA_DIST += tests/page/main.py tests/page/browser.py tests/page/test_access.py tests/page/test_catching_up.py \
+    tests/page/test_cluster.py tests/page/test_keys.py tests/page/test_layout.py tests/page/test_archive.py \
+    tests/page/test_history.py tests/page/test_leases.py tests/page/test_users.py
 
-dist_check_SCRIPTS += tests/page/verdicts.sh
-EXTRA_DIST += tests/page/verdicts.py tests/page/verdicts.json
+dist_check_SCRIPTS += tests/page/verdicts.py
+EXTRA_DIST += tests/page/verdicts.json
 noinst_PROGRAMS += tests/page/report
 tests_page_report_SOURCES = tests/page/report.c
 tests_page_report_CPPFLAGS = $(cli_cppflags)

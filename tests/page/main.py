@@ -2,7 +2,11 @@
 
 A test fails if it leaves anything on the console.  Chromium itself logs each failed request there, so
 a test that provokes some returns a pattern for them.
+
+With PAGE_SCREENSHOTS=DIRECTORY, each view is saved there at both widths and in both themes.
 """
+# Chromium aborts its requests when any network interface changes, as it does when a container starts.
+# needs: chromium chromedriver openssl module:selenium namespace:net-if-root
 import os
 import sys
 

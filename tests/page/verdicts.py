@@ -3,6 +3,7 @@
 An example changes a healthy cluster of the voters a, b and c, which a leads: `node` has fields of GET /node on a,
 and `members` has fields of GET /cluster.
 """
+# needs: node
 import json
 import pathlib
 import shutil

@@ -1,6 +1,5 @@
 nobase_dist_doc_DATA += plugins/storage/rocksdb/README.md
-EXTRA_DIST += tests/bench/rocksdb.sh tests/integration/rocksdb.py \
-    tests/integration/data_rocksdb_1.tar.xz
+EXTRA_DIST += tests/bench/rocksdb.sh tests/integration/data_rocksdb_1.tar.xz
 
 if PLUGIN_STORAGE_ROCKSDB
 plugins_PROGRAMS += plugins/storage/rocksdb/rocksdb.so
@@ -20,8 +19,8 @@ plugins_storage_rocksdb_rocksdb_so_CFLAGS = $(PLUGIN_CFLAGS) $(ROCKSDB_CFLAGS)
 plugins_storage_rocksdb_rocksdb_so_LDFLAGS = $(PLUGIN_LINK)
 plugins_storage_rocksdb_rocksdb_so_LDADD = $(ROCKSDB_LIBS) $(LIBEVENT_LIBS)
 
-dist_check_SCRIPTS += tests/conformance/storage_rocksdb.sh tests/integration/rocksdb.sh \
-    tests/integration/rocksdb_long.sh
+dist_check_SCRIPTS += tests/conformance/storage_rocksdb.sh tests/integration/rocksdb.py \
+    tests/integration/rocksdb_long.py
 if PLUGIN_STORAGE_CACHE
 dist_check_SCRIPTS += tests/conformance/storage_cache_rocksdb.sh
 endif

@@ -3,6 +3,7 @@
 A scenario is a function scenario_NAME(bench) in a file scenarios_*.py. It measures with
 `with bench.measure(what)`, and leaves the keys under k/ in place. Exits with 1 beyond the limit.
 """
+# needs: CC=cc module:grpc module:etcd3
 import argparse
 import contextlib
 import importlib
@@ -84,7 +85,7 @@ def run(options, storage, library):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="steps.sh", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tests/python.sh tests/bench/steps/main.py", description=__doc__)
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--watches", type=int, default=250_000)
     parser.add_argument("--storages", default="lmdb,memory")

@@ -5,7 +5,7 @@ here=$(dirname "$0")
 # shellcheck source=tests/etcd/clients/lib.sh
 . "$here/lib.sh"
 need_tool curl
-need_python etcd3
+need_module etcd3
 start_three_nodes 3s
 
 timeout 900 "$PYTHON" -B "$here/python_client.py" "${etcd[@]}" >"$work/results" 2>"$work/python.log"

@@ -1,4 +1,5 @@
 """One CoreDNS process serves a zone from dkv, through a killed leader and a restart of all nodes."""
+# needs: COREDNS=coredns module:dns namespace:net
 import json
 import os
 import pathlib

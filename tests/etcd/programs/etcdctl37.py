@@ -1,4 +1,5 @@
 """Every subcommand of etcdctl 3.7 works, but for changes of members and downgrades."""
+# needs: ETCDCTL=etcdctl namespace:net
 import base64
 import json
 import os

@@ -2,6 +2,7 @@
 
 One joins after dkv's leader was killed, and one after a restart of all nodes.
 """
+# needs: epmd /usr/lib/rabbitmq/bin/rabbitmq-server namespace:net
 import contextlib
 import json
 import os

@@ -1,0 +1,5 @@
+"""The storage rocksdb on a full disk, with mass deletes, and in exchange for each other storage."""
+# needs: namespace:mount
+import rocksdb
+
+rocksdb.main("test_long")
