@@ -2,11 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "access/jwt.h"
 #include "access/users.h"
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/siphash.h"
 
@@ -36,12 +34,11 @@ static const struct access_token first_token = {.name = "access.token_file",
                                                 .rules_count = ACCESS_ROOT_RULES,
                                                 .rights = ACCESS_ALL};
 
-struct access_guard *access_guard_new(struct access_board *board)
+struct access_guard *access_guard_new(struct access_board *board, const uint64_t hash_key[2])
 {
     struct access_guard *guard = xcalloc(1, sizeof(*guard));
-    ssize_t got = getrandom(guard->key, sizeof(guard->key), 0);
 
-    dkv_assert(got == sizeof(guard->key)); /* so few are always there once the system is up */
+    memcpy(guard->key, hash_key, sizeof(guard->key));
     guard->board = board;
     (void)access_guard_refresh(guard);
     return guard;

@@ -9,8 +9,8 @@
 
 struct access_guard;
 
-/* Borrows the board. */
-struct access_guard *access_guard_new(struct access_board *board);
+/* Borrows the board.  Clients must not be able to guess the key. */
+struct access_guard *access_guard_new(struct access_board *board, const uint64_t hash_key[2]);
 void access_guard_free(struct access_guard **guard);
 
 /* Takes what was published since the last call, and gives a number that grows with it.  Tokens and tables that the

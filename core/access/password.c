@@ -13,16 +13,20 @@ enum { PREFIX_LEN = 7, SETTING_LEN = 29, BCRYPT_LEN = 60, COST_MIN = 4, COST_MAX
 
 static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
+void access_salt_encode(char salt[ACCESS_SALT_LEN + 1])
+{
+    memcpy(salt, "$2b$10$", PREFIX_LEN);
+    for (size_t i = PREFIX_LEN; i < ACCESS_SALT_LEN; i++)
+        salt[i] = digits[(uint8_t)salt[i] % (sizeof(digits) - 1)];
+    salt[ACCESS_SALT_LEN] = '\0';
+}
+
 void access_salt_make(char salt_out[ACCESS_SALT_LEN + 1])
 {
-    uint8_t random[ACCESS_SALT_LEN];
-    ssize_t got = getrandom(random, sizeof(random), 0);
+    ssize_t got = getrandom(salt_out, ACCESS_SALT_LEN, 0);
 
-    dkv_assert(got == sizeof(random));
-    memcpy(salt_out, "$2b$10$", PREFIX_LEN + 1);
-    for (size_t i = PREFIX_LEN; i < ACCESS_SALT_LEN; i++)
-        salt_out[i] = digits[random[i] % (sizeof(digits) - 1)];
-    salt_out[ACCESS_SALT_LEN] = '\0';
+    dkv_assert(got == ACCESS_SALT_LEN);
+    access_salt_encode(salt_out);
 }
 
 static bool has_bcrypt_form(const char *text, size_t len)

@@ -18,6 +18,8 @@ struct access_verifier {
     struct access_hash hash;
 };
 
+/* Turns ACCESS_SALT_LEN random bytes into a salt, in place. */
+void access_salt_encode(char salt[ACCESS_SALT_LEN + 1]);
 void access_salt_make(char salt_out[ACCESS_SALT_LEN + 1]);
 /* Also refuses a cost at which one hash would take seconds. */
 bool access_salt_is_valid(const char *salt);

@@ -38,6 +38,11 @@ struct service_backend_ops {
 
 struct service_backend {
     const struct service_backend_ops *ops;
+    /* The service has no other clock and no other randomness, so that it runs in the simulator. */
+    uint64_t (*now_us)(struct service_backend *backend); /* monotonic */
+    int64_t (*wall_s)(struct service_backend *backend);  /* since 1970 */
+    /* Gives up to 256 bytes that are fit for secrets. */
+    void (*random)(struct service_backend *backend, void *bytes_out, size_t len);
     struct kv_reader *reader; /* of this thread */
     struct history *history;
     /* Runs the job's work() on one other thread, and then done() or drop() on this one.  After an

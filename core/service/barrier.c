@@ -1,6 +1,5 @@
 #include "service/barrier.h"
 
-#include "base/clock.h"
 #include "service/private.h"
 #include "service/read/revisions.h"
 
@@ -131,7 +130,7 @@ static void on_probe_barrier(struct request *request)
     dkv_assert(service->probes_waiting > 0);
     service->probes_waiting--;
     service->probe_status = request->status;
-    service->probe_us = clock_now_us();
+    service->probe_us = service__now_us(service);
     on_barrier(request);
 }
 
@@ -148,7 +147,7 @@ void service_probe(struct service_op *op, service_done_fn *done)
         service->probes_waiting++;
         ask_barrier(op, on_probe_barrier, PROBE_WAIT_MAX_US);
     } else if (service->probe_us != 0 &&
-               clock_now_us() - service->probe_us < PROBE_RESULT_AGE_MAX_US) {
+               service__now_us(service) - service->probe_us < PROBE_RESULT_AGE_MAX_US) {
         service__finish(op, service->probe_status);
     } else {
         service__finish(op, SERVICE_EPROBES);

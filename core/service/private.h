@@ -50,6 +50,21 @@ struct service {
     size_t txn_reader_bytes; /* that all transactions have read for their results */
 };
 
+static inline uint64_t service__now_us(const struct service *service)
+{
+    return service->backend->now_us(service->backend);
+}
+
+static inline int64_t service__wall_s(const struct service *service)
+{
+    return service->backend->wall_s(service->backend);
+}
+
+static inline void service__random(const struct service *service, void *bytes_out, size_t len)
+{
+    service->backend->random(service->backend, bytes_out, len);
+}
+
 static inline void service__begin(struct service_op *op, service_done_fn *done)
 {
     dkv_assert(done != NULL);

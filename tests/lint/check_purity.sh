@@ -1,26 +1,42 @@
 #!/bin/sh
 # The parts that run in the simulator name no clock, system call, thread, random number, stream or
-# event loop: everything of the world comes through struct env.  Checked on the objects, where no
-# macro can hide it, against what they may name.
+# event loop: everything of the world comes through struct env or struct service_backend.
+# Checked on the objects, where no macro can hide it, against what they may name.
 . "$(dirname "$0")/lib.sh"
 
 # Folders that must be pure, and the objects that they may lean on.
 pure='core/raft/*.o core/wal/*.o core/kv/*.o core/history/*.o core/replica/*.o core/admission/*.o
-core/archive/*.o core/datadir/known_peers.o core/datadir/files.o'
-pure_base='address_parse assert blob buf cluster_identity codec error list map mem panic rng site table'
+core/archive/*.o core/service/*.o core/access/*.o core/datadir/known_peers.o core/datadir/files.o'
+pure_base='address_parse assert blob buf cluster_identity codec error list map mem panic redact rng
+site table text typed'
 # The log takes lines and decides nothing; a simulator captures them.
-log='log__event log__level'
+log='log__event log__level refusals_tell'
+# These draw from the system, for the command line and the front ends.  No pure part may call them.
+impure='access_secret_make access_salt_make access_verifier_from_bcrypt'
+# The board's lock guards a copy, and the clock limits the CPU time spent on JWTs.
+# The last two functions are pure, and share their objects with some that are not.
+exceptions='board.o names pthread_mutex_
+jwt.o names clock_now_us$
+secret.o names getrandom$
+password.o names getrandom$
+members.o names address_is_any$
+names units_parse_duration$'
 # From libc: bytes, text in memory, the heap, the end.
 libc='memcpy memmove memset memcmp memchr memrchr bcmp strlen strnlen strcmp strncmp strchr strrchr
 strsep strstr strspn strcspn strtol strtoul strtoll strtoull sscanf snprintf vsnprintf malloc calloc
 realloc free qsort bsearch abort __errno_location __ctype_b_loc __isoc99_sscanf __isoc23_sscanf
 __isoc23_strtoul __isoc23_strtoull __isoc23_strtol __isoc23_strtoll __stack_chk_fail
-_GLOBAL_OFFSET_TABLE_ __assert_fail'
-# Checked variants of the above, compiler support, libxxhash, SHA-256 of libcrypto, sanitizers.
-patterns='^__(mem|str|snprintf|vsnprintf)[a-z]*_chk$
+_GLOBAL_OFFSET_TABLE_ __assert_fail memmem strpbrk strncasecmp explicit_bzero gmtime_r timegm strftime'
+# Checked variants of the above, compiler support, libxxhash, hashes and signatures, JSON in
+# memory, sanitizers.
+patterns='^__(mem|str|snprintf|vsnprintf|explicit_bzero)[a-z]*_chk$
 ^__(popcount|clz|ctz|mul|div|udiv|umod|bswap)[a-z0-9]*$
 ^XXH[0-9A-Z]*_
-^EVP_(MD_CTX_|Digest|sha256)
+^EVP_(MD_CTX_|Digest|sha256|PKEY_|get_digestbyname)
+^(SHA256|OPENSSL_cleanse|crypt_rn?|ERR_clear_error|BN_bin2bn|i2d_ECDSA_SIG)$
+^(CRYPTO|ECDSA_SIG|X509|PEM_read_bio)_
+^BIO_(new_mem_buf|ctrl|free)$
+^json_(array|object|string|integer|number|true|false|pack|equal|deep_copy|delete|loadb|dump_callback)
 ^__(asan|ubsan|tsan|msan|sanitizer|sancov|gcov|llvm)_
 ^__odr_asan'
 
@@ -50,9 +66,10 @@ set +f
 {
     nm --defined-only $(cat "$scratch/pure" "$scratch/base") | awk 'NF == 3 { print $3 }'
     echo "$libc" "$log" | tr ' ' '\n'
-} | sort -u >"$scratch/allowed"
+} | grep -Fvx "$(echo "$impure" | tr ' ' '\n')" | sort -u >"$scratch/allowed"
 
-xargs nm -A -u <"$scratch/pure" | sed "s|^$builddir/||; s/: .* / names /; s/@.*//" >"$scratch/named"
+xargs nm -A -u <"$scratch/pure" | sed "s|^$builddir/||; s/: .* / names /; s/@.*//" |
+    grep -v "$exceptions" >"$scratch/named"
 awk '{ print $NF }' "$scratch/named" | sort -u | comm -23 - "$scratch/allowed" | grep -Evf "$scratch/patterns" |
     while IFS= read -r symbol; do
         grep " names $symbol\$" "$scratch/named"

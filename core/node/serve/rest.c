@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "api/rest/api.h"
 #include "base/address.h"
@@ -104,6 +105,27 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
         arm_sweep(rest);
     if (service_sweep_watches(rest->service))
         arm_sweep(rest);
+}
+
+static uint64_t monotonic_us(struct service_backend *backend)
+{
+    (void)backend;
+    return clock_now_us();
+}
+
+static int64_t wall_s(struct service_backend *backend)
+{
+    (void)backend;
+    return clock_wall_s();
+}
+
+/* The kernel gives up to 256 bytes whole, also when a signal arrives. */
+static void fill_random(struct service_backend *backend, void *bytes_out, size_t len)
+{
+    ssize_t got = getrandom(bytes_out, len, 0);
+
+    (void)backend;
+    dkv_assert(got == (ssize_t)len);
 }
 
 static bool hash_password(struct service_backend *backend, struct service_hash *hash)
@@ -339,10 +361,14 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
                                    .error_body = api_error_body,
                                    .answered = api_count,
                                    .slow = slow};
+    uint64_t hash_key[2];
     int status;
 
     r->config = *config;
     r->backend = (struct service_backend){.ops = config->ops,
+                                          .now_us = monotonic_us,
+                                          .wall_s = wall_s,
+                                          .random = fill_random,
                                           .history = config->history,
                                           .offload = offload,
                                           .header = config->header,
@@ -365,7 +391,8 @@ int rest_open(const struct rest_config *config, struct rest **rest_out, struct d
         return status;
     }
     r->access = make_access(config->settings);
-    r->backend.guard = access_guard_new(config->access);
+    fill_random(&r->backend, hash_key, sizeof(hash_key));
+    r->backend.guard = access_guard_new(config->access, hash_key);
     r->service = service_new(&r->backend);
     r->api = api_new(r->service, r->access);
     r->turn = evtimer_new(config->base, on_turn, r);

@@ -1,7 +1,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/refusals.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
@@ -57,10 +56,11 @@ static void on_derived(struct service_op *op, int status)
         login->done(op, status == DKV_OK ? verify(op, login) : status);
 }
 
-static bool is_secret_of_token(struct access_guard *guard, const struct service_password *login)
+static bool is_secret_of_token(const struct service *service, const struct service_password *login)
 {
     struct dkv_slice secret = {login->password, strlen(login->password)};
-    const struct access_token *token = access_guard_by_secret(guard, secret, clock_wall_s());
+    const struct access_token *token =
+        access_guard_by_secret(service->backend->guard, secret, service__wall_s(service));
 
     return token != NULL && token->user == NULL && secret.len <= ACCESS_SECRET_LEN &&
            strcmp(access_guard_name_of(token), login->user) == 0;
@@ -75,7 +75,7 @@ static int prepare(struct service_op *op, struct service_password *login)
 
     if (!access_guard_is_on(guard))
         return SERVICE_EAUTH_OFF;
-    if (is_secret_of_token(guard, login)) {
+    if (is_secret_of_token(op->service, login)) {
         (void)snprintf(login->secret, sizeof(login->secret), "%s", login->password);
         return DKV_OK;
     }
@@ -87,7 +87,7 @@ static int prepare(struct service_op *op, struct service_password *login)
         return SERVICE_ECERTIFICATE_ONLY;
     /* An unknown name takes as long as a known one. */
     if (user == NULL || user->salt == NULL)
-        access_salt_make(login->salt);
+        passwords__make_salt(op->service, login->salt);
     else
         memcpy(login->salt, user->salt, sizeof(login->salt));
     return DKV_PENDING;

@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "base/mem.h"
 #include "base/siphash.h"
@@ -49,14 +48,19 @@ static struct passwords *passwords_of(struct service *service)
 {
     if (service->passwords == NULL) {
         struct passwords *p = xcalloc(1, sizeof(*p));
-        ssize_t got = getrandom(p->key, sizeof(p->key), 0);
 
-        dkv_assert(got == sizeof(p->key));
+        service__random(service, p->key, sizeof(p->key));
         p->service = service;
         list_init(&p->refused);
         service->passwords = p;
     }
     return service->passwords;
+}
+
+void passwords__make_salt(const struct service *service, char salt_out[ACCESS_SALT_LEN + 1])
+{
+    service__random(service, salt_out, ACCESS_SALT_LEN);
+    access_salt_encode(salt_out);
 }
 
 /* --- the order --- */

@@ -13,6 +13,7 @@ void passwords__record(struct service *service, const struct service_password *j
 /* Sends the delayed refusals, and ends a pause. */
 void passwords__sweep(struct service *service);
 /* The backend must not complete its hash any more. */
+void passwords__make_salt(const struct service *service, char salt_out[ACCESS_SALT_LEN + 1]);
 void passwords__cancel(struct service *service);
 void passwords__free(struct service *service);
 

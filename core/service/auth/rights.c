@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "access/users.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/refusals.h"
 #include "service/private.h"
@@ -48,7 +47,7 @@ static int64_t expiry_of_caller(const struct service_op *op)
 
 static void find_caller(struct service_op *op)
 {
-    op->caller = find_caller_at(op, clock_wall_s());
+    op->caller = find_caller_at(op, service__wall_s(op->service));
     op->caller_expires_s = op->caller == NULL ? 0 : expiry_of_caller(op);
     op->tokens_revision = access_guard_revision_of(guard_of(op), op->caller);
 }
@@ -212,7 +211,7 @@ static bool has_caller(struct service_op *op)
  * must be sent again. */
 static int check_late_caller(const struct service_op *op)
 {
-    const struct access_token *caller = find_caller_at(op, clock_wall_s());
+    const struct access_token *caller = find_caller_at(op, service__wall_s(op->service));
 
     if (caller == NULL)
         return refuse_caller(op);
@@ -231,7 +230,8 @@ int service_refresh_caller(struct service_op *op)
 
         return needs_token ? check_late_caller(op) : DKV_OK;
     }
-    if (has_caller(op) && op->caller_expires_s != 0 && op->caller_expires_s <= clock_wall_s()) {
+    if (has_caller(op) && op->caller_expires_s != 0 &&
+        op->caller_expires_s <= service__wall_s(op->service)) {
         op->caller = NULL;
         op->tokens_changed = true;
     }

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "service/keys.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
@@ -64,7 +63,7 @@ static void on_described(struct service_op *op, int status)
     struct service_edit *e = op->compound;
 
     if (status != DKV_OK || have_all_applied(&e->cluster.request.view, e->index) ||
-        clock_now_us() >= e->deadline_us || op->service->is_draining)
+        service__now_us(op->service) >= e->deadline_us || op->service->is_draining)
         e->done(op, DKV_OK);
     else
         service_barrier(op, on_applied);
@@ -83,7 +82,7 @@ static void on_applied(struct service_op *op, int status)
 
         service_node_view(op->service, &view);
         e->index = service_write_result(op)->revision - (view.revision - view.applied_index);
-        e->deadline_us = clock_now_us() + SPREAD_MAX_US;
+        e->deadline_us = service__now_us(op->service) + SPREAD_MAX_US;
     }
     memset(&e->cluster, 0, sizeof(e->cluster));
     service_describe_cluster(op, &e->cluster, on_described);
@@ -109,7 +108,7 @@ void users__run_edits(struct service *service)
 {
     while (!list_is_empty(&service->edits) && (!service->is_editing || service->is_draining)) {
         struct service_edit *e = container_of(list_pop(&service->edits), struct service_edit, link);
-        int status = clock_now_us() < e->deadline_us ? DKV_OK : DKV_ENOMEM;
+        int status = service__now_us(service) < e->deadline_us ? DKV_OK : DKV_ENOMEM;
 
         service__finish(e->op, service->is_draining ? DKV_ECANCELED : status);
     }
@@ -117,7 +116,7 @@ void users__run_edits(struct service *service)
 
 static void await_turn(struct service_op *op, struct service_edit *e)
 {
-    e->deadline_us = clock_now_us() + op->service->backend->request_timeout_us;
+    e->deadline_us = service__now_us(op->service) + op->service->backend->request_timeout_us;
     service__begin(op, on_turn);
     list_push(&op->service->edits, &e->link);
     users__run_edits(op->service);
@@ -163,7 +162,7 @@ static void on_written(struct service_op *op, int status)
     unsigned outcome = status == DKV_OK ? service_write_result(op)->outcome : KV_OUTCOME_NONE;
     bool has_lost = outcome == KV_OUTCOME_CONDITION || status == REQUEST_EOUTDATED;
 
-    if (has_lost && clock_now_us() < e->deadline_us && !op->service->is_draining)
+    if (has_lost && service__now_us(op->service) < e->deadline_us && !op->service->is_draining)
         service_barrier(op, attempt);
     else if (has_lost)
         end_turn(op, e->done, DKV_ENOMEM);
@@ -246,7 +245,7 @@ void service_edit_users(struct service_op *op, struct service_edit *edit, servic
         done(op, ACCESS_EPASSWORD_TOO_LONG);
     } else {
         edit->hashing.password = edit->password;
-        access_salt_make(edit->hashing.salt);
+        passwords__make_salt(op->service, edit->hashing.salt);
         passwords__derive(op, &edit->hashing, on_hashed);
     }
 }

@@ -1,6 +1,5 @@
 /* A candidate writes its key, counts the older keys once, and then counts their deletions with a
  * watch.  So a handover costs one log entry, which is the holder's delete. */
-#include "base/clock.h"
 #include "service/lock/election.h"
 #include "service/keys.h"
 #include "service/private.h"
@@ -102,7 +101,7 @@ static void on_readable(struct service_op *op, int status);
 
 static void verify(struct service_op *op, int status)
 {
-    campaign_of(op)->verified_us = clock_now_us();
+    campaign_of(op)->verified_us = service__now_us(op->service);
     if (status == DKV_OK)
         service_await_revision(op, 0, SERVICE_LINEARIZABLE, on_readable);
     else
@@ -149,7 +148,8 @@ static enum service_delivery on_changes(struct service_watch *watch,
         c->ahead -= change.old_record.create_revision < c->create_revision;
     }
     c->revision = changes->revision;
-    if (c->ahead == 0 && clock_now_us() - c->verified_us <= UNVERIFIED_MAX_US)
+    if (c->ahead == 0 &&
+        service__now_us(c->watch.op->service) - c->verified_us <= UNVERIFIED_MAX_US)
         win(c);
     else if (c->ahead == 0)
         count_again(c);
@@ -186,7 +186,7 @@ static void on_read_failed(struct service_campaign *c, int status)
 {
     if (lacks_leader(status) || status == DKV_ENOMEM || status == SERVICE_ECOMPACTED ||
         status == SERVICE_EREPLACED || status == REQUEST_ERESTORING)
-        wait_after(c, INT64_MAX, clock_now_us() + RETRY_PAUSE_US);
+        wait_after(c, INT64_MAX, service__now_us(c->watch.op->service) + RETRY_PAUSE_US);
     else
         fail(c, status);
 }
@@ -316,7 +316,7 @@ void service_campaign(struct service_op *op, struct service_campaign *campaign,
     dkv_assert(campaign->lease != 0 && (!campaign->keeps_value || campaign->value.len == 0));
     campaign->done = done;
     campaign->watch = (struct service_watch){.op = op, .ops = &ops, .kind = SERVICE_WATCH_KEYS};
-    campaign->verified_us = clock_now_us();
+    campaign->verified_us = service__now_us(op->service);
     build_put(campaign);
     status = service_check_key(op->service, campaign->key);
     if (status == DKV_OK)

@@ -5,10 +5,10 @@
 
 #include "access/secret.h"
 #include "base/assert.h"
-#include "base/clock.h"
 #include "base/codec.h"
 #include "service/txn/lease_share.h"
 #include "service/auth/rights.h"
+#include "service/private.h"
 
 enum attempt {
     ATTEMPT_GATED,   /* A newcomer takes a free lock only if it has no gate. */
@@ -167,7 +167,8 @@ static void wait_or_give_up(struct service_lock *lock)
     int status = lock->end_status;
 
     lock->is_trying = false;
-    if (status == SERVICE_EGONE || (status == DKV_OK && clock_now_us() >= lock->scope.deadline_us))
+    if (status == SERVICE_EGONE ||
+        (status == DKV_OK && service__now_us(lock->watch.op->service) >= lock->scope.deadline_us))
         status = SERVICE_ELOCKED;
     if (status == DKV_OK)
         status = watch_after(lock, lock->txn.result.revision);
@@ -412,7 +413,7 @@ void service_lock(struct service_op *op, struct service_lock *lock, service_done
     dkv_assert(lock->wait_ms == 0 || (lock->park != NULL && lock->idempotency_key.len == 0));
     dkv_assert(lock->ticket.len == 0 || lock->idempotency_key.len == 0);
     begin(op, lock, done);
-    lock->scope.deadline_us = clock_now_us() + lock->wait_ms * 1000;
+    lock->scope.deadline_us = service__now_us(op->service) + lock->wait_ms * 1000;
     lock_name_init(&lock->scan.name, lock->key);
     if (lock->ttl_ms != 0)
         lock->lease = new_id(lock);

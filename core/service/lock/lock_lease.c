@@ -5,7 +5,6 @@
 
 #include "access/secret.h"
 #include "base/assert.h"
-#include "base/clock.h"
 #include "base/codec.h"
 #include "base/mem.h"
 #include "kv/txn.h"
@@ -105,7 +104,7 @@ static void on_answered(struct request *request)
         make_ready(lease);
         return;
     }
-    lease->due_us = clock_now_us() + RENEW_US;
+    lease->due_us = keeper->backend->now_us(keeper->backend) + RENEW_US;
     list_push(&keeper->resting, &lease->link);
     if (lease->is_refused && lease->refused != NULL)
         lease->refused(lease->ctx);

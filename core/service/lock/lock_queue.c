@@ -4,9 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
-#include "base/clock.h"
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/table.h"
@@ -351,9 +349,8 @@ static struct lock_queues *queues_new(struct service *service)
 {
     struct lock_queues *queues = xcalloc(1, sizeof(*queues));
     uint64_t hash_key[2];
-    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
 
-    dkv_assert(got == sizeof(hash_key));
+    service__random(service, hash_key, sizeof(hash_key));
     queues->service = service;
     queues->listener.moved = on_moved;
     kv_table_init(&queues->by_owner, hash_key, owner_of);
@@ -377,7 +374,7 @@ void lock__free(struct service *service)
 void lock__turn(struct service *service)
 {
     if (service->lock_queues != NULL)
-        lock_keeper_turn(&service->lock_queues->keeper, clock_now_us());
+        lock_keeper_turn(&service->lock_queues->keeper, service__now_us(service));
 }
 
 bool lock__sweep(struct service *service)

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 
 enum {
@@ -155,7 +154,7 @@ void history_job_submit(struct history_job *job, history_work_fn *work, history_
     job->work = work;
     job->done = done;
     op->is_held = true;
-    op->read_since_us = clock_now_us();
+    op->read_since_us = service__now_us(op->service);
     list_push(&jobs->running.ops, &op->link);
     jobs->running.count++;
     jobs->weight += job->weight;

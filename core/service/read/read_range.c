@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "service/read/history_jobs.h"
 
@@ -337,11 +336,11 @@ static void scan_piece(struct service_op *op)
     s->scan.item = on_item;
     s->scan.done = on_scan_done;
     s->scan.deadline_ms = reads_deadline_ms(op);
-    begun_us = clock_now_us();
+    begun_us = service__now_us(op->service);
     status = (range->is_own ? kv_reader_list_own : kv_reader_list)(
         op->service->backend->reader, &s->scan, kv_range_prefix(&range->keys),
         reads_slice(&s->position), s->piece_limit);
-    if (status == DKV_PENDING || clock_now_us() - begun_us >= SLOW_SCAN_US)
+    if (status == DKV_PENDING || service__now_us(op->service) - begun_us >= SLOW_SCAN_US)
         service_fill_turn(op->service);
     if (status == DKV_PENDING) {
         reads_wait(op);

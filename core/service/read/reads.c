@@ -1,6 +1,5 @@
 #include "service/read/reads.h"
 
-#include "base/clock.h"
 #include "service/auth/passwords.h"
 #include "service/read/history_jobs.h"
 
@@ -32,7 +31,8 @@ bool reads_may_begin(struct service_op *op)
 
     if (reads->count < HANGING_MAX)
         return true;
-    age_us = clock_now_us() - container_of(reads->ops.next, struct service_op, link)->read_since_us;
+    age_us = service__now_us(op->service) -
+             container_of(reads->ops.next, struct service_op, link)->read_since_us;
     if (age_us < SLOW_US || (age_us < HANGING_US && reads->count < op->service->backend->reads_max))
         return true;
     service__finish(op, SERVICE_EAWAY);
@@ -44,7 +44,7 @@ uint64_t reads_deadline_ms(const struct service_op *op)
     uint64_t age_us = op->front_end->age_us(op);
     uint64_t most_us = op->service->backend->request_timeout_us;
 
-    return (clock_now_us() + (age_us < most_us ? most_us - age_us : 0)) / 1000 + 1;
+    return (service__now_us(op->service) + (age_us < most_us ? most_us - age_us : 0)) / 1000 + 1;
 }
 
 void reads_wait(struct service_op *op)
@@ -53,7 +53,7 @@ void reads_wait(struct service_op *op)
     bool is_first = service->gets.count + service->lists.count == 0;
 
     op->is_held = true;
-    op->read_since_us = clock_now_us();
+    op->read_since_us = service__now_us(op->service);
     list_push(&reads_like(op)->ops, &op->link);
     reads_like(op)->count++;
     if (is_first)
@@ -92,7 +92,8 @@ static void refuse_older(const struct service_reads *reads, uint64_t since_us)
 
 bool service_sweep(struct service *service)
 {
-    uint64_t now_us = clock_now_us(), most_us = service->backend->request_timeout_us + GRACE_US;
+    uint64_t now_us = service__now_us(service),
+             most_us = service->backend->request_timeout_us + GRACE_US;
     bool has_lock_waiters = lock__sweep(service);
     bool has_jobs = history_jobs_sweep(service);
 

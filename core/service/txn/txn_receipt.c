@@ -2,11 +2,9 @@
  *
  * A repetition may reach a node of another version, so these hashes must never change. */
 #include <string.h>
-#include <sys/random.h>
 
 #include "access/secret.h"
 #include "base/blob.h"
-#include "base/clock.h"
 #include "base/codec.h"
 #include "service/auth/rights.h"
 #include "service/txn/txn_private.h"
@@ -76,10 +74,7 @@ static uint64_t derive_id(struct service_op *op, struct service_txn *t)
 static uint64_t draw_bits(struct service *service)
 {
     if (service->random_count == 0) {
-        /* The kernel gives up to 256 bytes whole, also when a signal arrives. */
-        ssize_t got = getrandom(service->random, sizeof(service->random), 0);
-
-        dkv_assert(got == (ssize_t)sizeof(service->random));
+        service__random(service, service->random, sizeof(service->random));
         service->random_count = sizeof(service->random) / sizeof(service->random[0]);
     }
     return service->random[--service->random_count];
@@ -89,7 +84,7 @@ static uint64_t draw_bits(struct service *service)
  * batch changes few of its pages. */
 static uint64_t draw_id(struct service *service)
 {
-    uint64_t period = clock_now_us() / PERIOD_US % (1u << PERIOD_BITS);
+    uint64_t period = service__now_us(service) / PERIOD_US % (1u << PERIOD_BITS);
 
     return period << RANDOM_BITS | draw_bits(service) >> (64 - RANDOM_BITS);
 }

@@ -1,8 +1,6 @@
 /* The life of a watch, and its rights. */
 #include <stdlib.h>
-#include <sys/random.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "service/auth/rights.h"
 #include "service/watch/watch_private.h"
@@ -38,7 +36,7 @@ int service_watch_authorize(struct service_watch *watch, const struct kv_range *
 void watch__refresh_rights(struct watchers *w)
 {
     service_refresh_tokens(w->service);
-    w->now_s = clock_wall_s();
+    w->now_s = service__wall_s(w->service);
 }
 
 bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
@@ -60,16 +58,6 @@ bool watch__keeps_rights(struct watchers *w, struct service_watch *watch)
 }
 
 /* --- the watches of a thread --- */
-
-void watch__table_init(struct kv_table *table,
-                       struct dkv_slice (*key_of)(const struct kv_table_link *link))
-{
-    uint64_t hash_key[2];
-    ssize_t got = getrandom(hash_key, sizeof(hash_key), 0);
-
-    dkv_assert(got == sizeof(hash_key));
-    kv_table_init(table, hash_key, key_of);
-}
 
 static void on_moved(struct service_listener *listener)
 {
@@ -159,7 +147,7 @@ static void begin_to_listen(struct watchers *w)
         watch__want_turn(w);
     else
         w->delivered = w->position = service_newest_revision(service);
-    w->intact_us = w->healthy_us = w->probed_us = clock_now_us();
+    w->intact_us = w->healthy_us = w->probed_us = service__now_us(w->service);
     service->backend->sweep_wanted(service->backend);
 }
 
@@ -193,7 +181,7 @@ int service_watch_start(struct service_watch *watch, const struct service_watch_
     watch->position = after;
     watch->is_far = after < w->position && w->position - after > WATCH_NEAR_REVISIONS;
     watch->failed_probes = w->failed_probes;
-    watch->progress_ms = (uint32_t)(clock_now_us() / 1000);
+    watch->progress_ms = (uint32_t)(service__now_us(w->service) / 1000);
     list_init(&watch->link);
     list_push(&w->all, &watch->in_all);
     if (scope->deadline_us != 0)

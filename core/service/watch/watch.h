@@ -71,7 +71,7 @@ enum service_watch_kind {
 /* What a watch covers.  The service copies it, and keeps one copy of the keys for all its watches. */
 struct service_watch_scope {
     struct kv_range keys;
-    uint64_t deadline_us; /* of clock_now_us, kept to a quarter of a second; 0: none */
+    uint64_t deadline_us; /* of the backend's clock, kept to a quarter of a second; 0: none */
 };
 
 /* It is kept small, because a node may have hundreds of thousands. */

@@ -90,8 +90,6 @@ bool watch__match_step(struct watchers *w);
 void watch__match_move(struct watchers *w, struct watch_group *group);
 
 /* watch.c */
-void watch__table_init(struct kv_table *table,
-                       struct dkv_slice (*key_of)(const struct kv_table_link *link));
 /* Puts a watch that is in no list where its position belongs. */
 void watch__place(struct watchers *w, struct service_watch *watch);
 void watch__end(struct watchers *w, struct service_watch *watch, int status);

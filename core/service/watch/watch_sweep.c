@@ -1,6 +1,5 @@
 /* What time does to watches: deadlines, progress notices, expired tokens, a node that has lost
  * touch with the cluster, and one that stops. */
-#include "base/clock.h"
 #include "service/watch/watch_private.h"
 
 enum {
@@ -23,7 +22,7 @@ static bool lacks_only_leader(int status, const struct node_view *view)
 static void on_probed(struct request *request)
 {
     struct watchers *w = container_of(request, struct watchers, probe.head);
-    uint64_t now_us = clock_now_us();
+    uint64_t now_us = service__now_us(w->service);
     int status = request->status;
     struct node_view view;
 
@@ -144,7 +143,7 @@ static void drain_some(struct watchers *w)
 
 void watch__visit(struct watchers *w)
 {
-    uint64_t now_us = clock_now_us();
+    uint64_t now_us = service__now_us(w->service);
     uint32_t now_ms = (uint32_t)(now_us / 1000);
 
     if (w->service->is_draining) {
@@ -171,7 +170,7 @@ void watch__visit(struct watchers *w)
 bool service_sweep_watches(struct service *service)
 {
     struct watchers *w = service->watchers;
-    uint64_t now_us = clock_now_us();
+    uint64_t now_us = service__now_us(service);
 
     if (service_watch_count(service) == 0)
         return false;

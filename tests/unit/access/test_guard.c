@@ -27,7 +27,7 @@ static int setup(void **state)
     static struct fixture f;
 
     f.board = access_board_new();
-    f.guard = access_guard_new(f.board);
+    f.guard = access_guard_new(f.board, (uint64_t[]){1, 2});
     *state = &f;
     return 0;
 }

@@ -15,6 +15,7 @@
 #include "http/http.h"
 #include "kv/machine/machine.h"
 #include "history/history.h"
+#include "../../lib/system_backend.h"
 
 static struct ask *ask_of(struct service_backend *backend)
 {
@@ -86,8 +87,8 @@ static void serve(struct ask *ask)
                               &err) == DKV_OK);
     ask->access = api_access_new();
     ask->board = access_board_new();
-    ask->backend.guard = access_guard_new(ask->board);
-    ask->service = service_new(&ask->backend);
+    ask->backend.guard = access_guard_new(ask->board, (uint64_t[]){1, 2});
+    ask->service = system_service_new(&ask->backend);
     handler.ctx = ask->api = api_new(ask->service, ask->access);
     http_config_init(&config);
     ask->server = http_server_new(&config, ask->base, &handler);

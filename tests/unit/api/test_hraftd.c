@@ -16,6 +16,7 @@
 #include "base/blob.h"
 #include "http/http.h"
 #include "service/backend.h"
+#include "../../lib/system_backend.h"
 
 static struct request_write *pending;
 static unsigned writes;
@@ -103,11 +104,11 @@ static void open_world(struct world *w, uint64_t timeout_us)
     w->board = access_board_new();
     w->backend = (struct service_backend){.ops = &ops,
                                           .turn_wanted = on_turn_wanted,
-                                          .guard = access_guard_new(w->board),
+                                          .guard = access_guard_new(w->board, (uint64_t[]){1, 2}),
                                           .key_max = 500,
                                           .value_max = 1000,
                                           .request_timeout_us = timeout_us};
-    w->service = service_new(&w->backend);
+    w->service = system_service_new(&w->backend);
     w->api = api_new(w->service, w->access);
     w->base = event_base_new();
     handler.ctx = w->api;

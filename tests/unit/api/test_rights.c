@@ -155,7 +155,7 @@ static void test_a_node_that_may_lack_tokens_does_not_say_that_one_is_wrong(void
     access_guard_free(&w->ask.backend.guard);
     access_board_free(&w->ask.board);
     w->ask.board = access_board_new();
-    w->ask.backend.guard = access_guard_new(w->ask.board);
+    w->ask.backend.guard = access_guard_new(w->ask.board, (uint64_t[]){1, 2});
     set_mode(w, true);
     assert_int_equal(ask(w, "GET /kv/a", "dkv_x", NULL), 503);
     assert_says(w, "\"no_tokens\"");

@@ -1,4 +1,5 @@
 #include "revisions_world.h"
+#include "../../lib/system_backend.h"
 
 /* --- the node --- */
 
@@ -124,8 +125,8 @@ int setup(void **state)
     assert_int_equal(
         kv_reader_open(&world.store->base, NULL, &world.verdict, &world.backend.reader, &err),
         DKV_OK);
-    world.backend.guard = access_guard_new(world.board);
-    world.service = service_new(&world.backend);
+    world.backend.guard = access_guard_new(world.board, (uint64_t[]){1, 2});
+    world.service = system_service_new(&world.backend);
     return 0;
 }
 

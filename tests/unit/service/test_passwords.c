@@ -11,6 +11,7 @@
 #include "service/backend.h"
 #include "service/auth/passwords.h"
 #include "service/service.h"
+#include "../../lib/system_backend.h"
 
 enum { ADMITTED = 256, DELAYED = 1024 };
 
@@ -106,7 +107,7 @@ static int setup(void **state)
                                              .sweep_wanted = on_sweep_wanted,
                                              .reads_max = 512,
                                              .request_timeout_us = 1};
-    world.service = service_new(&world.backend);
+    world.service = system_service_new(&world.backend);
     world.hash = NULL;
     world.refused = world.sweeps_wanted = 0;
     return 0;

@@ -14,12 +14,12 @@
 #include "base/mem.h"
 #include "fake_store.h"
 #include "kv/machine/machine.h"
-#include "service/backend.h"
 #include "service/health.h"
 #include "service/keys.h"
 #include "service/members.h"
 #include "service/auth/rights.h"
 #include "service/auth/users.h"
+#include "../../lib/system_backend.h"
 
 #define SECRET      "the-secret-of-app"
 #define APP_RULES   "\"allow read app/\",\"allow write app/\",\"allow list app/\""
@@ -144,8 +144,8 @@ static int setup(void **state)
     assert_int_equal(
         kv_reader_open(&world.store->base, NULL, &world.verdict, &world.backend.reader, &err),
         DKV_OK);
-    world.backend.guard = access_guard_new(world.board);
-    world.service = service_new(&world.backend);
+    world.backend.guard = access_guard_new(world.board, (uint64_t[]){1, 2});
+    world.service = system_service_new(&world.backend);
     access_board_set_mode(world.board, true, NULL);
     access_board_set_whole(world.board, true);
     publish_tokens(APP_RULES);

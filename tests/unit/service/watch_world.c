@@ -4,6 +4,7 @@
 #include "fake_store.h"
 #include "kv/machine/machine.h"
 #include "service/lock/lock_lease.h"
+#include "../../lib/system_backend.h"
 
 struct world world;
 
@@ -196,8 +197,8 @@ int setup(void **state)
     assert_int_equal(
         kv_reader_open(&world.store->base, NULL, &world.verdict, &world.backend.reader, &err),
         DKV_OK);
-    world.backend.guard = access_guard_new(world.board);
-    world.service = service_new(&world.backend);
+    world.backend.guard = access_guard_new(world.board, (uint64_t[]){1, 2});
+    world.service = system_service_new(&world.backend);
     access_board_set_mode(world.board, true, NULL);
     access_board_set_whole(world.board, true);
     publish_tokens(ALL_RULES);
