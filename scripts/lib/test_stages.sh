@@ -73,7 +73,7 @@ stage_etcd() {
 }
 
 stage_etcd37() {
-    ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.sh
+    ETCD=$work/etcd37/etcd SEEDS=$(seq 20) run_script etcd37 tests/etcd/differential.py
     REFERENCE=$work/etcd37/etcd run_script etcd37 tests/integration/etcd_services.py
     ETCDCTL=$work/etcd37/etcdctl run_script etcd37 tests/etcd/programs/etcdctl37.py
     COREDNS=$work/etcd37/coredns run_script etcd37 tests/etcd/programs/coredns.py

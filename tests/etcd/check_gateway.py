@@ -3,10 +3,9 @@ import base64
 import json
 import socket
 
-import tap
 from client import PATIENCE, Gateway
-from nodes import Cluster, numbered
-from tap import check, equal
+from grpc_cluster import numbered
+from nodes import equal
 
 
 def b64(data):
@@ -14,14 +13,14 @@ def b64(data):
 
 
 def post(node, path, body, headers=None):
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         status, text = gateway.http("POST", path, body if isinstance(body, bytes) else json.dumps(body), headers)
     return status, json.loads(text)
 
 
 def chunks(node, path, *requests):
     """Each HTTP chunk of the response, which must be one line of JSON."""
-    host, port = node.address.split(":")
+    host, port = node.etcd.split(":")
     body = "\n".join(map(json.dumps, requests))
     with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rb") as lines:
         request = f"POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
@@ -34,16 +33,14 @@ def chunks(node, path, *requests):
             yield json.loads(chunk)["result"]
 
 
-@check("gateway")
-def version_and_health(node):
+def test_version_and_health(node):
     """/version says 3.7.0, and /health says true"""
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         version, health = (json.loads(gateway.http("GET", path)[1]) for path in ("/version", "/health"))
     equal((version["etcdserver"], version["etcdcluster"], health["health"]), ("3.7.0", "3.7.0", "true"))
 
 
-@check("gateway")
-def other_paths(node):
+def test_other_paths(node):
     """/v3beta, /v3alpha and /v3/kv/lease/ are the same methods"""
     for root in "/v3", "/v3beta", "/v3alpha":
         equal(post(node, root + "/kv/put", {"key": b64(b"root"), "value": b64(root.encode())})[0], 200)
@@ -54,17 +51,15 @@ def other_paths(node):
         equal([post(node, root + "/kv/lease/revoke", {"ID": lease})[0] for _ in range(2)], [200, 404])
 
 
-@check("gateway")
-def maintenance(node):
+def test_maintenance(node):
     """members, status and alarms are those of gRPC"""
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         for name in "MemberList", "Alarm", "AuthStatus":
             equal(gateway.call(name), node.grpc.call(name), name)
         equal(gateway.call("Status").leader, node.grpc.call("Status").leader)
 
 
-@check("gateway")
-def input_forms(node):
+def test_input_forms(node):
     """names may be in camel case or unknown, integers strings or numbers, and enums names or numbers"""
     node.put_all(numbered(b"form/", 3))
     key, end = b64(b"form/"), b64(b"form0")
@@ -79,8 +74,7 @@ def input_forms(node):
     equal(post(node, "/v3/cluster/member/list", b"")[0], 200)
 
 
-@check("gateway")
-def errors(node):
+def test_errors(node):
     """an error has error, code and message, and the HTTP status of its code"""
     node.grpc.call("LeaseGrant", ID=99, TTL=3600)
     for path, body, status, code, text in (
@@ -93,8 +87,7 @@ def errors(node):
         equal(post(node, "/v3/" + path, body), (status, {"error": text, "code": code, "message": text}))
 
 
-@check("gateway")
-def bad_json(node):
+def test_bad_json(node):
     """a body that does not fit its message gets status 3, which names the field"""
     for body, word in ((b'{"key":', ""), (b"[]", ""), (b"\xff\xfe", ""), (b"[" * 100_000, ""),
                        ({"key": "!!"}, "key"), ({"key": 5}, "key"), ({"key": "YQ==", "limit": "x"}, "limit"),
@@ -105,20 +98,18 @@ def bad_json(node):
         equal((status, answer["code"], word in answer["message"]), (400, 3, True), (body, answer))
 
 
-@check("gateway")
-def unknown_routes(node):
+def test_unknown_routes(node):
     """other methods of etcd get 501, other paths 404, and GET 405"""
     for path in "/v3/cluster/member/add", "/v3/maintenance/downgrade":
         status, answer = post(node, path, {})
         equal((status, answer["code"]), (501, 12), path)
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         for path in "/kv/root", "/node", "/v2/keys/a":
             equal(gateway.http("GET", path)[0], 404, path)
         equal(gateway.http("GET", "/v3/kv/put")[0], 405)
 
 
-@check("gateway")
-def one_result_in_each_chunk(node):
+def test_one_result_in_each_chunk(node):
     """each HTTP chunk of a watch or a keep-alive is one result, however large"""
     keys, start = numbered(b"chunk/", 20), node.grpc.revision() + 1
     for key in keys:
@@ -136,8 +127,7 @@ def one_result_in_each_chunk(node):
           ["3600", None])
 
 
-@check("gateway")
-def browsers(node):
+def test_browsers(node):
     """a request with another Origin or Host is refused, and writes nothing"""
     put = {"key": b64(b"browser")}
     for headers in {"Origin": "https://other.example"}, {"Host": "other.example"}:
@@ -147,8 +137,7 @@ def browsers(node):
     equal(post(node, "/v3/kv/put", put, {"Origin": "https://console.example", "Host": "kv.example"})[0], 200)
 
 
-@check("gateway")
-def numbers(node):
+def test_numbers(node):
     """an integer may have a fraction of zeros and an exponent, in a string too, and is never rounded"""
     for text, value in (("1e3", 1000), ("1.50E+3", 1500), ("170000e-2", 1700), ("0.019e5", 1900),
                         ("9007199254740993.0", 2**53 + 1), ("9.223372036854775807e18", 2**63 - 1),
@@ -162,8 +151,7 @@ def numbers(node):
     equal([post(node, "/v3/maintenance/alarm", {"memberID": n})[0] for n in (2**64 - 1, 2**64, -1)], [200, 400, 400])
 
 
-@check("gateway")
-def members_of_objects(node):
+def test_members_of_objects(node):
     """a field or a oneof is set once, unknown members may be any JSON, and base64 may have line breaks"""
     for members, status in ((b'"range_end":"Yg==","rangeEnd":"Yg=="', 400), (b'"limit":null,"limit":1', 400),
                             (b'"x":1e999,"x":[{},true,"\\n"],"\\u0000":123456789012345678901234567890', 200),
@@ -177,7 +165,3 @@ def members_of_objects(node):
         equal(post(node, "/v3/kv/txn", txn)[0], status, txn)
     post(node, "/v3/kv/put", {**key, "value": base64.encodebytes(bytes(range(200))).decode()})
     equal(node.grpc.call("Range", key=b"oneof").kvs[0].value, bytes(range(200)))
-
-
-if __name__ == "__main__":
-    tap.main(Cluster)

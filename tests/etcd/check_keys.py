@@ -1,12 +1,11 @@
 """Ranges, writes and leases: what a comparison with etcd cannot show."""
 import json
 
-import tap
 from client import etcd_error, prefix
+from grpc_cluster import created, numbered
 from messages import pb
-from nodes import Cluster, created, numbered
+from nodes import equal, wait_for
 from raw import WINDOW_LARGE, Connection, framed
-from tap import check, equal
 
 MIB = 2**20
 TOO_LARGE = etcd_error(3, "request is too large")
@@ -18,8 +17,7 @@ def records_of(pieces):
     return [record for piece in pieces for record in piece.range_response.kvs]
 
 
-@check("keys")
-def range_stream(node):
+def test_range_stream(node):
     """RangeStream sends pieces of about 1 MiB; only the last has header, count and more"""
     node.put_all(numbered(b"big/", 50), b"x" * 100_000)
     for limit in 0, 45:
@@ -34,8 +32,7 @@ def range_stream(node):
         equal((last.count, last.more, last.header.revision), (50, limit > 0, whole.header.revision))
 
 
-@check("keys")
-def range_stream_ends(node):
+def test_range_stream_ends(node):
     """the last message of RangeStream is never empty if it says more, and an empty range has one"""
     node.put_all(numbered(b"ends/", 4), b"x" * 600_000)
     for limit in 1, 2, 3:
@@ -45,12 +42,11 @@ def range_stream_ends(node):
     equal([field.name for field, _ in only.range_response.ListFields()], ["header"])
 
 
-@check("keys")
-def range_stream_revision(node):
+def test_range_stream_revision(node):
     """RangeStream stays at its revision while keys change"""
     keys = numbered(b"moving/", 50)
     revision = node.put_all(keys, b"x" * 100_000)
-    with Connection(node.address, window=1000) as connection:
+    with Connection(node.etcd, window=1000) as connection:
         stream = connection.open("RangeStream", framed(pb.RangeRequest(**prefix(b"moving/"))))
         connection.read_until(lambda: stream.data)
         node.grpc.call("DeleteRange", key=keys[-2])
@@ -61,13 +57,12 @@ def range_stream_revision(node):
     equal((pieces[-1].range_response.count, pieces[-1].range_response.header.revision), (50, revision))
 
 
-@check("keys")
-def range_stream_compacted(node):
+def test_range_stream_compacted(node):
     """a Compact ends a running RangeStream only if it is above the stream's revision"""
     node.put_all(numbered(b"overtaken/", 3), bytes(600_000))
     for is_above in False, True:
         revision = node.grpc.call("Put", key=b"elsewhere").header.revision
-        with Connection(node.address, window=1000) as connection:
+        with Connection(node.etcd, window=1000) as connection:
             request = pb.RangeRequest(**prefix(b"overtaken/"), revision=revision)
             stream = connection.open("RangeStream", framed(request))
             connection.read_until(lambda: stream.data)
@@ -78,8 +73,7 @@ def range_stream_compacted(node):
                   (11, 2) if is_above else (0, 3))
 
 
-@check("keys")
-def range_stream_refusals(node):
+def test_range_stream_refusals(node):
     """RangeStream refuses other orders and revision filters with status 12"""
     for fields in ({"sort_order": "DESCEND"}, {"sort_order": "ASCEND", "sort_target": "MOD"}, {"min_mod_revision": 1},
                    {"max_mod_revision": 1}, {"min_create_revision": 1}, {"max_create_revision": 1}):
@@ -87,8 +81,7 @@ def range_stream_refusals(node):
         equal((answers, status.code), ([], 12), fields)
 
 
-@check("keys")
-def counts(node):
+def test_counts(node):
     """each page counts the rest of its own range at its own revision"""
     keys = numbered(b"page/", 100)
     old = node.put_all(keys)
@@ -106,8 +99,7 @@ def counts(node):
         node.grpc.call("Put", key=keys[99] + b"/%d" % at)
 
 
-@check("keys")
-def long_sort(node):
+def test_long_sort(node):
     """a sort with a limit finds the best of thousands of keys"""
     keys = numbered(b"sort/", 3000)
     node.put_all(keys, b"m")
@@ -120,8 +112,7 @@ def long_sort(node):
         equal(([record.key for record in answer.kvs], answer.count), ([keys[at] for at in wanted], 3000), fields)
 
 
-@check("keys")
-def past_in_txn(node):
+def test_past_in_txn(node):
     """a transaction that writes reads the past, and writes nothing if its branch has a future revision"""
     def get(revision):
         return {"request_range": {"key": b"past", "revision": revision}}
@@ -137,8 +128,7 @@ def past_in_txn(node):
           (b"old", 1))
 
 
-@check("keys")
-def sizes(node):
+def test_sizes(node):
     """keys of 4 KiB and values of 2 MiB are stored; longer ones are too large"""
     node.grpc.call("Put", key=b"k" * 4096, value=b"v" * 2 * MIB)
     equal(len(node.grpc.call("Range", key=b"k" * 4096).kvs[0].value), 2 * MIB)
@@ -147,16 +137,14 @@ def sizes(node):
         equal(node.grpc.outcome("Txn", success=[{"request_put": put}]), TOO_LARGE)
 
 
-@check("keys")
-def longest_key_pages(node):
+def test_longest_key_pages(node):
     """a list continues after a key of the greatest length"""
     node.put_all([b"l" * 4096, b"lm"])
     answer = node.grpc.call("Range", key=b"l" * 4096 + b"\0", range_end=b"ln")
     equal([record.key for record in answer.kvs], [b"lm"])
 
 
-@check("keys")
-def own_keys(node):
+def test_own_keys(node):
     """keys that begin with a zero byte cannot be written, and dkv's own are never shown or deleted"""
     node.grpc.call("Compact", revision=node.grpc.call("Put", key=b"own").header.revision)
     lease = node.grpc.call("LeaseGrant", TTL=3600).ID
@@ -167,8 +155,7 @@ def own_keys(node):
     equal(node.grpc.call("LeaseTimeToLive", ID=lease).grantedTTL, 3600)
 
 
-@check("keys")
-def native_api(node):
+def test_native_api(node):
     """/kv/ has the same keys and revisions, and a compaction does not bind it"""
     first = node.grpc.call("Put", key=b"/same/a b", value=b"\0one").header.revision
     equal(node.rest("GET", "/kv//same/a%20b"), (200, b"\0one"))
@@ -185,8 +172,7 @@ def native_api(node):
     equal((left.grantedTTL, list(left.keys)), (1234, [b"leased"]))
 
 
-@check("keys")
-def delete_in_steps(node):
+def test_delete_in_steps(node):
     """a large range is deleted in steps; in a transaction, and for a lease, it is too large"""
     keys, lease = numbered(b"many/", ENTRY_KEYS + 1), node.grpc.call("LeaseGrant", TTL=3600).ID
     node.put_all(keys[:-1], lease=lease)
@@ -204,8 +190,7 @@ def delete_in_steps(node):
     assert events[0].kv.mod_revision < events[-1].kv.mod_revision == answer.header.revision
 
 
-@check("keys")
-def expiry(node):
+def test_expiry(node):
     """a lease that expires deletes its keys in one revision, and is unknown then"""
     watch = created(node.grpc.watch(**prefix(b"brief/"), filters=["NOPUT"]))
 
@@ -214,7 +199,7 @@ def expiry(node):
         lease = node.grpc.call("LeaseGrant", TTL=1).ID
         puts = [{"request_put": {"key": key, "lease": lease}} for key in numbered(b"brief/", 3)]
         return node.grpc.outcome("Txn", success=puts) != etcd_error(5, "requested lease not found") and lease
-    lease = tap.wait_for(attach)
+    lease = wait_for(attach)
     events = watch.receive().events
     watch.close()
     equal((len(events), len({event.kv.mod_revision for event in events})), (3, 1))
@@ -222,8 +207,7 @@ def expiry(node):
     equal(node.grpc.call("LeaseTimeToLive", ID=lease).TTL, -1)
 
 
-@check("keys")
-def keep_alive_stream(node):
+def test_keep_alive_stream(node):
     """one stream renews several leases, in order, and ends when the client has ended it"""
     leases = [node.grpc.call("LeaseGrant", TTL=ttl).ID for ttl in (1000, 2000)] + [12345]
     stream = node.grpc.stream("LeaseKeepAlive")
@@ -231,7 +215,3 @@ def keep_alive_stream(node):
         stream.send(pb.LeaseKeepAliveRequest(ID=lease))
     answers, status = stream.finish()
     equal(([(answer.ID, answer.TTL) for answer in answers], status.code), (list(zip(leases, (1000, 2000, 0))) * 10, 0))
-
-
-if __name__ == "__main__":
-    tap.main(Cluster)

@@ -1,12 +1,9 @@
 """Watches: fragments, progress, the window of history, and a node that stops and starts."""
-import signal
-
-import tap
 from client import CLIENTV3, Grpc, etcd_error, prefix
+from grpc_cluster import created, numbered
 from messages import pb
-from nodes import Cluster, created, numbered
+from nodes import PATIENCE_S, equal, wait_for
 from raw import WINDOW_LARGE, Connection, framed
-from tap import check, equal, wait_for
 
 PROGRESS = pb.WatchRequest(progress_request={})
 COMPACTED = etcd_error(11, "mvcc: required revision has been compacted")
@@ -17,8 +14,7 @@ def keys_of(answers):
     return [event.kv.key for answer in answers for event in answer.events]
 
 
-@check("watches")
-def fragments(node):
+def test_plain_fragments(node):
     """the events of a revision come in one answer, or with fragment in parts of 1.5 MiB"""
     keys = numbered(b"fragment/", 10)
     node.put_all(keys, b"x" * 400_000)
@@ -35,8 +31,7 @@ def fragments(node):
     split.close()
 
 
-@check("watches")
-def batches(node):
+def test_plain_batches(node):
     """a backlog comes in one answer for clientv3 or in fragments, and else in answers of 1 MiB"""
     keys = numbered(b"batch/", 5)
     revisions = [node.grpc.call("Put", key=key, value=bytes(400_000)).header.revision for key in keys]
@@ -51,14 +46,13 @@ def batches(node):
         return [(len(answer.events), answer.fragment) for answer in answers]
 
     # On a busy machine a batch can be sent early because of its age.
-    with Grpc(node.address, CLIENTV3) as clientv3:
+    with Grpc(node.etcd, CLIENTV3) as clientv3:
         wait_for(lambda: shape(clientv3, False) == [(5, False)])
     wait_for(lambda: shape(node.grpc, True) == [(2, True), (2, True), (1, False)])
     wait_for(lambda: shape(node.grpc, False) == [(2, False), (2, False), (1, False)])
 
 
-@check("watches")
-def one_event_for_a_key(node):
+def test_plain_one_event_for_a_key(node):
     """a revision has one event for each key that it has changed, in the order of the keys"""
     node.put_all([b"~b", b"~c"], b"old")
     stream = created(node.grpc.watch(**prefix(b"~"), prev_kv=True))
@@ -71,8 +65,7 @@ def one_event_for_a_key(node):
     stream.close()
 
 
-@check("watches")
-def progress_after_backlog(node):
+def test_plain_progress_after_backlog(node):
     """one progress request is answered after all events that a watch has to catch up on"""
     keys, start = numbered(b"backlog/", 2000), node.grpc.revision() + 1
     node.put_all(keys, b"x" * 1000)
@@ -87,8 +80,7 @@ def progress_after_backlog(node):
     assert not answer.events and answer.header.revision >= revision
 
 
-@check("watches")
-def future_start(node):
+def test_plain_future_start(node):
     """a watch that starts in the future gets no earlier event"""
     start = node.grpc.revision() + 5
     stream = created(node.grpc.watch(key=b"future", start_revision=start))
@@ -98,8 +90,7 @@ def future_start(node):
     stream.close()
 
 
-@check("watches")
-def progress_notify(node):
+def test_plain_progress_notify(node):
     """only a watch with progress_notify gets notices unasked"""
     stream = created(node.grpc.watch(key=b"quiet", watch_id=1))
     stream.send(pb.WatchRequest(create_request={"key": b"quiet", "watch_id": 2, "progress_notify": True}))
@@ -115,10 +106,9 @@ def progress_notify(node):
     stream.close()
 
 
-@check("watches")
-def half_closed(node):
+def test_plain_half_closed(node):
     """a watch goes on after the client has ended its requests"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         stream = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"half"})))
         connection.read_until(stream.messages)
         node.grpc.call("Put", key=b"half")
@@ -126,11 +116,10 @@ def half_closed(node):
     equal(keys_of(stream.messages()), [b"half"])
 
 
-@check("window")
-def falls_out(node):
+def test_window_falls_out(node):
     """a watcher that falls out of the window gets events without a gap, and then compact_revision"""
     keys = numbered(b"slow/", 200)
-    with Connection(node.address, window=1000) as connection:
+    with Connection(node.etcd, window=1000) as connection:
         stream = connection.open("Watch", framed(pb.WatchRequest(create_request=prefix(b"slow/"))), end=False)
         connection.read_until(stream.messages)
         revisions = [node.grpc.call("Put", key=key, value=b"x" * 50_000).header.revision for key in keys]
@@ -143,8 +132,7 @@ def falls_out(node):
     assert answers[-1].canceled and answers[-1].compact_revision > revisions[len(seen)]
 
 
-@check("window")
-def before_window(node):
+def test_window_before_window(node):
     """what is older than the window is compacted, and compact_revision is where a watch can start"""
     keys = numbered(b"old/", 40)
     revisions = [node.grpc.call("Put", key=key, value=b"x" * 50_000).header.revision for key in keys]
@@ -158,37 +146,31 @@ def before_window(node):
     equal(keys_of(answers), [key for key, revision in zip(keys, revisions) if revision >= end.compact_revision])
 
 
-@check("stop")
-def stop(node):
+def test_stop_ends_streams(node):
     """a node that stops sends GOAWAY and no notice unasked, and ends streams with status 14"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         watch = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"idle"})), end=False)
         renewals = connection.open("LeaseKeepAlive", framed(pb.LeaseKeepAliveRequest(ID=1)), end=False)
         busy = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"kept"})), end=False)
         connection.read_until(lambda: watch.messages() and renewals.messages() and busy.messages())
         node.grpc.call("Compact", revision=node.grpc.call("Put", key=b"kept").header.revision)
         revision = node.grpc.call("Put", key=b"kept").header.revision
-        node.signal(signal.SIGTERM)
+        node.process.terminate()
         connection.read_until(lambda: False)
     equal(len(watch.messages()), 1)
     equal(busy.messages()[-1].events[0].kv.mod_revision, revision)
     equal([watch.status(), renewals.status()], [etcd_error(14, "server stopped")] * 2)
     equal(connection.goaway, 0)
+    equal(node.process.wait(PATIENCE_S), 0)
 
 
-@check("restarted")
-def from_header(node):
+def test_restarted_from_header(node):
     """after a start, a watch from the revision of a header is not compacted"""
     stream = created(node.grpc.watch(key=b"next", start_revision=node.grpc.revision()))
     node.grpc.call("Put", key=b"next")
     equal(keys_of([stream.receive()]), [b"next"])
 
 
-@check("restarted")
-def compaction_is_kept(node):
+def test_restarted_compaction_is_kept(node):
     """a compaction holds after a restart"""
     equal(node.grpc.outcome("Compact", revision=node.grpc.call("Range", key=b"kept").kvs[0].create_revision), COMPACTED)
-
-
-if __name__ == "__main__":
-    tap.main(Cluster)

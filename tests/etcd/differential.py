@@ -1,22 +1,25 @@
-"""Sends the same seeded random requests to a real etcd and to dkv, and compares the answers.
+"""Sends the same seeded random requests to a real etcd and to a follower of three nodes, and compares the answers.
 
-usage: differential.py REFERENCE SUBJECT STEPS SEED...
-
-Odd seeds use gRPC, even ones the gateway. All keys and leases of both servers are deleted. The
-subject may be a second etcd. Revisions are shown as the reference counts them.
+SEEDS and STEPS say how many, STORAGE names the plugin, and ETCD the program to compare with. Odd seeds use gRPC,
+even ones the gateway. Revisions are shown as the reference counts them.
 """
+# needs: ETCD=etcd module:grpc module:etcd3 plugin:lmdb
 import bisect
 import collections
+import contextlib
 import copy
 import itertools
 import json
+import os
 import random
-import sys
 
-import tap
 from client import HTTP_STATUS, Gateway, Grpc, Status, show
+from etcd_cluster import real_etcd
 from generator import FUTURE, Generator, covers
+from grpc_cluster import GrpcCluster
 from messages import pb
+from mixed_cluster import redis
+from nodes import WORK, Tap, wait_for
 
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 RECORD_REVISIONS = {"create_revision", "mod_revision", "compact_revision"}
@@ -223,7 +226,7 @@ class Watcher:
             except TimeoutError:
                 return False
             return answer.header.revision >= revision
-        tap.wait_for(has_arrived)
+        wait_for(has_arrived)
 
     def close(self):
         for stream in {stream for stream, _ in self.watches}:
@@ -441,12 +444,31 @@ def run_seed(seed, kind, addresses, steps):
                 watcher.close()
 
 
-def main(reference, subject, steps, *seeds):
-    for seed in map(int, seeds):
-        kind = Grpc if seed % 2 else Gateway
-        tap.report(f"seed {seed}: {steps} requests over {kind.kind} get etcd's answers",
-                   run_seed, seed, kind, (reference, subject), int(steps))
+def the_nodes_have_the_same_data(cluster):
+    def states():
+        return {(state["applied_index"], state["digest"]) for state in (node.state() for node in cluster.nodes)}
+    wait_for(lambda: len(found := states()) == 1 and found.pop()[1], "equal digests")
 
 
-if __name__ == "__main__":
-    main(*sys.argv[1:])
+def main():
+    tap, storage, steps = Tap(), os.environ.get("STORAGE", "lmdb"), int(os.environ.get("STEPS", 400))
+    # No request may fail here, so a stall of the machine must not cause an election.
+    conf = "[raft]\nelection_timeout = 5s\n[cluster]\nvalue_max = 1MiB\n"
+    # Most reads and watches of the past then come from the files.
+    conf += "[history]\nmax_size = 64KiB\ndisk_size = 256MiB\n"
+    with contextlib.ExitStack() as servers:
+        if storage == "redis":
+            servers.enter_context(redis(WORK + "/redis.sock"))
+            conf += f'[storage "redis"]\nserver = {WORK}/redis.sock\n'
+        reference = servers.enter_context(real_etcd(os.environ["ETCD"]))
+        cluster = servers.enter_context(GrpcCluster(tap, 3, storage, conf))
+        addresses = reference, cluster.follower().etcd
+        for seed in map(int, os.environ.get("SEEDS", "1 2 3 4").split()):
+            kind = Grpc if seed % 2 else Gateway
+            tap.run(run_seed, seed, kind, addresses, steps,
+                    name=f"seed {seed}: {steps} requests over {kind.kind} get etcd's answers")
+        tap.run(the_nodes_have_the_same_data, cluster)
+    tap.finish()
+
+
+main()

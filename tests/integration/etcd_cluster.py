@@ -1,13 +1,27 @@
-"""A cluster of nodes.py that serves etcd's API."""
-from nodes import Cluster, free_port
+"""A cluster of nodes.py that serves etcd's API, and a real etcd to compare it with."""
+import contextlib
+import http.client
+import subprocess
+import tempfile
+
+from nodes import PATIENCE_S, WORK, Cluster, Node, free_port, wait_for
+
+
+class EtcdNode(Node):
+    def __init__(self, cluster, name):
+        super().__init__(cluster, name)
+        self.etcd_port = free_port()
+
+    @property
+    def etcd(self):
+        return f"127.0.0.1:{self.etcd_port}"
 
 
 class EtcdCluster(Cluster):
     """Each node has that API at `node.etcd`."""
+    node_class = EtcdNode
 
     def configuration(self, node):
-        if not hasattr(node, "etcd"):
-            node.etcd = f"127.0.0.1:{free_port()}"
         return super().configuration(node) + f"[etcd]\nlisten = {node.etcd}\n"
 
     def restart(self):
@@ -20,3 +34,28 @@ class EtcdCluster(Cluster):
         for node in self.nodes:
             if node.process:
                 node.stop()
+
+
+@contextlib.contextmanager
+def real_etcd(program):
+    """Yields the address of a new etcd of one member."""
+    def serves():
+        assert process.poll() is None, "etcd has exited"
+        connection = http.client.HTTPConnection(address, timeout=PATIENCE_S)
+        with contextlib.suppress(OSError), contextlib.closing(connection):
+            connection.request("GET", "/health")
+            return b'"health":"true"' in connection.getresponse().read()
+
+    address, peer = f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
+    command = [program, "--data-dir", tempfile.mkdtemp(dir=WORK), "--initial-cluster", "default=" + peer,
+               "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+               "--listen-client-urls", "http://" + address, "--advertise-client-urls", "http://" + address]
+    # The help of 3.4 leaves this flag out, but flags are parsed before the version is printed.
+    if subprocess.run([program, "--unsafe-no-fsync", "--version"], capture_output=True).returncode == 0:
+        command.append("--unsafe-no-fsync")
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            wait_for(serves, "etcd")
+            yield address
+        finally:
+            process.kill()

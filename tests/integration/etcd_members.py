@@ -3,24 +3,18 @@ import json
 import pathlib
 import urllib.request
 
-from nodes import Cluster, Tap, equal, free_port, tests_of, wait_for
+from etcd_cluster import EtcdCluster
+from nodes import Tap, equal, free_port, tests_of, wait_for
 
 
-class EtcdCluster(Cluster):
-    def __init__(self, count):
-        super().__init__(count)
-        self.ports = {node.name: free_port() for node in self.nodes}
+def url(node):
+    return "http://" + node.etcd
 
-    def configuration(self, node):
-        return super().configuration(node) + f"[etcd]\nlisten = 127.0.0.1:{self.ports[node.name]}\n"
 
-    def url(self, node):
-        return f"http://127.0.0.1:{self.ports[node.name]}"
-
-    def listed_urls(self, node):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(self.url(node) + "/v3/cluster/member/list", b"{}") as response:
-            return {member["name"]: member.get("clientURLs") for member in json.load(response)["members"]}
+def listed_urls(node):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(url(node) + "/v3/cluster/member/list", b"{}") as response:
+        return {member["name"]: member.get("clientURLs") for member in json.load(response)["members"]}
 
 
 def test_a_member_that_is_down_keeps_its_newest_url():
@@ -29,14 +23,14 @@ def test_a_member_that_is_down_keeps_its_newest_url():
         stored = pathlib.Path(asked.path, "URLS")
         for damage in "", "no line\n0000000000000001 \x01\n":
             cluster.start()
-            wait_for(lambda: stored.exists() and cluster.url(down) in stored.read_text())
+            wait_for(lambda: stored.exists() and url(down) in stored.read_text())
             down.kill()
             asked.kill()
             stored.write_text(damage + stored.read_text())
             asked.start()
             wait_for(asked.is_ready)
-            equal(cluster.listed_urls(asked), {node.name: [cluster.url(node)] for node in cluster.nodes})
-            cluster.ports[down.name] = free_port()
+            equal(listed_urls(asked), {node.name: [url(node)] for node in cluster.nodes})
+            down.etcd_port = free_port()
 
 
 tap = Tap()

@@ -1,16 +1,13 @@
 """A node's revisions never fall, and a watch can begin with each one that it gives out."""
 # needs: module:grpc module:etcd3 plugin:lmdb
 import concurrent.futures
-import importlib
 import subprocess
-import sys
 import time
 
+import client
 import nodes
+from etcd_cluster import EtcdCluster
 from nodes import equal, wait_for
-
-sys.path.append(nodes.SRCDIR + "/tests/etcd")
-client = importlib.import_module("client")
 
 THREADS = "[threads]\nworkers = 2\napply = on\n"
 GET = {"key": b"k", "serializable": True}
@@ -20,16 +17,6 @@ END = client.Status(0, "")
 NO_LEADER = client.etcd_error(14, "no leader")
 HASLEADER = {"Grpc-Metadata-Hasleader": "true"}
 IMPATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 2s\n"
-
-
-class Cluster(nodes.Cluster):
-    def __init__(self, *args):
-        super().__init__(*args)
-        for node in self.nodes:
-            node.etcd = f"127.0.0.1:{nodes.free_port()}"
-
-    def configuration(self, node):
-        return super().configuration(node) + f"[etcd]\nlisten = {node.etcd}\n"
 
 
 def outcome(node, name, **fields):
@@ -69,7 +56,7 @@ def check_first_revisions(node, shown, meanwhile=lambda: None):
 
 
 def restart_all(storage, conf):
-    with Cluster(3, storage, conf + "[raft]\nelection_timeout = 1s\n") as cluster:
+    with EtcdCluster(3, storage, conf + "[raft]\nelection_timeout = 1s\n") as cluster:
         for end in nodes.Node.stop, nodes.Node.kill:
             node = cluster.follower()
             shown = max(revision_of(node, "Put", key=b"k") for _ in range(20))
@@ -98,7 +85,7 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
         with client.Gateway(node.etcd, HASLEADER) as gateway:
             return gateway.outcome("Range", **GET) == NO_LEADER
 
-    with Cluster(2, "lmdb", IMPATIENT) as cluster:
+    with EtcdCluster(2, "lmdb", IMPATIENT) as cluster:
         node, other = cluster.nodes
         revision_of(node, "Range", **GET)
         other.kill()
@@ -106,7 +93,7 @@ def test_hasleader_on_a_node_that_was_idle_when_it_lost_its_leader():
 
 
 def test_a_node_that_starts_without_a_quorum():
-    with Cluster(2, "lmdb", IMPATIENT) as cluster:
+    with EtcdCluster(2, "lmdb", IMPATIENT) as cluster:
         node, other = cluster.nodes
         shown = revision_of(node, "Put", key=b"k")
         other.kill()
@@ -138,7 +125,7 @@ def test_a_stop_beside_writes_is_orderly():
         while node.process:
             leader.put("k", "")
 
-    with Cluster(3, "lmdb", IMPATIENT) as cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with EtcdCluster(3, "lmdb", IMPATIENT) as cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
         leader, node = cluster.leader(), cluster.follower()
         writers = [pool.submit(write) for _ in range(4)]
         try:
@@ -173,12 +160,12 @@ def catch_up_by_snapshot(cluster):
 
 def test_reads_that_a_snapshot_overtakes():
     conf = "[snapshot]\nlog_size = 4KiB\nkeep_size = 0\ncatch_up_size = 0\n[history]\ndisk_size = 0\n"
-    with Cluster(3, "trie", conf) as cluster:
+    with EtcdCluster(3, "trie", conf) as cluster:
         wait_for(lambda: catch_up_by_snapshot(cluster), "a snapshot")
 
 
 def test_a_restore_ends_the_response_of_a_watch():
-    with Cluster(3, "lmdb", THREADS) as cluster:
+    with EtcdCluster(3, "lmdb", THREADS) as cluster:
         node = cluster.follower()
         shown = revision_of(node, "Put", key=b"k")
         stream = watch(node)
@@ -199,7 +186,7 @@ def test_revisions_do_not_fall_with_threads():
                     revisions.append(gateway.call(name, **fields).header.revision)
         equal(revisions, sorted(revisions))
 
-    with Cluster(1, "lmdb", THREADS + "[http]\nrequest_timeout = 2m\n") as cluster:
+    with EtcdCluster(1, "lmdb", THREADS + "[http]\nrequest_timeout = 2m\n") as cluster:
         cluster.nodes[0].put("still", "")
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(converse, cluster.nodes * 4))

@@ -1,12 +1,11 @@
 """etcd's clients never repeat a write after a status, so a node that starts or stops must give none."""
 # needs: module:grpc module:etcd3 module:hpack plugin:lmdb
-import importlib
-
+import client
 import nodes
-from etcd_restarts import END, THREADS, Cluster, client, outcome
+import raw
+from etcd_cluster import EtcdCluster
+from etcd_restarts import END, THREADS, outcome
 from nodes import equal
-
-raw = importlib.import_module("raw")
 
 PATIENT = "[raft]\nelection_timeout = 1s\n[http]\nrequest_timeout = 2m\nbody_timeout = 2m\n"
 REFUSED_STREAM = 7
@@ -35,7 +34,7 @@ def start_alone(cluster, node):
 
 
 def test_calls_wait_for_the_tokens_of_a_starting_node():
-    with Cluster(3, "lmdb", PATIENT + THREADS, True) as cluster:
+    with EtcdCluster(3, "lmdb", PATIENT + THREADS, True) as cluster:
         node, other, _ = cluster.nodes
         token, revoked = make_token(node, "app"), make_token(node, "revoked")
         node.stop()
@@ -57,7 +56,7 @@ def test_calls_wait_for_the_tokens_of_a_starting_node():
 
 
 def test_a_stopping_node_refuses_the_streams_that_it_has_not_begun():
-    with Cluster(2, "lmdb", PATIENT, True) as cluster:
+    with EtcdCluster(2, "lmdb", PATIENT, True) as cluster:
         node = cluster.nodes[0]
         token = make_token(node, "app")
         with start_alone(cluster, node) as connection:

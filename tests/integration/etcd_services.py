@@ -4,23 +4,19 @@ The functions common_* hold for etcd 3.7 too, which REFERENCE may name. node_* s
 """
 # needs: module:grpc module:etcd3 module:hpack
 import concurrent.futures
-import contextlib
 import gzip
 import json
 import os
 import ssl
 import subprocess
-import sys
 import threading
 
-from etcd_cluster import EtcdCluster
-from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Tap, equal, free_port, wait_for
-
-sys.path.append(SRCDIR + "/tests/etcd")
-import election_messages  # noqa: E402
-from client import METHODS, Gateway, Grpc, Status, etcd_error, prefix  # noqa: E402
-from messages import pb  # noqa: E402
-from raw import Connection, framed  # noqa: E402
+import election_messages
+from client import METHODS, Gateway, Grpc, Status, etcd_error, prefix
+from etcd_cluster import EtcdCluster, real_etcd
+from messages import pb
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Tap, equal, wait_for
+from raw import Connection, framed
 
 DKVCTL = os.environ.get("DKVCTL", BUILDDIR + "/dkvctl")
 NOT_LEADER = Status(2, "election: not leader")
@@ -401,20 +397,6 @@ def cluster_a_waiter_keeps_its_place_when_its_node_stops(cluster):
 
 def functions(kind):
     return [(name.removeprefix(kind), test) for name, test in globals().items() if name.startswith(kind)]
-
-
-@contextlib.contextmanager
-def real_etcd(program):
-    address, peer = f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    with subprocess.Popen([program, "--data-dir", WORK + "/etcd", "--initial-cluster", "default=" + peer,
-                           "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                           "--listen-client-urls", "http://" + address, "--advertise-client-urls", "http://" + address],
-                          stderr=subprocess.DEVNULL) as process:
-        try:
-            settled(Grpc(address), "Range", key=b"a")
-            yield address
-        finally:
-            process.kill()
 
 
 def main():

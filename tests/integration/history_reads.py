@@ -7,8 +7,10 @@ import json
 import os
 import random
 
+import client
 import nodes
-from etcd_restarts import THREADS, Cluster, client, outcome
+from etcd_cluster import EtcdCluster
+from etcd_restarts import THREADS, outcome
 from nodes import equal, wait_for
 
 SMALL_WINDOW = "[history]\nmax_size = 64KiB\ndisk_size = 64MiB\n[http]\nrequest_timeout = 2m\n"
@@ -133,7 +135,7 @@ def files_of(node):
 
 
 def through_restarts(storage, conf):
-    with Cluster(1, storage, SMALL_WINDOW + conf) as cluster:
+    with EtcdCluster(1, storage, SMALL_WINDOW + conf) as cluster:
         node, = cluster.nodes
         model = Model(node)
         for end in node.stop, node.kill:
@@ -155,7 +157,7 @@ def test_through_a_stop_and_a_crash_in_memory_with_threads():
 
 
 def test_more_than_one_query_holds():
-    with Cluster(1, "lmdb", SMALL_WINDOW) as cluster:
+    with EtcdCluster(1, "lmdb", SMALL_WINDOW) as cluster:
         node, = cluster.nodes
         model = Model(node)
         for fill in "xy":
@@ -179,7 +181,7 @@ def test_more_than_one_query_holds():
 
 
 def test_compacted_names_the_oldest_revision():
-    with Cluster(1, "lmdb", SMALL_WINDOW) as cluster, client.Grpc(cluster.nodes[0].etcd) as grpc:
+    with EtcdCluster(1, "lmdb", SMALL_WINDOW) as cluster, client.Grpc(cluster.nodes[0].etcd) as grpc:
         node, = cluster.nodes
         model = Model(node)
         model.churn(60)
@@ -196,7 +198,7 @@ def test_compacted_names_the_oldest_revision():
 
 
 def test_in_a_gap_reads_are_retried_and_watches_wait():
-    with Cluster(2, "lmdb", SMALL_WINDOW) as cluster:
+    with EtcdCluster(2, "lmdb", SMALL_WINDOW) as cluster:
         node, other = cluster.nodes
         model = Model(node)
         model.churn(60)

@@ -1,6 +1,8 @@
 """A cluster in which each node has its own settings, and in which no node may exit."""
 import collections
+import contextlib
 import os
+import subprocess
 
 from nodes import Cluster, equal, wait_for
 
@@ -51,6 +53,17 @@ class MixedCluster(Cluster):
         wait_for(lambda: len(states()) == 1, "equal digests")
         for node in self.running():
             assert "storage.damaged" not in log_of(node), f"{node.name} agrees only after a repair"
+
+
+@contextlib.contextmanager
+def redis(socket, *options):
+    with subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--save", "",
+                           "--dir", os.path.dirname(socket), *options], stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_for(lambda: os.path.exists(socket), "Redis")
+            yield
+        finally:
+            server.kill()
 
 
 def log_of(node):

@@ -39,8 +39,13 @@ def quote(key):
     return urllib.parse.quote(key, safe="")
 
 
-def equal(got, wanted):
-    assert got == wanted, f"got {got!r:.600}, wanted {wanted!r:.600}"
+def equal(got, wanted, what=""):
+    assert got == wanted, f"got {got!r:.600}, wanted {wanted!r:.600}" + (f": {what}" if what else "")
+
+
+def is_sanitized():
+    with open(BUILDDIR + "/config.h") as config:
+        return "\n#define DKV_SANITIZED" in config.read()
 
 
 class Answer:
@@ -130,12 +135,13 @@ class Node:
 
 class Cluster:
     """A context manager.  `conf` is appended to each node's configuration."""
+    node_class = Node
 
     def __init__(self, count, storage="trie", conf="", tokens=False, tls=False):
         self.directory = tempfile.mkdtemp(dir=WORK)
         self.storage, self.conf, self.token = storage, conf, None
         self.certs = tls and self.directory + "/certs"
-        self.nodes = [Node(self, f"n{i + 1}") for i in range(count)]
+        self.nodes = [self.node_class(self, f"n{i + 1}") for i in range(count)]
         self.peers = ", ".join(f"{node.name}={node.peer}" for node in self.nodes)
         if tokens:
             path = self.directory + "/token"
@@ -183,7 +189,7 @@ class Cluster:
 
     def start_joining(self):
         """Starts a further node, which asks to join."""
-        node = Node(self, f"n{len(self.nodes) + 1}")
+        node = self.node_class(self, f"n{len(self.nodes) + 1}")
         self.nodes.append(node)
         node.start()
         return node
@@ -214,12 +220,12 @@ class Tap:
     def selects(self, name):
         return not sys.argv[1:] or any(word in name for word in sys.argv[1:])
 
-    def run(self, test, *args, name=None):
+    def run(self, test, *args, name=None, title=None):
         name = name or test.__name__
         if not self.selects(name):
             return
         self.count += 1
-        name = name.removeprefix("test_").replace("_", " ")
+        name = title or name.removeprefix("test_").replace("_", " ")
         try:
             test(*args)
             print(f"ok {self.count} - {name}", flush=True)
@@ -228,10 +234,16 @@ class Tap:
             print(f"not ok {self.count} - {name}", flush=True)
             note(traceback.format_exc())
 
+    def skip(self, title, why):
+        self.count += 1
+        print(f"ok {self.count} - {title} # SKIP {why}", flush=True)
+
     def finish(self):
         print(f"1..{self.count}")
         sys.exit(self.failed > 0)
 
 
-def tests_of(namespace):
-    return [value for name, value in namespace.items() if name.startswith("test_")]
+def tests_of(namespace, group=""):
+    """The functions test_*, or test_GROUP_*."""
+    prefix = f"test_{group}_" if group else "test_"
+    return [value for name, value in namespace.items() if name.startswith(prefix)]

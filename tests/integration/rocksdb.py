@@ -246,13 +246,12 @@ def test_long_damaged_files_are_set_aside_and_rebuilt():
             check(node, content)
 
 
-def main(prefix):
+def main(group):
     tap = Tap()
-    for test in tests_of(globals()):
-        if test.__name__.startswith(prefix):
-            tap.run(test)
+    for test in tests_of(globals(), group):
+        tap.run(test)
     tap.finish()
 
 
 if __name__ == "__main__":
-    main("test_quick")
+    main("quick")

@@ -2,4 +2,4 @@
 # needs: namespace:mount
 import rocksdb
 
-rocksdb.main("test_long")
+rocksdb.main("long")

@@ -4,7 +4,8 @@ import http.client
 import json
 import ssl
 
-from nodes import PATIENCE_S, Cluster, free_port, wait_for
+from etcd_cluster import EtcdCluster
+from nodes import PATIENCE_S, wait_for
 
 # bcrypt of "secret" at the lowest cost, which keeps the tests fast.
 HASHED = base64.b64encode(b"$2a$04$dkvdkvdkvdkvdkvdkvdkveflTMZhQt9WGtOp0eYjivb4HH2FAtWdW").decode()
@@ -68,13 +69,10 @@ class Gateway:
         return self.login("root")
 
 
-class UsersCluster(Cluster):
-    def __init__(self, *args, **options):
-        super().__init__(*args, **options)
-        self.ports = [free_port() for _ in self.nodes]
-
-    def configuration(self, node):
-        return super().configuration(node) + f"[etcd]\nlisten = 127.0.0.1:{self.ports[self.nodes.index(node)]}\n"
+class UsersCluster(EtcdCluster):
+    @property
+    def ports(self):
+        return [node.etcd_port for node in self.nodes]
 
     def gateway(self, index=0, token=None):
         context = ssl.create_default_context(cafile=self.certs + "/ca.pem") if self.certs else None

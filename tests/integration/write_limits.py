@@ -5,35 +5,19 @@ TEST_SEEDS="$(seq 100)" tries more configurations.
 """
 # needs: module:grpc module:etcd3 redis-server
 import concurrent.futures
-import contextlib
 import json
 import os
 import random
 import shutil
-import subprocess
-import sys
 
-from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once
-from nodes import SRCDIR, Tap, equal, free_port, note, wait_for
-
-sys.path.append(SRCDIR + "/tests/etcd")
-from client import Gateway, Grpc, Status  # noqa: E402
+from client import Gateway, Grpc, Status
+from mixed_cluster import MixedCluster, back_up_and_restore, grant, log_of, must, once, redis
+from nodes import Tap, equal, free_port, note, wait_for
 
 KIB, MIB = 1 << 10, 1 << 20
 ENTRY_MAX = 8 * MIB + 16 * KIB
 UNAVAILABLE = 14
 SEEDS = os.environ.get("TEST_SEEDS", "2 10").split()
-
-
-@contextlib.contextmanager
-def redis(socket, *options):
-    with subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--save", "",
-                           "--dir", os.path.dirname(socket), *options], stdout=subprocess.DEVNULL) as server:
-        try:
-            wait_for(lambda: os.path.exists(socket), "Redis")
-            yield
-        finally:
-            server.kill()
 
 
 class Trial:

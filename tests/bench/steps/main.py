@@ -16,11 +16,10 @@ import sys
 import time
 from unittest import mock
 
+import client
 import nodes
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(nodes.SRCDIR + "/tests/etcd")
-client = importlib.import_module("client")
 
 
 class Bench:

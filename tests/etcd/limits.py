@@ -1,28 +1,27 @@
 """Limits and bad input. After each case the node still serves, and its memory has stayed small."""
+# needs: module:grpc module:etcd3 module:hpack
 import functools
 import gzip
-import os
+import resource
 import socket
 import struct
 
-import tap
 from client import METHODS, PATIENCE, Gateway, Status, prefix
+from grpc_cluster import GrpcCluster, created, numbered
 from messages import pb
-from nodes import Cluster, created, numbered
+from nodes import Tap, equal, is_sanitized, tests_of, wait_for
 from raw import (DATA, END_HEADERS, END_STREAM, HEADERS, MAX_CONCURRENT_STREAMS, PING, PREFACE, RST_STREAM, SETTINGS,
                  WINDOW_LARGE, WINDOW_UPDATE, Connection, frame, framed)
-from tap import equal, wait_for
 
 MIB = 2**20
 OK = Status(0, "")
 GET = framed(pb.RangeRequest(key=b"probe"))
 CANCEL = struct.pack(">I", 8)
 NESTING_MAX = 16
-# These two are set in limits.sh.
 MAX_WATCHES = 1000
 MAX_RESPONSE_BYTES = 16 * MIB
-# A sanitizer takes memory of its own, so limits.sh gives no bound then.
-PEAK_MAX = int(os.environ.get("TEST_PEAK_MIB", 0)) * MIB
+# A sanitizer takes memory of its own, so there is no bound then.
+PEAK_MAX = 0 if is_sanitized() else 256 * MIB
 
 
 def check(function):
@@ -33,7 +32,7 @@ def check(function):
         wait_for(lambda: not isinstance(node.grpc.outcome("Put", key=b"probe"), Status))
         peak = node.peak_memory()
         assert not PEAK_MAX or peak <= max(before, PEAK_MAX), f"the node has taken {peak // MIB} MiB"
-    return tap.check("limits")(checked)
+    return checked
 
 
 def field(number, payload):
@@ -63,9 +62,9 @@ def serves(connection):
 
 
 @check
-def nesting(node):
+def test_nesting(node):
     """transactions nest 16 deep; deeper ones are refused, also on the gateway"""
-    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+    with Connection(node.etcd) as connection, Gateway(node.etcd) as gateway:
         for depth in NESTING_MAX + 2, 100, 20_000:
             refused(connection, connection.open("Txn", framed(nested(depth))), 3)
             body = '{"success":[{"request_txn":' * depth + "{}" + "}]}" * depth
@@ -76,9 +75,9 @@ def nesting(node):
 
 
 @check
-def empty_messages(node):
+def test_empty_messages(node):
     """a million empty messages, which would each become a struct, are refused"""
-    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+    with Connection(node.etcd) as connection, Gateway(node.etcd) as gateway:
         for txn in field(1, b"") * 10**6, field(2, b"") * 10**6, field(2, field(4, field(1, b"") * 8000)) * 120:
             refused(connection, connection.open("Txn", framed(txn)), 3, 8)
         assert gateway.http("POST", "/v3/kv/txn", '{"compare":[' + "{}," * 10**6 + "{}]}")[0] in (400, 413, 429)
@@ -88,21 +87,21 @@ def empty_messages(node):
 
 
 @check
-def oversized(node):
+def test_oversized(node):
     """a message that is too long is refused by its length, before it has arrived"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         for length in 64 * MIB, 2**31, 2**32 - 1:
             for name in "Put", "Watch", "LeaseKeepAlive":
                 refused(connection, connection.open(name, struct.pack(">BI", 0, length), end=False), 3, 8)
         serves(connection)
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         assert gateway.http("POST", "/v3/kv/put", None, {"Content-Length": str(2**30)})[0] in (400, 413, 429)
 
 
 @check
-def compressed(node):
+def test_compressed(node):
     """a message with an unknown compression gets status 12"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         message = framed(gzip.compress(GET[5:]), compressed=1)
         refused(connection, connection.open("Range", message, headers={"grpc-encoding": "snappy"}), 12)
         refused(connection, connection.open("Range", message), 12, 13)
@@ -110,10 +109,10 @@ def compressed(node):
 
 
 @check
-def bad_messages(node):
+def test_bad_messages(node):
     """missing, cut, doubled and malformed messages get a status, and write nothing"""
     put = framed(pb.PutRequest(key=b"malformed", value=b"value"))
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         for data in (b"", put[:3], put[:-1], b"\2" + put[1:], framed(put[5:-1]), framed(b"\xff" * 20),
                      framed(put[5:] + b"\x12\xff\xff\xff\xff\x0f"), framed(put[5:] + b"\x0f")):
             refused(connection, connection.open("Put", data), 3, 12, 13)
@@ -125,9 +124,9 @@ def bad_messages(node):
 
 
 @check
-def split_messages(node):
+def test_split_messages(node):
     """a message may come byte by byte, and several may come in one frame"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         stream = connection.open("Range", end=False)
         for byte in GET:
             connection.send(stream, bytes([byte]))
@@ -138,21 +137,21 @@ def split_messages(node):
 
 
 @check
-def authority(node):
+def test_authority(node):
     """any :authority is served, as etcdctl sends odd ones"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         for value in ("#initially=[127.0.0.1:2379]", "etcd-endpoints://0xc000/127.0.0.1:2379", "a b", "", None):
             equal(connection.call("Range", GET, headers={":authority": value}).status(), OK, value)
 
 
 @check
-def bad_headers(node):
+def test_bad_headers(node):
     """a request that is not gRPC is refused, and writes nothing"""
     put = framed(pb.PutRequest(key=b"not-grpc"))
     for headers in ({":method": "GET"}, {":method": None}, {":path": None}, {":path": "/"}, {":path": "/" * 5000},
                     {":path": METHODS["Put"].path + "x"}, {":path": b"/\xff\r\n%"}, {"content-type": "text/plain"},
                     {"content-type": None}, {"token": "x" * 200_000}):
-        with Connection(node.address) as connection:
+        with Connection(node.etcd) as connection:
             stream = connection.call("Put", put, headers=headers)
             assert stream.status() != OK, headers
             assert all(" " <= char <= "~" for char in stream.headers.get("grpc-message", "")), stream.headers
@@ -160,16 +159,16 @@ def bad_headers(node):
 
 
 @check
-def bad_frames(node):
+def test_bad_frames(node):
     """a violation of HTTP/2 ends its connection"""
     for data in (frame(DATA, 0, 0, b"x"), frame(HEADERS, END_HEADERS, 1, b"\xff" * 10), frame(SETTINGS, 0, 0, b"x"),
                  frame(HEADERS, END_HEADERS, 2, b"\x83"), frame(WINDOW_UPDATE, 0, 0, bytes(4)), b"\xff" * 100,
                  frame(HEADERS, 0, 1, b"\x83") + frame(PING, 0, 0, bytes(8))):
-        with Connection(node.address) as connection:
+        with Connection(node.etcd) as connection:
             connection.write(data)
             connection.read_until(lambda: False)
             assert connection.goaway, data
-    host, port = node.address.split(":")
+    host, port = node.etcd.split(":")
     with socket.create_connection((host, int(port)), PATIENCE) as plain:
         plain.sendall(PREFACE[:16] + b"\r\nnot a preface\r\n\r\n")
         while plain.recv(4096):
@@ -177,9 +176,9 @@ def bad_frames(node):
 
 
 @check
-def too_many_streams(node):
+def test_too_many_streams(node):
     """streams beyond the announced limit are refused"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         streams, frames = zip(*(connection.opening("Watch")
                                 for _ in range(connection.settings[MAX_CONCURRENT_STREAMS] + 1)))
         connection.write(b"".join(frames))
@@ -188,13 +187,13 @@ def too_many_streams(node):
 
 
 @check
-def rapid_resets(node):
+def test_rapid_resets(node):
     """calls that are reset at once leave nothing behind"""
     node.put_all(numbered(b"reset/", 200), b"x" * 1000)
     requests = [("Range", framed(pb.RangeRequest(**prefix(b"reset/")))), ("Put", framed(pb.PutRequest(key=b"reset"))),
                 ("Watch", framed(pb.WatchRequest(create_request={"key": b"reset"})))]
     for _ in range(4):
-        with Connection(node.address) as connection:
+        with Connection(node.etcd) as connection:
             frames = []
             for name, data in requests * 300:
                 stream, opening = connection.opening(name)
@@ -212,16 +211,16 @@ def create_watches(connection, count):
 
 
 def all_watches_are_free(node):
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         answers = create_watches(connection, MAX_WATCHES)[1]
     return sum(not answer.canceled for answer in answers) == MAX_WATCHES
 
 
 @check
-def too_many_watches(node):
+def test_too_many_watches(node):
     """watches beyond etcd.max_watches are refused; a cancellation, a reset and a close free them"""
     wait_for(lambda: all_watches_are_free(node))
-    with Connection(node.address) as connection, Gateway(node.address) as gateway:
+    with Connection(node.etcd) as connection, Gateway(node.etcd) as gateway:
         connection.ping()
         stream, answers = create_watches(connection, MAX_WATCHES + 1)
         equal([answer.canceled for answer in answers], [False] * MAX_WATCHES + [True])
@@ -236,19 +235,19 @@ def too_many_watches(node):
 
 
 @check
-def response_bytes(node):
+def test_response_bytes(node):
     """answers beyond etcd.max_response_bytes get status 8, alone and together; RangeStream does not"""
     keys = numbered(b"large/", MAX_RESPONSE_BYTES // MIB + 4)
     node.put_all(keys, b"x" * MIB)
     half = {"key": keys[0], "range_end": keys[10]}
-    with Gateway(node.address) as gateway:
+    with Gateway(node.etcd) as gateway:
         for client in node.grpc, gateway:
             equal(client.outcome("Range", **prefix(b"large/")).code, 8)
             equal(client.outcome("Range", **prefix(b"large/"), sort_order="DESCEND").code, 8)
             equal(client.outcome("Txn", success=[{"request_range": half}] * 128).code, 8)
     pieces = node.grpc.pieces("RangeStream", **prefix(b"large/"))
     equal(sum(len(piece.range_response.kvs) for piece in pieces), len(keys))
-    with Connection(node.address, window=1000) as connection:
+    with Connection(node.etcd, window=1000) as connection:
         unread = connection.open("Range", framed(pb.RangeRequest(**half)))
         connection.read_until(lambda: unread.data or unread.ended)
         equal(node.grpc.outcome("Range", **half).code, 8)
@@ -256,12 +255,12 @@ def response_bytes(node):
 
 
 @check
-def does_not_read(node):
+def test_does_not_read(node):
     """a client that reads none of its lists and watches delays no other"""
     start = node.grpc.revision() + 1
     node.put_all(numbered(b"unread/", 100), b"x" * 100_000)
     watch = pb.WatchRequest(create_request={**prefix(b"unread/"), "start_revision": start})
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         connection.open("Watch", framed(watch) * 100, end=False)
         for _ in range(100):
             connection.open("Watch", framed(watch), end=False)
@@ -276,10 +275,10 @@ def does_not_read(node):
 
 
 @check
-def blocked_stream(node):
+def test_blocked_stream(node):
     """a watch goes on while a list on its connection is not read"""
     node.put_all(numbered(b"blocked/", 30), b"x" * 100_000)
-    with Connection(node.address, window=1000) as connection:
+    with Connection(node.etcd, window=1000) as connection:
         listing = connection.open("Range", framed(pb.RangeRequest(**prefix(b"blocked/"))))
         watch = connection.open("Watch", framed(pb.WatchRequest(create_request={"key": b"beside"})), end=False)
         connection.read_until(lambda: listing.data and watch.messages())
@@ -290,5 +289,15 @@ def blocked_stream(node):
         equal(connection.finish(listing).messages()[0].count, 30)
 
 
-if __name__ == "__main__":
-    tap.main(Cluster)
+def main():
+    tap = Tap()
+    conf = (f"[etcd]\nmax_watches = {MAX_WATCHES}\nmax_response_bytes = {MAX_RESPONSE_BYTES // MIB}MiB\n"
+            "[http]\nmax_bytes_in_flight = 32MiB\nbody_timeout = 2m\nwrite_timeout = 2m")
+    with GrpcCluster(tap, 1, "memory", conf) as cluster:
+        if PEAK_MAX:
+            resource.prlimit(cluster.nodes[0].process.pid, resource.RLIMIT_DATA, (768 * MIB, 768 * MIB))
+        cluster.run(tests_of(globals()))
+    tap.finish()
+
+
+main()

@@ -1,17 +1,15 @@
-"""Transactions whose ranges hold more than a response may. results.sh allows responses of 8 MiB."""
+"""Transactions whose ranges hold more than a response may. The node allows responses of 8 MiB."""
+# needs: module:grpc module:etcd3
 import json
 
-import tap
 from client import Gateway, Status, etcd_error, prefix
-from nodes import Cluster, created, numbered
-from tap import equal
+from grpc_cluster import GrpcCluster, created, numbered
+from nodes import Tap, equal, tests_of
 
-check = tap.check("results")
 VALUE = b"v" * 50_000
 
 
-@check
-def limits_and_filters(node):
+def test_limits_and_filters(node):
     """a range in a transaction holds only what it returns"""
     node.put_all(numbered(b"q/", 1100), VALUE)
     last = node.put_all([b"q/00500"], VALUE)
@@ -25,8 +23,7 @@ def limits_and_filters(node):
             equal((found.count, found.more), (1100, "limit" in fields))
 
 
-@check
-def sorted_in_turns(node):
+def test_sorted_in_turns(node):
     """ranges that take several turns to sort see the writes before them"""
     keys = numbered(b"s/", 6000)
     node.put_all(keys)
@@ -36,8 +33,7 @@ def sorted_in_turns(node):
         equal([kv.key for kv in answer.responses[place].response_range.kvs], wanted[::-1])
 
 
-@check
-def too_large(node):
+def test_too_large(node):
     """a write whose results do not fit says that it took effect"""
     node.put_all(numbered(b"r/", 200), VALUE)
     read = {"request_range": prefix(b"r/")}
@@ -49,8 +45,7 @@ def too_large(node):
     equal(node.grpc.call("Range", **prefix(b"r/")).count, 0)
 
 
-@check
-def long_json(node):
+def test_long_json(node):
     """a long answer of POST /txn arrives whole"""
     node.put_all([b"json"], b"\1" * 100_000)
     status, body = node.rest("POST", "/txn", json.dumps({"then": [{"get": {"key": "json"}}] * 20}))
@@ -58,14 +53,13 @@ def long_json(node):
     equal([result["items"][0]["value"] for result in json.loads(body)["results"]], ["\1" * 100_000] * 20)
 
 
-@check
-def long_revision(node):
+def test_long_revision(node):
     """a revision that takes several turns to encode arrives whole and in order, also from the past"""
     keys, value = numbered(b"w/", 5), b"\1" * 400_000
     since = node.put_all(keys, value)
     for is_past in (False, True):
         stream = created(node.grpc.watch(**prefix(b"w/"), prev_kv=True, start_revision=since + 1))
-        with Gateway(node.rest_address) as rest:
+        with Gateway(f"127.0.0.1:{node.port}") as rest:
             rest.connection.request("GET", f"/watch?prefix=w/&previous=1&since={since}")
             revisions = filter(None, (json.loads(line)["events"] for line in rest.connection.getresponse()))
             if not is_past:
@@ -79,5 +73,11 @@ def long_revision(node):
         stream.close()
 
 
-if __name__ == "__main__":
-    tap.main(Cluster)
+def main():
+    tap = Tap()
+    with GrpcCluster(tap, 1, "memory", "[etcd]\nmax_response_bytes = 8MiB") as cluster:
+        cluster.run(tests_of(globals()))
+    tap.finish()
+
+
+main()

@@ -1,19 +1,17 @@
-"""Calls that wait, deadlines, cancellations and batches of renewals. flow.sh sets the limits."""
+"""Calls that wait, deadlines, cancellations and batches of renewals, with low limits in flight."""
+# needs: module:grpc module:etcd3 module:hpack
 import concurrent.futures
 import contextlib
 import json
-import os
-import signal
 import socket
 import struct
 import time
 
-import tap
 from client import METHODS, PATIENCE, Gateway, Status, prefix
+from grpc_cluster import GrpcCluster, created, numbered
 from messages import pb
-from nodes import Cluster, created, numbered
+from nodes import Tap, equal, is_sanitized, tests_of, wait_for
 from raw import DATA, PING, RST_STREAM, Connection, frame, framed
-from tap import check, equal, wait_for
 
 MIB = 2**20
 MAX_RESPONSE_BYTES = 32 * MIB
@@ -48,7 +46,7 @@ def burst(node, name, requests):
 
 def post_unread(node, path, body):
     """A connection of the gateway that takes little of its answer."""
-    host, port = node.address.split(":")
+    host, port = node.etcd.split(":")
     client = socket.socket()
     client.settimeout(PATIENCE)
     client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -58,11 +56,10 @@ def post_unread(node, path, body):
     return client
 
 
-@check("flow")
-def bandwidth_pings(node):
+def test_flow_bandwidth_pings(node):
     """each ping with which grpc-go measures the bandwidth is answered, and after a long response at once"""
     ping = frame(PING, 0, 0, bytes([2, 4, 16, 16, 9, 14, 7, 7]))
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         connection.write(ping * 3)
         connection.read_until(lambda: connection.pongs == 3)
         connection.call("Put", put(b"sample", 40000))
@@ -71,25 +68,23 @@ def bandwidth_pings(node):
         equal((connection.call("Range", GET).status(), connection.pongs), (OK, 4))
 
 
-@check("flow")
-def unread_answers(node):
+def test_flow_unread_answers(node):
     """answers that nobody reads stay within etcd.max_response_bytes, on both transports"""
     node.put_all(numbered(b"list/", 300), bytes(4200))
     node.grpc.call("Put", key=b"one", value=bytes(MIB))
     before = node.peak_memory()
     for name in "Range", "RangeStream":
-        with Connection(node.address, window=0) as connection:
+        with Connection(node.etcd, window=0) as connection:
             streams = [connection.open(name, framed(pb.RangeRequest(**prefix(b"list/")))) for _ in range(60)]
             connection.read_until(lambda: all(stream.headers or stream.ended for stream in streams))
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(post_unread(node, b"kv/range", b'{"key":"b25l"}')) for _ in range(80)]
         equal({client.recv(12) for client in clients} - {b"HTTP/1.1 429"}, {b"HTTP/1.1 200"})
     growth = node.peak_memory() - before
-    assert "TEST_MEASURES_MEMORY" not in os.environ or growth < 1.6 * MAX_RESPONSE_BYTES, growth // MIB
+    assert is_sanitized() or growth < 1.6 * MAX_RESPONSE_BYTES, growth // MIB
 
 
-@check("flow")
-def grpc_burst(node):
+def test_flow_grpc_burst(node):
     """a burst of short and long calls beyond both limits succeeds"""
     sizes = ([0] * 60 + [16_360, 16_400, 70_000, 300_000, MIB]) * 8
     keys = numbered(b"burst/", len(sizes))
@@ -97,12 +92,11 @@ def grpc_burst(node):
     equal(count(node, b"burst/"), len(keys))
 
 
-@check("flow")
-def gateway_burst(node):
+def test_flow_gateway_burst(node):
     """so does one on the gateway, with and without Content-Length"""
     def send(number):
         request = pb.PutRequest(key=b"gateway/%d" % number, value=bytes((0, 0, 0, 9000, 400_000)[number % 5]))
-        with Gateway(node.address) as gateway:
+        with Gateway(node.etcd) as gateway:
             body = gateway.to_json(request)
             return gateway.http("POST", "/v3/kv/put", iter([body]) if number % 2 else body)[0]
 
@@ -111,11 +105,10 @@ def gateway_burst(node):
     equal(count(node, b"gateway/"), 120)
 
 
-@check("flow")
-def closed_window(node):
+def test_flow_closed_window(node):
     """a request that waits for memory gets no window, and holds up no other kind of call"""
     long = put(b"window", 400_000)
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         stalled, leaving, waiting = (connection.open("Put", long[:100], end=False) for _ in range(3))
         late = connection.open("Put", long[:100], end=False, headers={"grpc-timeout": "50m"})
         equal(connection.finish(late).status(), EXPIRED)
@@ -129,11 +122,10 @@ def closed_window(node):
         equal(connection.finish(waiting).status(), OK)
 
 
-@check("flow")
-def large_windows(node):
+def test_flow_large_windows(node):
     """long requests need no round trip for their window, unless calls of their connection wait"""
     long = put(b"large", 400_000)
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         small = connection.first_window()
         equal(connection.call("Put", long).status(), OK)
         connection.read_until(lambda: connection.first_window() >= len(long))
@@ -144,11 +136,10 @@ def large_windows(node):
             equal(connection.finish(stream).status(), OK)
 
 
-@check("flow")
-def padding(node):
+def test_flow_padding(node):
     """the padding of frames does not use up a request's window"""
     padded, data = 8, put(b"padded", 30_000)
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         stream = connection.open("Put", end=False)
         for at in range(0, 20_000, 200):
             connection.read_until(lambda: stream.window >= 456)
@@ -158,10 +149,9 @@ def padding(node):
         equal(connection.finish(stream).status(), OK)
 
 
-@check("flow")
-def deadlines(node):
+def test_flow_deadlines(node):
     """grpc-timeout ends a stream, and no request is carried out after it"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         equal(connection.call("Watch", WATCH, headers={"grpc-timeout": "50m"}).status(), EXPIRED)
         stream = connection.open("Put", end=False, headers={"grpc-timeout": "1000u"})
         connection.ping()
@@ -170,7 +160,7 @@ def deadlines(node):
         equal(connection.finish(stream).status(), EXPIRED)
         for timeout, code in ("0n", 4), ("99999999H", 0), ("3M", 0), ("", 13), ("1s", 13), ("123456789S", 13):
             equal(connection.call("Range", GET, headers={"grpc-timeout": timeout}).status().code, code, timeout)
-    with Gateway(node.address, {"Grpc-Timeout": "1n"}) as gateway:
+    with Gateway(node.etcd, {"Grpc-Timeout": "1n"}) as gateway:
         equal((gateway.outcome("Put", key=b"late"), gateway.http_status), (EXPIRED, 504))
         equal(gateway.http("POST", "/v3/kv/put", '{"key":"bGF0ZQ=="}', {"Grpc-Timeout": "soon"})[0], 400)
         body = gateway.http("POST", "/v3/watch", '{"create_request":{"key":"YQ=="}}', {"Grpc-Timeout": "50m"})[1]
@@ -179,10 +169,9 @@ def deadlines(node):
     equal(count(node, b"late"), 0)
 
 
-@check("flow")
-def cancellations(node):
+def test_flow_cancellations(node):
     """neither many cancellations nor bad metadata end a connection"""
-    with Connection(node.address) as connection:
+    with Connection(node.etcd) as connection:
         for _ in range(2000):
             cancel(connection, connection.open("Watch", WATCH, end=False))
         equal(connection.call("Range", GET, headers={"x": "y" * 40_000}).status(), OK)
@@ -194,35 +183,33 @@ def cancellations(node):
         equal((connection.call("Range", GET).status(), connection.goaway), (OK, None))
 
 
-@check("flow")
-def long_event(node):
+def test_flow_long_event(node):
     """an event whose JSON takes several turns is one line of the gateway"""
     value = bytes(range(251)) * 4000
-    with Gateway(node.address) as gateway, contextlib.closing(created(gateway.watch(key=b"long"))) as watch:
+    with Gateway(node.etcd) as gateway, contextlib.closing(created(gateway.watch(key=b"long"))) as watch:
         node.grpc.call("Put", key=b"long", value=value)
         equal(watch.receive().events[0].kv.value, value)
 
 
-def roles(cluster):
+def roles(first):
     """The leader and a follower."""
-    leader = wait_for(lambda: next((node for node in cluster.nodes if node.state()["role"] == "leader"), None))
-    return leader, next(node for node in cluster.nodes if node is not leader)
+    leader = wait_for(lambda: next((node for node in first.cluster.nodes if node.state()["role"] == "leader"), None))
+    return leader, next(node for node in first.cluster.nodes if node is not leader)
 
 
 @contextlib.contextmanager
 def paused(node):
-    node.signal(signal.SIGSTOP)
+    node.pause()
     try:
         yield
     finally:
-        node.signal(signal.SIGCONT)
+        node.resume()
 
 
-@check("cluster")
-def turns(cluster):
+def test_cluster_turns(first):
     """connections take turns for the slots, and a call that is canceled in the queue is not carried out"""
-    leader, follower = roles(cluster)
-    with Connection(follower.address) as busy, Connection(follower.address) as other:
+    leader, follower = roles(first)
+    with Connection(follower.etcd) as busy, Connection(follower.etcd) as other:
         with paused(leader):
             streams = [busy.open("Put", put(key)) for key in numbered(b"turn/", 20)]
             cancel(busy, streams.pop())
@@ -234,14 +221,13 @@ def turns(cluster):
     equal(count(follower, b"turn/00019"), 0)
 
 
-@check("cluster")
-def renewals_share_commits(cluster):
+def test_cluster_renewals_share_commits(first):
     """the renewals of a stream share log entries, keep their order, and outlast the leader"""
-    leader, follower = roles(cluster)
+    leader, follower = roles(first)
     burst(leader, "LeaseGrant", [pb.LeaseGrantRequest(ID=lease, TTL=1000 + lease) for lease in range(1, 200, 2)])
     wanted = [(lease, lease % 2 * (1000 + lease)) for lease in range(200)]
     before = leader.grpc.call("Status").raftIndex
-    with Connection(follower.address) as connection:
+    with Connection(follower.etcd) as connection:
         def renew():
             stream = connection.call("LeaseKeepAlive", renewals(range(200)))
             equal((stream.status(), [(answer.ID, answer.TTL) for answer in stream.messages()]), (OK, wanted))
@@ -252,5 +238,15 @@ def renewals_share_commits(cluster):
             renew()
 
 
-if __name__ == "__main__":
-    tap.main(Cluster)
+def main():
+    tap = Tap()
+    conf = (f"[etcd]\nmax_response_bytes = {MAX_RESPONSE_BYTES // MIB}MiB\n[history]\nmax_size = 8MiB\ndisk_size = 0\n"
+            "[http]\nmax_requests_in_flight = 4\nmax_bytes_in_flight = 1MiB\nbody_timeout = 2m\nwrite_timeout = 2m")
+    with GrpcCluster(tap, 1, "memory", conf) as cluster:
+        cluster.run(tests_of(globals(), "flow"))
+    with GrpcCluster(tap, 3, "memory", "[threads]\nworkers = 1\n[http]\nmax_requests_in_flight = 1") as cluster:
+        cluster.run(tests_of(globals(), "cluster"))
+    tap.finish()
+
+
+main()

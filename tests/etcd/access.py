@@ -1,15 +1,18 @@
 """Tokens, passwords and client certificates, over gRPC and over the gateway."""
+# needs: openssl module:grpc module:etcd3 module:hpack
 import json
+import os
+import pathlib
 import ssl
+import subprocess
 
 import grpc
 
-import tap
 from client import HTTP_STATUS, Gateway, Grpc, Status, etcd_error, prefix
+from grpc_cluster import GrpcCluster, GrpcNode, created
 from messages import pb
-from nodes import Cluster, created
+from nodes import SRCDIR, WORK, Tap, equal, tests_of, wait_for
 from raw import WINDOW_LARGE, Connection, framed
-from tap import check, equal, wait_for
 
 DENIED = etcd_error(7, "permission denied")
 INVALID = etcd_error(16, "invalid auth token")
@@ -17,13 +20,16 @@ NOBODY = etcd_error(3, "user name is empty")
 FAILED = etcd_error(3, "authentication failed, invalid user ID or password")
 APP = ["allow read app/", "allow write app/", "allow list app/"]
 KINDS = Grpc, Gateway
+CERTS = pathlib.Path(WORK, "certs")
 
 
-class Guarded(Cluster):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.root = (self.work / "token").read_text().strip()
-        self.grpc = Grpc(self.address, {"token": self.root})
+class GuardedNode(GrpcNode):
+    @property
+    def root(self):
+        return self.cluster.token
+
+    def connect(self):
+        return Grpc(self.etcd, {"token": self.root})
 
     def as_root(self, verb, path, body=None):
         status, answer = self.rest(verb, path, body, {"Authorization": "Bearer " + self.root})
@@ -35,20 +41,24 @@ class Guarded(Cluster):
         return json.loads(self.as_root("PUT", "/access/tokens/" + name, body)).get("token")
 
     def client(self, kind, secret):
-        return kind(self.address, {"authorization": secret})
+        return kind(self.etcd, {"authorization": secret})
 
     def tls_client(self, kind, name, headers=None):
         """A client with the certificate of that name, or with none."""
-        ca, cert, key = (self.work / "certs" / file for file in ("ca.pem", f"{name}.pem", f"{name}.key"))
+        ca, cert, key = (CERTS / file for file in ("ca.pem", f"{name}.pem", f"{name}.key"))
         if kind is Grpc:
             files = (ca, key, cert) if name else (ca,)
-            return Grpc(self.address, headers, grpc.ssl_channel_credentials(*(file.read_bytes() for file in files)))
+            return Grpc(self.etcd, headers, grpc.ssl_channel_credentials(*(file.read_bytes() for file in files)))
         context = ssl.create_default_context(cafile=ca)
         # curl offers both protocols, and must get the gateway.
         context.set_alpn_protocols(["h2", "http/1.1"])
         if name:
             context.load_cert_chain(cert, key)
-        return Gateway(self.address, headers, context)
+        return Gateway(self.etcd, headers, context)
+
+
+class GuardedCluster(GrpcCluster):
+    node_class = GuardedNode
 
 
 def refusal(client, name, /, **fields):
@@ -70,8 +80,7 @@ def txn(**operation):
     return {"failure": [{"request_txn": {"success": [operation]}}]}
 
 
-@check("tokens")
-def without_token(node):
+def test_tokens_without_token(node):
     """without a valid token only health, the version and AuthStatus answer"""
     calls = [(name, {"key": b"a"}) for name in ("Range", "Put", "DeleteRange")] + [
         (name, {}) for name in ("Txn", "Compact", "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive",
@@ -79,26 +88,24 @@ def without_token(node):
     only_grpc = [("RangeStream", {"key": b"a"}), ("Snapshot", {}), ("MoveLeader", {}), ("Defragment", {})]
     for kind in KINDS:
         for headers, wanted in ({}, NOBODY), ({"authorization": node.root + "x"}, INVALID):
-            with kind(node.address, headers) as client:
+            with kind(node.etcd, headers) as client:
                 for name, fields in calls + (only_grpc if kind is Grpc else []):
                     equal(refusal(client, name, **fields), wanted, name)
                 assert client.call("AuthStatus").enabled
-    with Grpc(node.address) as client, Gateway(node.address) as gateway:
+    with Grpc(node.etcd) as client, Gateway(node.etcd) as gateway:
         equal([client.call("Check").status] + [gateway.http("GET", path)[0] for path in ("/version", "/health")],
               [1, 200, 200])
 
 
-@check("tokens")
-def token_forms(node):
+def test_tokens_token_forms(node):
     """the token is in token or authorization, with or without Bearer"""
     for kind, name in (Grpc, "token"), (Grpc, "authorization"), (Gateway, "Authorization"):
         for value in node.root, "Bearer " + node.root:
-            with kind(node.address, {name: value}) as client:
+            with kind(node.etcd, {name: value}) as client:
                 client.call("Put", key=b"forms")
 
 
-@check("tokens")
-def passwords(node):
+def test_tokens_passwords(node):
     """Authenticate takes the name of a token with its own secret, and root for the first token"""
     secret = node.token("app", APP)
     for kind in KINDS:
@@ -136,8 +143,7 @@ NEEDS = [
 ]
 
 
-@check("tokens")
-def rights(node):
+def test_tokens_rights(node):
     """each call needs its rights, and no others"""
     wrong = []
     for held in "", "read", "write", "list", "read write", "read list", "write list", "read write list":
@@ -151,8 +157,7 @@ def rights(node):
     assert not wrong, "\n".join(wrong)
 
 
-@check("tokens")
-def bounds(node):
+def test_tokens_bounds(node):
     """a range is refused if any of it lies outside the rules, or under a deny"""
     secret = node.token("bounded", APP + ["deny read app/secret/", "deny write app/secret/"])
     spans = [{"key": b"other"}, {"key": b"app"}, {"key": b"app/secret/a"}, prefix(b"app/"), prefix(b"app"),
@@ -169,8 +174,7 @@ def bounds(node):
             client.call("Range", key=b"app/t1\0", range_end=b"app/u")
 
 
-@check("tokens")
-def maintenance(node):
+def test_tokens_maintenance(node):
     """Compact needs write on all keys, maintenance needs admin, and Status any token"""
     revision = node.grpc.call("Put", key=b"a").header.revision
     leader = node.grpc.call("Status").leader
@@ -186,8 +190,7 @@ def maintenance(node):
         equal(writer.call("Range", key=b"\0", range_end=b"\1").count, 0, "the tokens are not keys")
 
 
-@check("tokens")
-def lease_owners(node):
+def test_tokens_lease_owners(node):
     """only its owner and an admin may use a lease"""
     for kind in KINDS:
         with node.client(kind, node.token("owner", APP)) as owner, node.client(kind, node.token("other", APP)) as other:
@@ -203,8 +206,7 @@ def lease_owners(node):
             node.grpc.call("LeaseRevoke", ID=lease)
 
 
-@check("tokens")
-def refused_watch(node):
+def test_tokens_refused_watch(node):
     """a refused watch gets one answer with the reason, and its stream stays open"""
     reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     secret = node.token("reader", ["allow read app/", "allow list names/"])
@@ -228,28 +230,25 @@ def end_of(stream):
     return answer.text if isinstance(answer, Status) else answer.cancel_reason.split("desc = ")[-1]
 
 
-@check("tokens")
-def watch_without_token(node):
+def test_tokens_watch_without_token(node):
     """a watch without a valid token shows nothing"""
     for kind in KINDS:
         for headers, wanted in ({}, NOBODY), ({"authorization": "wrong"}, INVALID):
-            with kind(node.address, headers) as client:
+            with kind(node.etcd, headers) as client:
                 equal(end_of(client.watch(key=b"forms", start_revision=1)), wanted.text)
 
 
-@check("tokens")
-def streams_without_token(node):
+def test_tokens_streams_without_token(node):
     """a connection gets many streams only after it has shown a token"""
     for headers, least, most in ({}, 1, 32), ({"token": node.root}, 200, 200):
-        with Connection(node.address) as connection:
+        with Connection(node.etcd) as connection:
             streams = [connection.open("Watch", end=False, headers=headers) for _ in range(200)]
             connection.ping()
             connection.ping()
             assert least <= sum(not stream.reset for stream in streams) <= most
 
 
-@check("tokens")
-def revocation(node):
+def test_tokens_revocation(node):
     """open streams end when their token is revoked or loses its right, and show nothing newer"""
     secret, narrowed = node.token("revoked", APP), node.token("narrowed", APP)
     busy, idle = ([created(node.client(kind, secret).watch(key=key)) for kind in KINDS] for key in (b"app/a", b"app/i"))
@@ -267,14 +266,12 @@ def revocation(node):
     equal([end_of(stream) for stream in busy + idle + losing], [INVALID.text] * 4 + [DENIED.text] * 2)
 
 
-@check("tokens")
-def secrets_in_log(node):
+def test_tokens_secrets_in_log(node):
     """the log has no secret"""
-    assert "dkv_" not in (node.work / "n1.log").read_text(errors="replace")
+    assert "dkv_" not in pathlib.Path(node.path + ".log").read_text(errors="replace")
 
 
-@check("certificates")
-def certificates(node):
+def test_certificates_select_tokens(node):
     """over TLS a certificate selects its token, and a token in the request counts before it"""
     node.token("anna", APP, certificate="anna")
     for kind in KINDS:
@@ -287,8 +284,7 @@ def certificates(node):
                 equal(refusal(client, "Put", key=b"other"), wanted)
 
 
-@check("certificates")
-def certificate_required(node):
+def test_certificates_certificate_required(node):
     """with client_certs = required, a token does not replace the certificate"""
     with node.tls_client(Grpc, None, {"token": node.root}) as client:
         equal(refusal(client, "Put", key=b"uncertified").code, 14)
@@ -300,8 +296,7 @@ def certificate_required(node):
     equal(node.rest("GET", "/kv/uncertified", headers={"Authorization": "Bearer " + node.root})[0], 404)
 
 
-@check("certificates")
-def large_over_tls(node):
+def test_certificates_large_over_tls(node):
     """large values pass through TLS both ways"""
     node.token("anna", APP, certificate="anna")
     value = bytes(range(256)) * 6000
@@ -311,8 +306,7 @@ def large_over_tls(node):
             assert anna.call("Range", key=b"app/large").kvs[0].value == value
 
 
-@check("certificates")
-def certificate_loses_token(node):
+def test_certificates_certificate_loses_token(node):
     """a watch ends when the token of its certificate is revoked"""
     node.token("anna", APP, certificate="anna")
     watches = [created(node.tls_client(kind, "anna").watch(key=b"app/a")) for kind in KINDS]
@@ -322,8 +316,7 @@ def certificate_loses_token(node):
         assert end_of(watch) in (INVALID.text, NOBODY.text, DENIED.text)
 
 
-@check("open")
-def not_enabled(node):
+def test_open_not_enabled(node):
     """with access.mode = off, Authenticate says so, and any token is ignored"""
     for kind in KINDS:
         with node.client(kind, "wrong") as client:
@@ -333,8 +326,7 @@ def not_enabled(node):
             client.call("Put", key=b"open")
 
 
-@check("tokens")
-def time_to_live_of_others(node):
+def test_tokens_time_to_live_of_others(node):
     """any token gets the TTL of a lease, and its keys if it may read them all"""
     secret = node.token("resolver", ["allow read dns/"])
     for kind in KINDS:
@@ -347,13 +339,12 @@ def time_to_live_of_others(node):
             equal(reader.call("LeaseTimeToLive", ID=lease).grantedTTL, 3600)
 
 
-@check("tokens")
-def token_ends_in_open_call(node):
+def test_tokens_token_ends_in_open_call(node):
     """a token that expires or is revoked fails in the calls that were opened with it"""
     node.put_all([b"app/long/%d" % number for number in range(8)], bytes(500_000))
     for name, fields in ("expiring", {"ttl": "2s"}), ("leaving", {}):
         secret = node.token(name, APP, **fields)
-        with Connection(node.address, window=1000) as connection, node.client(Grpc, secret) as client:
+        with Connection(node.etcd, window=1000) as connection, node.client(Grpc, secret) as client:
             headers = {"token": secret}
             streams = [connection.open(method, end=False, headers=headers) for method in ("Range", "Put")]
             listing = connection.open("RangeStream", framed(pb.RangeRequest(**prefix(b"app/long/"))), headers=headers)
@@ -367,16 +358,34 @@ def token_ends_in_open_call(node):
             equal([connection.finish(stream).status() for stream in [*streams, listing]], [INVALID] * 3, name)
 
 
-@check("tokens")
-def renewals_of_several_owners(node):
+def test_tokens_renewals_of_several_owners(node):
     """each of the renewals that arrive together is checked for its owner"""
     secret = node.token("renewer", APP)
-    with Connection(node.address) as connection, node.client(Grpc, secret) as client:
+    with Connection(node.etcd) as connection, node.client(Grpc, secret) as client:
         own, foreign = (granter.call("LeaseGrant", TTL=3600).ID for granter in (client, node.grpc))
         requests = [framed(pb.LeaseKeepAliveRequest(ID=lease)) for lease in [own, 0, 12345] * 2000 + [foreign, own]]
         stream = connection.call("LeaseKeepAlive", b"".join(requests), headers={"token": secret})
         equal(([answer.TTL for answer in stream.messages()], stream.status()), ([3600, 0, 0] * 2000, DENIED))
 
 
-if __name__ == "__main__":
-    tap.main(Guarded)
+def main():
+    tap = Tap()
+    cluster = GuardedCluster(tap, 1, "memory", "", tokens=True)
+    cluster.conf = cluster.conf.replace("mode = token\n", "")
+    with cluster:
+        cluster.run(tests_of(globals(), "open"))
+    with GuardedCluster(tap, 1, "memory", "[threads]\nworkers = 2\n[log]\nlevel = debug", tokens=True) as cluster:
+        cluster.run(tests_of(globals(), "tokens"))
+    if os.path.exists(os.environ["DKV_PLUGIN_PATH"] + "/tls.so"):
+        subprocess.run([SRCDIR + "/scripts/make-certs", "--client", "anna", "--client", "bert", CERTS, "n1"],
+                       check=True, capture_output=True)
+        conf = (f'[etcd]\ntransport = tls\n[transport "tls"]\ncert = {CERTS}/n1.pem\nkey = {CERTS}/n1.key\n'
+                f"ca = {CERTS}/ca.pem\nclient_certs = required\n[cluster]\nvalue_max = 2MiB")
+        with GuardedCluster(tap, 1, "memory", conf, tokens=True) as cluster:
+            cluster.run(tests_of(globals(), "certificates"))
+    else:
+        tap.skip("client certificates", "the transport plugin tls is not built")
+    tap.finish()
+
+
+main()
