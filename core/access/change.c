@@ -1,17 +1,13 @@
 #include "access/change.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "access/table_json.h"
+#include "access/timestamp.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/typed.h"
 #include "conf/units.h"
-
-enum { GONE_AFTER_S = 24 * 3600 };
-
-/* --- what is asked for --- */
 
 /* GET shows null for what a token does not have. */
 static const json_t *field(const json_t *body, const char *name)
@@ -80,7 +76,7 @@ static int read_proof(const json_t *body, struct access_wish *wish, struct dkv_e
     if (wish->keeps_secret)
         return dkv_error_set(err, DKV_EINVAL,
                              "a token has a secret or a certificate; leave keep_secret out");
-    json_object_set_new(wish->token, "certificate", json_string(json_string_value(certificate)));
+    json_object_set_new(wish->json, "certificate", json_string(json_string_value(certificate)));
     return DKV_OK;
 }
 
@@ -104,40 +100,34 @@ static void copy_rules(const json_t *body, json_t *token)
     json_decref(indexes);
 }
 
-static int read_wish(const json_t *body, int64_t now_s, struct access_wish *wish,
-                     struct dkv_error *err)
+static int read_wish(const json_t *body, const struct access_hash *hash, int64_t now_s,
+                     struct access_wish *wish, struct dkv_error *err)
 {
-    static const struct access_hash none;
-    struct access_rule *rules;
-    struct access_token token;
-    int status = read_end(body, now_s, wish->token, err);
+    int status = read_end(body, now_s, wish->json, err);
 
     if (status == DKV_OK)
         status = read_proof(body, wish, err);
     if (status != DKV_OK)
         return status;
-    copy_rules(body, wish->token);
-    if (json_object_get(wish->token, "certificate") == NULL)
-        access_wish_set_hash(wish, &none);
-    rules = malloc(ACCESS_RULES_MAX * sizeof(rules[0]));
-    status = rules == NULL ? DKV_ENOMEM : access_token_read(wish->token, rules, &token, err);
-    free(rules);
-    return status;
+    copy_rules(body, wish->json);
+    if (json_object_get(wish->json, "certificate") == NULL)
+        json_object_set_new(wish->json, "hash", access_hash_json(hash));
+    return access_token_read(wish->json, wish->rules, &wish->token, err);
 }
 
 const char *const access_wish_members[] = {"rules",       "expires",     "ttl",
                                            "certificate", "keep_secret", NULL};
 const char *const access_shown_members[] = {"name", "created", "warnings", NULL};
 
-int access_wish_read(const char *name, const json_t *body, int64_t now_s,
-                     struct access_wish *wish_out, struct dkv_error *err)
+int access_wish_read(const char *name, const json_t *body, const struct access_hash *hash,
+                     int64_t now_s, struct access_wish *wish_out, struct dkv_error *err)
 {
     const json_t *named = field(body, "name");
     int status;
 
     *wish_out = (struct access_wish){
-        .token = json_pack("{s:s,s:I}", "name", name, "created", (json_int_t)now_s)};
-    dkv_assert(wish_out->token != NULL);
+        .json = json_pack("{s:s,s:I}", "name", name, "created", (json_int_t)now_s)};
+    dkv_assert(wish_out->json != NULL);
     if (json_object_get(body, "rules") == NULL)
         status = dkv_error_set(err, DKV_EINVAL,
                                "the body has no rules; send {\"rules\": [\"allow read app/\"]}");
@@ -147,7 +137,7 @@ int access_wish_read(const char *name, const json_t *body, int64_t now_s,
             err, DKV_EINVAL,
             "name: it differs from the name in the path; leave it out to make a copy");
     else
-        status = read_wish(body, now_s, wish_out, err);
+        status = read_wish(body, hash, now_s, wish_out, err);
     if (status != DKV_OK)
         access_wish_fini(wish_out);
     return status;
@@ -184,70 +174,28 @@ int access_check_typos(const struct access_token *token, const struct access_tok
     return DKV_OK;
 }
 
+int access_wish_resolve(struct access_wish *wish, const struct access_token *old,
+                        struct dkv_error *err)
+{
+    bool has_secret = old != NULL && old->certificate == NULL;
+    bool keeps_secret = wish->keeps_secret || (wish->is_sent_back && has_secret);
+
+    if (access_check_typos(&wish->token, old, err) != DKV_OK)
+        return DKV_EINVAL;
+    if (keeps_secret && !has_secret)
+        return dkv_error_set(err, DKV_ENOENT,
+                             "there is no secret of a token %s to keep; leave keep_secret out",
+                             wish->token.name);
+    wish->is_new = old == NULL;
+    wish->has_new_secret = wish->token.certificate == NULL && !keeps_secret;
+    if (wish->token.certificate == NULL)
+        json_object_set_new(wish->json, "hash",
+                            access_hash_json(keeps_secret ? &old->hash : &wish->token.hash));
+    return DKV_OK;
+}
+
 void access_wish_fini(struct access_wish *wish)
 {
-    json_decref(wish->token);
-    wish->token = NULL;
-}
-
-void access_wish_set_hash(struct access_wish *wish, const struct access_hash *hash)
-{
-    json_object_set_new(wish->token, "hash", access_hash_json(hash));
-}
-
-/* --- the document --- */
-
-static bool stays(const json_t *token, const char *left_out, int64_t now_s)
-{
-    int64_t expires_s = json_integer_value(json_object_get(token, "expires"));
-
-    return strcmp(json_string_value(json_object_get(token, "name")), left_out) != 0 &&
-           (expires_s == 0 || expires_s > now_s - GONE_AFTER_S);
-}
-
-static bool needs_version_2(const json_t *token)
-{
-    enum { OLD_PREFIX_MAX = 1024 };
-    const json_t *rules = json_object_get(token, "rules");
-
-    for (size_t i = 0; i < json_array_size(rules); i++) {
-        const json_t *item = json_array_get(rules, i);
-        struct dkv_slice text = {json_string_value(item), json_string_length(item)};
-        struct access_rule rule = {0};
-
-        if (access_rule_parse(text, &rule) == NULL &&
-            (rule.right == ACCESS_BACKUP || rule.prefix.len > OLD_PREFIX_MAX))
-            return true;
-    }
-    return false;
-}
-
-static void write_document(const struct access_table *table, const char *left_out, json_t *added,
-                           int64_t now_s, struct buf *text_out)
-{
-    json_t *document = access_table_copy(table), *tokens = json_object_get(document, "tokens");
-
-    for (size_t i = json_array_size(tokens); i-- > 0;) {
-        if (!stays(json_array_get(tokens, i), left_out, now_s))
-            json_array_remove(tokens, i);
-    }
-    if (added != NULL)
-        json_array_append(tokens, added);
-    if (needs_version_2(added))
-        access_document_upgrade(document);
-    access_document_write(document, text_out);
-    json_decref(document);
-}
-
-void access_write_with(const struct access_table *table, const struct access_wish *wish,
-                       int64_t now_s, struct buf *text_out)
-{
-    write_document(table, json_string_value(json_object_get(wish->token, "name")), wish->token,
-                   now_s, text_out);
-}
-
-void access_write_without(const struct access_table *table, const char *name, int64_t now_s,
-                          struct buf *text_out)
-{
-    write_document(table, name, NULL, now_s, text_out);
+    json_decref(wish->json);
+    wish->json = NULL;
 }

@@ -9,9 +9,12 @@
 #include "base/status.h"
 #include "base/text.h"
 
+/* After this time a token has expired by every node's clock. */
+enum { GONE_AFTER_S = 24 * 3600 };
+
 struct access_draft {
     json_t *document;
-    json_t *auth, *users, *roles; /* parts of it */
+    json_t *auth, *users, *roles; /* parts of it; NULL until a user or role is edited */
     bool has_changed;
 };
 
@@ -235,6 +238,56 @@ static int revoke_permission(struct access_draft *d, const struct access_edit *e
     return remove_permission(list, &edit->permission) ? changed(d) : ACCESS_ENO_PERMISSION;
 }
 
+/* --- tokens --- */
+
+static bool stays(const json_t *token, const char *left_out, int64_t now_s)
+{
+    int64_t expires_s = json_integer_value(json_object_get(token, "expires"));
+
+    return strcmp(json_string_value(json_object_get(token, "name")), left_out) != 0 &&
+           (expires_s == 0 || expires_s > now_s - GONE_AFTER_S);
+}
+
+static bool needs_version_2(const json_t *token)
+{
+    enum { OLD_PREFIX_MAX = 1024 };
+    const json_t *rules = json_object_get(token, "rules");
+
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *item = json_array_get(rules, i);
+        struct dkv_slice text = {json_string_value(item), json_string_length(item)};
+        struct access_rule rule = {0};
+
+        if (access_rule_parse(text, &rule) == NULL &&
+            (rule.right == ACCESS_BACKUP || rule.prefix.len > OLD_PREFIX_MAX))
+            return true;
+    }
+    return false;
+}
+
+/* It leaves etcd's authRevision alone, because a new one invalidates all JWTs. */
+static int delete_token(struct access_draft *d, const struct access_edit *edit)
+{
+    json_t *tokens = json_object_get(d->document, "tokens");
+
+    for (size_t i = json_array_size(tokens); i-- > 0;) {
+        if (!stays(json_array_get(tokens, i), edit->token, edit->now_s))
+            json_array_remove(tokens, i);
+    }
+    d->has_changed = true;
+    return DKV_OK;
+}
+
+static int put_token(struct access_draft *d, const struct access_edit *edit)
+{
+    dkv_assert(strcmp(edit->token, edit->wish->token.name) == 0);
+    (void)delete_token(d, edit);
+    json_array_append(json_object_get(d->document, "tokens"), edit->wish->json);
+    if (needs_version_2(edit->wish->json))
+        access_document_upgrade(d->document);
+    return DKV_OK;
+}
+
 /* --- drafts --- */
 
 static const struct {
@@ -253,6 +306,8 @@ static const struct {
     [ACCESS_ROLE_DELETE] = {"role.delete", delete_role, false},
     [ACCESS_ROLE_GRANT] = {"role.grant", grant_permission, true},
     [ACCESS_ROLE_REVOKE] = {"role.revoke", revoke_permission, false},
+    [ACCESS_TOKEN_PUT] = {"token.make", put_token, true},
+    [ACCESS_TOKEN_DELETE] = {"token.delete", delete_token, false},
 };
 
 const char *access_edit_text(enum access_edit_kind kind)
@@ -270,6 +325,12 @@ struct access_draft *access_draft_new(const struct access_table *table)
     struct access_draft *d = xcalloc(1, sizeof(*d));
 
     d->document = access_table_copy(table);
+    return d;
+}
+
+/* Older releases cannot read version 2, so a change of tokens must not need it. */
+static void open_users(struct access_draft *d)
+{
     access_document_upgrade(d->document);
     if (json_object_get(d->document, "auth") == NULL)
         json_object_set_new(d->document, "auth", json_pack("{s:{},s:{}}", "users", "roles"));
@@ -277,7 +338,6 @@ struct access_draft *access_draft_new(const struct access_table *table)
     d->users = json_object_get(d->auth, "users");
     d->roles = json_object_get(d->auth, "roles");
     dkv_assert(d->users != NULL && d->roles != NULL);
-    return d;
 }
 
 void access_draft_free(struct access_draft **draft)
@@ -289,6 +349,8 @@ void access_draft_free(struct access_draft **draft)
 
 int access_draft_edit(struct access_draft *draft, const struct access_edit *edit)
 {
+    if (edit->token == NULL)
+        open_users(draft);
     return kinds[edit->kind].apply(draft, edit);
 }
 

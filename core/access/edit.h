@@ -1,8 +1,9 @@
-/* Changes of users and roles, with the rules of etcd's Auth service.  They are made on a draft, which
- * is a copy of a table's document.  Pure functions. */
+/* Changes of tokens, and of users and roles with the rules of etcd's Auth service.  They are made on
+ * a draft, which is a copy of a table's document.  Pure functions. */
 #ifndef ACCESS_EDIT_H
 #define ACCESS_EDIT_H
 
+#include "access/change.h"
 #include "access/users.h"
 #include "base/buf.h"
 
@@ -17,17 +18,21 @@ enum access_edit_kind {
     ACCESS_ROLE_ADD,
     ACCESS_ROLE_DELETE,
     ACCESS_ROLE_GRANT,
-    ACCESS_ROLE_REVOKE
+    ACCESS_ROLE_REVOKE,
+    ACCESS_TOKEN_PUT,
+    ACCESS_TOKEN_DELETE
 };
 
 /* All is borrowed.  A name that the kind does not need is NULL. */
 struct access_edit {
     enum access_edit_kind kind;
-    const char *user, *role;
+    const char *user, *role, *token;
     const struct access_verifier *verifier; /* USER_ADD, USER_PASSWORD; NULL: no password */
     /* USER_ADD: etcd's no_password.  USER_PASSWORD: such a user stays so, as in etcd. */
     bool is_certificate_only;
     struct access_permission permission; /* ROLE_GRANT; ROLE_REVOKE ignores its type */
+    struct access_wish *wish;            /* TOKEN_PUT */
+    int64_t now_s; /* TOKEN_*: tokens that expired long before this are removed */
 };
 
 struct access_draft;
@@ -41,7 +46,7 @@ void access_draft_write(const struct access_draft *draft, struct buf *text_out);
 
 /* For the log, such as "user.add". */
 const char *access_edit_text(enum access_edit_kind kind);
-/* Whether it adds a user, a role or a grant, so that it must fit into the table's limit. */
+/* Whether it adds a token, a user, a role or a grant, so that it must fit into the table's limit. */
 bool access_edit_grows(enum access_edit_kind kind);
 
 #endif

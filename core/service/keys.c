@@ -141,8 +141,8 @@ size_t service_tokens_max(const struct service *service)
                                                             : ACCESS_DOCUMENT_MAX;
 }
 
-void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
-                          service_done_fn *done)
+void service__write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
+                           service_done_fn *done)
 {
     uint64_t revision = access_table_revision(service_tokens(op->service));
     const struct kv_command command = {.op = KV_OP_PUT,

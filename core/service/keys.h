@@ -30,11 +30,7 @@ int service_check_write(const struct service *service, struct dkv_slice key,
  * service_write_result says what it did. */
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done);
 
-/* Replaces the table of tokens, on the condition that it still is the one of service_tokens.
- * SERVICE_ETOKENS_TOO_LARGE: the text exceeds service_tokens_max.  A revocation only shortens the
- * table, so it passes even if that limit was lowered. */
-void service_write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
-                          service_done_fn *done);
+/* The limit of the document that has all tokens, users and roles. */
 size_t service_tokens_max(const struct service *service);
 
 static inline const struct kv_result *service_write_result(const struct service_op *op)

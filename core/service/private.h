@@ -39,7 +39,7 @@ struct service {
     struct watchers *watchers;       /* NULL until the first watch */
     struct lock_queues *lock_queues; /* NULL until a request waits for a lock */
     struct passwords *passwords;     /* NULL until the first is hashed */
-    struct list edits;               /* of users and roles, which wait while is_editing */
+    struct list edits;               /* of the token table, which wait while is_editing */
     bool is_editing;
     bool is_draining;
     size_t probes_waiting;
@@ -105,7 +105,11 @@ void service__cancel_waits(struct service *service);
  * if this node had not heard of the revocation when the request came. */
 int service__reauthorize(struct service_op *op);
 
-/* Starts the next change of users, or cancels all if the node is stopping. */
+/* Replaces the table of tokens, on the condition that it still is the one of service_tokens.
+ * A revocation only shortens the table, so it passes even if service_tokens_max was lowered. */
+void service__write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
+                           service_done_fn *done);
+/* Starts the next change of users or tokens, or cancels all if the node is stopping. */
 void users__run_edits(struct service *service);
 
 /* history_jobs.c */

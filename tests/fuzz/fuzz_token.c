@@ -5,7 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "access/change.h"
 #include "access/edit.h"
 #include "api_world.h"
 #include "base/assert.h"
@@ -203,6 +202,8 @@ static void check_users(const struct access_table *table, const struct access_ta
 static void check_table(const uint8_t *data, size_t size)
 {
     static const char nobody[] = "nobody has this name";
+    const struct access_edit edit = {.kind = ACCESS_TOKEN_DELETE, .token = nobody, .now_s = NOW_S};
+    struct access_draft *draft;
     struct access_table *table, *again;
     const struct access_token *token;
     struct buf text = {0};
@@ -213,7 +214,10 @@ static void check_table(const uint8_t *data, size_t size)
         dkv_assert(err.text[0] != '\0');
         return;
     }
-    access_write_without(table, nobody, NOW_S, &text);
+    draft = access_draft_new(table);
+    dkv_assert(access_draft_edit(draft, &edit) == DKV_OK);
+    access_draft_write(draft, &text);
+    access_draft_free(&draft);
     dkv_assert(access_table_new((struct dkv_slice){text.data, text.len}, 8, &again, &err) ==
                DKV_OK);
     for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {

@@ -10,6 +10,8 @@ import random
 import shutil
 import signal
 import subprocess
+import threading
+import time
 
 from nodes import SRCDIR, WORK, Tap, equal, free_port, tests_of, wait_for
 from users_lib import HASHED, UNAVAILABLE, Gateway, UsersCluster
@@ -124,6 +126,29 @@ def test_changes_hold_on_all_nodes_and_across_a_restart():
         root.must("auth/disable")
         for node in cluster.nodes:
             wait_for(lambda: node.get("k") == b"" and not os.path.exists(node.path + "/AUTH"))
+
+
+def test_concurrent_changes_of_tokens_succeed_and_hold_on_all_nodes():
+    with UsersCluster(3, conf=PATIENT + "[threads]\nworkers = 1\n", tokens=True) as cluster:
+        def create(i):
+            return cluster.nodes[i % 3].ask_settled("PUT", f"/access/tokens/t{i}", {"rules": []}).status
+        with concurrent.futures.ThreadPoolExecutor(80) as pool:
+            equal(list(pool.map(create, range(80))), [201] * 80)
+        leader, follower = cluster.leader(), cluster.follower()
+        equal(len(leader.ask_settled("GET", "/access/tokens").json()["tokens"]), 80)
+
+        # The answer waits half a second for a follower, which a busy machine may use up.
+        for method, body, wanted in (("PUT", {"rules": []}, 200), ("DELETE", None, 401)) * 3:
+            follower.pause()
+            began, resume = time.monotonic(), threading.Timer(0.1, follower.resume)
+            resume.start()
+            answer = leader.ask_settled(method, "/access/tokens/late", body)
+            if method == "PUT":
+                token = answer.json()["token"]
+            assert time.monotonic() - began >= 0.1, "it did not wait for the follower"
+            if time.monotonic() - began < 0.5:
+                equal(follower.ask_settled("GET", "/node", token=token).status, wanted)
+            resume.join()
 
 
 def test_dkvctl_manages_users_and_recovers_a_lost_root_password():

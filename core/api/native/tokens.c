@@ -1,30 +1,22 @@
-/* /access/tokens: an admin makes, changes, looks at and takes back tokens (core/access).
- *
- * All tokens are one document under one key.  A change is made of what this node has once it is as far as the
- * cluster, and written only if nobody else has written meanwhile; else it is made again.  The answer waits until
- * this node knows the change, so that a token is valid where it was made as soon as it is shown. */
+/* /access/tokens and /access/self: an admin creates, changes, reads and revokes tokens. */
 #include "api/rest/routes.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "access/change.h"
 #include "access/guard.h"
+#include "access/timestamp.h"
 #include "api/rest/body.h"
 #include "api/rest/reply.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/name.h"
-#include "service/keys.h"
-
-enum { TRIES_MAX = 20 };
+#include "service/auth/users.h"
 
 struct change {
     char name[ACCESS_NAME_MAX + 1];
-    struct access_wish wish; /* without a token: it is taken back */
+    struct access_wish wish;
     char secret[ACCESS_SECRET_LEN + 1];
-    unsigned tries;
-    bool is_new;
+    struct service_edit edit;
 };
 
 /* --- showing --- */
@@ -150,32 +142,15 @@ static void show_all(struct call *call)
     reply_json(call, body);
 }
 
-static const struct access_token *find(const struct call *call)
-{
-    const struct change *c = call->state;
-
-    return access_table_named(service_tokens(call->op.service), c->name);
-}
-
-static void refuse_name(struct call *call)
-{
-    const struct change *c = call->state;
-
-    reply_problem(call, &problem_not_found, "there is no token %s", c->name);
-}
-
-static bool may_manage_stored(struct call *call, const struct access_token *token)
-{
-    return call_succeeded(call, service_authorize_stored_token(&call->op, token));
-}
-
 static void show_one(struct call *call)
 {
-    const struct access_token *token = find(call);
+    const struct change *c = call->state;
+    const struct access_token *token =
+        access_table_named(service_tokens(call->op.service), c->name);
 
     if (token == NULL)
-        refuse_name(call);
-    else if (may_manage_stored(call, token))
+        reply_problem(call, &problem_not_found, "there is no token %s", c->name);
+    else if (call_succeeded(call, service_authorize_stored_token(&call->op, token)))
         reply_json(call, token_json(token));
 }
 
@@ -198,166 +173,57 @@ static void show_when_readable(struct call *call)
 
 /* --- changing --- */
 
-static void answer_change(struct call *call)
+static void reply_stored(struct call *call, const struct change *c)
 {
-    const struct change *c = call->state;
-    const struct access_token *token = find(call);
-    json_t *body;
+    json_t *body = token_json(&c->wish.token);
 
-    /* Gone again already, or this node is behind: what was asked for has happened all the same. */
-    body = token == NULL ? json_pack("{s:s}", "name", c->name) : token_json(token);
-    if (c->secret[0] == '\0') {
-        (c->is_new ? reply_created : reply_json)(call, body);
-        return;
-    }
-    json_object_set_new(body, "token", json_string(c->secret));
-    reply_created(call, body);
+    if (c->wish.has_new_secret)
+        json_object_set_new(body, "token", json_string(c->secret));
+    (c->wish.is_new || c->wish.has_new_secret ? reply_created : reply_json)(call, body);
 }
 
-static void known_here(struct service_op *op, int status)
+static void on_edited(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     const struct change *c = call->state;
 
-    (void)status; /* The change is done, even if this node does not have it yet. */
-    service_refresh_tokens(op->service);
-    if (c->wish.token == NULL)
+    if (c->edit.why.status != DKV_OK)
+        reply_problem(call, status == DKV_ENOENT ? &problem_not_found : &problem_bad_body, "%s",
+                      c->edit.why.text);
+    else if (status != DKV_OK)
+        reply_status(call, status);
+    else if (c->edit.edit.kind == ACCESS_TOKEN_DELETE)
         reply_empty(call, 204, 0);
     else
-        answer_change(call);
+        reply_stored(call, c);
 }
 
-static void try_change(struct service_op *op, int status);
-
-static void written(struct service_op *op, int status)
+static void edit(struct call *call, enum access_edit_kind kind)
 {
-    struct call *call = call_of(op);
     struct change *c = call->state;
 
-    if (status != DKV_OK)
-        reply_status(call, status);
-    else if (service_write_result(op)->outcome == KV_OUTCOME_NONE)
-        reply_status(call, DKV_EUNCERTAIN);
-    else if (service_write_result(op)->outcome != KV_OUTCOME_CONDITION)
-        service_barrier(op, known_here);
-    else if (++c->tries < TRIES_MAX)
-        service_await_readable(&call->op, SERVICE_LINEARIZABLE, try_change);
-    else
-        reply_problem(call, &problem_overload, "others change the tokens all the time; try again");
+    c->edit.edit = (struct access_edit){.kind = kind, .token = c->name, .wish = &c->wish};
+    service_edit_users(&call->op, &c->edit, on_edited);
 }
 
-static void write_document(struct call *call, const struct buf *text)
+static void put(struct call *call, struct change *c)
 {
-    service_write_tokens(&call->op, (struct dkv_slice){text->data, text->len},
-                         call->request->method == HTTP_DELETE, written);
-}
-
-/* Else it would depend on their order what a client may do. */
-static bool is_certificate_free(struct call *call, const struct access_token *token)
-{
-    const struct access_table *table = service_tokens(call->op.service);
-    const struct access_token *other =
-        token->certificate == NULL ? NULL
-                                   : access_table_with_certificate(table, token->certificate);
-
-    if (other == NULL || strcmp(other->name, token->name) == 0)
-        return true;
-    if (service_may_manage(&call->op, other))
-        reply_problem(call, &problem_bad_body,
-                      "certificate: token %s is for this name already; change that one",
-                      other->name);
-    else
-        reply_problem(
-            call, &problem_bad_body,
-            "certificate: another token, which you may not change, is for this name already");
-    return false;
-}
-
-/* False, and answered, if the caller may not give such rules. */
-static bool may_give(struct call *call, const struct access_wish *wish,
-                     const struct access_token *old)
-{
-    struct access_rule *rules = xcalloc(ACCESS_RULES_MAX, sizeof(rules[0]));
-    struct access_token token;
     struct dkv_error err = {0};
-    bool may = false;
-
-    if (access_token_read(wish->token, rules, &token, &err) != DKV_OK ||
-        access_check_typos(&token, old, &err) != DKV_OK)
-        reply_problem(call, &problem_bad_body, "%s", err.text);
-    else
-        may = call_succeeded(call, service_authorize_new_token(&call->op, &token)) &&
-              is_certificate_free(call, &token);
-    free(rules);
-    return may;
-}
-
-static bool make_secret(struct call *call)
-{
-    struct change *c = call->state;
     struct access_hash hash;
+    json_t *body;
 
     if (!access_secret_make(c->secret)) {
         reply_problem(call, &problem_storage, "the system gives no random numbers");
-        return false;
+        return;
     }
     access_hash_of((struct dkv_slice){c->secret, ACCESS_SECRET_LEN}, &hash);
-    access_wish_set_hash(&c->wish, &hash);
-    return true;
-}
-
-/* The secret of the token that is there, or a new one. */
-static bool settle_secret(struct call *call, const struct access_token *old)
-{
-    struct change *c = call->state;
-    bool has_secret = old != NULL && old->certificate == NULL;
-
-    /* An earlier attempt may have made one. */
-    explicit_bzero(c->secret, sizeof(c->secret));
-    if (json_object_get(c->wish.token, "certificate") != NULL)
-        return true;
-    if (!c->wish.keeps_secret && !(c->wish.is_sent_back && has_secret))
-        return make_secret(call);
-    if (!has_secret) {
-        reply_problem(call, &problem_not_found,
-                      "there is no secret of a token %s to keep; leave keep_secret out", c->name);
-        return false;
-    }
-    access_wish_set_hash(&c->wish, &old->hash);
-    return true;
-}
-
-/* This node has all that was committed. */
-static void try_change(struct service_op *op, int status)
-{
-    struct call *call = call_of(op);
-    struct change *c = call->state;
-    const struct access_token *old;
-    struct buf text = {0};
-
-    if (!call_succeeded(call, status))
-        return;
-    old = find(call);
-    c->is_new = old == NULL;
-    if (old == NULL && c->wish.token == NULL) {
-        refuse_name(call);
-        return;
-    }
-    if ((old != NULL && !may_manage_stored(call, old)) ||
-        (c->wish.token != NULL && (!may_give(call, &c->wish, old) || !settle_secret(call, old))))
-        return;
-    if (c->wish.token == NULL)
-        access_write_without(service_tokens(call->op.service), c->name, clock_wall_s(), &text);
+    body = body_read_shown(call->request->body, access_wish_members, access_shown_members, &err);
+    if (body != NULL &&
+        access_wish_read(c->name, body, &hash, clock_wall_s(), &c->wish, &err) == DKV_OK)
+        edit(call, ACCESS_TOKEN_PUT);
     else
-        access_write_with(service_tokens(call->op.service), &c->wish, clock_wall_s(), &text);
-    if (c->tries == 0)
-        service_audit(&call->op,
-                      c->wish.token == NULL ? "token.delete"
-                      : old == NULL         ? "token.make"
-                                            : "token.replace",
-                      c->name);
-    write_document(call, &text);
-    buf_fini(&text);
+        reply_problem(call, &problem_bad_body, "%s", err.text);
+    json_decref(body);
 }
 
 /* --- what is asked --- */
@@ -366,24 +232,8 @@ static void free_change(struct call *call)
 {
     struct change *c = call->state;
 
-    if (c->wish.token != NULL)
-        access_wish_fini(&c->wish);
-    explicit_bzero(c->secret, sizeof(c->secret));
-    free(c);
-}
-
-static bool read_put(struct call *call, struct change *c)
-{
-    struct dkv_error err = {0};
-    json_t *body =
-        body_read_shown(call->request->body, access_wish_members, access_shown_members, &err);
-    bool is_good =
-        body != NULL && access_wish_read(c->name, body, clock_wall_s(), &c->wish, &err) == DKV_OK;
-
-    json_decref(body);
-    if (!is_good)
-        reply_problem(call, &problem_bad_body, "%s", err.text);
-    return is_good;
+    access_wish_fini(&c->wish);
+    mem_free_secret(c, sizeof(*c));
 }
 
 static bool take_name(struct call *call, struct dkv_slice rest)
@@ -424,8 +274,10 @@ void route_tokens(struct call *call, struct dkv_slice rest)
         return;
     else if (is_read)
         show_when_readable(call);
-    else if (method == HTTP_DELETE || read_put(call, c))
-        service_await_readable(&call->op, SERVICE_LINEARIZABLE, try_change);
+    else if (method == HTTP_DELETE)
+        edit(call, ACCESS_TOKEN_DELETE);
+    else
+        put(call, c);
 }
 
 void route_self(struct call *call, struct dkv_slice rest)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "service/keys.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
@@ -132,13 +133,13 @@ static void end_turn(struct service_op *op, service_done_fn *next, int status)
     users__run_edits(service);
 }
 
-/* --- the write --- */
+/* --- the checks --- */
 
 /* A user that anybody could add would outlast the step to access.mode = token, for which
  * access.token_file prepares. */
-static int authorize(struct service_op *op)
+static int authorize(struct service_op *op, const struct access_edit *edit)
 {
-    int status = service_admit(op, NEEDS_ADMIN_OF_ALL);
+    int status = service_admit(op, edit->token != NULL ? NEEDS_ADMIN : NEEDS_ADMIN_OF_ALL);
 
     if (status != DKV_OK || !op->is_free || !access_guard_has_first(op->service->backend->guard))
         return status;
@@ -147,6 +148,45 @@ static int authorize(struct service_op *op)
         return status == SERVICE_EUNAUTHENTICATED ? SERVICE_EUSERS_GUARDED : status;
     return service_authorize_prefix(op, ACCESS_ADMIN, (struct dkv_slice){"", 0});
 }
+
+/* With two tokens for one certificate, their order would decide what its client may do. */
+static int check_certificate(const struct service_op *op, const struct access_token *token,
+                             struct dkv_error *why)
+{
+    const struct access_token *other =
+        access_table_with_certificate(service_tokens(op->service), token->certificate);
+
+    if (other == NULL || strcmp(other->name, token->name) == 0)
+        return DKV_OK;
+    if (service_may_manage(op, other))
+        return dkv_error_set(why, DKV_EINVAL,
+                             "certificate: token %s is for this name already; change that one",
+                             other->name);
+    return dkv_error_set(
+        why, DKV_EINVAL,
+        "certificate: another token, which you may not change, is for this name already");
+}
+
+static int check_token(struct service_op *op, struct service_edit *e)
+{
+    const struct access_token *old = access_table_named(service_tokens(op->service), e->edit.token);
+    struct access_wish *wish = e->edit.wish;
+    int status = old != NULL ? service_authorize_stored_token(op, old) : DKV_OK;
+
+    if (e->edit.kind == ACCESS_TOKEN_DELETE)
+        return old != NULL
+                   ? status
+                   : dkv_error_set(&e->why, DKV_ENOENT, "there is no token %s", e->edit.token);
+    if (status == DKV_OK)
+        status = access_wish_resolve(wish, old, &e->why);
+    if (status == DKV_OK)
+        status = service_authorize_new_token(op, &wish->token);
+    if (status == DKV_OK && wish->token.certificate != NULL)
+        status = check_certificate(op, &wish->token, &e->why);
+    return status;
+}
+
+/* --- the write --- */
 
 static void spread(struct service_op *op, int status)
 {
@@ -174,12 +214,14 @@ static void on_written(struct service_op *op, int status)
 
 static void audit(const struct service_op *op, const struct access_edit *edit)
 {
+    bool replaces = edit->kind == ACCESS_TOKEN_PUT && !edit->wish->is_new;
     char names[2 * ACCESS_USER_NAME_MAX];
 
     (void)snprintf(names, sizeof(names), "%s%s%s", edit->user != NULL ? edit->user : "",
                    edit->user != NULL && edit->role != NULL ? " " : "",
                    edit->role != NULL ? edit->role : "");
-    service_audit(op, access_edit_text(edit->kind), names);
+    service_audit(op, replaces ? "token.replace" : access_edit_text(edit->kind),
+                  edit->token != NULL ? edit->token : names);
 }
 
 static int write_draft(struct service *service, const struct access_edit *edit,
@@ -199,7 +241,9 @@ static void attempt(struct service_op *op, int status)
     struct buf text = {0};
 
     if (status == DKV_OK)
-        status = authorize(op);
+        status = authorize(op, &e->edit);
+    if (status == DKV_OK && e->edit.token != NULL)
+        status = check_token(op, e);
     if (status == DKV_OK)
         status = write_draft(op->service, &e->edit, &text);
     if (text.len == 0) {
@@ -209,8 +253,8 @@ static void attempt(struct service_op *op, int status)
     if (!e->is_audited)
         audit(op, &e->edit);
     e->is_audited = true;
-    service_write_tokens(op, (struct dkv_slice){text.data, text.len},
-                         !access_edit_grows(e->edit.kind), on_written);
+    service__write_tokens(op, (struct dkv_slice){text.data, text.len},
+                          !access_edit_grows(e->edit.kind), on_written);
     buf_fini(&text);
 }
 
@@ -231,12 +275,13 @@ static void on_hashed(struct service_op *op, int status)
 
 void service_edit_users(struct service_op *op, struct service_edit *edit, service_done_fn *done)
 {
-    int status = authorize(op);
+    int status = authorize(op, &edit->edit);
 
     op->is_write = true;
     op->compound = edit;
     edit->op = op;
     edit->done = done;
+    edit->edit.now_s = service__wall_s(op->service);
     if (status != DKV_OK) {
         done(op, status);
     } else if (edit->password == NULL) {

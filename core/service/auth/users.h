@@ -1,4 +1,4 @@
-/* Logins, and changes of users and roles.
+/* Logins, and changes of tokens, users and roles.
  *
  * They follow the contract of op.h, on the thread of the service.  The front end owns the structs,
  * which start zeroed.  They and their strings are borrowed until done(). */
@@ -28,6 +28,7 @@ void service_login(struct service_op *op, struct service_password *login, servic
 struct service_edit {
     struct access_edit edit;
     const char *password; /* If it is not NULL, the service makes edit.verifier from it. */
+    struct dkv_error why; /* A token's refusal with DKV_EINVAL or DKV_ENOENT sets it. */
 
     /* The service's own. */
     struct service_op *op;
@@ -40,8 +41,9 @@ struct service_edit {
     uint64_t index, deadline_us;
 };
 
-/* Needs admin on all keys, and sets op->is_write.  With DKV_OK the change is in force on every node
- * that follows the leader, and the leader refuses the writes of the others. */
+/* Needs admin on all keys, or for a token on those of its old and new rules.  Sets op->is_write and
+ * edit.now_s.  With DKV_OK the change is in force on every node that follows the leader, and the
+ * leader refuses the writes of the others. */
 void service_edit_users(struct service_op *op, struct service_edit *edit, service_done_fn *done);
 
 /* As of the last check or refresh on this thread, and valid until the next one. */

@@ -7,7 +7,8 @@
 
 #include <cmocka.h>
 
-#include "access/change.h"
+#include "access/edit.h"
+#include "access/table_json.h"
 #include "access/guard.h"
 
 enum { NOW_S = 1800000000 };
@@ -50,14 +51,18 @@ static struct access_table *table_of(uint64_t revision, const char *const *secre
     for (; *secrets != NULL; secrets++) {
         struct access_wish wish;
         struct access_hash hash;
+        struct access_draft *draft = access_draft_new(table);
+        const struct access_edit edit = {
+            .kind = ACCESS_TOKEN_PUT, .token = *secrets, .wish = &wish, .now_s = NOW_S};
         struct buf text = {0};
         json_t *body = json_pack("{s:[],s:s}", "rules", "ttl", "1h");
 
         access_hash_of(slice(*secrets), &hash);
-        assert_int_equal(access_wish_read(*secrets, body, NOW_S, &wish, &err), DKV_OK);
+        assert_int_equal(access_wish_read(*secrets, body, &hash, NOW_S, &wish, &err), DKV_OK);
         json_decref(body);
-        access_wish_set_hash(&wish, &hash);
-        access_write_with(table, &wish, NOW_S, &text);
+        assert_int_equal(access_draft_edit(draft, &edit), DKV_OK);
+        access_draft_write(draft, &text);
+        access_draft_free(&draft);
         assert_int_equal(
             access_table_new((struct dkv_slice){text.data, text.len}, revision, &next, &err),
             DKV_OK);

@@ -7,7 +7,9 @@
 
 #include <cmocka.h>
 
-#include "access/change.h"
+#include "access/edit.h"
+#include "access/table_json.h"
+#include "access/timestamp.h"
 #include "api/rest/body.h"
 
 enum { NOW_S = 1800000000 };
@@ -17,18 +19,30 @@ static struct dkv_slice slice(const char *text)
     return (struct dkv_slice){text, strlen(text)};
 }
 
-static int read_wish(const char *name, const char *body, struct access_wish *wish, const char **why)
+static int read_wish(const char *name, const char *body, const char *secret,
+                     struct access_wish *wish, const char **why)
 {
     static struct dkv_error err;
+    struct access_hash hash;
     json_t *json;
     int status;
 
     err = (struct dkv_error){0};
+    access_hash_of(slice(secret != NULL ? secret : ""), &hash);
     json = body_read(slice(body), access_wish_members, &err);
-    status = json == NULL ? err.status : access_wish_read(name, json, NOW_S, wish, &err);
+    status = json == NULL ? err.status : access_wish_read(name, json, &hash, NOW_S, wish, &err);
     json_decref(json);
     *why = err.text;
     return status;
+}
+
+static void write_edit(const struct access_table *table, struct access_edit edit, struct buf *text)
+{
+    struct access_draft *draft = access_draft_new(table);
+
+    assert_int_equal(access_draft_edit(draft, &edit), DKV_OK);
+    access_draft_write(draft, text);
+    access_draft_free(&draft);
 }
 
 static struct access_table *table_of(const struct buf *text, uint64_t revision)
@@ -47,18 +61,16 @@ static struct access_table *put(struct access_table *table, const char *name, co
                                 const char *secret, int64_t now_s)
 {
     struct access_wish wish;
-    struct access_hash hash;
     struct buf text = {0};
     struct access_table *next;
     const char *why;
 
-    if (read_wish(name, body, &wish, &why) != DKV_OK)
+    if (read_wish(name, body, secret, &wish, &why) != DKV_OK)
         fail_msg("%s", why);
-    if (secret != NULL) {
-        access_hash_of(slice(secret), &hash);
-        access_wish_set_hash(&wish, &hash);
-    }
-    access_write_with(table, &wish, now_s, &text);
+    write_edit(table,
+               (struct access_edit){
+                   .kind = ACCESS_TOKEN_PUT, .token = name, .wish = &wish, .now_s = now_s},
+               &text);
     next = table_of(&text, access_table_revision(table) + 1);
     access_table_unref(table);
     access_wish_fini(&wish);
@@ -150,7 +162,8 @@ static void test_a_token_is_replaced_and_removed(void **state)
     access_hash_of(slice("old"), &hash);
     assert_null(access_table_with_hash(t, &hash));
     assert_int_equal(access_table_named(t, "a")->rights, ACCESS_WRITE);
-    access_write_without(t, "a", NOW_S, &text);
+    write_edit(t, (struct access_edit){.kind = ACCESS_TOKEN_DELETE, .token = "a", .now_s = NOW_S},
+               &text);
     access_table_unref(t);
     t = table_of(&text, 9);
     assert_null(access_table_named(t, "a"));
@@ -202,7 +215,7 @@ static void test_a_bad_wish_is_refused_with_the_reason(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        assert_int_equal(read_wish("a", wrong[i][0], &wish, &why), DKV_EINVAL);
+        assert_int_equal(read_wish("a", wrong[i][0], NULL, &wish, &why), DKV_EINVAL);
         if (strstr(why, wrong[i][1]) == NULL)
             fail_msg("%s: %s", wrong[i][0], why);
         assert_null(strstr(why, "dkv_secret"));
@@ -223,11 +236,11 @@ static void test_there_are_so_many_rules_and_no_more(void **state)
             buf_addf(&body, ",\"allow read %u\"", i);
         buf_add(&body, "]}", 3);
         if (count > ACCESS_RULES_MAX) {
-            assert_int_equal(read_wish("a", (char *)body.data, &wish, &why), DKV_EINVAL);
+            assert_int_equal(read_wish("a", (char *)body.data, NULL, &wish, &why), DKV_EINVAL);
             assert_non_null(strstr(why, "at most 64"));
             continue;
         }
-        assert_int_equal(read_wish("a", (char *)body.data, &wish, &why), DKV_OK);
+        assert_int_equal(read_wish("a", (char *)body.data, NULL, &wish, &why), DKV_OK);
         access_wish_fini(&wish);
     }
     buf_fini(&body);

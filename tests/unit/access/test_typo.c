@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "access/change.h"
+#include "access/table_json.h"
+#include "access/timestamp.h"
 #include "api/rest/body.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

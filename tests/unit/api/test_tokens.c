@@ -54,12 +54,26 @@ static void test_two_admins_at_once_both_get_their_token(void **state)
     struct world *w = *state;
 
     free(make(w, "a", ""));
-    w->conflicts = 3;
+    w->conflicts = 100;
     free(make(w, "b", ""));
     assert_int_equal(ask(w, "GET /access/tokens/a", FIRST, NULL), 200);
     assert_int_equal(ask(w, "GET /access/tokens/b", FIRST, NULL), 200);
-    w->conflicts = 1000;
+    w->conflicts = 1000000;
+    w->ask.backend.request_timeout_us = 1000;
     assert_int_equal(ask(w, "DELETE /access/tokens/b", FIRST, NULL), 429);
+}
+
+/* Older releases read only version 1, and a new auth revision would invalidate all JWTs. */
+static void test_a_token_leaves_the_version_and_the_users_alone(void **state)
+{
+    static const char start[] = "{\"version\":1,";
+    struct world *w = *state;
+
+    free(make(w, "a", "\"allow read a\""));
+    free(make(w, "b", ""));
+    assert_int_equal(ask(w, "DELETE /access/tokens/b", FIRST, NULL), 204);
+    assert_memory_equal(w->table.data, start, strlen(start));
+    assert_null(memmem(w->table.data, w->table.len, "auth", 4));
 }
 
 static void test_an_admin_of_a_part_stays_in_it(void **state)
@@ -164,6 +178,7 @@ int main(void)
         WITH(test_tokens_are_shown_without_secrets),
         WITH(test_a_token_can_change_and_keep_its_secret),
         WITH(test_two_admins_at_once_both_get_their_token),
+        WITH(test_a_token_leaves_the_version_and_the_users_alone),
         WITH(test_an_admin_of_a_part_stays_in_it),
         WITH(test_a_deny_rule_below_a_prefix_protects_the_tokens_about_that_prefix),
         WITH(test_a_certificate_in_use_names_only_tokens_that_the_caller_may_see),
