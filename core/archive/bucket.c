@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/error.h"
 
+enum { READ_AHEAD_BYTES = 32 << 20 };
+
 bool archive_is_unusable(int status)
 {
     return status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP;
@@ -102,6 +104,34 @@ int archive_get_segment(struct archive_bucket *bucket, const struct archive_name
         return status;
     return archive_segment_decode(body, name, segment_out) ? DKV_OK
                                                            : malformed(DKV_ECORRUPT, name, err);
+}
+
+void archive_read_ahead(struct archive_bucket *bucket, const struct archive_listed *next,
+                        size_t count)
+{
+    struct archive_read_ahead window = {0};
+    uint64_t left = READ_AHEAD_BYTES;
+
+    if (bucket->store->ops->read_ahead == NULL)
+        return;
+    for (size_t i = 0; i < count && i < ARCHIVE_READ_AHEAD_MAX && next[i].bytes <= left; i++) {
+        left -= next[i].bytes;
+        archive_name_format(&next[i].name, window.names[window.count++]);
+    }
+    bucket->store->ops->read_ahead(bucket->store, &window);
+}
+
+void archive_read_parts_ahead(struct archive_bucket *bucket, const struct archive_name *done,
+                              const struct archive_base *base, uint64_t part)
+{
+    struct archive_listed next[ARCHIVE_READ_AHEAD_MAX];
+    size_t count = 0;
+
+    dkv_assert(part < base->parts);
+    for (; count < ARCHIVE_READ_AHEAD_MAX && part < base->parts; part++)
+        next[count++] =
+            (struct archive_listed){archive_part_name(done, part), base->bytes / base->parts};
+    archive_read_ahead(bucket, next, count);
 }
 
 struct archive_name archive_part_name(const struct archive_name *done, uint64_t part)

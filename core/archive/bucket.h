@@ -5,6 +5,11 @@
 
 #include "archive/format.h"
 
+struct archive_listed {
+    struct archive_name name;
+    uint64_t bytes;
+};
+
 /* The owner sets `store`, and frees `object`. */
 struct archive_bucket {
     struct archive_store *store;
@@ -27,6 +32,14 @@ int archive_get_base(struct archive_bucket *bucket, const struct archive_name *d
                      struct archive_base *base_out, struct dkv_error *err);
 int archive_get_segment(struct archive_bucket *bucket, const struct archive_name *name,
                         struct archive_segment *segment_out, struct dkv_error *err);
+
+/* Lets the store fetch in parallel. A reader calls it before each get, with that object and those
+ * that it wants next, and with a count of 0 at its end. It may skip some of them. */
+void archive_read_ahead(struct archive_bucket *bucket, const struct archive_listed *next,
+                        size_t count);
+/* The same for the parts of a base, from `part` on. */
+void archive_read_parts_ahead(struct archive_bucket *bucket, const struct archive_name *done,
+                              const struct archive_base *base, uint64_t part);
 
 struct archive_name archive_part_name(const struct archive_name *done, uint64_t part);
 int archive_get_part(struct archive_bucket *bucket, const struct archive_name *done, uint64_t part,

@@ -7,11 +7,6 @@
 
 #include "archive/bucket.h"
 
-struct archive_listed {
-    struct archive_name name;
-    uint64_t bytes;
-};
-
 /* The arrays follow each other, and each is sorted by index. `bases` has the `done` objects. */
 struct archive_timeline {
     struct archive_id id;

@@ -84,6 +84,7 @@ static int read_parts(struct replay *p, struct kv_backup_reader *reader, struct 
     for (uint64_t part = 0; part < plan->base.parts; part++) {
         struct dkv_slice body;
 
+        archive_read_parts_ahead(&plan->bucket, &plan->done->name, &plan->base, part);
         if (archive_get_part(&plan->bucket, &plan->done->name, part, &body, err) != DKV_OK)
             return err->status;
         bytes += body.len;
@@ -201,14 +202,18 @@ static int replay_log(struct replay *p, struct dkv_error *err)
     const struct archive_timeline *t = p->plan.timeline;
     raft_index from = p->plan.base.state.index, last = p->plan.last;
     struct archive_extraction *x = p->x;
+    size_t count = t->segments_count;
 
-    for (size_t i = 0; i < t->segments_count; i++) {
+    while (count > 0 && t->segments[count - 1].name.first > last)
+        count--;
+    for (size_t i = 0; i < count; i++) {
         const struct archive_name *name = &t->segments[i].name;
 
         if (x->state.index == last && name->index > last)
             break;
         if (name->index <= from || name->first > x->state.index + 1)
             continue;
+        archive_read_ahead(&p->plan.bucket, &t->segments[i], count - i);
         if (replay_segment(p, name, err) != DKV_OK ||
             archive__progress(x, ARCHIVE_REPLAYING, x->state.index - from, last - from, err) !=
                 DKV_OK)
@@ -342,6 +347,7 @@ int archive_extract(struct archive_extraction *x)
         status = make_file(p, &err);
     if (status != DKV_OK)
         explain(x, &err, is_planned);
+    archive_read_ahead(&p->plan.bucket, NULL, 0);
     archive_catalogue_fini(&p->plan.catalogue);
     buf_fini(&p->plan.bucket.object);
     kv_arena_fini(&p->arena);

@@ -182,6 +182,7 @@ static int find_time(struct archive_plan *p, raft_index end, struct dkv_error *e
 
         if (name->index <= p->last || name->index > end)
             continue;
+        archive_read_ahead(&p->bucket, &p->timeline->segments[i], p->timeline->segments_count - i);
         if (archive__progress(p->x, ARCHIVE_SEARCHING, p->last - from, end - from, err) != DKV_OK ||
             archive_get_segment(&p->bucket, name, &segment, err) != DKV_OK) {
             p->x->good_revision = p->base.state.base + p->last;

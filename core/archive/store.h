@@ -10,7 +10,13 @@
 enum {
     ARCHIVE_NAME_MAX = 128,
     /* This leaves room for an envelope within 16 MiB. */
-    ARCHIVE_OBJECT_MAX = 15 << 20
+    ARCHIVE_OBJECT_MAX = 15 << 20,
+    ARCHIVE_READ_AHEAD_MAX = 16
+};
+
+struct archive_read_ahead {
+    size_t count;
+    char names[ARCHIVE_READ_AHEAD_MAX][ARCHIVE_NAME_MAX];
 };
 
 struct archive_store;
@@ -33,6 +39,9 @@ struct archive_store_ops {
                 archive_name_fn *each, void *ctx, struct dkv_error *err);
     /* A missing object is no error. */
     int (*remove)(struct archive_store *store, const char *name, struct dkv_error *err);
+    /* Optional. Begins to fetch these objects for later gets, and does not block. It discards what
+     * was fetched for other names, and so does each put, list and remove. */
+    void (*read_ahead)(struct archive_store *store, const struct archive_read_ahead *next);
 };
 
 struct archive_store {

@@ -51,7 +51,7 @@ uint64_t plugins_storage_descriptors(struct conf *conf)
         return 0;
     count = storage_descriptors(storage);
     storage_close(&storage);
-    return count;
+    return conf_settings(conf)->archive.is_on ? count + BUCKET_DESCRIPTORS : count;
 }
 
 static bool is_same(const char *name, const char *other)

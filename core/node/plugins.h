@@ -23,7 +23,7 @@ struct plugins {
  * plugins is known before anything is made on the disk.  All of it is added to conf, which may have
  * failed before; err, zeroed by the caller, has the first. */
 int plugins_check(struct conf *conf, struct dkv_error *err);
-/* The file descriptors that the storage asks for; 0 if the configuration has failed. */
+/* The file descriptors that the storage and the archive need; 0 if the configuration has failed. */
 uint64_t plugins_storage_descriptors(struct conf *conf);
 /* A conf_plugin_kind_fn. */
 const char *plugins_kind(const struct conf *conf, const char *name);

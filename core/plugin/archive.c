@@ -17,35 +17,13 @@ static bool is_canceled(void *name)
     return atomic_load(&container_of(name, struct archive_plugin, name)->is_canceled);
 }
 
-static int open_instance(struct archive_plugin *p, const struct settings_archive *s,
-                         const char *location, const void *options, struct dkv_error *err)
-{
-    const struct dkv_archive_args args = {.size = sizeof(args),
-                                          .host = &p->host,
-                                          .options = options,
-                                          .location = location,
-                                          .endpoint = s->endpoint,
-                                          .region = s->region,
-                                          .ca_file = s->ca_file,
-                                          .credentials_file = s->credentials_file};
-    struct dkv_error found = {0};
-    int status = p->ops.open(&args, &p->instance, &found);
-
-    if (status != DKV_OK)
-        return dkv_error_set(err, status < 0 ? status : DKV_EIO, "%s",
-                             found.text[0] != '\0' ? found.text : status_text(status));
-    if (p->instance == NULL)
-        return dkv_error_set(err, DKV_EINVAL, "open() succeeded but gave no archive");
-    return DKV_OK;
-}
-
-int archive_plugin_open(struct conf *conf, const char *url, struct archive_plugin *plugin_out,
+int archive_plugin_load(struct conf *conf, const char *url, struct archive_plugin *plugin_out,
                         struct dkv_error *err)
 {
+    const struct settings_archive *s = &conf_settings(conf)->archive;
     const char *scheme_end = strstr(url, "://");
     struct archive_plugin *p = plugin_out;
     struct plugin *library;
-    void *options;
     int status;
 
     dkv_assert(scheme_end != NULL);
@@ -57,19 +35,47 @@ int archive_plugin_open(struct conf *conf, const char *url, struct archive_plugi
     if (status != DKV_OK)
         return status;
     p->ops = library->archive;
-    options = xcalloc(1, library->descriptor->options_size + 1);
+    p->options = xcalloc(1, library->descriptor->options_size + 1);
+    p->args = (struct dkv_archive_args){.size = sizeof(p->args),
+                                        .host = &p->host,
+                                        .options = p->options,
+                                        .location = scheme_end + 3,
+                                        .endpoint = s->endpoint,
+                                        .region = s->region,
+                                        .ca_file = s->ca_file,
+                                        .credentials_file = s->credentials_file};
     status =
         options_fill(conf, conf_section(conf, "archive", p->name), library->descriptor->options,
-                     options, library->descriptor->options_size, err);
-    if (status == DKV_OK)
-        status = open_instance(p, &conf_settings(conf)->archive, scheme_end + 3, options, err);
-    free(options);
+                     p->options, library->descriptor->options_size, err);
     plugin_free(&library);
     return status;
 }
 
+int archive_plugin_open(struct archive_plugin *plugin, struct dkv_error *err)
+{
+    struct dkv_archive *instance = NULL;
+    struct dkv_error found = {0};
+    int status;
+
+    dkv_assert(plugin->instance == NULL);
+    status = plugin->ops.open(&plugin->args, &instance, &found);
+    /* These statuses would pass for the state of an object. */
+    if (status > DKV_OK || status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP)
+        status = DKV_EINVAL;
+    if (status != DKV_OK)
+        return dkv_error_set(err, status, "%.*s", (int)sizeof(found.text) - 1,
+                             found.text[0] != '\0' ? found.text : status_text(status));
+    if (instance == NULL)
+        return dkv_error_set(err, DKV_EINVAL, "open() succeeded but gave no archive");
+    plugin->instance = instance;
+    return DKV_OK;
+}
+
 void archive_plugin_close(struct archive_plugin *plugin)
 {
-    plugin->ops.close(plugin->instance);
+    if (plugin->instance != NULL)
+        plugin->ops.close(plugin->instance);
+    free(plugin->options);
     plugin->instance = NULL;
+    plugin->options = NULL;
 }

@@ -6,8 +6,9 @@
  * A name has components of A-Z a-z 0-9 . _ - with one slash between them.  No component begins with
  * a dot, and no object is named like the directory of another.
  *
- * An instance gets one call at a time.  All but open() may block, and should end with DKV_ECANCELED
- * soon after host->is_stopping() has become true.  The daemon abandons a call that does not.
+ * An instance gets one call at a time, and several instances work at the same time.  All calls but
+ * open() may block, and should end with DKV_ECANCELED soon after host->is_stopping() has become
+ * true.  The daemon abandons a call that does not.
  *
  * Errors come with a text in `err`, which names the cause but not the object:
  *   DKV_ENOENT     only from get(): the store is there and certainly lacks the object

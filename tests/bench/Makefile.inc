@@ -95,4 +95,4 @@ tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c \
 tests_bench_cache_policies_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins/storage/cache
 tests_bench_cache_policies_LDADD = $(CORE_LIBS) -lm
 dist_check_SCRIPTS += tests/bench/cache_policies.sh
-EXTRA_DIST += tests/bench/archive.sh
+EXTRA_DIST += tests/bench/archive.sh tests/bench/archive_latency.py

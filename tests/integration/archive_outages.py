@@ -3,6 +3,7 @@
 import os
 import re
 import tarfile
+import threading
 import time
 from pathlib import Path
 
@@ -93,6 +94,34 @@ def test_a_node_that_has_joined_takes_over_the_archive(_):
         joiner.put("key", "joined")
         flush(joiner)
     check_restores(archive, "key", b"joined")
+
+
+def test_an_extraction_fetches_in_parallel_and_alone_if_it_must(server):
+    proxy, output, lock, waiting = Proxy(server), new_directory() / "backup", threading.Lock(), set()
+    archive = Archive(proxy)
+    with one_node(archive, interval="1h") as cluster:
+        for i in range(20):
+            cluster.nodes[0].put(f"key{i}", "value")
+            flush(cluster.nodes[0])
+
+    def hold_segments(request):
+        if "/log/" in request.path:
+            waiting.add(request.path)
+            wait_for(lambda: len(waiting) >= 16, "16 requests at once")
+
+    def refuse_parallel_requests(request):
+        if not lock.acquire(blocking=False):
+            return refusal(503, "SlowDown")
+        try:
+            return request.forward()
+        finally:
+            lock.release()
+
+    proxy.fault, proxy.requests = hold_segments, []
+    expect(archive.dkvd("--archive-extract", output), 0, " 20 keys")
+    equal(sum("/log/" in path for _, path, _ in proxy.requests), len(waiting))
+    proxy.fault = refuse_parallel_requests
+    expect(archive.dkvd("--archive-extract", output), 0, " 20 keys")
 
 
 def stop_in_time(node):

@@ -179,6 +179,7 @@ class Request(http.server.BaseHTTPRequestHandler):
 
 class Proxy(http.server.ThreadingHTTPServer):
     """Forwards each request to the target, unless fault(request) gives an answer."""
+    request_queue_size = 64
 
     def __init__(self, target, fault=Request.forward, certificate=None):
         super().__init__(("127.0.0.1", 0), Request)

@@ -133,7 +133,8 @@ static void close_scratch(struct archive_scratch *scratch)
 
 void bucket_mem_init(struct bucket_mem *bucket)
 {
-    static const struct archive_store_ops ops = {put, get, list, remove_object};
+    static const struct archive_store_ops ops = {
+        .put = put, .get = get, .list = list, .remove = remove_object};
 
     *bucket = (struct bucket_mem){.store = {&ops},
                                   .scratch = {open_scratch, wait_for_scratch, close_scratch}};

@@ -3,20 +3,27 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "archive/store/io_thread.h"
 #include "archive/store/key_file.h"
 #include "common/archive.h"
 #include "conf/conf.h"
+#include "plugin/archive.h"
 
 _Static_assert((int)ARCHIVE_OBJECT_MAX <= (int)ENVELOPE_CONTENT_MAX, "every object fits");
 
+/* An instance of a plugin takes one call at a time, so each object that is read ahead has its own.
+ * The last thread serves all other calls. */
+enum { MAIN = ARCHIVE_READ_AHEAD_MAX, THREADS };
+
 struct bucket {
     struct archive_store store;
-    struct io_thread *io;
-    char *key_file; /* "": there is none */
-    bool encrypts;
+    const struct settings_archive *settings;
+    struct io_thread *threads[THREADS];
+    size_t threads_count;
+    struct archive_read_ahead ahead; /* what each thread fetches, or "" */
 };
 
 static struct bucket *bucket_of(struct archive_store *store)
@@ -26,8 +33,10 @@ static struct bucket *bucket_of(struct archive_store *store)
 
 static int read_keys(const struct bucket *b, struct envelope_keys *keys_out, struct dkv_error *err)
 {
-    *keys_out = (struct envelope_keys){.encrypts = b->encrypts};
-    return b->key_file[0] == '\0' ? DKV_OK : key_file_read(b->key_file, keys_out, err);
+    const char *path = b->settings->key_file;
+
+    *keys_out = (struct envelope_keys){.encrypts = b->settings->encrypt};
+    return path[0] == '\0' ? DKV_OK : key_file_read(path, keys_out, err);
 }
 
 static struct io_call call_for(enum io_verb verb, const char *name)
@@ -39,10 +48,105 @@ static struct io_call call_for(enum io_verb verb, const char *name)
     return call;
 }
 
+/* --- reading ahead --- */
+
+/* Returns window->count if it lacks the name. */
+static size_t find_name(const struct archive_read_ahead *window, const char *name)
+{
+    size_t i = 0;
+
+    while (i < window->count && strcmp(window->names[i], name) != 0)
+        i++;
+    return i;
+}
+
+static bool begin_fetch(struct bucket *b, const char *name)
+{
+    struct io_call call = call_for(IO_GET, name);
+    struct dkv_error ignored;
+
+    for (size_t i = 0; i < b->ahead.count; i++) {
+        if (b->ahead.names[i][0] != '\0' || !io_thread_discard(b->threads[i]))
+            continue;
+        if (io_thread_begin(b->threads[i], &call, &ignored) != DKV_OK)
+            return false;
+        snprintf(b->ahead.names[i], ARCHIVE_NAME_MAX, "%s", name);
+        return true;
+    }
+    return false;
+}
+
+static void read_ahead(struct archive_store *store, const struct archive_read_ahead *next)
+{
+    struct bucket *b = bucket_of(store);
+
+    for (size_t i = 0; i < b->ahead.count; i++) {
+        if (b->ahead.names[i][0] != '\0' && find_name(next, b->ahead.names[i]) == next->count) {
+            (void)io_thread_discard(b->threads[i]);
+            b->ahead.names[i][0] = '\0';
+        }
+    }
+    for (size_t i = 0; i < next->count; i++) {
+        if (find_name(&b->ahead, next->names[i]) == b->ahead.count &&
+            !begin_fetch(b, next->names[i]))
+            break;
+    }
+}
+
+/* --- the calls --- */
+
+static int finish_get(struct bucket *b, struct io_thread *thread, const char *name, struct buf *to,
+                      struct dkv_error *err)
+{
+    struct envelope_keys keys;
+    struct buf sealed = {0};
+    int status = io_thread_wait(thread, &sealed, err);
+
+    if (status == DKV_OK)
+        status = read_keys(b, &keys, err);
+    if (status == DKV_OK)
+        status = envelope_open(&keys, name, &sealed, to, err);
+    explicit_bzero(&keys, sizeof(keys));
+    buf_fini(&sealed);
+    return status;
+}
+
+static int get_object(struct archive_store *store, const char *name, struct buf *to,
+                      struct dkv_error *err)
+{
+    struct bucket *b = bucket_of(store);
+    struct io_call call = call_for(IO_GET, name);
+    size_t i = find_name(&b->ahead, name);
+    struct dkv_error ignored;
+    int status;
+
+    /* A server or a plugin may refuse parallel calls, so their errors do not count. */
+    if (i < b->ahead.count) {
+        b->ahead.names[i][0] = '\0';
+        if (finish_get(b, b->threads[i], name, to, &ignored) == DKV_OK)
+            return DKV_OK;
+    }
+    status = io_thread_begin(b->threads[MAIN], &call, err);
+    return status == DKV_OK ? finish_get(b, b->threads[MAIN], name, to, err) : status;
+}
+
+/* Takes call->object.  What was read ahead could be out of date afterwards. */
+static int run_call(struct bucket *b, struct io_call *call, struct dkv_error *err)
+{
+    int status;
+
+    read_ahead(&b->store, &(struct archive_read_ahead){0});
+    status = io_thread_begin(b->threads[MAIN], call, err);
+    if (status == DKV_OK)
+        status = io_thread_wait(b->threads[MAIN], &call->object, err);
+    buf_fini(&call->object);
+    return status;
+}
+
 static int put_object(struct archive_store *store, const char *name, struct dkv_slice data,
                       struct dkv_error *err)
 {
-    const struct bucket *b = bucket_of(store);
+    struct bucket *b = bucket_of(store);
     struct io_call call = call_for(IO_PUT, name);
     struct envelope_keys keys;
     int status = read_keys(b, &keys, err);
@@ -51,24 +155,7 @@ static int put_object(struct archive_store *store, const char *name, struct dkv_
         status = envelope_seal(&keys, name, data, &call.object, err);
     explicit_bzero(&keys, sizeof(keys));
     if (status == DKV_OK)
-        status = io_thread_call(b->io, &call, err);
-    buf_fini(&call.object);
-    return status;
-}
-
-static int get_object(struct archive_store *store, const char *name, struct buf *to,
-                      struct dkv_error *err)
-{
-    const struct bucket *b = bucket_of(store);
-    struct io_call call = call_for(IO_GET, name);
-    struct envelope_keys keys;
-    int status = io_thread_call(b->io, &call, err);
-
-    if (status == DKV_OK)
-        status = read_keys(b, &keys, err);
-    if (status == DKV_OK)
-        status = envelope_open(&keys, name, &call.object, to, err);
-    explicit_bzero(&keys, sizeof(keys));
+        status = run_call(b, &call, err);
     buf_fini(&call.object);
     return status;
 }
@@ -81,42 +168,45 @@ static int list_objects(struct archive_store *store, const char *prefix, const c
     snprintf(call.after, sizeof(call.after), "%s", after);
     call.each = each;
     call.ctx = ctx;
-    return io_thread_call(bucket_of(store)->io, &call, err);
+    return run_call(bucket_of(store), &call, err);
 }
 
 static int remove_object(struct archive_store *store, const char *name, struct dkv_error *err)
 {
     struct io_call call = call_for(IO_REMOVE, name);
 
-    return io_thread_call(bucket_of(store)->io, &call, err);
+    return run_call(bucket_of(store), &call, err);
 }
 
-static const struct archive_store_ops bucket_ops = {
-    .put = put_object, .get = get_object, .list = list_objects, .remove = remove_object};
+/* --- opening and closing --- */
 
 int bucket_open(struct conf *conf, const char *url, struct archive_store **store_out,
                 struct dkv_error *err)
 {
-    const struct settings_archive *s = &conf_settings(conf)->archive;
-    struct io_thread *io;
-    struct bucket *b;
-    int status = io_thread_open(conf, url, &io, err);
+    static const struct archive_store_ops ops = {.put = put_object,
+                                                 .get = get_object,
+                                                 .list = list_objects,
+                                                 .remove = remove_object,
+                                                 .read_ahead = read_ahead};
+    struct bucket *b = xmalloc(sizeof(*b));
 
-    if (status != DKV_OK)
-        return status;
-    b = xmalloc(sizeof(*b));
-    *b = (struct bucket){.store.ops = &bucket_ops,
-                         .io = io,
-                         .key_file = xstrdup(s->key_file),
-                         .encrypts = s->encrypt};
+    *b = (struct bucket){.store.ops = &ops,
+                         .settings = &conf_settings(conf)->archive,
+                         .ahead.count = ARCHIVE_READ_AHEAD_MAX};
     *store_out = &b->store;
+    for (; b->threads_count < THREADS; b->threads_count++) {
+        if (io_thread_open(conf, url, &b->threads[b->threads_count], err) != DKV_OK) {
+            bucket_close(store_out);
+            return err->status;
+        }
+    }
     return DKV_OK;
 }
 
 void bucket_cancel(struct archive_store *store)
 {
-    if (store != NULL)
-        io_thread_cancel(bucket_of(store)->io);
+    for (size_t i = 0; store != NULL && i < bucket_of(store)->threads_count; i++)
+        io_thread_cancel(bucket_of(store)->threads[i]);
 }
 
 void bucket_close(struct archive_store **store)
@@ -126,20 +216,24 @@ void bucket_close(struct archive_store **store)
     if (*store == NULL)
         return;
     b = bucket_of(*store);
+    bucket_cancel(*store);
     *store = NULL;
-    io_thread_close(&b->io);
-    free(b->key_file);
+    io_threads_close(b->threads, b->threads_count);
     free(b);
 }
 
+/* --- checking the configuration --- */
+
 static int check_url(struct conf *conf, const char *key, const char *url, struct dkv_error *err)
 {
-    struct archive_store *store = NULL;
-    int status = bucket_open(conf, url, &store, err);
+    struct archive_plugin plugin;
+    int status = archive_plugin_load(conf, url, &plugin, err);
 
+    if (status == DKV_OK)
+        status = archive_plugin_open(&plugin, err);
     if (status != DKV_OK)
         conf_error_once(conf, conf_origin(conf, key), "%s: %s", key, err->text);
-    bucket_close(&store);
+    archive_plugin_close(&plugin);
     return status;
 }
 

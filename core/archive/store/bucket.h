@@ -8,8 +8,11 @@
 
 struct conf;
 
-/* Gives the store for a URL of the configuration, without a request to it.  Borrows conf only
- * during the call. */
+/* Each object that is read ahead takes a connection, and libcurl a pair of sockets for it. */
+enum { BUCKET_DESCRIPTORS = 3 * ARCHIVE_READ_AHEAD_MAX };
+
+/* Gives the store for a URL of the configuration, without a request to it.  Borrows conf until
+ * bucket_close. */
 int bucket_open(struct conf *conf, const char *url, struct archive_store **store_out,
                 struct dkv_error *err);
 /* Any thread.  The running call and all later ones return DKV_ECANCELED at once, even if the plugin

@@ -31,7 +31,7 @@ struct io_thread {
     pthread_mutex_t lock; /* guards the flags below */
     pthread_cond_t changed;
     bool is_started, is_busy;
-    bool is_awaited;   /* The caller of the running call still waits. */
+    bool is_awaited;   /* The caller still wants the result of the last call. */
     bool is_abandoned; /* The thread frees this struct. */
 };
 
@@ -132,6 +132,8 @@ static void run(void *ctx)
         run_call(t);
         pthread_mutex_lock(&t->lock);
         t->is_busy = false;
+        if (!t->is_awaited)
+            buf_fini(&t->call.object);
         pthread_cond_broadcast(&t->changed);
     }
     is_abandoned = t->is_abandoned;
@@ -164,53 +166,71 @@ static int wait_until_idle(struct io_thread *t, struct dkv_error *err)
     return is_canceled(t) ? dkv_error_set(err, DKV_ECANCELED, "the node is stopping") : DKV_OK;
 }
 
-/* The caller holds the lock. */
-static int hand_over(struct io_thread *t, struct io_call *call, struct dkv_error *err)
+int io_thread_begin(struct io_thread *t, struct io_call *call, struct dkv_error *err)
 {
     int status;
 
-    dkv_assert(!t->is_busy && !t->is_awaited);
-    buf_fini(&t->call.object);
-    t->call = *call;
-    call->object = (struct buf){0};
-    t->is_busy = t->is_awaited = true;
-    pthread_cond_broadcast(&t->changed);
-    status = wait_until_idle(t, err);
-    t->is_awaited = false;
-    if (status != DKV_OK)
-        return status;
-    call->object = t->call.object;
-    t->call.object = (struct buf){0};
-    if (t->result.status != DKV_OK)
-        *err = t->result;
-    return t->result.status;
-}
-
-int io_thread_call(struct io_thread *t, struct io_call *call, struct dkv_error *err)
-{
-    int status;
-
+    if (t->plugin.instance == NULL && archive_plugin_open(&t->plugin, err) != DKV_OK)
+        return err->status;
     pthread_mutex_lock(&t->lock);
+    dkv_assert(!t->is_awaited);
     /* A call that has timed out may still be running. */
     status = wait_until_idle(t, err);
     if (status == DKV_OK && !t->is_started) {
         status = thread_start(&t->thread, "dkv-bucket", NULL, run, t, err);
         t->is_started = status == DKV_OK;
     }
-    if (status == DKV_OK)
-        status = hand_over(t, call, err);
+    if (status == DKV_OK) {
+        t->call = *call;
+        call->object = (struct buf){0};
+        t->is_busy = t->is_awaited = true;
+        pthread_cond_broadcast(&t->changed);
+    }
     pthread_mutex_unlock(&t->lock);
     return status;
+}
+
+int io_thread_wait(struct io_thread *t, struct buf *object_out, struct dkv_error *err)
+{
+    int status;
+
+    pthread_mutex_lock(&t->lock);
+    dkv_assert(t->is_awaited);
+    status = wait_until_idle(t, err);
+    t->is_awaited = false;
+    if (status == DKV_OK) {
+        *object_out = t->call.object;
+        t->call.object = (struct buf){0};
+        status = t->result.status;
+        if (status != DKV_OK)
+            *err = t->result;
+    }
+    pthread_mutex_unlock(&t->lock);
+    return status;
+}
+
+bool io_thread_discard(struct io_thread *t)
+{
+    bool is_idle;
+
+    pthread_mutex_lock(&t->lock);
+    t->is_awaited = false;
+    is_idle = !t->is_busy;
+    if (is_idle)
+        buf_fini(&t->call.object);
+    pthread_mutex_unlock(&t->lock);
+    return is_idle;
 }
 
 int io_thread_open(struct conf *conf, const char *url, struct io_thread **thread_out,
                    struct dkv_error *err)
 {
     struct io_thread *t = xcalloc(1, sizeof(*t));
-    int status = archive_plugin_open(conf, url, &t->plugin, err);
+    int status = archive_plugin_load(conf, url, &t->plugin, err);
     pthread_condattr_t attr;
 
     if (status != DKV_OK) {
+        archive_plugin_close(&t->plugin);
         free(t);
         return status;
     }
@@ -231,17 +251,12 @@ void io_thread_cancel(struct io_thread *t)
     pthread_mutex_unlock(&t->lock);
 }
 
-void io_thread_close(struct io_thread **thread)
+static void close_one(struct io_thread *t, const struct timespec *deadline)
 {
-    const struct timespec deadline = deadline_after(CLOSE_TIMEOUT_MS);
-    struct io_thread *t = *thread;
     bool is_stuck;
 
-    *thread = NULL;
-    io_thread_cancel(t);
     pthread_mutex_lock(&t->lock);
-    dkv_assert(!t->is_awaited);
-    while (t->is_busy && pthread_cond_timedwait(&t->changed, &t->lock, &deadline) == 0)
+    while (t->is_busy && pthread_cond_timedwait(&t->changed, &t->lock, deadline) == 0)
         continue;
     is_stuck = t->is_abandoned = t->is_busy;
     if (is_stuck)
@@ -252,4 +267,12 @@ void io_thread_close(struct io_thread **thread)
     if (t->is_started)
         thread_join(&t->thread);
     release(t);
+}
+
+void io_threads_close(struct io_thread *const *threads, size_t count)
+{
+    const struct timespec deadline = deadline_after(CLOSE_TIMEOUT_MS);
+
+    for (size_t i = 0; i < count; i++)
+        close_one(threads[i], &deadline);
 }

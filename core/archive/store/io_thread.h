@@ -16,21 +16,26 @@ enum io_verb { IO_PUT, IO_GET, IO_LIST, IO_REMOVE };
 struct io_call {
     enum io_verb verb;
     char name[DKV_ARCHIVE_NAME_MAX + 1]; /* the prefix of a list */
-    struct buf object;                   /* A put takes it, and a get gives it. */
+    struct buf object;                   /* of a put */
     /* The rest is for a list.  each() runs on the thread, and only while the caller waits. */
     char after[DKV_ARCHIVE_NAME_MAX + 1];
     archive_name_fn *each;
     void *ctx;
 };
 
-/* Opens the plugin.  The thread starts with the first call, so followers have none. */
+/* Loads the plugin, and borrows conf.  The first call opens an instance and starts the thread, so
+ * followers have neither. */
 int io_thread_open(struct conf *conf, const char *url, struct io_thread **thread_out,
                    struct dkv_error *err);
-/* Blocks, for one caller at a time, who frees call->object afterwards. */
-int io_thread_call(struct io_thread *t, struct io_call *call, struct dkv_error *err);
+/* For one caller at a time.  With DKV_OK it takes call->object, and one of the next two follows. */
+int io_thread_begin(struct io_thread *t, struct io_call *call, struct dkv_error *err);
+/* Blocks.  The caller frees the object, also after an error. */
+int io_thread_wait(struct io_thread *t, struct buf *object_out, struct dkv_error *err);
+/* Gives up the result of the last call, if any.  Returns false while that call still runs. */
+bool io_thread_discard(struct io_thread *t);
 /* Any thread.  The running call and all later ones return DKV_ECANCELED at once. */
 void io_thread_cancel(struct io_thread *t);
-/* No caller may be waiting. */
-void io_thread_close(struct io_thread **thread);
+/* All were canceled, and no caller may be waiting. */
+void io_threads_close(struct io_thread *const *threads, size_t count);
 
 #endif

@@ -14,7 +14,13 @@
 #include "plugin/loader.h"
 #include "suite_run.h"
 
-enum { NAMES_MAX = 2048, LONG_LISTING = 1100, SHORT_LISTING = 25, RACE_BYTES = 2 << 20 };
+enum {
+    NAMES_MAX = 2048,
+    LONG_LISTING = 1100,
+    SHORT_LISTING = 25,
+    RACE_BYTES = 2 << 20,
+    RACE_GETS = 4
+};
 
 struct name {
     char text[DKV_ARCHIVE_NAME_MAX + 1];
@@ -53,9 +59,12 @@ static void open_plugin(struct archive_plugin *plugin)
     conf_report(conf, stderr);
     if (conf_failed(conf) || strncmp(url, suite.spec, strlen(suite.spec)) != 0)
         FAIL("name the store with url=%s://...", suite.spec);
-    check_ok(archive_plugin_open(conf, url, plugin, &err), "open", url, &err);
+    check_ok(archive_plugin_load(conf, url, plugin, &err), "load", url, &err);
+    check_ok(archive_plugin_open(plugin, &err), "open", url, &err);
     /* This wipes the arguments of open(), which the plugin must not keep. */
     conf_free(&conf);
+    free(plugin->options);
+    plugin->options = NULL;
 }
 
 static struct name whole(const char *name)
@@ -88,11 +97,11 @@ static bool append(void *to, struct dkv_slice piece)
 }
 
 /* Fails if the object has another content. */
-static bool has(const char *name, const void *data, size_t len)
+static bool is_read_by(struct archive_plugin *p, const char *name, const void *data, size_t len)
 {
     struct dkv_error err = {0};
     struct buf got = {0};
-    int status = reader.ops.get(reader.instance, whole(name).text, append, &got, &err);
+    int status = p->ops.get(p->instance, whole(name).text, append, &got, &err);
 
     if (status == DKV_ENOENT) {
         CHECK_EQ(got.len, 0);
@@ -102,6 +111,11 @@ static bool has(const char *name, const void *data, size_t len)
     CHECK(got.len == len && (len == 0 || memcmp(got.data, data, len) == 0));
     buf_fini(&got);
     return true;
+}
+
+static bool has(const char *name, const void *data, size_t len)
+{
+    return is_read_by(&reader, name, data, len);
 }
 
 static bool note_name(void *ctx, const char *name, uint64_t size)
@@ -281,6 +295,27 @@ static void case_atomic(void)
     free(data);
 }
 
+static void *get_repeatedly(void *data)
+{
+    for (int i = 0; i < RACE_GETS; i++)
+        CHECK(has("first", data, RACE_BYTES / 2));
+    return NULL;
+}
+
+static void case_parallel(void)
+{
+    uint8_t *data = random_bytes(RACE_BYTES), *second = data + RACE_BYTES / 2;
+    pthread_t thread;
+
+    put("first", data, RACE_BYTES / 2);
+    put("second", second, RACE_BYTES / 2);
+    CHECK_INT(pthread_create(&thread, NULL, get_repeatedly, data), 0);
+    for (int i = 0; i < RACE_GETS; i++)
+        CHECK(is_read_by(&writer, "second", second, RACE_BYTES / 2));
+    pthread_join(thread, NULL);
+    free(data);
+}
+
 static void check_failed(int status, struct dkv_error *err)
 {
     CHECK(status < DKV_OK && status != DKV_ENOENT && err->text[0] != '\0');
@@ -316,6 +351,7 @@ static const struct suite_case cases[] = {
     {7, "a callback that returns false ends the call", case_early_end, 0},
     {8, "no reader sees a part of an object", case_atomic, 0},
     {9, "an unusable store opens, fails each call, and never looks empty", case_unusable, 0},
+    {10, "two instances get objects at the same time", case_parallel, 0},
     {0, NULL, NULL, 0}};
 static const struct suite_case *const groups[] = {cases, NULL};
 
