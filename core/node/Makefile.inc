@@ -4,6 +4,8 @@ libdkvcore_a_SOURCES += \
     core/node/node.c \
     core/node/node.h \
     core/node/node_access.c \
+    core/node/token_sync.c \
+    core/node/token_sync.h \
     core/node/node_backend.c \
     core/node/node_certificates.c \
     core/node/node_limits.c \

@@ -4,7 +4,6 @@
 
 #include "access/table.h"
 #include "base/address.h"
-#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -12,13 +11,11 @@
 #include "os/first_token.h"
 #include "os/jwt_file.h"
 #include "node/node_private.h"
+#include "node/token_sync.h"
 
 struct node_access {
-    struct node *node;
-    struct request_barrier barrier;
-    uint64_t ask_us;
-    uint64_t lacks, lacks_us; /* a revision of another node's tokens, and since when */
-    bool is_asking, is_whole;
+    struct token_sync tokens;
+    bool was_whole;
     struct auth_mark mark;
 };
 
@@ -76,7 +73,7 @@ static void tell_open(const struct node *n)
 static void tell_closed(const struct node *n)
 {
     if (asks_for_tokens(n) && conf_settings(conf_in_force(n))->access.token_file[0] == '\0' &&
-        n->access->is_whole && access_board_revision(n->life->access) == 0)
+        n->access->tokens.is_whole && access_board_revision(n->life->access) == 0)
         log_warn("access", "access.no_first_token",
                  "this node refuses all clients, because there is no token yet and it has no "
                  "access.token_file; dkvd --make-token FILE makes the first token",
@@ -96,7 +93,8 @@ int node__open_access(struct node *n, struct dkv_error *err)
     bool has_first;
 
     n->access = xcalloc(1, sizeof(*n->access));
-    n->access->node = n;
+    n->access->tokens = (struct token_sync){
+        .env = daemon_env_base(n->env), .replica = n->replica, .board = n->life->access};
     auth_mark_read(&n->access->mark, n->datadir == NULL ? NULL : datadir_fs(n->datadir));
     if (!n->life->is_first)
         return DKV_OK;
@@ -119,110 +117,15 @@ void node__close_access(struct node *n)
     n->access = NULL;
 }
 
-/* One line for the whole table, because every change of a token leads here. */
-static void warn_of_typos(const struct access_table *table)
-{
-    const struct access_token *token, *first = NULL;
-    const char *why = NULL;
-    uint64_t count = 0;
-
-    for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
-        for (size_t k = 0; k < token->rules_count; k++) {
-            struct access_typo typo = access_token_typo(token, k);
-
-            if (typo.is_certain && count++ == 0) {
-                first = token;
-                why = typo.why;
-            }
-        }
-    }
-    if (first != NULL)
-        log_warn("access", "access.suspicious_rule",
-                 "a stored rule looks mistyped and may not cover the keys that were meant; see "
-                 "the warnings in GET /access/tokens",
-                 LOG_STR("token", first->name), LOG_STR("err", why), LOG_U64("rules", count),
-                 LOG_END);
-}
-
-/* A table that was not read must not let anybody in, nor keep those out that the last one let in. */
-void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value)
-{
-    struct access_board *board = ctx;
-    struct access_table *table = NULL;
-    struct dkv_error err = {0};
-
-    if (access_table_new(value, revision, &table, &err) != DKV_OK) {
-        log_error("access", "access.unreadable",
-                  "the table of tokens cannot be read; the one before stays in force",
-                  LOG_U64("revision", revision), LOG_STR("err", err.text), LOG_END);
-        return;
-    }
-    warn_of_typos(table);
-    access_board_put_table(board, table);
-}
-
-/* --- the tokens of the cluster count once this node has been as far as the cluster --- */
-
-enum { ASK_AGAIN_US = 100 * 1000 };
-/* Two changes may follow each other, and the second must still be in force within a second. */
-enum { BEHIND_MAX_US = 400 * 1000 };
-
-static void barrier_done(struct request *request)
-{
-    struct node *n = container_of(request, struct node_access, barrier.head)->node;
-
-    n->access->is_asking = false;
-    n->access->ask_us = clock_now_us() + ASK_AGAIN_US;
-    /* It may have heard of a change since it has asked, or be unable to read the newest table. */
-    if (request->status != DKV_OK || access_board_revision(n->life->access) < n->access->lacks)
-        return;
-    n->access->is_whole = true;
-    access_board_set_whole(n->life->access, true);
-    tell_closed(n);
-}
-
-/* Its storage may be away, or its disk full.  It would go on forwarding or proposing writes for
- * tokens that were taken back. */
-static void compare_with_others(struct node *n)
-{
-    uint64_t own = access_board_revision(n->life->access),
-             newest = replica_newest_tokens_revision(n->replica);
-
-    if (own >= n->access->lacks) {
-        n->access->lacks = newest;
-        n->access->lacks_us = newest > own ? clock_now_us() : 0;
-    } else if (n->access->lacks_us != 0 && clock_now_us() >= n->access->lacks_us + BEHIND_MAX_US) {
-        log_warn("access", "access.behind",
-                 "the tokens have changed, and this node has not applied that: until it has, it "
-                 "takes only the token of access.token_file",
-                 LOG_U64("revision", own), LOG_U64("newest_revision", n->access->lacks), LOG_END);
-        n->access->lacks_us = 0;
-        n->access->is_whole = false;
-        access_board_set_whole(n->life->access, false);
-    }
-}
-
-/* What the storage has at a start may be a week old, and tokens were taken back since. */
 void node__watch_access(struct node *n)
 {
-    compare_with_others(n);
-    if (n->access->is_whole)
-        auth_mark_store(&n->access->mark, daemon_env_base(n->env),
+    struct node_access *access = n->access;
+
+    token_sync_turn(&access->tokens, n->stop != NODE_RUNNING);
+    if (access->tokens.is_whole && !access->was_whole)
+        tell_closed(n);
+    access->was_whole = access->tokens.is_whole;
+    if (access->tokens.is_whole)
+        auth_mark_store(&access->mark, daemon_env_base(n->env),
                         access_board_is_enabled(n->life->access));
-    if (n->access->is_whole || n->access->is_asking || n->stop != NODE_RUNNING ||
-        clock_now_us() < n->access->ask_us)
-        return;
-    n->access->is_asking = true;
-    n->access->barrier = (struct request_barrier){
-        .head = {.kind = REQUEST_BARRIER, .done = barrier_done}, .ignores_fence = true};
-    replica_ask(n->replica, &n->access->barrier.head);
-}
-
-int node__check_tokens(struct dkv_slice text, struct dkv_error *err)
-{
-    struct access_table *table = NULL;
-    int status = access_table_new(text, 0, &table, err);
-
-    access_table_unref(table);
-    return status;
 }

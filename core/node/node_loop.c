@@ -216,9 +216,7 @@ static void arm_timer(struct node *n, uint64_t deadline_us)
 /* The mail that was taken last may have brought a new table of tokens. */
 static void turn_replica(struct node *n)
 {
-    replica_set_tokens_revision(n->replica, access_board_revision(n->life->access));
-    replica_set_auth(n->replica, access_board_has_users(n->life->access),
-                     access_board_is_enabled(n->life->access));
+    node__watch_access(n);
     replica_turn(n->replica);
 }
 
@@ -229,7 +227,6 @@ static void turn(struct node *n)
 
     (void)take_mail(n);
     node__watch_storage(n);
-    node__watch_access(n);
     turn_replica(n);
     /* Storage on this thread, or a cluster of one, often has the answer at once. */
     for (int i = 0; i < TURNS_MAX && (take_mail(n) || replica_deadline_us(n->replica) == 0); i++)

@@ -206,10 +206,7 @@ void node__wake_followers(struct node *n); /* each turn of the loop */
 int node__open_access(struct node *n, struct dkv_error *err);
 void node__close_access(struct node *n);      /* after the replica */
 void node__tell_access(const struct node *n); /* warns if everybody, or nobody, gets in */
-void node__watch_access(struct node *n);      /* each turn of the loop */
-/* As kv_machine_config.tokens; ctx is the board. */
-void node__take_tokens(void *ctx, uint64_t revision, struct dkv_slice value);
-int node__check_tokens(struct dkv_slice text, struct dkv_error *err); /* of a backup */
+void node__watch_access(struct node *n);      /* before each turn of the replica */
 
 /* node_reload.c */
 void node__open_reload(struct node *n);

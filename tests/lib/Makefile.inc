@@ -6,6 +6,7 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/lib/fs_mem_image.c tests/lib/fs_mem_states.c tests/lib/fs_mem_states.h \
     tests/lib/system_backend.h \
     tests/lib/fake_store.c tests/lib/fake_store.h tests/sim/host.c tests/sim/host.h \
+    tests/sim/host_service.c tests/sim/host_service.h tests/sim/solo.c tests/sim/solo.h \
     tests/sim/world.c tests/sim/world.h tests/sim/node.c tests/sim/net.c tests/sim/check.c \
     tests/sim/past.c tests/sim/ledger.c tests/sim/plan.c tests/sim/plan.h tests/sim/clients.c \
     tests/sim/model.c tests/sim/model.h tests/sim/model_check.c tests/sim/model_txn.c \

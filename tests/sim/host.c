@@ -33,6 +33,7 @@ void host_fini(struct host *h)
         h->disk_at_start->ops->free(h->disk_at_start);
     fake_store_free(h->store);
     fake_store_free(h->synced);
+    access_board_free(&h->serving.board);
 }
 
 void host_sync_storage(struct host *h)
@@ -221,6 +222,11 @@ void host_apply(void *ctx, struct apply_job *job)
     list_push(&h->applies, &job->link);
 }
 
+void host_storage_damaged(void *ctx)
+{
+    atomic_store(&((struct host *)ctx)->serving.verdict, DKV_ECORRUPT);
+}
+
 void host_remember(void *ctx, const struct replica_acknowledged *acknowledged)
 {
     struct host *h = ctx;
@@ -325,6 +331,8 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
         history_hooks(h->history, &machine.history);
         open_history_files(h, &c);
     }
+    if (h->has_service)
+        host_service_prepare(h, (h->starts << 40) + seed, &machine, &c);
     status = kv_machine_open(&h->store->base, NULL, &machine, &h->machine, err);
     dkv_assert(status == DKV_OK);
     c.env = &h->e.env;
@@ -344,14 +352,35 @@ int host_start(struct host *h, const struct replica_config *config, uint64_t now
     h->has_log = true;
     h->is_damaged = false;
     note_disk(h);
+    if (h->has_service)
+        host_service_open(&h->serving, &c);
     return DKV_OK;
+}
+
+void host_turn(struct host *h)
+{
+    if (h->serving.service != NULL)
+        host_service_sync_tokens(&h->serving);
+    replica_turn(h->replica);
+}
+
+uint64_t host_deadline_us(const struct host *h)
+{
+    uint64_t replica_us = replica_deadline_us(h->replica);
+    uint64_t service_us =
+        h->serving.service != NULL ? host_service_deadline_us(&h->serving) : UINT64_MAX;
+
+    return replica_us < service_us ? replica_us : service_us;
 }
 
 static void end(struct host *h, host_work_fn *work)
 {
     struct list *link;
 
-    replica_cancel(h->replica);
+    if (h->serving.service != NULL)
+        host_service_close(&h->serving);
+    else
+        replica_cancel(h->replica);
     while ((link = list_pop(&h->applies)) != NULL) {
         struct apply_job *job = container_of(link, struct apply_job, link);
 

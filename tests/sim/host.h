@@ -7,6 +7,7 @@
 #include "env_test.h"
 #include "fake_store.h"
 #include "fs_mem.h"
+#include "host_service.h"
 #include "kv/machine/machine.h"
 #include "replica/replica.h"
 
@@ -44,10 +45,13 @@ struct host {
     struct history *history; /* of the machine; NULL if window_bytes is 0 */
     size_t window_bytes;     /* from the next start on */
     struct replica *replica; /* NULL: not running */
-    struct list applies;     /* jobs for the storage, in order */
-    bool is_in_memory;       /* its storage forgets everything when the process ends */
-    bool has_log;            /* of an earlier start */
-    uint64_t starts;         /* no two have the same random numbers, not even at one time */
+    bool has_service;        /* from the next start on; it needs window_bytes */
+    bool asks_for_tokens;    /* likewise: access.mode = token */
+    struct host_service serving;
+    struct list applies; /* jobs for the storage, in order */
+    bool is_in_memory;   /* its storage forgets everything when the process ends */
+    bool has_log;        /* of an earlier start */
+    uint64_t starts;     /* no two have the same random numbers, not even at one time */
     enum host_sabotage sabotage;
     struct fs *disk_at_start; /* for SABOTAGE_DISK */
 
@@ -87,6 +91,8 @@ struct replica_config host_config(uint32_t number, uint64_t log_bytes);
  * answers a status, and err says why. */
 int host_start(struct host *h, const struct replica_config *config, uint64_t now_us, uint64_t seed,
                struct dkv_error *err);
+void host_turn(struct host *h);                  /* of the replica; the service has its own */
+uint64_t host_deadline_us(const struct host *h); /* of both */
 /* In order: all that waits is done, and answered, before the process ends.  `work` calls host_work. */
 typedef void host_work_fn(struct host *h, struct apply_job *job);
 void host_stop(struct host *h, host_work_fn *work);
@@ -101,6 +107,7 @@ bool host_has_diverged(const struct host *h); /* its storage has the key of will
 
 /* For replica_ops. */
 void host_apply(void *ctx, struct apply_job *job);
+void host_storage_damaged(void *ctx);
 raft_index host_sync_at_start(void *ctx);
 void host_remember(void *ctx, const struct replica_acknowledged *acknowledged);
 

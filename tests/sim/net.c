@@ -109,6 +109,7 @@ static void storage_damaged(void *ctx)
     struct node *n = node_of(ctx);
 
     world_note(n->world, n->number, "has damage", 0, 0);
+    host_storage_damaged(ctx);
     if (!n->host->may_be_damaged)
         world_fail(n->world, n->number,
                    "its storage is damaged, and the test does not expect that");

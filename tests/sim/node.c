@@ -137,9 +137,12 @@ static void finish_applied(struct node *n)
 
 void node_turn(struct node *n)
 {
-    replica_turn(n->host->replica);
-    if (!has_stopped(n))
-        check_turn(n);
+    host_turn(n->host);
+    if (has_stopped(n))
+        return;
+    check_turn(n);
+    if (n->host->serving.service != NULL)
+        host_service_turn(&n->host->serving);
 }
 
 static void turn(struct node *n)
@@ -154,7 +157,7 @@ static void turn(struct node *n)
         greeting_after_turn(n);
     if (has_ended(n))
         return;
-    deadline = replica_deadline_us(n->host->replica);
+    deadline = host_deadline_us(n->host);
     n->restless_turns = deadline <= n->host->e.now_us ? n->restless_turns + 1 : 0;
     if (n->restless_turns > RESTLESS_TURNS_MAX)
         world_fail(n->world, n->number, "D3-20: its loop turns without a rest");

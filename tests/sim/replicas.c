@@ -273,7 +273,7 @@ static bool turn(struct host *n)
     }
     all_of(n)->world->events++;
     node_turn(node_of(n));
-    return any || replica_deadline_us(n->replica) == 0;
+    return any || host_deadline_us(n) == 0;
 }
 
 static bool deliver(struct replicas *all)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/slowlog.h"
 #include "node/node_private.h"
+#include "node/token_sync.h"
 #include "replica/wire.h"
 
 _Static_assert((int)ADMISSION_PEERS_MAX <= (int)LINKS_MAX, "each peer needs a link");
@@ -77,7 +78,7 @@ const struct replica_ops node__replica_ops = {.send = send_frame,
                                               .storage_damaged = storage_damaged,
                                               .sync_storage = node__sync_storage,
                                               .slow_write = slowlog_add,
-                                              .check_tokens = node__check_tokens,
+                                              .check_tokens = token_sync_check,
                                               .begin_anew = begin_anew};
 
 /* --- for the admission --- */

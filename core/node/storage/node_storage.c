@@ -11,6 +11,7 @@
 #include "node/storage/absent_store.h"
 #include "node/storage/cold_reads.h"
 #include "node/node_private.h"
+#include "node/token_sync.h"
 
 /* A storage that takes longer to open is waited for while the node takes part in the cluster. */
 enum { OPEN_WAIT_US = 2 * 1000 * 1000 };
@@ -114,7 +115,7 @@ int node__open_storage(struct node *n, struct dkv_error *err)
            sizeof(config.machine.home.cluster_id));
     config.machine.home.directory = n->identity.dir.incarnation;
     config.machine.reports_deadlines = true;
-    config.machine.tokens = node__take_tokens;
+    config.machine.tokens = token_sync_take;
     config.machine.tokens_ctx = n->life->access;
     node__open_history(n, &config.machine.history);
     status = applier_open(&config, &n->applier, &n->state, err);

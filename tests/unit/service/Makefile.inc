@@ -40,3 +40,8 @@ tests_unit_service_test_counts_SOURCES = tests/unit/service/test_counts.c \
     tests/unit/service/revisions_world.c tests/unit/service/revisions_world.h
 tests_unit_service_test_counts_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_service_test_counts_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_solo
+tests_unit_service_test_solo_SOURCES = tests/unit/service/test_solo.c
+tests_unit_service_test_solo_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_service_test_solo_LDADD = $(UNIT_LIBS)
