@@ -1,4 +1,6 @@
 libdkvcore_a_SOURCES += \
+    core/replica/addon.h \
+    core/replica/addons.c \
     core/replica/apply.c \
     core/replica/apply_job.h \
     core/replica/archive/api.h \
@@ -57,6 +59,7 @@ libdkvcore_a_SOURCES += \
     core/replica/history/state.c \
     core/replica/history/state.h \
     core/replica/history/supply.c \
+    core/replica/hooks.c \
     core/replica/identity/api.h \
     core/replica/identity/conflict.c \
     core/replica/identity/contacts.c \
@@ -79,6 +82,7 @@ libdkvcore_a_SOURCES += \
     core/replica/lease/timers.c \
     core/replica/lease/timers.h \
     core/replica/log.c \
+    core/replica/loop.h \
     core/replica/members/acknowledged.c \
     core/replica/members/api.h \
     core/replica/members/change.c \

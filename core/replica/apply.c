@@ -13,13 +13,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "replica/archive/api.h"
-#include "replica/backup/api.h"
+#include "kv/command.h"
+#include "replica/addon.h"
 #include "replica/client/api.h"
 #include "replica/lease/api.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
-#include "replica/history/api.h"
 
 enum { LOOK_US = 1000 * 1000 };
 
@@ -147,7 +146,7 @@ void apply__content_replaced(struct replica *r, const struct kv_state *state)
         r->storage_is_full = false;
     status__publish_header(r);
     lease__content_replaced(r);
-    archive__content_replaced(r);
+    hooks__content_replaced(r);
     if (r->state.is_v2)
         r->apply->look_us = 0;
 }
@@ -165,7 +164,7 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     site_pass("apply.stored");
     lease__take_report(r, &job->deadlines);
     lease__batch_applied(r, &job->batch);
-    archive__batch_applied(r, &job->batch);
+    hooks__batch_applied(r, &job->batch);
     replica__answer_applied(r, &job->batch);
     site_pass("apply.answered");
     drop_entries(r);
@@ -214,6 +213,13 @@ static void reserve_entries(struct replica *r, size_t count)
     r->apply->entries_cap = count;
 }
 
+bool replica__is_restore(const struct raft_entry *entry)
+{
+    dkv_assert(entry != NULL);
+    return entry->type == RAFT_ENTRY_DATA &&
+           kv_command_peek_op(entry->data, entry->len) == KV_OP_RESTORE;
+}
+
 void replica__apply(struct replica *r, raft_index first, raft_index last)
 {
     size_t count = 0;
@@ -221,10 +227,10 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     if (r->is_damaged)
         return; /* results could be wrong; the next start applies them */
     dkv_assert(!r->apply->is_applying);
-    while (first + count <= last && !backup__is_restore(raft_entry_at(r->raft, first + count)))
+    while (first + count <= last && !replica__is_restore(raft_entry_at(r->raft, first + count)))
         count++;
     if (count == 0) {
-        backup__apply(r, raft_entry_at(r->raft, first));
+        hooks__apply_restore(r, raft_entry_at(r->raft, first));
         return;
     }
     r->apply->is_part = first + count <= last;
@@ -247,7 +253,7 @@ void replica__apply(struct replica *r, raft_index first, raft_index last)
     site_pass("apply.committed");
     r->apply->is_applying = true;
     r->apply->applying_since_us = r->now_us;
-    if (undo__holds_applies(r))
+    if (hooks__holds_applies(r))
         r->apply->retry_apply_us = r->now_us;
     else
         r->config.ops->apply(r->config.ctx, &r->apply->entries_job);
@@ -257,7 +263,7 @@ void replica__retry_apply(struct replica *r)
 {
     if (r->apply->retry_apply_us == 0 || r->apply->retry_apply_us > r->now_us || r->is_damaged)
         return;
-    if (undo__holds_applies(r))
+    if (hooks__holds_applies(r))
         return;
     r->apply->retry_apply_us = 0;
     r->config.ops->apply(r->config.ctx, &r->apply->entries_job);

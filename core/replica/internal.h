@@ -47,6 +47,7 @@ struct replica_peer {
 struct replica {
     struct replica_config config;
     struct env *env;
+    const struct replica_addon *const *addons; /* ends with NULL */
     struct raft *raft;
     struct wal *wal;
     uint64_t now_us; /* read once for each turn and each event from outside */
@@ -122,6 +123,8 @@ struct replica_peer *replica__peer(struct replica *r, raft_id id); /* NULL if un
 void apply__open(struct replica *r);
 void apply__close(struct replica *r);
 void apply__check(const struct replica *r);
+bool replica__is_restore(
+    const struct raft_entry *entry); /* Such an entry is an add-on's to apply. */
 void replica__apply(struct replica *r, raft_index first, raft_index last);
 void replica__retry_apply(struct replica *r);
 /* Asks a storage that is full from time to time whether it still is. */
@@ -146,9 +149,6 @@ raft_index replica__first_fetched(const struct replica *r); /* UINT64_MAX: nothi
 /* The log begins anew after index; replica__log_was_reset follows when that is durable. */
 void replica__reset_log(struct replica *r, raft_index index, raft_term term, const void *members,
                         uint32_t members_len);
-
-/* invariants.c */
-void replica__check_invariants(struct replica *r);
 
 /* The bytes that the log's segments may take, and within which it keeps compacted ones. */
 static inline uint64_t replica__log_files_max(const struct replica_config *config)

@@ -1,4 +1,4 @@
-#include "replica/internal.h"
+#include "replica/loop.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,8 +10,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "replica/archive/api.h"
-#include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
@@ -19,7 +17,6 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
-#include "replica/history/api.h"
 #include "replica/wire.h"
 
 /* Deadlines are looked at this often; clients' time-outs are seconds. */
@@ -237,7 +234,7 @@ void replica_turn(struct replica *replica)
     replica__repair(r);
     replica__compare(r);
     tick(r);
-    undo__turn(r);
+    NOTIFY_ADDONS(r, begin_turn, r);
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
@@ -250,8 +247,7 @@ void replica_turn(struct replica *replica)
         raft_poll(r->raft, &out);
         carry_out(r, &out);
     }
-    backup__turn(r);
-    archive__turn(r);
+    NOTIFY_ADDONS(r, end_turn, r);
     replica__answer_queries(r);
     replica__answer_changes(r);
     replica__send_results(r);
@@ -281,7 +277,7 @@ bool replica_resign(struct replica *replica)
     (void)replica__now(replica);
     replica->is_stopping = true;
     replica__snapshots_stop(replica);
-    archive__stop(replica);
+    NOTIFY_ADDONS(replica, resign, replica);
     if (!replica->is_resigning) {
         if (replica->role != RAFT_LEADER)
             return true;
@@ -334,17 +330,12 @@ void replica_ask(struct replica *replica, struct request *request)
     case REQUEST_CLUSTER:
         replica__ask_cluster(replica, container_of(request, struct request_cluster, head));
         return;
-    case REQUEST_BACKUP:
-        backup__ask(replica, container_of(request, struct request_backup, head));
-        return;
-    case REQUEST_FLUSH:
-        archive__ask_flush(replica, container_of(request, struct request_flush, head));
-        return;
     case REQUEST_MEMBERS:
         replica__ask_members(replica, container_of(request, struct request_members, head));
         return;
+    default:
+        addons__ask(replica, request);
     }
-    dkv_assert(!"a request has a kind that is in the table");
 }
 
 /* --- from peers --- */
@@ -362,13 +353,13 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
         r->held_until_us = 0; /* there is a leader */
     if (r->held_until_us != 0 || replica__abstains(r, &message) || !replica__can_read(r, &message))
         return;
-    undo__note_message(r, &message);
+    NOTIFY_ADDONS(r, on_message, r, &message);
     event.message = &message;
     if (replica__step(r, &event) == DKV_EINVAL)
         r->frames_refused++;
 }
 
-/* Changes of members, repairs of the log, and restores. */
+/* Changes of members, repairs of the log, and the add-ons. */
 static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
 {
     switch (type) {
@@ -392,28 +383,11 @@ static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, s
     case FRAME_PROBE_ANSWER:
         replica__on_probe(replica, from, type, payload);
         break;
-    case FRAME_RESTORE_CHUNK:
-    case FRAME_RESTORE_ACK:
-    case FRAME_RESTORE_DROP:
-    case FRAME_RESTORE_ORDER:
-    case FRAME_RESTORE_OUTCOME:
-        backup__on_frame(replica, from, type, payload);
-        break;
-    case FRAME_HISTORY_WANTED:
-        undo__on_wanted(replica, from, payload);
-        break;
-    case FRAME_HISTORY:
-        undo__on_chunk(replica, from, payload);
-        break;
-    case FRAME_ARCHIVED:
-    case FRAME_FLUSH:
-        archive__on_frame(replica, from, type, payload);
-        break;
     case FRAME_JOINER:
         replica__on_joiner(replica, payload);
         break;
     default:
-        replica->frames_refused++;
+        addons__on_frame(replica, from, type, payload);
     }
 }
 

@@ -1,5 +1,5 @@
 /* From what is on disk to a replica that runs, and back. */
-#include "replica/internal.h"
+#include "replica/loop.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +9,6 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "replica/archive/api.h"
-#include "replica/backup/api.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
@@ -18,7 +16,6 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
-#include "replica/history/api.h"
 #include "replica/wire.h"
 
 /* An operator has said so, and it has not begun yet.  It waits for the storage, which may have more than the log. */
@@ -395,7 +392,7 @@ static int recover(struct replica *r, replica_restore_fn *restore, struct dkv_er
     if (status == DKV_OK)
         begin_log_after_storage(r, &recovery);
     if (status == DKV_OK)
-        undo__recover(r, last_certain(r, &recovery));
+        NOTIFY_ADDONS(r, recover, r, last_certain(r, &recovery));
     wal_recovery_fini(&recovery);
 done:
     free(forced);
@@ -427,8 +424,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         r->config.etcd_url = "";
     r->env = config->env;
     lease__open(r);
-    backup__open(r);
-    archive__open(r);
+    addons__open(r);
     apply__open(r);
     client__open(r);
     members__open(r);
@@ -436,7 +432,6 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     identity__open(r);
     snapshots__open(r);
     repair__open(r);
-    undo__open(r);
     status = config->is_volatile ? DKV_OK : open_folder(r->env->fs, err);
     if (status == DKV_OK)
         status = recover(r, restore, err);
@@ -447,8 +442,6 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         }
         want_file_if_none(r);
         replica__recall_damage(r);
-        backup__recover(r);
-        archive__recover(r);
         client__publish_readiness(r);
         *replica_out = r;
     } else {
@@ -464,15 +457,14 @@ void replica_cancel(struct replica *replica)
     replica__cancel_reads(replica);
     replica__cancel_queries(replica);
     replica__cancel_changes(replica);
-    backup__cancel(replica);
-    archive__cancel(replica);
+    NOTIFY_ADDONS(replica, cancel, replica);
 }
 
 void replica_leave_storage(struct replica *replica)
 {
     replica__check_leave(replica);
     snapshot__leave_storage(replica);
-    backup__leave_storage(replica);
+    NOTIFY_ADDONS(replica, leave_storage, replica);
 }
 
 void replica_close(struct replica **replica)
@@ -484,13 +476,11 @@ void replica_close(struct replica **replica)
     *replica = NULL;
     replica_cancel(r);
     replica_leave_storage(r);
-    backup__close(r);
     snapshots__close(r);
     /* The log cancels the reads that are under way, and their callbacks use Raft and the repair room. */
     replica__close_log(r);
-    archive__close(r);
+    NOTIFY_ADDONS(r, close, r);
     raft_free(&r->raft);
-    undo__close(r);
     repair__close(r);
     identity__close(r);
     status__close(r);

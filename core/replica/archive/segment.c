@@ -50,7 +50,7 @@ static bool add_entries(struct replica *r, const struct wal_read *read)
         const struct raft_entry *entry = &read->entries[i];
 
         dkv_assert(entry->index == w->segment.name.index + 1);
-        if (backup__is_restore(entry)) {
+        if (replica__is_restore(entry)) {
             w->restore_index = entry->index;
             w->is_chain_open = false;
             return false;

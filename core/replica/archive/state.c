@@ -13,7 +13,7 @@
 enum { TURN_US = 20 * 1000, DISK_US = 100 * 1000, FREE_SEGMENTS_MIN = 4 };
 #define SILENCE_US SECONDS(10)
 
-void archive__open(struct replica *r)
+static void archive__open(struct replica *r)
 {
     struct archive_state *a = xcalloc(1, sizeof(*a));
 
@@ -40,21 +40,22 @@ static int remove_leftover(void *ctx, const char *name)
     return 1;
 }
 
-void archive__recover(struct replica *r)
+static void archive__recover(struct replica *r, raft_index last)
 {
     struct fs *fs = r->env->fs;
 
+    (void)last;
     if (!r->config.is_volatile)
         (void)fs->ops->list(fs, BACKUP_WORK_DIR, remove_leftover, fs);
 }
 
-void archive__cancel(struct replica *r)
+static void archive__cancel(struct replica *r)
 {
     atomic_store(&r->archive->is_cancelled, true);
     flush__turn(r);
 }
 
-void archive__close(struct replica *r)
+static void archive__close(struct replica *r)
 {
     struct archive_state *a = r->archive;
 
@@ -68,7 +69,7 @@ void archive__close(struct replica *r)
     r->archive = NULL;
 }
 
-void archive__check(const struct replica *r)
+static void archive__check(const struct replica *r)
 {
     const struct archive_state *a = r->archive;
 
@@ -90,7 +91,7 @@ static void watch_disk(struct replica *r)
                            c->ops->free_disk_bytes(c->ctx) < FREE_SEGMENTS_MIN * c->segment_bytes;
 }
 
-void archive__turn(struct replica *r)
+static void archive__turn(struct replica *r)
 {
     struct archive_state *a = r->archive;
 
@@ -152,7 +153,7 @@ void archive__remove_file(struct replica *r, const char *path)
 }
 
 /* Followers keep the backlog too, because any of them may be the next writer. */
-raft_index archive__harmless_cut(const struct replica *r)
+static raft_index archive__harmless_cut(const struct replica *r)
 {
     const struct archive_writer *w = &r->archive->writer;
     raft_index cut = r->archive->progress.index;
@@ -195,7 +196,7 @@ const char *archive__error(const struct replica *r)
     return a->writer.error[0] != '\0' ? a->writer.error : a->writer.base.error;
 }
 
-void archive__view(const struct replica *r, struct node_view *view)
+static void archive__view(const struct replica *r, struct node_view *view)
 {
     const struct archive_state *a = r->archive;
     uint64_t since_us;
@@ -220,3 +221,27 @@ void archive__view(const struct replica *r, struct node_view *view)
     if (view->restore.is_founding && view->restore.error[0] == '\0')
         (void)snprintf(view->restore.error, sizeof(view->restore.error), "%s", archive__error(r));
 }
+
+static void ask(struct replica *r, struct request *request)
+{
+    archive__ask_flush(r, container_of(request, struct request_flush, head));
+}
+
+const struct replica_addon archive__addon = {
+    .open = archive__open,
+    .recover = archive__recover,
+    .resign = archive__stop,
+    .cancel = archive__cancel,
+    .close = archive__close,
+    .check = archive__check,
+    .end_turn = archive__turn,
+    .request_kind = REQUEST_FLUSH,
+    .ask = ask,
+    .first_frame = FRAME_ARCHIVED,
+    .last_frame = FRAME_FLUSH,
+    .on_frame = archive__on_frame,
+    .batch_applied = archive__batch_applied,
+    .content_replaced = archive__content_replaced,
+    .view = archive__view,
+    .compaction_limit = archive__harmless_cut,
+};

@@ -1,31 +1,15 @@
-/* The backup room streams backups to clients, saves them on a schedule, and restores them into the
- * running cluster (docs/decisions/0043-live-restore.md). */
+/* This add-on streams backups to clients, saves them on a schedule, and restores them into the
+ * running cluster (docs/decisions/0043-live-restore.md). The archive builds on these functions. */
 #ifndef REPLICA_BACKUP_API_H
 #define REPLICA_BACKUP_API_H
 
-#include "replica/internal.h"
+#include "replica/addon.h"
 #include "replica/request_backup.h"
 
 #define BACKUP_WORK_DIR "restore"
 
 /* state.c */
-void backup__open(struct replica *r);
-/* Finds what an earlier run has left. It blocks. */
-void backup__recover(struct replica *r);
-void backup__cancel(struct replica *r);
-void backup__leave_storage(struct replica *r);
-void backup__close(struct replica *r);
-void backup__check(const struct replica *r);
-void backup__ask(struct replica *r, struct request_backup *request);
-void backup__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
-/* At the end of each turn, when r->role and r->term are up to date. */
-void backup__turn(struct replica *r);
-/* A restore is under way, and a leader must propose no command. */
-bool backup__blocks_writes(const struct replica *r);
-/* A storage that has only one view at a time has just refused one. */
-bool backup__waits_for_view(const struct replica *r);
-/* `view_out` starts zeroed. */
-void backup__view_restore(const struct replica *r, struct restore_view *view_out);
+extern const struct replica_addon backup__addon;
 uint64_t backup__time_us(const struct replica *r); /* since 1970 */
 
 /* founding.c */
@@ -50,13 +34,5 @@ bool backup__cancel_copy(struct replica *r);
 /* For jobs. Appends `len` bytes of a file in the data directory; fewer only at its end. */
 int backup__read_file(const struct replica *r, const char *path, uint64_t offset, size_t len,
                       struct buf *to, struct dkv_error *err);
-
-/* schedule.c */
-void backup__view(const struct replica *r, struct backup_view *view_out);
-
-/* install.c */
-bool backup__is_restore(const struct raft_entry *entry);
-/* Takes over the next entry to apply, which is a RESTORE, and reports it to Raft later. */
-void backup__apply(struct replica *r, const struct raft_entry *entry);
 
 #endif

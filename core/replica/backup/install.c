@@ -17,13 +17,6 @@
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 
-bool backup__is_restore(const struct raft_entry *entry)
-{
-    dkv_assert(entry != NULL);
-    return entry->type == RAFT_ENTRY_DATA &&
-           kv_command_peek_op(entry->data, entry->len) == KV_OP_RESTORE;
-}
-
 static void release(struct raft_entry *entry)
 {
     blob_unref(entry->owner);
@@ -31,7 +24,7 @@ static void release(struct raft_entry *entry)
 }
 
 /* A job may still work on an earlier entry, which the leader's snapshot has overtaken. */
-void backup__apply(struct replica *r, const struct raft_entry *entry)
+void install__take(struct replica *r, const struct raft_entry *entry)
 {
     struct backup_install *in = &r->backup->install;
 

@@ -81,7 +81,7 @@ static void list_if_due(struct replica *r)
 
 /* --- the schedule --- */
 
-void backup__view(const struct replica *r, struct backup_view *view_out)
+void schedule__view(const struct replica *r, struct backup_view *view_out)
 {
     uint64_t now_s = r->backup->schedule.view.success_s == 0 ? 0 : backup__time_s(r);
 

@@ -1,4 +1,4 @@
-/* The life cycle of the backup room, and the way of requests and frames into it. */
+/* The life cycle of the backup add-on, and the way of requests and frames into it. */
 #include "replica/backup/state.h"
 
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-void backup__open(struct replica *r)
+static void backup__open(struct replica *r)
 {
     struct backup_state *b = xcalloc(1, sizeof(*b));
 
@@ -19,15 +19,16 @@ void backup__open(struct replica *r)
     b->schedule.replica = b->install.replica = b->founding.replica = r;
 }
 
-void backup__recover(struct replica *r)
+static void backup__recover(struct replica *r, raft_index last)
 {
+    (void)last;
     if (r->config.is_volatile)
         return;
     (void)replica__now(r);
     staged__recover(r);
 }
 
-void backup__cancel(struct replica *r)
+static void backup__cancel(struct replica *r)
 {
     struct backup_state *b = r->backup;
     struct list *node;
@@ -46,7 +47,7 @@ void backup__cancel(struct replica *r)
         backup__answer(container_of(node, struct request_backup, head.link), DKV_ECANCELED, "");
 }
 
-void backup__leave_storage(struct replica *r)
+static void backup__leave_storage(struct replica *r)
 {
     struct backup_state *b = r->backup;
 
@@ -57,7 +58,7 @@ void backup__leave_storage(struct replica *r)
     source__close_view(&b->proposal.saver.source);
 }
 
-void backup__close(struct replica *r)
+static void backup__close(struct replica *r)
 {
     struct backup_state *b = r->backup;
 
@@ -77,7 +78,7 @@ void backup__close(struct replica *r)
     r->backup = NULL;
 }
 
-void backup__check(const struct replica *r)
+static void backup__check(const struct replica *r)
 {
     const struct backup_state *b = r->backup;
 
@@ -92,6 +93,11 @@ void backup__ask(struct replica *r, struct request_backup *request)
 {
     list_push(&r->backup->requests, &request->head.link);
     r->needs_turn = true;
+}
+
+static void ask(struct replica *r, struct request *request)
+{
+    backup__ask(r, container_of(request, struct request_backup, head));
 }
 
 static void take_request(struct replica *r, struct request_backup *request)
@@ -111,7 +117,8 @@ static void take_request(struct replica *r, struct request_backup *request)
     }
 }
 
-void backup__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+static void backup__on_frame(struct replica *r, raft_id from, uint8_t type,
+                             const struct blob *payload)
 {
     if (replica__peer(r, from) == NULL) {
         r->frames_refused++;
@@ -132,7 +139,7 @@ void backup__on_frame(struct replica *r, raft_id from, uint8_t type, const struc
         frames__on_outcome(r, from, payload);
 }
 
-void backup__turn(struct replica *r)
+static void backup__turn(struct replica *r)
 {
     struct list requests, *node;
 
@@ -159,23 +166,45 @@ bool backup__blocks_writes(const struct replica *r)
     return r->backup->proposal.phase != PROPOSAL_NONE || install__is_active(r);
 }
 
-bool backup__waits_for_view(const struct replica *r)
+static bool backup__waits_for_view(const struct replica *r)
 {
     return r->now_us < r->backup->view_wanted_until_us;
 }
 
-void backup__view_restore(const struct replica *r, struct restore_view *view_out)
+static void backup__view(const struct replica *r, struct node_view *view)
 {
     const struct backup_state *b = r->backup;
+    struct restore_view *restore = &view->restore;
 
-    view_out->is_founding = backup__awaits_content(r) && !survivor__awaits_restore(r);
+    schedule__view(r, &view->backup);
+    restore->is_founding = backup__awaits_content(r) && !survivor__awaits_restore(r);
     if (b->install.entry.index != 0)
-        (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->install.stall);
-    else if (view_out->is_founding && backup__awaits_restore(r))
-        (void)snprintf(view_out->error, sizeof(view_out->error), "%s", b->founding.error);
+        (void)snprintf(restore->error, sizeof(restore->error), "%s", b->install.stall);
+    else if (restore->is_founding && backup__awaits_restore(r))
+        (void)snprintf(restore->error, sizeof(restore->error), "%s", b->founding.error);
 }
 
-/* --- for the other files of this room --- */
+const struct replica_addon backup__addon = {
+    .open = backup__open,
+    .recover = backup__recover,
+    .cancel = backup__cancel,
+    .leave_storage = backup__leave_storage,
+    .close = backup__close,
+    .check = backup__check,
+    .end_turn = backup__turn,
+    .request_kind = REQUEST_BACKUP,
+    .ask = ask,
+    .first_frame = FRAME_RESTORE_CHUNK,
+    .last_frame = FRAME_RESTORE_OUTCOME,
+    .on_frame = backup__on_frame,
+    .apply_restore = install__take,
+    .view = backup__view,
+    .blocks_writes = backup__blocks_writes,
+    .awaits_content = backup__awaits_content,
+    .waits_for_view = backup__waits_for_view,
+};
+
+/* --- for the other files of this folder --- */
 
 void backup__answer(struct request_backup *request, int status, const char *why)
 {

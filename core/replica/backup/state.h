@@ -265,6 +265,8 @@ struct backup_state {
 };
 
 /* state.c */
+void backup__ask(struct replica *r, struct request_backup *request);
+bool backup__blocks_writes(const struct replica *r);
 void backup__answer(struct request_backup *request, int status, const char *why);
 /* For jobs; as check_room of host.h. */
 int backup__check_room(const struct replica *r, const struct kv_footprint *content,
@@ -299,6 +301,7 @@ int saver__poll(struct replica *r, struct backup_saver *saver);
 void saver__path(const struct replica *r, const char *name, char path_out[BACKUP_PATH_MAX]);
 
 /* schedule.c */
+void schedule__view(const struct replica *r, struct backup_view *view_out);
 void schedule__turn(struct replica *r);
 
 /* list.c */
@@ -372,6 +375,7 @@ bool survivor__awaits_restore(const struct replica *r);
 void survivor__turn(struct replica *r);
 
 /* install.c */
+void install__take(struct replica *r, const struct raft_entry *entry);
 bool install__is_active(const struct replica *r);
 void install__turn(struct replica *r);
 void install__close(struct replica *r);

@@ -3,13 +3,12 @@
 
 #include "base/assert.h"
 #include "kv/command.h"
-#include "replica/backup/api.h"
+#include "replica/addon.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
 #include "replica/status/api.h"
-#include "replica/history/api.h"
 
 static struct request_write *write_at(struct list *link)
 {
@@ -88,7 +87,7 @@ static bool waits_for_identity(const struct replica *r)
 bool client__holds_all_writes(const struct replica *r)
 {
     return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r) ||
-           backup__blocks_writes(r) || backup__awaits_content(r) || undo__is_freeing_space(r);
+           hooks__blocks_writes(r) || hooks__awaits_content(r) || hooks__is_freeing_space(r);
 }
 
 enum { HELLOS_WAIT_US = 2 * 1000 * 1000 };
@@ -234,7 +233,7 @@ static void admit_each(struct replica *r, bool *sets_deadlines)
 /* Until a new leader has applied its log, the founding restore may be in there. */
 static bool is_restoring(const struct replica *r)
 {
-    return backup__blocks_writes(r) || (backup__awaits_content(r) && r->state.term == r->term);
+    return hooks__blocks_writes(r) || (hooks__awaits_content(r) && r->state.term == r->term);
 }
 
 bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
@@ -244,7 +243,7 @@ bool client__admit_writes(struct replica *r, bool *sets_deadlines_out)
     while (is_restoring(r) && !list_is_empty(&r->client->writes_new))
         replica__fail_write(r, write_at(r->client->writes_new.next), REQUEST_ERESTORING);
     replica__refuse_outdated(r);
-    if (undo__is_freeing_space(r) || (lacks_log_space(r) && undo__free_space(r)))
+    if (hooks__is_freeing_space(r) || (lacks_log_space(r) && hooks__free_space(r)))
         return false;
     if (replica__lacks_space(r))
         refuse_for_space(r, has_reserve(r));

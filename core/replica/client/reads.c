@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "replica/backup/api.h"
+#include "replica/addon.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
@@ -25,7 +25,7 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(const struct replica *r, struct request_barrier *barrier)
 {
-    if (backup__awaits_content(r)) {
+    if (hooks__awaits_content(r)) {
         complete(barrier, REQUEST_ERESTORING);
         return;
     }

@@ -12,14 +12,14 @@ enum {
     FREED_BYTES_MIN = 1 << 20
 };
 
-void undo__open(struct replica *r)
+static void undo__open(struct replica *r)
 {
     dkv_assert(r->config.history != NULL || r->config.history_disk == NULL);
     r->undo = xcalloc(1, sizeof(*r->undo));
     r->undo->replica = r;
 }
 
-void undo__close(struct replica *r)
+static void undo__close(struct replica *r)
 {
     for (size_t i = 0; i < UNDO_EXPORTS_MAX; i++)
         buf_fini(&r->undo->exports[i].chunk.bytes);
@@ -28,13 +28,13 @@ void undo__close(struct replica *r)
     r->undo = NULL;
 }
 
-void undo__check(const struct replica *r)
+static void undo__check(const struct replica *r)
 {
     dkv_assert(r->undo->fetch.has_gap || r->undo->fetch.phase == FETCH_IDLE);
     dkv_assert(r->undo->fetch.lacking_count <= MEMBERS_MAX);
 }
 
-void undo__recover(struct replica *r, raft_index last)
+static void undo__recover(struct replica *r, raft_index last)
 {
     struct history_disk *disk = r->config.history_disk;
     struct history_span gap;
@@ -48,7 +48,8 @@ void undo__recover(struct replica *r, raft_index last)
         history_disk_give_up(disk, &gap);
 }
 
-bool undo__holds_applies(const struct replica *r)
+/* The writer is behind by the whole window. */
+static bool undo__holds_applies(const struct replica *r)
 {
     return r->config.history_disk != NULL && history_awaits_files(r->config.history);
 }
@@ -76,7 +77,7 @@ static enum undo_shortage find_shortage(const struct replica *r)
     return r->undo->shortage == SHORTAGE_DISK ? SHORTAGE_DISK : SHORTAGE_STORAGE;
 }
 
-bool undo__free_space(struct replica *r)
+static bool undo__free_space(struct replica *r)
 {
     if (disk_bytes(r) == 0)
         return false;
@@ -84,7 +85,7 @@ bool undo__free_space(struct replica *r)
     return true;
 }
 
-bool undo__is_freeing_space(const struct replica *r)
+static bool undo__is_freeing_space(const struct replica *r)
 {
     if (r->config.history_disk == NULL || (!wal_is_full(r->wal) && !is_storage_full(r)))
         return false;
@@ -155,7 +156,7 @@ static void run_writer(struct replica *r)
     r->env->ops->submit(r->env, ENV_QUEUE_HISTORY, &s->writer.job);
 }
 
-void undo__turn(struct replica *r)
+static void undo__turn(struct replica *r)
 {
     struct undo_state *s = r->undo;
 
@@ -173,3 +174,26 @@ void undo__turn(struct replica *r)
     if (!s->writer.is_running)
         run_writer(r);
 }
+
+static void on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+{
+    if (type == FRAME_HISTORY_WANTED)
+        undo__on_wanted(r, from, payload);
+    else
+        undo__on_chunk(r, from, payload);
+}
+
+const struct replica_addon undo__addon = {
+    .open = undo__open,
+    .recover = undo__recover,
+    .close = undo__close,
+    .check = undo__check,
+    .begin_turn = undo__turn,
+    .first_frame = FRAME_HISTORY_WANTED,
+    .last_frame = FRAME_HISTORY,
+    .on_frame = on_frame,
+    .on_message = undo__note_message,
+    .free_space = undo__free_space,
+    .is_freeing_space = undo__is_freeing_space,
+    .holds_applies = undo__holds_applies,
+};

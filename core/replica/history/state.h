@@ -82,9 +82,14 @@ struct undo_state {
 
 /* fetch.c */
 void undo__fetch(struct replica *r);
+void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
 void undo__take_result(struct replica *r, const struct undo_job *job);
 
 /* lag.c */
 void undo__measure_lag(struct replica *r);
+void undo__note_message(struct replica *r, const struct raft_message *message);
+
+/* supply.c */
+void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload);
 
 #endif

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kv/check.h"
-#include "replica/backup/api.h"
+#include "replica/addon.h"
 #include "replica/repair/state.h"
 
 enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
@@ -131,7 +131,7 @@ static void pinned(struct apply_job *job)
 static bool may_check(const struct replica *r)
 {
     return r->state.index != 0 && !r->lacks_content && !r->is_restoring && !r->is_damaged &&
-           !backup__waits_for_view(r);
+           !hooks__waits_for_view(r);
 }
 
 void replica__check_storage(struct replica *r)

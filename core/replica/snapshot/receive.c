@@ -10,8 +10,8 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "kv/files/snapshot_patch.h"
+#include "replica/addon.h"
 #include "replica/repair/api.h"
-#include "replica/history/api.h"
 
 enum { SYNC_BYTES = 512 << 10 };
 
@@ -183,7 +183,7 @@ static void finish_done(struct env_job *job)
     /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
     snapshot__note_damaged(r, NULL);
     if (in->status == DKV_ENOSPC)
-        (void)undo__free_space(r);
+        (void)hooks__free_space(r);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
@@ -211,7 +211,7 @@ static void write_done(struct env_job *job)
         return;
     }
     if (in->status == DKV_ENOSPC)
-        (void)undo__free_space(r);
+        (void)hooks__free_space(r);
     if (in->status != DKV_OK) {
         give_up(r, RELAY_REFUSED, status_text(in->status));
         return;

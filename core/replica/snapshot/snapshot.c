@@ -14,12 +14,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "replica/archive/api.h"
+#include "replica/addon.h"
 #include "replica/client/api.h"
 #include "history/disk/disk.h"
 #include "replica/repair/api.h"
 #include "replica/status/api.h"
-#include "replica/history/api.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 
@@ -124,7 +123,7 @@ static raft_index first_wanted(const struct replica *r)
 static raft_index harmless_cut(const struct replica *r)
 {
     raft_index wanted = first_wanted(r), forget = repair__compact_through(r);
-    raft_index cut = archive__harmless_cut(r);
+    raft_index cut = hooks__compaction_limit(r);
 
     if (!replica__is_full(r) && wal_bytes_after(r->wal, wanted - 1) <= r->config.log_catch_up_bytes)
         cut = least(cut, wanted - 1);
@@ -249,7 +248,7 @@ static void note_space(struct replica *r, int status)
     s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
     if (status == DKV_ENOSPC) {
         s->noted_us = r->now_us;
-        (void)undo__free_space(r);
+        (void)hooks__free_space(r);
     }
     if (!s->lacks_space || r->role == RAFT_LEADER || !r->config.storage_is_durable ||
         s->newest_is_bad)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "replica/history/api.h"
+#include "replica/addon.h"
 
 bool replica__is_full(const struct replica *r)
 {
@@ -17,7 +17,7 @@ bool replica__is_full(const struct replica *r)
 
 bool replica__takes_values(const struct replica *r)
 {
-    return (!replica__is_full(r) && r->refuses_values == NULL) || undo__is_freeing_space(r);
+    return (!replica__is_full(r) && r->refuses_values == NULL) || hooks__is_freeing_space(r);
 }
 
 struct room {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replica/backup/api.h"
+#include "replica/addon.h"
 #include "replica/client/api.h"
 #include "replica/identity/identity.h"
 #include "replica/repair/api.h"
@@ -25,7 +25,7 @@ enum view_content replica__content(const struct replica *r)
 {
     if (r->lacks_content || r->is_damaged)
         return VIEW_CONTENT_LOST;
-    if (backup__awaits_content(r))
+    if (hooks__awaits_content(r))
         return VIEW_CONTENT_BEHIND;
     return replica__is_behind_itself(r) || is_new_to_cluster(r) ? VIEW_CONTENT_BEHIND
                                                                 : VIEW_CONTENT_THERE;
@@ -38,7 +38,7 @@ enum view_health replica__health(const struct replica *r)
         return VIEW_HEALTH_STORAGE_AWAY;
     if (r->differs || repair__is_undecided(r))
         return VIEW_HEALTH_DIVERGED;
-    if (r->is_restoring || backup__awaits_content(r))
+    if (r->is_restoring || hooks__awaits_content(r))
         return VIEW_HEALTH_RESTORING;
     if (r->is_damaged)
         return VIEW_HEALTH_DAMAGED;

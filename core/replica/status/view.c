@@ -1,6 +1,5 @@
 /* What this node tells: its own view, and the leader's view of all members. */
-#include "replica/archive/api.h"
-#include "replica/backup/api.h"
+#include "replica/addon.h"
 #include "replica/status/state.h"
 
 #include <stdio.h>
@@ -102,9 +101,7 @@ void replica_node_view(const struct replica *replica, struct node_view *view_out
     view_out->agreed_index = repair__agreed_index(r);
     view_out->contact_age_us = contact_age_us(r);
     replica__check_view(r, &view_out->check);
-    backup__view(r, &view_out->backup);
-    backup__view_restore(r, &view_out->restore);
-    archive__view(r, view_out);
+    hooks__view(r, view_out);
     view_out->check.age_us = r->now_us - view_out->check.ended_us;
     view_out->content = replica__content(r);
     view_out->health = replica__health(r);

@@ -1,0 +1,39 @@
+/* The list of the add-ons, and the way of requests and frames to them. */
+#include "replica/loop.h"
+
+#include "base/assert.h"
+#include "replica/archive/api.h"
+#include "replica/backup/api.h"
+#include "replica/history/api.h"
+
+/* The archive comes after backup, whose state and view it builds on. */
+static const struct replica_addon *const ADDONS[] = {&backup__addon, &archive__addon, &undo__addon,
+                                                     NULL};
+
+void addons__open(struct replica *r)
+{
+    r->addons = ADDONS;
+    NOTIFY_ADDONS(r, open, r);
+}
+
+void addons__ask(struct replica *r, struct request *request)
+{
+    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
+        if ((*at)->ask != NULL && (*at)->request_kind == request->kind) {
+            (*at)->ask(r, request);
+            return;
+        }
+    }
+    dkv_assert(!"a module or an add-on takes each kind of request");
+}
+
+void addons__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+{
+    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
+        if ((*at)->on_frame != NULL && type >= (*at)->first_frame && type <= (*at)->last_frame) {
+            (*at)->on_frame(r, from, type, payload);
+            return;
+        }
+    }
+    r->frames_refused++;
+}
