@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
+
 uint64_t replica__now(struct replica *r)
 {
     return r->now_us = r->env->ops->now_us(r->env);
@@ -24,6 +26,37 @@ void replica__fail(struct replica *r, int exit_code, const char *fmt, ...)
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload)
 {
     return r->config.ops->send(r->config.ctx, to, type, payload);
+}
+
+static void run_job(struct env_job *queued)
+{
+    struct replica_job *job = container_of(queued, struct replica_job, queued);
+
+    job->work(job);
+}
+
+static void finish_job(struct env_job *queued)
+{
+    struct replica_job *job = container_of(queued, struct replica_job, queued);
+
+    job->is_busy = false;
+    (void)replica__now(job->replica);
+    job->replica->needs_turn = true;
+    if (job->done != NULL)
+        job->done(job);
+}
+
+void replica__submit(struct replica *r, enum env_queue queue, struct replica_job *job,
+                     replica_job_fn *work, replica_job_fn *done)
+{
+    dkv_assert(!job->is_busy);
+    *job = (struct replica_job){
+        .queued = {.work = run_job, .done = finish_job, .drop = job->queued.drop},
+        .replica = r,
+        .work = work,
+        .done = done,
+        .is_busy = true};
+    r->env->ops->submit(r->env, queue, &job->queued);
 }
 
 int replica__step(struct replica *r, struct raft_event *event)

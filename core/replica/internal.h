@@ -111,7 +111,21 @@ struct replica {
     struct undo_state *undo;
 };
 
+/* Work for another thread. It lies in the state of its module until `done` is called. */
+struct replica_job;
+typedef void replica_job_fn(struct replica_job *job);
+struct replica_job {
+    struct env_job queued; /* Only its `drop` is the module's to set. */
+    struct replica *replica;
+    replica_job_fn *work, *done;
+    bool is_busy;
+};
+
 /* core.c */
+/* Runs `work` on the queue's thread. Before `done` follows on this one, job->is_busy is false again,
+ * r->now_us is current, and a turn is due. `done` may be NULL. */
+void replica__submit(struct replica *r, enum env_queue queue, struct replica_job *job,
+                     replica_job_fn *work, replica_job_fn *done);
 void replica__fail(struct replica *r, int exit_code, const char *fmt, ...) DKV_PRINTF(3, 4);
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload);
 uint64_t replica__now(struct replica *r);

@@ -58,7 +58,7 @@ static int write_empty_backup(struct archive_extraction *x)
     return status;
 }
 
-static void extract(struct env_job *job)
+static void extract(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
     struct fs *fs = f->extraction.fs;
@@ -92,7 +92,7 @@ static void fail(struct archive_founding *f, const char *why)
     (void)snprintf(f->error, sizeof(f->error), "%.399s", why);
 }
 
-static void on_extracted(struct env_job *job)
+static void on_extracted(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
     const struct archive_extraction *x = &f->extraction;
@@ -100,7 +100,6 @@ static void on_extracted(struct env_job *job)
 
     if (atomic_load(x->is_cancelled))
         return;
-    (void)replica__now(f->replica);
     archive__wake(f->replica);
     if (f->status != DKV_OK) {
         fail(f, x->error);
@@ -141,8 +140,7 @@ static void begin_extraction(struct replica *r)
                                     .progress = report};
     f->extraction.hash_key[0] = r->env->ops->random(r->env);
     f->extraction.hash_key[1] = r->env->ops->random(r->env);
-    f->job = (struct env_job){.work = extract, .done = on_extracted};
-    r->env->ops->submit(r->env, ENV_QUEUE_ARCHIVE, &f->job);
+    replica__submit(r, ENV_QUEUE_ARCHIVE, &f->job, extract, on_extracted);
 }
 
 static void restore_extracted(struct replica *r)

@@ -117,7 +117,7 @@ struct archive_writer {
     bool has_given_up;     /* the flush at its stop */
 
     const struct archive_task *task; /* NULL: none runs */
-    struct env_job job;
+    struct replica_job job;
     struct archive_bucket bucket;
     int status;
     struct dkv_error err;
@@ -137,7 +137,7 @@ struct archive_founding {
     enum { FOUNDING_NONE, FOUNDING_EXTRACTING, FOUNDING_EXTRACTED } phase;
     struct archive_extraction extraction;
     struct archive_id timeline;
-    struct env_job job;
+    struct replica_job job;
     int status;
     uint64_t began_us, reported_us, retry_us;
     char error[ARCHIVE_ERROR_MAX];

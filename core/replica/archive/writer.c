@@ -45,7 +45,7 @@ bool replica_is_flushing(const struct replica *replica)
 
 /* --- for the tasks --- */
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct archive_writer *w = container_of(job, struct archive_writer, job);
 
@@ -54,7 +54,7 @@ static void work(struct env_job *job)
     buf_fini(&w->bucket.object);
 }
 
-static void on_worked(struct env_job *job)
+static void on_worked(struct replica_job *job)
 {
     struct archive_writer *w = container_of(job, struct archive_writer, job);
     const struct archive_task *task = w->task;
@@ -63,7 +63,6 @@ static void on_worked(struct env_job *job)
     w->task = NULL;
     if (atomic_load(&r->archive->is_cancelled))
         return;
-    (void)replica__now(r);
     r->archive->requests = w->bucket.requests;
     r->archive->uploaded_bytes = w->bucket.uploaded_bytes;
     task->done(r, w->status);
@@ -76,8 +75,7 @@ void writer__run(struct replica *r, const struct archive_task *task)
 
     dkv_assert(w->task == NULL);
     w->task = task;
-    w->job = (struct env_job){.work = work, .done = on_worked};
-    r->env->ops->submit(r->env, ENV_QUEUE_ARCHIVE, &w->job);
+    replica__submit(r, ENV_QUEUE_ARCHIVE, &w->job, work, on_worked);
 }
 
 void writer__fail(struct replica *r, const char *why)

@@ -71,7 +71,7 @@ void download__cancel(struct replica *r)
         download__abort(r, r->backup->downloads[i].session);
 }
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct backup_download *d = container_of(job, struct backup_download, job);
 
@@ -98,14 +98,11 @@ static void hand_over(struct backup_download *d)
     backup__answer(request, DKV_OK, "");
 }
 
-static void on_worked(struct env_job *job)
+static void on_worked(struct replica_job *job)
 {
     struct backup_download *d = container_of(job, struct backup_download, job);
     struct replica *r = d->replica;
 
-    (void)replica__now(r);
-    r->needs_turn = true;
-    d->is_busy = false;
     if (d->is_over)
         return;
     if (d->status == DKV_OK || d->status == DKV_PENDING) {
@@ -119,11 +116,9 @@ static void on_worked(struct env_job *job)
 
 static void submit(struct replica *r, struct backup_download *d)
 {
-    dkv_assert(!d->is_busy && d->source.pin.view != NULL);
-    d->is_busy = true;
+    dkv_assert(d->source.pin.view != NULL);
     d->is_closing = d->is_over;
-    d->job = (struct env_job){.work = work, .done = on_worked};
-    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &d->job);
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &d->job, work, on_worked);
 }
 
 static bool is_too_slow(const struct replica *r, const struct backup_download *d)
@@ -157,7 +152,7 @@ void download__turn(struct replica *r)
     for (size_t i = 0; i < DOWNLOADS_MAX; i++) {
         struct backup_download *d = &r->backup->downloads[i];
 
-        if (d->session != 0 && !d->is_busy && !d->source.is_pinning)
+        if (d->session != 0 && !d->job.is_busy && !d->source.is_pinning)
             advance(r, d);
     }
 }

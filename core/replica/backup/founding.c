@@ -62,7 +62,7 @@ static void fail(struct backup_founding *f, const char *why)
     memcpy(f->error, error, sizeof(error));
 }
 
-static void read_piece(struct env_job *job)
+static void read_piece(struct replica_job *job)
 {
     struct backup_founding *f = container_of(job, struct backup_founding, job);
     const struct backup_host *host = &f->replica->config.backup_host;
@@ -76,7 +76,7 @@ static void read_piece(struct env_job *job)
             host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);
 }
 
-static void on_read(struct env_job *job)
+static void on_read(struct replica_job *job)
 {
     struct backup_founding *f = container_of(job, struct backup_founding, job);
 
@@ -90,10 +90,7 @@ static void on_read(struct env_job *job)
 
 static void read_next(struct backup_founding *f)
 {
-    struct env *env = f->replica->env;
-
-    f->job = (struct env_job){.work = read_piece, .done = on_read};
-    env->ops->submit(env, ENV_QUEUE_SNAPSHOTS, &f->job);
+    replica__submit(f->replica, ENV_QUEUE_SNAPSHOTS, &f->job, read_piece, on_read);
 }
 
 static void on_answer(struct request *request)

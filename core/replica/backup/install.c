@@ -59,8 +59,9 @@ static void report_applied(struct replica *r, raft_index index)
     (void)replica__step(r, &(struct raft_event){.type = RAFT_APPLIED_PART, .index = index});
 }
 
-static void explain_stall(struct backup_install *in, int status, const char *why)
+static void explain_stall(struct replica *r, int status, const char *why)
 {
+    struct backup_install *in = &r->backup->install;
     unsigned long long mib = (in->file_bytes >> 20) + 1;
 
     if (status == DKV_ENOMEM)
@@ -74,7 +75,7 @@ static void explain_stall(struct backup_install *in, int status, const char *why
         (void)snprintf(in->stall, sizeof(in->stall),
                        "the storage needs room for at least %llu MiB beside the old content: %s",
                        mib,
-                       in->replica->config.storage_is_durable
+                       r->config.storage_is_durable
                            ? "free space on its disk, or raise its limit (lmdb: map_size)"
                            : "free memory, or raise its limit (redis: maxmemory)");
 }
@@ -89,7 +90,7 @@ static void retry(struct replica *r, int status, const char *why)
 
     in->retry_us = r->now_us + SECONDS(1);
     r->storage_is_full = status == DKV_ENOSPC;
-    explain_stall(in, status, why);
+    explain_stall(r, status, why);
     if (has_complained)
         return;
     log_error("snapshot", "restore.stalled",
@@ -154,12 +155,12 @@ static uint64_t size_of(struct fs *fs, const char *path)
     return size;
 }
 
-static void convert(struct env_job *job)
+static void convert(struct replica_job *job)
 {
     struct backup_install *in = container_of(job, struct backup_install, job);
     struct snapshot_file file = {in->entry.index, in->entry.term};
-    const atomic_bool *is_cancelled = snapshot__stop_flag(in->replica);
-    struct fs *fs = in->replica->env->fs;
+    const atomic_bool *is_cancelled = snapshot__stop_flag(job->replica);
+    struct fs *fs = job->replica->env->fs;
     char staged[STAGE_PATH_MAX], applied[STAGE_PATH_MAX];
 
     folder__staged_path(in->restore.id, staged);
@@ -187,14 +188,11 @@ static void convert(struct env_job *job)
         (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
 }
 
-static void on_converted(struct env_job *job)
+static void on_converted(struct replica_job *job)
 {
     struct backup_install *in = container_of(job, struct backup_install, job);
-    struct replica *r = in->replica;
+    struct replica *r = job->replica;
 
-    (void)replica__now(r);
-    r->needs_turn = true;
-    in->is_busy = false;
     if (in->status != KV_RESTORE_ESOURCE && in->entry.index > r->backup->applied)
         r->backup->applied = in->entry.index;
     if (in->status == DKV_ECANCELED) {
@@ -221,9 +219,7 @@ static void start_conversion(struct replica *r)
     snapshot__abandon_file(r);
     in->keep_from = snapshot__startable(r);
     in->earlier = r->backup->applied;
-    in->is_busy = true;
-    in->job = (struct env_job){.work = convert, .done = on_converted};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &in->job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, convert, on_converted);
 }
 
 /* --- from the snapshot into the storage --- */
@@ -256,7 +252,7 @@ static void on_loaded(struct apply_job *job)
 
     (void)replica__now(r);
     r->needs_turn = true;
-    in->is_busy = false;
+    in->is_loading = false;
     if (job->status == DKV_OK) {
         finish(r, &job->state);
     } else if (job->status == DKV_ECANCELED) {
@@ -278,7 +274,7 @@ static void start_loading(struct replica *r)
 {
     struct backup_install *in = &r->backup->install;
 
-    in->is_busy = true;
+    in->is_loading = true;
     in->load = (struct apply_job){.kind = APPLY_RESTORE,
                                   .done = on_loaded,
                                   .owner = r,
@@ -313,7 +309,8 @@ void install__turn(struct replica *r)
     struct backup_install *in = &r->backup->install;
     SCRATCH struct raft_status status;
 
-    if (!install__is_active(r) || in->is_busy || (in->next.index != 0 && !take_next(r)))
+    if (!install__is_active(r) || in->job.is_busy || in->is_loading ||
+        (in->next.index != 0 && !take_next(r)))
         return;
     if (is_overtaken(r)) {
         release(&in->entry);

@@ -54,14 +54,14 @@ static uint64_t size_of(const struct backup_folder *folder, const char *name)
     return bytes;
 }
 
-static void read_page(struct env_job *job)
+static void read_page(struct replica_job *job)
 {
     struct backup_lister *l = container_of(job, struct backup_lister, job);
     struct backup_entry *entries;
     size_t count;
     int status;
 
-    if (saver__open_folder(l->replica, &l->folder, &l->err) != DKV_OK)
+    if (saver__open_folder(job->replica, &l->folder, &l->err) != DKV_OK)
         return;
     status = l->folder.fs->ops->list(l->folder.fs, l->folder.dir, keep_if_on_page, l);
     /* The default directory is made with the first backup. */
@@ -70,46 +70,44 @@ static void read_page(struct env_job *job)
     entries = entries_of(l, &count);
     for (size_t i = 0; i < count; i++)
         entries[i].bytes = size_of(&l->folder, entries[i].name);
-    saver__close_folder(l->replica, &l->folder);
+    saver__close_folder(job->replica, &l->folder);
 }
 
 /* --- requests --- */
 
-static void on_page(struct env_job *job);
+static void on_page(struct replica_job *job);
 
-static void serve_first(struct backup_lister *l)
+static void serve_first(struct replica *r)
 {
-    struct env *env = l->replica->env;
+    struct backup_lister *l = &r->backup->lister;
 
     l->page = container_of(l->requests.next, struct request_backup, head.link)->page;
-    l->folder = saver__folder(l->replica);
+    l->folder = saver__folder(r);
     l->has_more = false;
     l->err = (struct dkv_error){0};
-    l->job = (struct env_job){.work = read_page, .done = on_page};
     /* The directory may be on a slow mount, which must not hold up the log's short jobs. */
-    env->ops->submit(env, ENV_QUEUE_SNAPSHOTS, &l->job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &l->job, read_page, on_page);
 }
 
-static void on_page(struct env_job *job)
+static void on_page(struct replica_job *job)
 {
     struct backup_lister *l = container_of(job, struct backup_lister, job);
     struct request_backup *request;
     size_t count;
     struct backup_entry *entries = entries_of(l, &count);
 
-    if (l->replica->backup->is_cancelled)
+    if (job->replica->backup->is_cancelled)
         return;
     for (size_t i = 0; i < count; i++)
-        saver__path(l->replica, entries[i].name, entries[i].path);
+        saver__path(job->replica, entries[i].name, entries[i].path);
     request = container_of(list_pop(&l->requests), struct request_backup, head.link);
     buf_fini(&request->data);
     request->data = l->entries;
     request->is_last = !l->has_more;
     l->entries = (struct buf){0};
-    l->replica->needs_turn = true;
     backup__answer(request, l->err.status == DKV_OK ? DKV_OK : BACKUP_EFAILED, l->err.text);
     if (--l->count > 0)
-        serve_first(l);
+        serve_first(job->replica);
 }
 
 void lister__ask(struct replica *r, struct request_backup *request)
@@ -125,6 +123,6 @@ void lister__ask(struct replica *r, struct request_backup *request)
     } else {
         list_push(&l->requests, &request->head.link);
         if (l->count++ == 0)
-            serve_first(l);
+            serve_first(r);
     }
 }

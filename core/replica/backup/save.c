@@ -68,7 +68,7 @@ static int failed(struct backup_saver *s, const char *what, int status)
 /* The size of a backup is not known in advance, and the log grows meanwhile. */
 static int check_growth(struct backup_saver *s, uint64_t bytes, uint64_t more_bytes)
 {
-    const struct backup_host *host = &s->replica->config.backup_host;
+    const struct backup_host *host = &s->job.replica->config.backup_host;
     enum backup_place place = s->copy_path != NULL ? BACKUP_IN_DATA_DIR : BACKUP_IN_BACKUP_DIR;
     int status;
 
@@ -146,12 +146,12 @@ static int publish(struct backup_saver *s, const char *temporary)
                   folder__prune(&s->folder, s->name, s->keep));
 }
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct backup_saver *s = container_of(job, struct backup_saver, job);
     char temporary[FOLDER_PATH_MAX];
 
-    s->status = saver__open_folder(s->replica, &s->folder, &s->err);
+    s->status = saver__open_folder(job->replica, &s->folder, &s->err);
     if (s->status != DKV_OK) {
         source__close_view(&s->source);
         return;
@@ -162,45 +162,42 @@ static void work(struct env_job *job)
     source__close_view(&s->source);
     /* This file may have taken the room that the restore has counted on. */
     if (s->status == DKV_OK && s->is_replaced_content)
-        s->status = backup__check_room(s->replica, &s->incoming, 0, &s->err);
+        s->status = backup__check_room(job->replica, &s->incoming, 0, &s->err);
     if (s->status == DKV_OK)
         s->status = publish(s, temporary);
     if (s->status != DKV_OK)
         (void)s->folder.fs->ops->remove(s->folder.fs, temporary);
-    saver__close_folder(s->replica, &s->folder);
+    saver__close_folder(job->replica, &s->folder);
 }
 
-static void work_on_copy(struct env_job *job)
+static void work_on_copy(struct replica_job *job)
 {
     struct backup_saver *s = container_of(job, struct backup_saver, job);
 
-    s->folder = (struct backup_folder){.fs = s->replica->env->fs, .dir = BACKUP_WORK_DIR};
+    s->folder = (struct backup_folder){.fs = job->replica->env->fs, .dir = BACKUP_WORK_DIR};
     s->status = write_file(s, s->copy_path);
     source__close_view(&s->source);
 }
 
 /* --- the raft thread --- */
 
-static void on_worked(struct env_job *job)
+static void on_worked(struct replica_job *job)
 {
     struct backup_saver *s = container_of(job, struct backup_saver, job);
     char path[BACKUP_PATH_MAX];
 
-    s->is_busy = false;
     s->has_run = true;
-    s->replica->needs_turn = true;
     if (s->status == DKV_ECORRUPT)
-        replica_storage_damaged(s->replica, s->err.text);
-    saver__path(s->replica, s->name, path);
+        replica_storage_damaged(job->replica, s->err.text);
+    saver__path(job->replica, s->name, path);
     if (s->status != DKV_OK && !s->is_replaced_content)
         (void)dkv_error_wrap(&s->err, "save %s", s->copy_path != NULL ? s->copy_path : path);
 }
 
 void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replaced_content)
 {
-    dkv_assert(!saver->is_active && !saver->is_busy);
+    dkv_assert(!saver->is_active && !saver->job.is_busy);
     source__begin(r, &saver->source);
-    saver->replica = r;
     saver->is_active = true;
     saver->has_run = false;
     saver->is_replaced_content = is_replaced_content;
@@ -221,7 +218,7 @@ int saver__poll(struct replica *r, struct backup_saver *saver)
     int status;
 
     dkv_assert(s->is_active);
-    if (s->is_busy)
+    if (s->job.is_busy)
         return DKV_PENDING;
     status = s->has_run ? s->status : source__pin(r, &s->source, &s->err);
     if (s->has_run || status != DKV_OK) {
@@ -230,9 +227,7 @@ int saver__poll(struct replica *r, struct backup_saver *saver)
     }
     s->folder = saver__folder(r);
     folder__name(&s->folder, &s->source.export.info, s->is_replaced_content, s->name);
-    s->is_busy = true;
-    s->job =
-        (struct env_job){.work = s->copy_path != NULL ? work_on_copy : work, .done = on_worked};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->job, s->copy_path != NULL ? work_on_copy : work,
+                    on_worked);
     return DKV_PENDING;
 }

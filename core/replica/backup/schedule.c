@@ -14,7 +14,7 @@
 
 /* --- what the directory holds --- */
 
-static void list_folder(struct env_job *job)
+static void list_folder(struct replica_job *job)
 {
     struct backup_schedule *s = container_of(job, struct backup_schedule, listing.job);
     struct backup_listing *l = &s->listing;
@@ -39,15 +39,14 @@ static void note_missing_dir(struct backup_schedule *s, const char *why)
     (void)snprintf(s->view.error, sizeof(s->view.error), "%.299s", why);
 }
 
-static void on_listed(struct env_job *job)
+static void on_listed(struct replica_job *job)
 {
     struct backup_schedule *s = container_of(job, struct backup_schedule, listing.job);
     const struct backup_listing *l = &s->listing;
     struct replica *r = s->replica;
 
     s->phase = SCHEDULE_IDLE;
-    s->list_us = replica__now(r) + LIST_US;
-    r->needs_turn = true;
+    s->list_us = r->now_us + LIST_US;
     if (l->err.status != DKV_OK) {
         note_missing_dir(s, l->err.text);
     } else if (l->folder.dir_id != s->listed.dir_id ||
@@ -74,9 +73,8 @@ static void list_if_due(struct replica *r)
         (r->config.backup_interval_us == 0 && r->config.backup_host.open_dir == NULL))
         return;
     s->phase = SCHEDULE_LISTING;
-    s->listing = (struct backup_listing){.folder = saver__folder(r),
-                                         .job = {.work = list_folder, .done = on_listed}};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->listing.job);
+    s->listing = (struct backup_listing){.folder = saver__folder(r)};
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->listing.job, list_folder, on_listed);
 }
 
 /* --- the schedule --- */

@@ -50,11 +50,11 @@ static void send_chunk(struct replica *r, struct backup_target *target, uint64_t
     target->sent_us = r->now_us;
 }
 
-static void read_chunk(struct env_job *job)
+static void read_chunk(struct replica_job *job)
 {
     struct backup_chunk_reader *c = container_of(job, struct backup_chunk_reader, job);
-    size_t wanted = c->replica->config.chunk_bytes;
-    struct fs *fs = c->replica->env->fs;
+    size_t wanted = job->replica->config.chunk_bytes;
+    struct fs *fs = job->replica->env->fs;
     char path[STAGE_PATH_MAX];
     struct fs_file *file;
 
@@ -68,15 +68,12 @@ static void read_chunk(struct env_job *job)
     (void)fs->ops->close(file);
 }
 
-static void on_chunk_read(struct env_job *job)
+static void on_chunk_read(struct replica_job *job)
 {
     struct backup_chunk_reader *reader = container_of(job, struct backup_chunk_reader, job);
-    struct replica *r = reader->replica;
+    struct replica *r = job->replica;
     struct backup_coordinator *c = &r->backup->coordinator;
 
-    (void)replica__now(r);
-    r->needs_turn = true;
-    reader->is_busy = false;
     if (c->phase != RESTORE_SPREAD || c->id != reader->id)
         return;
     if (reader->status != DKV_OK || reader->chunk.len == 0)
@@ -97,16 +94,14 @@ static void serve(struct replica *r, struct backup_target *target)
     if (target->acked == c->info.bytes) {
         target->is_due = false;
         send_chunk(r, target, target->acked, (struct dkv_slice){NULL, 0});
-    } else if (c->phase == RESTORE_SPREAD && !reader->is_busy) {
+    } else if (c->phase == RESTORE_SPREAD && !reader->job.is_busy) {
         target->is_due = false;
         target->sent_us = r->now_us;
         c->next_target = (size_t)(target - c->targets) + 1;
-        reader->is_busy = true;
         reader->id = c->id;
         reader->to = target->id;
         reader->offset = target->acked;
-        reader->job = (struct env_job){.work = read_chunk, .done = on_chunk_read};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &reader->job);
+        replica__submit(r, ENV_QUEUE_BACKGROUND, &reader->job, read_chunk, on_chunk_read);
     }
 }
 
@@ -223,7 +218,7 @@ static void receive(struct replica *r, raft_id from, uint64_t id, uint64_t size,
         acknowledge(r, from, id, 0, status, why);
         return;
     }
-    if (s->from != from || s->is_busy || s->is_unwanted)
+    if (s->from != from || s->job.is_busy || s->is_unwanted)
         return;
     s->active_us = r->now_us;
     if (offset != s->written || bytes.len == 0) {

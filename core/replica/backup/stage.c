@@ -50,7 +50,7 @@ static int check_limits(const struct backup_stage *s, struct dkv_slice stored_ke
 
 static int check_tokens(const struct backup_stage *s, struct dkv_slice text, struct dkv_error *err)
 {
-    const struct replica_ops *ops = s->replica->config.ops;
+    const struct replica_ops *ops = s->job.replica->config.ops;
     struct dkv_error cause = {0};
 
     if (ops->check_tokens == NULL || ops->check_tokens(text, &cause) == DKV_OK)
@@ -139,7 +139,7 @@ static int write_if_it_fits(struct backup_stage *s, struct fs *fs)
     int status;
 
     s->footprint.is_partial = !s->is_last;
-    if (backup__check_room(s->replica, &s->footprint, s->unwritten + s->piece.len, &shortage) !=
+    if (backup__check_room(s->job.replica, &s->footprint, s->unwritten + s->piece.len, &shortage) !=
         DKV_OK)
         s->shortage = shortage;
     if (s->shortage.status != DKV_OK) {
@@ -159,7 +159,7 @@ static int store(struct backup_stage *s, struct fs *fs)
     int status = kv_backup_read(s->reader, s->piece.data, s->piece.len, &s->err);
 
     if (status == DKV_OK && s->must_match)
-        status = founding__compare(s->replica, s->written, &s->piece, &s->err);
+        status = founding__compare(s->job.replica, s->written, &s->piece, &s->err);
     if (status == DKV_OK && s->is_last)
         status = kv_backup_finish(s->reader, &s->info, &s->err);
     if (status == DKV_OK && s->is_last)
@@ -173,10 +173,10 @@ static int store(struct backup_stage *s, struct fs *fs)
     return status;
 }
 
-static void discard(struct env_job *job)
+static void discard(struct replica_job *job)
 {
     struct backup_stage *s = container_of(job, struct backup_stage, job);
-    struct fs *fs = s->replica->env->fs;
+    struct fs *fs = s->job.replica->env->fs;
 
     if (s->file != NULL)
         (void)fs->ops->close(s->file);
@@ -184,11 +184,11 @@ static void discard(struct env_job *job)
     (void)fs->ops->remove(fs, STAGE_TMP);
 }
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct backup_stage *s = container_of(job, struct backup_stage, job);
 
-    s->status = backup__client_status(store(s, s->replica->env->fs));
+    s->status = backup__client_status(store(s, s->job.replica->env->fs));
     if (s->status != DKV_OK)
         discard(job);
 }
@@ -205,22 +205,20 @@ void stage__close(struct replica *r)
     kv_restore_check_fini(&s->check);
     buf_fini(&s->last_key);
     buf_fini(&s->piece);
-    *s = (struct backup_stage){.replica = r};
+    *s = (struct backup_stage){0};
 }
 
-static void on_discarded(struct env_job *job)
+static void on_discarded(struct replica_job *job)
 {
-    stage__close(container_of(job, struct backup_stage, job)->replica);
+    stage__close(job->replica);
 }
 
-static void on_worked(struct env_job *job)
+static void on_worked(struct replica_job *job)
 {
     struct backup_stage *s = container_of(job, struct backup_stage, job);
-    struct replica *r = s->replica;
+    struct replica *r = job->replica;
 
-    s->is_busy = false;
-    s->active_us = replica__now(r);
-    r->needs_turn = true;
+    s->active_us = r->now_us;
     if (s->status == DKV_OK && s->is_last) {
         struct backup_staged *slot = staged__find(r, 0);
 
@@ -268,23 +266,20 @@ void stage__store(struct replica *r, bool is_last)
 {
     struct backup_stage *s = &r->backup->stage;
 
-    dkv_assert(s->id != 0 && !s->is_busy && !s->is_unwanted);
-    s->is_busy = true;
+    dkv_assert(s->id != 0 && !s->is_unwanted);
     s->is_last = is_last;
-    s->job = (struct env_job){.work = work, .done = on_worked};
-    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &s->job);
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &s->job, work, on_worked);
 }
 
 void stage__turn(struct replica *r)
 {
     struct backup_stage *s = &r->backup->stage;
 
-    if (s->id == 0 || s->is_busy)
+    if (s->id == 0 || s->job.is_busy)
         return;
     if (!s->is_unwanted && r->now_us < s->active_us + (s->from == 0 ? CLIENT_US : SILENCE_US))
         return;
     upload__abort(r, s->id);
-    s->is_unwanted = s->is_busy = true;
-    s->job = (struct env_job){.work = discard, .done = on_discarded};
-    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &s->job);
+    s->is_unwanted = true;
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &s->job, discard, on_discarded);
 }

@@ -75,26 +75,12 @@ void staged__end(struct replica *r, uint64_t id, int status, const char *why)
     (void)snprintf(outcome->why, sizeof(outcome->why), "%.299s", why);
 }
 
-static void sweep(struct env_job *job)
+static void sweep(struct replica_job *job)
 {
     const struct backup_sweeper *s = container_of(job, struct backup_sweeper, job);
-    struct fs *fs = s->replica->env->fs;
+    struct fs *fs = job->replica->env->fs;
 
     (void)fs->ops->remove(fs, s->path);
-}
-
-static void on_swept(struct env_job *job)
-{
-    container_of(job, struct backup_sweeper, job)->is_busy = false;
-}
-
-static void submit(struct replica *r)
-{
-    struct backup_sweeper *s = &r->backup->sweeper;
-
-    s->is_busy = true;
-    s->job = (struct env_job){.work = sweep, .done = on_swept};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
 }
 
 static bool has_expired(struct replica *r, struct backup_staged *slot)
@@ -116,7 +102,7 @@ void staged__turn(struct replica *r)
 {
     struct backup_state *b = r->backup;
 
-    if (b->sweeper.is_busy || backup__blocks_writes(r))
+    if (b->sweeper.job.is_busy || backup__blocks_writes(r))
         return;
     for (size_t i = 0; i < STAGED_MAX; i++) {
         struct backup_staged *slot = &b->staged[i];
@@ -125,12 +111,12 @@ void staged__turn(struct replica *r)
             continue;
         folder__staged_path(slot->id, b->sweeper.path);
         slot->id = 0;
-        submit(r);
+        replica__submit(r, ENV_QUEUE_SNAPSHOTS, &b->sweeper.job, sweep, NULL);
         return;
     }
     if (b->applied != 0 && r->state.index > b->applied && raft_term_at(r->raft, b->applied) == 0) {
         folder__applied_path(b->applied, b->sweeper.path);
         b->applied = 0;
-        submit(r);
+        replica__submit(r, ENV_QUEUE_SNAPSHOTS, &b->sweeper.job, sweep, NULL);
     }
 }

@@ -15,8 +15,7 @@ static void backup__open(struct replica *r)
     list_init(&b->requests);
     list_init(&b->lister.requests);
     b->opened_us = r->env->ops->now_us(r->env);
-    b->stage.replica = b->sweeper.replica = b->chunks.replica = b->lister.replica = r;
-    b->schedule.replica = b->install.replica = b->founding.replica = r;
+    b->schedule.replica = b->founding.replica = r;
 }
 
 static void backup__recover(struct replica *r, raft_index last)
@@ -84,7 +83,7 @@ static void backup__check(const struct replica *r)
 
     dkv_assert(b->coordinator.phase < RESTORE_SPREAD || b->coordinator.request != NULL);
     dkv_assert(b->proposal.phase == PROPOSAL_NONE || r->role == RAFT_LEADER || b->is_cancelled);
-    dkv_assert(!b->stage.is_busy || b->stage.id != 0);
+    dkv_assert(!b->stage.job.is_busy || b->stage.id != 0);
 }
 
 /* --- requests, frames and turns --- */

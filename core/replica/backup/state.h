@@ -5,7 +5,7 @@
  *   propose.c  The leader stops writes, saves the content, and proposes RESTORE.
  *   install.c  Each node makes a snapshot of that entry from its file, and loads it.
  *
- * While `is_busy` is set, a job on another thread uses the struct, and only the fields that say so
+ * While a job is busy, another thread uses its struct, and only the fields that say so
  * may be touched. */
 #ifndef REPLICA_BACKUP_STATE_H
 #define REPLICA_BACKUP_STATE_H
@@ -38,10 +38,10 @@ struct backup_download {
     uint64_t session;               /* 0: the slot is free */
     struct request_backup *request; /* that waits for a piece; not the job's */
     bool is_over;                   /* not the job's */
-    bool is_busy, is_closing;
+    bool is_closing;
     uint64_t began_us, asked_us, bytes;
     struct backup_source source;
-    struct env_job job;
+    struct replica_job job;
     struct buf piece;
     int status;
     struct dkv_error err;
@@ -49,8 +49,7 @@ struct backup_download {
 
 /* Writes a backup into the backup directory. */
 struct backup_saver {
-    struct replica *replica;
-    bool is_active, is_busy, has_run;
+    bool is_active, has_run;
     atomic_bool is_cancelled;
     struct backup_source source;
     struct backup_folder folder;
@@ -60,7 +59,7 @@ struct backup_saver {
     uint64_t bytes;
     uint64_t refused_bytes, refused_until_us; /* the size at which the last try lacked room */
     uint32_t keep;
-    struct env_job job;
+    struct replica_job job;
     char name[BACKUP_NAME_MAX];
     int status;
     struct dkv_error err;
@@ -69,7 +68,7 @@ struct backup_saver {
 /* A job that finds the newest scheduled backup in the backup directory. */
 struct backup_listing {
     struct backup_folder folder;
-    struct env_job job;
+    struct replica_job job;
     char newest[BACKUP_NAME_MAX];
     uint64_t newest_s; /* 0: there is none */
     struct dkv_error err;
@@ -88,10 +87,9 @@ struct backup_schedule {
 
 /* Lists the backup directory for one client after another. */
 struct backup_lister {
-    struct replica *replica;
     struct list requests; /* The job runs for the first. */
     size_t count;
-    struct env_job job;
+    struct replica_job job;
 
     /* The job's own while it runs. */
     struct backup_folder folder;
@@ -103,12 +101,11 @@ struct backup_lister {
 
 /* The one file that is being received, from a client or from a coordinator. */
 struct backup_stage {
-    struct replica *replica;
     uint64_t id;        /* 0: none */
     raft_id from;       /* 0: a client */
     uint64_t active_us; /* not the job's */
     bool is_unwanted;   /* not the job's */
-    bool is_busy, is_last;
+    bool is_last;
     bool has_new_tokens; /* see kv_tokens_need_version_4; valid with info.has_tokens */
     bool must_match;     /* this node's own backup.restore_from */
     uint64_t written;
@@ -123,7 +120,7 @@ struct backup_stage {
     struct kv_backup_reader *reader;
     struct kv_restore_check check; /* Only the coordinator needs it. */
     struct kv_backup_info info;
-    struct env_job job;
+    struct replica_job job;
     int status;
     struct dkv_error err;
 };
@@ -138,10 +135,8 @@ struct backup_staged {
 };
 
 struct backup_sweeper {
-    struct replica *replica;
-    bool is_busy;
     char path[STAGE_PATH_MAX];
-    struct env_job job;
+    struct replica_job job;
 };
 
 /* How a restore has ended, for frames that are repeated. */
@@ -185,12 +180,10 @@ struct backup_coordinator {
 
 /* Reads the coordinator's file for one target at a time. */
 struct backup_chunk_reader {
-    struct replica *replica;
-    bool is_busy;
     uint64_t id, offset;
     raft_id to;
     struct buf chunk;
-    struct env_job job;
+    struct replica_job job;
     int status;
 };
 
@@ -205,17 +198,16 @@ struct backup_proposal {
 };
 
 struct backup_install {
-    struct replica *replica;
     struct raft_entry next;  /* with a reference; index 0: none; not the job's */
     struct raft_entry entry; /* likewise, but the job's */
     struct kv_restore restore;
-    bool is_busy, has_snapshot;
+    bool is_loading, has_snapshot;
     char stall[BACKUP_WHY_MAX]; /* why the last attempt has failed, or ""; not the job's */
     uint64_t file_bytes;
     uint64_t retry_us;
     raft_index keep_from, earlier;
     struct kv_snapshot_info *info;
-    struct env_job job;
+    struct replica_job job;
     struct apply_job load;
     int status;
     struct dkv_error err;
@@ -228,7 +220,7 @@ struct backup_founding {
     const char *path; /* in the data directory; NULL: the file is backup.restore_from */
     struct request_backup request;
     uint64_t offset, began_us, retry_us;
-    struct env_job job;
+    struct replica_job job;
     int status;
     struct dkv_error err;
     char error[400]; /* of the last attempt */

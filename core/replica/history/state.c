@@ -16,7 +16,6 @@ static void undo__open(struct replica *r)
 {
     dkv_assert(r->config.history != NULL || r->config.history_disk == NULL);
     r->undo = xcalloc(1, sizeof(*r->undo));
-    r->undo->replica = r;
 }
 
 static void undo__close(struct replica *r)
@@ -103,16 +102,16 @@ static void maintain(const struct replica *r, struct undo_job *w)
     w->has_freed_space = is_tight && disk_bytes(r) + FREED_BYTES_MIN <= before;
 }
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct undo_state *s = container_of(job, struct undo_state, writer.job);
-    struct history_disk *disk = s->replica->config.history_disk;
+    struct history_disk *disk = job->replica->config.history_disk;
     struct undo_job *w = &s->writer;
 
     if (w->differs)
         history_disk_distrust(disk);
     if (w->maintains)
-        maintain(s->replica, w);
+        maintain(job->replica, w);
     if (w->phase == FETCH_RECEIVED)
         w->import_status = history_disk_import(disk, &s->fetch.chunk);
     if (w->phase == FETCH_HOPELESS)
@@ -120,18 +119,15 @@ static void work(struct env_job *job)
     w->has_gap = history_disk_follow(disk, &w->gap);
 }
 
-static void done(struct env_job *job)
+static void done(struct replica_job *job)
 {
     struct undo_state *s = container_of(job, struct undo_state, writer.job);
-    struct replica *r = s->replica;
+    struct replica *r = job->replica;
 
-    (void)replica__now(r);
-    s->writer.is_running = false;
     s->shortage = s->writer.shortage;
     if (s->writer.has_freed_space)
         s->freeing_until_us = r->now_us + FREEING_US;
     undo__take_result(r, &s->writer);
-    r->needs_turn = true;
 }
 
 static void run_writer(struct replica *r)
@@ -147,13 +143,11 @@ static void run_writer(struct replica *r)
     if (maintains)
         s->maintain_us = r->now_us + MAINTAIN_US;
     s->reset_floor = reset_floor;
-    s->writer = (struct undo_job){.job = {.work = work, .done = done},
-                                  .is_running = true,
-                                  .maintains = maintains,
+    s->writer = (struct undo_job){.maintains = maintains,
                                   .shortage = shortage,
                                   .differs = r->differs,
                                   .phase = s->fetch.phase};
-    r->env->ops->submit(r->env, ENV_QUEUE_HISTORY, &s->writer.job);
+    replica__submit(r, ENV_QUEUE_HISTORY, &s->writer.job, work, done);
 }
 
 static void undo__turn(struct replica *r)
@@ -171,7 +165,7 @@ static void undo__turn(struct replica *r)
         return;
     replica__retry_apply(r);
     undo__fetch(r);
-    if (!s->writer.is_running)
+    if (!s->writer.job.is_busy)
         run_writer(r);
 }
 

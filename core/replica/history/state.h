@@ -13,8 +13,7 @@ enum undo_answer { UNDO_CHUNK, UNDO_NONE, UNDO_LATER };
 enum { UNDO_EXPORTS_MAX = 4 };
 
 struct undo_export {
-    struct env_job job;
-    struct replica *replica;
+    struct replica_job job;
     raft_id peer; /* 0: this one is free */
     uint64_t ticket;
     struct history_span gap;
@@ -53,8 +52,7 @@ enum undo_shortage {
 
 /* The writer's one job.  While it runs, it owns these fields, and those of a fetch that waits. */
 struct undo_job {
-    struct env_job job;
-    bool is_running;
+    struct replica_job job;
     bool maintains, differs;
     enum undo_shortage shortage;
     bool has_freed_space;
@@ -65,7 +63,6 @@ struct undo_job {
 };
 
 struct undo_state {
-    struct replica *replica;
     struct undo_job writer;
     uint64_t maintain_us, expire_us;
     uint64_t reset_floor;        /* as the last job saw it */

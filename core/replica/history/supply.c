@@ -20,30 +20,30 @@ static void answer(struct replica *r, const struct undo_export *e, enum undo_ans
     (void)replica__send(r, e->peer, FRAME_HISTORY, &r->frame);
 }
 
-static void work(struct env_job *job)
+static void work(struct replica_job *job)
 {
     struct undo_export *e = container_of(job, struct undo_export, job);
-    const struct replica_config *config = &e->replica->config;
+    const struct replica_config *config = &job->replica->config;
     size_t max = config->chunk_bytes < CHUNK_BYTES_MAX ? config->chunk_bytes : CHUNK_BYTES_MAX;
 
     e->status = history_disk_export(config->history_disk, &e->gap, max, &e->chunk);
 }
 
-static void done(struct env_job *job)
+static void done(struct replica_job *job)
 {
     struct undo_export *e = container_of(job, struct undo_export, job);
 
-    if (e->status == DKV_ENOENT || e->replica->differs)
-        answer(e->replica, e, UNDO_NONE);
+    if (e->status == DKV_ENOENT || job->replica->differs)
+        answer(job->replica, e, UNDO_NONE);
     else
-        answer(e->replica, e, e->status == DKV_OK ? UNDO_CHUNK : UNDO_LATER);
+        answer(job->replica, e, e->status == DKV_OK ? UNDO_CHUNK : UNDO_LATER);
     buf_fini(&e->chunk.bytes);
     e->peer = 0;
 }
 
 void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload)
 {
-    struct undo_export wanted = {.job = {.work = work, .done = done}, .replica = r, .peer = from};
+    struct undo_export wanted = {.peer = from};
     struct decoder d;
 
     decoder_init(&d, payload->bytes, payload->len);
@@ -65,7 +65,7 @@ void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload
     for (size_t i = 0; i < UNDO_EXPORTS_MAX; i++) {
         if (r->undo->exports[i].peer == 0) {
             r->undo->exports[i] = wanted;
-            r->env->ops->submit(r->env, ENV_QUEUE_HISTORY, &r->undo->exports[i].job);
+            replica__submit(r, ENV_QUEUE_HISTORY, &r->undo->exports[i].job, work, done);
             return;
         }
     }

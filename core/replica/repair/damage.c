@@ -47,9 +47,9 @@ static void keep_damaged(struct replica *r)
               LOG_STR("err", r->repair->damage), LOG_END);
 }
 
-static void purge(struct env_job *job)
+static void purge(struct replica_job *job)
 {
-    const struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
+    const struct replica *r = job->replica;
     struct fs *fs = r->env->fs;
 
     history_disk_distrust(r->config.history_disk);
@@ -58,9 +58,9 @@ static void purge(struct env_job *job)
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 
-static void purged(struct env_job *job)
+static void purged(struct replica_job *job)
 {
-    struct replica *r = container_of(job, struct repair_state, purge_job)->replica;
+    struct replica *r = job->replica;
 
     r->config.ops->begin_anew(r->config.ctx);
 }
@@ -76,8 +76,7 @@ void replica__begin_anew(struct replica *r)
     replica_cancel(r);
     if (r->differs) {
         r->repair->replacement = snapshot__startable(r);
-        r->repair->purge_job = (struct env_job){.work = purge, .done = purged};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->repair->purge_job);
+        replica__submit(r, ENV_QUEUE_BACKGROUND, &r->repair->purge_job, purge, purged);
     } else {
         r->config.ops->begin_anew(r->config.ctx);
     }
@@ -85,20 +84,19 @@ void replica__begin_anew(struct replica *r)
 
 /* --- a snapshot on the own disk, which may have lain there for long --- */
 
-static void verify_work(struct env_job *job)
+static void verify_work(struct replica_job *job)
 {
     struct repair_state *s = container_of(job, struct repair_state, verify_job);
 
-    s->verify_status = snapshot__verify(s->replica->env->fs, &s->verified,
-                                        snapshot__stop_flag(s->replica), &s->verify_err);
+    s->verify_status = snapshot__verify(job->replica->env->fs, &s->verified,
+                                        snapshot__stop_flag(job->replica), &s->verify_err);
 }
 
-static void verify_done(struct env_job *job)
+static void verify_done(struct replica_job *job)
 {
     struct repair_state *s = container_of(job, struct repair_state, verify_job);
-    struct replica *r = s->replica;
+    struct replica *r = job->replica;
 
-    s->is_verifying = false;
     if (s->verify_status == DKV_ECANCELED || r->repair->begins_anew)
         return;
     if (s->verify_status == DKV_OK) {
@@ -117,10 +115,8 @@ static void verify(struct replica *r)
     struct repair_state *s = r->repair;
     raft_index startable = snapshot__startable(r);
 
-    s->is_verifying = true;
     s->verified = (struct snapshot_file){startable, raft_term_at(r->raft, startable)};
-    s->verify_job = (struct env_job){.work = verify_work, .done = verify_done};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->verify_job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->verify_job, verify_work, verify_done);
 }
 
 /* --- the next step --- */
@@ -136,7 +132,7 @@ void replica__replace_damaged(struct replica *r)
     struct repair_state *s = r->repair;
     struct raft_status status;
 
-    if (!r->is_damaged || r->repair->begins_anew || r->is_failed || s->is_verifying)
+    if (!r->is_damaged || r->repair->begins_anew || r->is_failed || s->verify_job.is_busy)
         return;
     raft_status(r->raft, &status);
     /* A file that is being restored belongs to that job, and is known to be startable already. */
@@ -177,18 +173,13 @@ static void write_note(struct fs *fs, const char *path)
     (void)fs->ops->sync_dir(fs, SNAPSHOT_DIR);
 }
 
-static void write_notes(struct env_job *job)
+static void write_notes(struct replica_job *job)
 {
-    const struct replica *r = container_of(job, struct repair_state, damage_job)->replica;
+    const struct replica *r = job->replica;
 
     if (r->differs)
         write_note(r->env->fs, DIFFERS_NOTE);
     write_note(r->env->fs, NOTE);
-}
-
-static void notes_written(struct env_job *job)
-{
-    (void)job;
 }
 
 static void distrust(struct replica *r, const char *what)
@@ -225,10 +216,8 @@ void replica_storage_damaged(struct replica *replica, const char *what)
     if (r->is_damaged || r->is_failed)
         return;
     distrust(r, what);
-    if (!r->config.is_volatile) {
-        r->repair->damage_job = (struct env_job){.work = write_notes, .done = notes_written};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &r->repair->damage_job);
-    }
+    if (!r->config.is_volatile)
+        replica__submit(r, ENV_QUEUE_BACKGROUND, &r->repair->damage_job, write_notes, NULL);
     replica__drop_pending(r, 0, RAFT_NUMBER_MAX);
     replica__refuse_reads(r);
     replica__replace_damaged(r);

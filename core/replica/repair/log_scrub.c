@@ -11,9 +11,9 @@ struct scrub {
     struct replica *replica;
     uint64_t next_us;
     raft_index next, last; /* entries that are still to be read; next 0: no pass is under way */
-    bool is_busy;
+    bool is_reading;
     struct wal_read read;
-    struct env_job job;
+    struct replica_job job;
     struct snapshot_file file;
     struct dkv_error err;
     int status;
@@ -23,14 +23,14 @@ static void on_read(struct wal_read *read)
 {
     struct scrub *s = container_of(read, struct scrub, read);
 
-    s->is_busy = false;
+    s->is_reading = false;
     s->next = read->first + (read->count > 0 ? read->count : 1);
     replica__note_read(s->replica, read);
     free(read->entries);
     blob_unref(read->payload);
 }
 
-static void verify_work(struct env_job *job)
+static void verify_work(struct replica_job *job)
 {
     struct scrub *s = container_of(job, struct scrub, job);
 
@@ -38,11 +38,10 @@ static void verify_work(struct env_job *job)
         snapshot__verify(s->replica->env->fs, &s->file, snapshot__stop_flag(s->replica), &s->err);
 }
 
-static void verify_done(struct env_job *job)
+static void verify_done(struct replica_job *job)
 {
     struct scrub *s = container_of(job, struct scrub, job);
 
-    s->is_busy = false;
     if ((s->status != DKV_ECORRUPT && s->status != DKV_EIO && s->status != DKV_ENOENT) ||
         s->file.index != snapshot__startable(s->replica))
         return;
@@ -59,9 +58,7 @@ static void end_with_snapshot(struct replica *r, struct scrub *s)
     s->file.term = raft_term_at(r->raft, s->file.index);
     if (s->file.term == 0)
         return;
-    s->is_busy = true;
-    s->job = (struct env_job){.work = verify_work, .done = verify_done};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->job, verify_work, verify_done);
 }
 
 void replica__scrub(struct replica *r)
@@ -76,7 +73,7 @@ void replica__scrub(struct replica *r)
         s->replica = r;
         s->next_us = r->now_us + r->config.check_interval_us;
     }
-    if (s->is_busy || r->now_us < s->next_us)
+    if (s->is_reading || s->job.is_busy || r->now_us < s->next_us)
         return;
     raft_status(r->raft, &status);
     if (s->next == 0 || s->last > status.durable)
@@ -87,7 +84,7 @@ void replica__scrub(struct replica *r)
         end_with_snapshot(r, s);
         return;
     }
-    s->is_busy = true;
+    s->is_reading = true;
     s->read = (struct wal_read){.first = s->next,
                                 .last = s->last,
                                 .bytes_max = STEP_BYTES,

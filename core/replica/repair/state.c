@@ -9,7 +9,6 @@
 void repair__open(struct replica *r)
 {
     r->repair = xcalloc(1, sizeof(*r->repair));
-    r->repair->replica = r;
 }
 
 void repair__close(struct replica *r)

@@ -42,7 +42,6 @@ struct compare {
 };
 
 struct repair_state {
-    struct replica *replica;
     struct repair log;
     struct scrub *scrub;         /* of the log; NULL before the first */
     struct storage_check *check; /* of the storage; NULL before the first */
@@ -63,12 +62,11 @@ struct repair_state {
     /* Content that is damaged: damage.c. */
     bool begins_anew; /* the owner was asked to: it stops this replica */
     char damage[160]; /* what was found */
-    struct env_job damage_job;
+    struct replica_job damage_job;
     uint64_t reported_damaged_us; /* that nobody could rebuild it; not again before */
     /* The file that would replace the content is read first. */
     struct snapshot_file verified;
-    struct env_job verify_job;
-    bool is_verifying;
+    struct replica_job verify_job;
     int verify_status;
     struct dkv_error verify_err;
 
@@ -77,7 +75,7 @@ struct repair_state {
     uint64_t differs_us; /* since when */
     /* A snapshot of the leader with all that was applied here; 0: none yet. */
     raft_index replacement;
-    struct env_job purge_job;
+    struct replica_job purge_job;
 };
 
 /* storage_scrub.c */

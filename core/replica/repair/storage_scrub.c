@@ -17,9 +17,9 @@ enum { AGAIN_US = 600 * 1000 * 1000, HASTE_MAX = 64 };
 struct storage_check {
     struct replica *replica;
     struct apply_job pin; /* its view is closed at the end of the check */
-    struct env_job job;
+    struct replica_job job;
     struct kv_check check;
-    bool is_busy; /* a job is under way */
+    bool is_pinning;
     size_t haste; /* how many times as much is read at once as is configured */
     int status;
     struct dkv_error err;
@@ -81,7 +81,7 @@ static void finish(struct storage_check *c, int status)
                   "the storage could not be checked", LOG_STR("err", c->err.text), LOG_END);
 }
 
-static void read_slice(struct env_job *job)
+static void read_slice(struct replica_job *job)
 {
     struct storage_check *c = container_of(job, struct storage_check, job);
 
@@ -90,25 +90,23 @@ static void read_slice(struct env_job *job)
         close_view(c);
 }
 
-static void slice_done(struct env_job *job)
+static void slice_done(struct replica_job *job)
 {
     struct storage_check *c = container_of(job, struct storage_check, job);
 
-    c->is_busy = false;
     if (c->status != DKV_PENDING)
         finish(c, c->status);
 }
 
-static void let_go(struct env_job *job)
+static void let_go(struct replica_job *job)
 {
     close_view(container_of(job, struct storage_check, job));
 }
 
-static void gone(struct env_job *job)
+static void gone(struct replica_job *job)
 {
     struct storage_check *c = container_of(job, struct storage_check, job);
 
-    c->is_busy = false;
     c->reported.result = VIEW_CHECK_NONE;
 }
 
@@ -116,7 +114,7 @@ static void pinned(struct apply_job *job)
 {
     struct storage_check *c = container_of(job, struct storage_check, pin);
 
-    c->is_busy = false;
+    c->is_pinning = false;
     if (job->status != DKV_OK) {
         c->err = job->err;
         finish(c, job->status);
@@ -145,19 +143,20 @@ void replica__check_storage(struct replica *r)
         c->replica = r;
         c->haste = 1;
     }
-    if (c->is_busy || (c->pin.view == NULL && (r->now_us < c->next_us || !may_check(r))))
+    if (c->is_pinning || c->job.is_busy ||
+        (c->pin.view == NULL && (r->now_us < c->next_us || !may_check(r))))
         return;
-    c->is_busy = true;
     if (c->pin.view == NULL) {
+        c->is_pinning = true;
         c->started_us = r->now_us;
         c->reported.result = VIEW_CHECK_RUNNING;
         c->pin = (struct apply_job){.kind = APPLY_PIN, .done = pinned};
         r->config.ops->apply(r->config.ctx, &c->pin);
+    } else if (may_check(r)) {
+        replica__submit(r, ENV_QUEUE_BACKGROUND, &c->job, read_slice, slice_done);
     } else {
-        /* Content that is being replaced is not worth it, and what the view keeps is room for the new one. */
-        c->job = may_check(r) ? (struct env_job){.work = read_slice, .done = slice_done}
-                              : (struct env_job){.work = let_go, .done = gone};
-        r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &c->job);
+        /* Content that is being replaced is not worth it, and the new one needs the view's space. */
+        replica__submit(r, ENV_QUEUE_BACKGROUND, &c->job, let_go, gone);
     }
 }
 

@@ -45,7 +45,7 @@ static void write_next(struct replica *r);
 /* What cannot be used takes no space, which may be what it failed for. */
 static void discard(struct snapshot_receiver *in)
 {
-    struct fs *fs = in->fs;
+    struct fs *fs = in->job.replica->env->fs;
 
     if (in->file != NULL)
         (void)fs->ops->close(in->file);
@@ -53,11 +53,11 @@ static void discard(struct snapshot_receiver *in)
     (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
 }
 
-static void write_work(struct env_job *job)
+static void write_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
     struct iovec iov = {.iov_base = (void *)(uintptr_t)in->chunk->data, .iov_len = in->chunk->len};
-    struct fs *fs = in->fs;
+    struct fs *fs = in->job.replica->env->fs;
 
     in->status = DKV_OK;
     if (in->chunk_offset == 0) {
@@ -77,7 +77,7 @@ static void write_work(struct env_job *job)
 /* The repaired file takes the place of the patch, and is then checked as if it had been received. */
 static int apply_patch(struct snapshot_receiver *in)
 {
-    struct fs *fs = in->fs;
+    struct fs *fs = in->job.replica->env->fs;
     char damaged[SNAPSHOT_PATH_MAX];
     int status;
 
@@ -88,7 +88,7 @@ static int apply_patch(struct snapshot_receiver *in)
         return dkv_error_set(&in->err, status, "rename the patch: %s", status_text(status));
     snapshot__path(damaged, &in->damaged);
     status = kv_snapshot_apply_patch(fs, damaged, SNAPSHOT_PATCH_TMP, SNAPSHOT_RECV_TMP,
-                                     in->is_stopping, &in->err);
+                                     snapshot__stop_flag(in->job.replica), &in->err);
     (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
     return status == DKV_OK ? DKV_OK : dkv_error_wrap(&in->err, "repair %s", damaged);
 }
@@ -96,7 +96,7 @@ static int apply_patch(struct snapshot_receiver *in)
 /* Everything is checked before anything is replaced. */
 static int finish_file(struct snapshot_receiver *in)
 {
-    struct fs *fs = in->fs;
+    struct fs *fs = in->job.replica->env->fs;
     int status = fs->ops->sync(in->file);
 
     (void)fs->ops->close(in->file);
@@ -107,7 +107,8 @@ static int finish_file(struct snapshot_receiver *in)
     if (in->is_patch)
         status = apply_patch(in);
     if (status == DKV_OK)
-        status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info, in->is_stopping, &in->err);
+        status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info,
+                                    snapshot__stop_flag(in->job.replica), &in->err);
     if (status != DKV_OK)
         return status;
     if (in->info->index != in->what.index || in->info->term != in->what.term)
@@ -119,7 +120,7 @@ static int finish_file(struct snapshot_receiver *in)
     return DKV_OK;
 }
 
-static void finish_work(struct env_job *job)
+static void finish_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
 
@@ -172,12 +173,12 @@ static void tell_raft(struct replica *r)
     free(members);
 }
 
-static void finish_done(struct env_job *job)
+static void finish_done(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
-    struct replica *r = in->replica;
+    struct replica *r = job->replica;
 
-    in->is_busy = in->is_finishing = false;
+    in->is_finishing = false;
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
     /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
@@ -196,13 +197,12 @@ static void finish_done(struct env_job *job)
     tell_raft(r);
 }
 
-static void write_done(struct env_job *job)
+static void write_done(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
-    struct replica *r = in->replica;
+    struct replica *r = job->replica;
     uint32_t len = in->chunk->len;
 
-    in->is_busy = false;
     chunk_free(in->chunk);
     in->chunk = NULL;
     if (in->is_restarted) {
@@ -228,18 +228,16 @@ static void write_next(struct replica *r)
     struct snapshot_receiver *in = &r->snapshots->receiver;
     struct list *node;
 
-    if (in->is_busy || in->what.index == 0)
+    if (in->job.is_busy || in->what.index == 0)
         return;
     if (in->written == in->total) {
-        in->is_finishing = in->is_busy = true;
+        in->is_finishing = true;
         if (in->info == NULL)
             in->info = xmalloc(sizeof(*in->info));
         in->keep_from = r->snapshots->startable;
         in->damaged = r->snapshots->repair.damaged;
-        in->is_stopping = &r->snapshots->is_stopping;
         snapshot__abandon_file(r);
-        in->job = (struct env_job){.work = finish_work, .done = finish_done};
-        r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &in->job);
+        replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, finish_work, finish_done);
         return;
     }
     node = list_pop(&in->chunks);
@@ -247,9 +245,7 @@ static void write_next(struct replica *r)
         return;
     in->chunk = container_of(node, struct snapshot_chunk, link);
     in->chunk_offset = in->written;
-    in->is_busy = true;
-    in->job = (struct env_job){.work = write_work, .done = write_done};
-    r->env->ops->submit(r->env, ENV_QUEUE_BACKGROUND, &in->job);
+    replica__submit(r, ENV_QUEUE_BACKGROUND, &in->job, write_work, write_done);
 }
 
 static void begin(struct replica *r, raft_id from, const struct relay_chunk *chunk)
@@ -259,9 +255,7 @@ static void begin(struct replica *r, raft_id from, const struct relay_chunk *chu
     log_info("snapshot", "snapshot.receiving", "receiving a snapshot from the leader",
              LOG_U64("index", chunk->index), LOG_U64("bytes", chunk->total), LOG_END);
     drop_chunks(in);
-    in->is_restarted = in->is_busy;
-    in->replica = r;
-    in->fs = r->env->fs;
+    in->is_restarted = in->job.is_busy;
     in->from = from;
     in->what = (struct snapshot_file){chunk->index, chunk->snapshot_term};
     in->total = chunk->total;
@@ -318,7 +312,7 @@ void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload)
         return; /* the answer comes with its end */
     }
     if (in->what.index != chunk.index || in->from != from || in->total != chunk.total) {
-        if (in->is_restarted && in->is_busy)
+        if (in->is_restarted && in->job.is_busy)
             return; /* one write of an older transfer is still under way; the chunk comes again */
         begin(r, from, &chunk);
     }

@@ -256,11 +256,11 @@ static void note_space(struct replica *r, int status)
     s->file_wanted = s->lacks_space = false;
 }
 
-static void save_work(struct env_job *job)
+static void save_work(struct replica_job *job)
 {
     struct snapshots *s = container_of(job, struct snapshots, save_job);
-    const struct replica *r = s->apply_job.owner;
-    struct fs *fs = s->fs;
+    const struct replica *r = job->replica;
+    struct fs *fs = r->env->fs;
     struct snapshot_file file = {s->info->index, s->info->term};
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
@@ -279,10 +279,10 @@ static void save_work(struct env_job *job)
                             status_text(s->status));
 }
 
-static void save_done(struct env_job *job)
+static void save_done(struct replica_job *job)
 {
     struct snapshots *s = container_of(job, struct snapshots, save_job);
-    struct replica *r = s->apply_job.owner;
+    struct replica *r = job->replica;
     struct snapshot_file file = {s->info->index, s->info->term};
 
     if (s->status == DKV_ECANCELED && atomic_load(&s->is_file_unwanted)) {
@@ -340,11 +340,9 @@ static void pin_done(struct apply_job *job)
     s->info->digest = job->state.digest;
     s->info->keys = job->state.keys;
     s->making = MAKING_FILE;
-    s->fs = r->env->fs;
     s->save_keep_from = s->startable;
     atomic_store(&s->is_file_unwanted, false);
-    s->save_job = (struct env_job){.work = save_work, .done = save_done};
-    r->env->ops->submit(r->env, ENV_QUEUE_SNAPSHOTS, &s->save_job);
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &s->save_job, save_work, save_done);
 }
 
 static void sync_done(struct apply_job *job)

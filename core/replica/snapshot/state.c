@@ -87,7 +87,7 @@ bool snapshot__lacks_support(const struct replica *r)
 
 bool snapshot__is_receiving(const struct replica *r)
 {
-    return r->snapshots->receiver.is_busy;
+    return r->snapshots->receiver.job.is_busy;
 }
 
 const atomic_bool *snapshot__stop_flag(const struct replica *r)

@@ -39,19 +39,16 @@ struct snapshot_chunk {
 
 /* The follower's side. */
 struct snapshot_receiver {
-    struct replica *replica;
-    struct fs *fs;
     raft_id from;
     raft_term term;
     struct snapshot_file what; /* index 0: nothing is received */
     uint64_t total, queued, written;
     struct list chunks;
-    struct env_job job;
+    struct replica_job job;
     raft_index keep_from;         /* startable when the finishing job was submitted */
     struct snapshot_file damaged; /* likewise: what a patch would be for */
     bool is_patch;                /* as that job has found */
-    const atomic_bool *is_stopping;
-    bool is_busy, is_finishing;
+    bool is_finishing;
     bool is_restarted; /* the write under way belongs to a transfer that is over */
     struct fs_file *file;
     struct snapshot_chunk *chunk; /* being written, */
@@ -93,11 +90,10 @@ struct snapshots {
     raft_index cut_later; /* the log can be cut up to here once nobody reads it; 0 = no */
     uint64_t retry_us;
     struct apply_job apply_job; /* sync and pin */
-    struct env_job save_job;
+    struct replica_job save_job;
     atomic_bool is_file_unwanted; /* the one that is being written */
     atomic_bool is_stopping;      /* files that are verified or restored are left as they are */
     raft_index save_keep_from;    /* startable when the job was submitted */
-    struct fs *fs;
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
