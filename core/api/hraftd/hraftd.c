@@ -93,12 +93,11 @@ struct post {
     bool is_over; /* nobody is there for the answer */
 };
 
-static void free_post(struct call *call)
+static void state_fini(void *state)
 {
-    struct post *p = call->state;
+    struct post *p = state;
 
     json_decref(p->pairs);
-    free(p);
 }
 
 static void post_next(struct call *call);
@@ -210,10 +209,8 @@ static void post_now(struct service_op *op, int status)
         json_decref(pairs);
         return;
     }
-    p = xmalloc(sizeof(*p));
+    p = call_new_state(call, sizeof(*p), state_fini);
     *p = (struct post){.pairs = pairs, .at = json_object_iter(pairs)};
-    call->state = p;
-    call->cleanup = free_post;
     call->request->user = call;
     call->request->on_abort = post_aborted;
     post_next(call);

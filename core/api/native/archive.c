@@ -60,11 +60,6 @@ void archive_add_metrics(struct exposition *to, const struct archive_view *view)
                        view->gaps);
 }
 
-static void free_flush(struct call *call)
-{
-    free(call->state);
-}
-
 static void on_flushed(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -84,17 +79,10 @@ static void on_flushed(struct service_op *op, int status)
 
 void route_archive_flush(struct call *call, struct dkv_slice rest)
 {
-    static const char *const no_parameters[] = {NULL};
-
     (void)rest;
-    if (call->request->method != HTTP_POST) {
-        reply_method_not_allowed(call, "POST");
+    if (!call_check_method(call, "POST") || !call_check_query(call, call_no_parameters))
         return;
-    }
-    if (!call_check_query(call, no_parameters))
-        return;
-    call->state = xcalloc(1, sizeof(struct service_flush));
-    call->cleanup = free_flush;
+    (void)call_new_state(call, sizeof(struct service_flush), NULL);
     http_request_set_lengthy(call->request);
     service_flush_archive(&call->op, call->state, on_flushed);
 }

@@ -9,12 +9,11 @@
 #include "api/rest/params.h"
 #include "base/mem.h"
 
-static void free_list(struct call *call)
+static void state_fini(void *state)
 {
-    struct service_backup *backup = call->state;
+    struct service_backup *backup = state;
 
     buf_fini(&backup->request.data);
-    free(backup);
 }
 
 static json_t *describe(const struct backup_entry *entry)
@@ -74,15 +73,11 @@ static bool take_page(struct call *call, struct backup_page *page)
 void route_backups(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"after", "limit", NULL};
-    struct service_backup *backup = xcalloc(1, sizeof(*backup));
+    struct service_backup *backup = call_new_state(call, sizeof(*backup), state_fini);
 
     (void)rest;
-    call->state = backup;
-    call->cleanup = free_list;
-    if (call->request->method != HTTP_GET)
-        reply_method_not_allowed(call, "GET");
-    else if (call_has_condition(call))
-        reply_problem(call, &problem_bad_header, "a list has no ETag, and takes no condition");
-    else if (call_check_query(call, parameters) && take_page(call, &backup->request.page))
+    if (call_check_method(call, "GET") &&
+        call_check_no_condition(call, "a list has no ETag, and takes no condition") &&
+        call_check_query(call, parameters) && take_page(call, &backup->request.page))
         service_backup_list(&call->op, backup, on_listed);
 }

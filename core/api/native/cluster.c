@@ -67,12 +67,7 @@ static const char *const check_names[] = {
 
 bool cluster_is_plain_read(struct call *call)
 {
-    static const char *const no_parameters[] = {NULL};
-
-    if (call->request->method == HTTP_GET || call->request->method == HTTP_HEAD)
-        return call_check_query(call, no_parameters);
-    reply_method_not_allowed(call, "GET, HEAD");
-    return false;
+    return call_check_method(call, "GET, HEAD") && call_check_query(call, call_no_parameters);
 }
 
 static json_t *hex(const uint8_t *bytes, size_t len)
@@ -279,20 +274,11 @@ static void asked(struct service_op *op, int status)
     asking->done(call, status, &asking->query.request.view);
 }
 
-static void free_asking(struct call *call)
-{
-    free(call->state);
-}
-
 void cluster_ask(struct call *call, cluster_done_fn *done)
 {
-    struct asking *asking = xcalloc(1, sizeof(*asking));
+    struct asking *asking = call_new_state(call, sizeof(*asking), NULL);
 
-    if (call->cleanup != NULL)
-        call->cleanup(call);
     asking->done = done;
-    call->state = asking;
-    call->cleanup = free_asking;
     service_describe_cluster(&call->op, &asking->query, asked);
 }
 

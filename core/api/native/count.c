@@ -7,10 +7,9 @@
 #include "base/mem.h"
 #include "service/keys.h"
 
-static void count_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    service_count_fini(call->state);
-    free(call->state);
+    service_count_fini(state);
 }
 
 static void count_done(struct service_op *op, int status)
@@ -51,9 +50,7 @@ void route_count(struct call *call)
         reply_problem(call, &problem_bad_query, "count takes 1");
         return;
     }
-    s = xcalloc(1, sizeof(*s));
-    call->state = s;
-    call->cleanup = count_state_free;
+    s = call_new_state(call, sizeof(*s), state_fini);
     (void)call_query_decoded(call, "prefix", &s->prefix, &is_bad);
     if (is_bad || s->prefix.len > KV_KEY_BYTES_MAX) {
         reply_problem(call, &problem_bad_query, "prefix takes a percent-encoded key");

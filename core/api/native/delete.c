@@ -14,13 +14,12 @@ struct delete_state {
     struct buf prefix;
 };
 
-static void delete_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct delete_state *s = call->state;
+    struct delete_state *s = state;
 
     service_txn_fini(&s->request.step);
     buf_fini(&s->prefix);
-    free(s);
 }
 
 static void delete_done(struct service_op *op, int status)
@@ -65,18 +64,13 @@ static bool take_prefix(struct call *call, struct buf *prefix)
 void route_delete_prefix(struct call *call)
 {
     static const char *const parameters[] = {"prefix", "all", NULL};
-    struct delete_state *s = xcalloc(1, sizeof(*s));
+    struct delete_state *s = call_new_state(call, sizeof(*s), state_fini);
 
-    call->state = s;
-    call->cleanup = delete_state_free;
     if (!take_prefix(call, &s->prefix) || !call_check_query(call, parameters) ||
-        !params_take_idempotency_key(call, &s->request.step.idempotency_key))
+        !params_take_idempotency_key(call, &s->request.step.idempotency_key) ||
+        !call_check_no_condition(
+            call, "a prefix has no ETag; for a delete with conditions use POST /txn"))
         return;
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header,
-                      "a prefix has no ETag; for a delete with conditions use POST /txn");
-        return;
-    }
     s->request.range.kind = KV_RANGE_PREFIX;
     s->request.range.key =
         (struct dkv_slice){s->prefix.len > 0 ? (void *)s->prefix.data : "", s->prefix.len};

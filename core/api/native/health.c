@@ -16,11 +16,6 @@ struct health {
     struct service_health results;
 };
 
-static void free_health(struct call *call)
-{
-    free(call->state);
-}
-
 static bool is_named(struct dkv_slice text, const char *name)
 {
     return text.len == strlen(name) && memcmp(text.data, name, text.len) == 0;
@@ -88,10 +83,8 @@ static void answer_ready(struct service_op *op, int status)
 
 static struct health *begin(struct call *call, struct dkv_slice rest, bool is_ready_asked)
 {
-    struct health *h = xcalloc(1, sizeof(*h));
+    struct health *h = call_new_state(call, sizeof(*h), NULL);
 
-    call->state = h;
-    call->cleanup = free_health;
     h->is_ready_asked = is_ready_asked;
     h->is_verbose = call_query(call, "verbose").data != NULL || rest.len > 0;
     if (rest.len > 0)
@@ -109,10 +102,7 @@ static const char *const of_health[] = {"serializable", "exclude", NULL};
 
 static bool is_good(struct call *call, const char *const *parameters)
 {
-    if (call->request->method == HTTP_GET || call->request->method == HTTP_HEAD)
-        return call_check_query(call, parameters);
-    reply_method_not_allowed(call, "GET, HEAD");
-    return false;
+    return call_check_method(call, "GET, HEAD") && call_check_query(call, parameters);
 }
 
 void route_livez(struct call *call, struct dkv_slice rest)

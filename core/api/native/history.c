@@ -23,14 +23,13 @@ struct history_state {
     bool shows_previous;
 };
 
-static void history_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct history_state *s = call->state;
+    struct history_state *s = state;
 
     service_changelog_fini(&s->log);
     buf_fini(&s->key);
     buf_fini(&s->body);
-    free(s);
 }
 
 /* --- the answer --- */
@@ -143,32 +142,6 @@ static bool take_keys_of_query(struct call *call, struct history_state *s)
     return !is_key || call_succeeded(call, service_check_key(call->op.service, s->log.keys.key));
 }
 
-static bool take_switch(struct call *call, const char *name, bool *is_on_out)
-{
-    struct dkv_slice value = call_query(call, name);
-
-    *is_on_out = http_query_is(value, "1");
-    if (value.data == NULL || *is_on_out || http_query_is(value, "0"))
-        return true;
-    reply_problem(call, &problem_bad_query, "%s takes 0 or 1", name);
-    return false;
-}
-
-static bool take_bounds(struct call *call, struct service_changelog *log)
-{
-    bool has_since, has_limit;
-
-    if (!params_take_number(call, "since", &log->since, &has_since) ||
-        !params_take_number(call, "limit", &log->limit, &has_limit))
-        return false;
-    if (!has_limit)
-        log->limit = PAGE_CHANGES;
-    if (log->limit >= 1 && log->limit <= PAGE_CHANGES)
-        return true;
-    reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_CHANGES);
-    return false;
-}
-
 static bool take_cursor(struct call *call, struct service_changelog *log)
 {
     const size_t head = sizeof(log->revision);
@@ -209,26 +182,21 @@ void route_history(struct call *call, struct dkv_slice rest)
     static const char *const of_path[] = {PAGE_PARAMETERS, NULL};
     static const char *const of_query[] = {"key", "prefix", PAGE_PARAMETERS, NULL};
     struct history_state *s;
+    bool has_since;
 
-    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD) {
-        reply_method_not_allowed(call, "GET, HEAD");
+    if (!call_check_method(call, "GET, HEAD") ||
+        !call_check_query(call, rest.len > 0 ? of_path : of_query) ||
+        !call_check_no_condition(
+            call, "the history has no ETag; If-Match and If-None-Match are for /kv/KEY"))
         return;
-    }
-    if (!call_check_query(call, rest.len > 0 ? of_path : of_query))
-        return;
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header,
-                      "the history has no ETag; If-Match and If-None-Match are for /kv/KEY");
-        return;
-    }
-    s = xcalloc(1, sizeof(*s));
-    call->state = s;
-    call->cleanup = history_state_free;
+    s = call_new_state(call, sizeof(*s), state_fini);
     if (!(rest.len > 0 ? take_keys_of_path(call, rest, s) : take_keys_of_query(call, s)))
         return;
-    if (take_switch(call, "keys", &s->log.keys_only) &&
-        take_switch(call, "previous", &s->shows_previous) &&
-        take_switch(call, "deleted", &s->log.deletes_only) && take_bounds(call, &s->log) &&
-        take_cursor(call, &s->log) && call_succeeded(call, authorize(&call->op, &s->log)))
+    if (params_take_switch(call, "keys", &s->log.keys_only) &&
+        params_take_switch(call, "previous", &s->shows_previous) &&
+        params_take_switch(call, "deleted", &s->log.deletes_only) &&
+        params_take_number(call, "since", &s->log.since, &has_since) &&
+        params_take_limit(call, PAGE_CHANGES, &s->log.limit) && take_cursor(call, &s->log) &&
+        call_succeeded(call, authorize(&call->op, &s->log)))
         moment_take(call, read_page);
 }

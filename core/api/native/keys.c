@@ -240,11 +240,8 @@ void route_key(struct call *call, struct dkv_slice rest)
     enum access_right right = is_read ? ACCESS_READ : ACCESS_WRITE;
     const char *const *of_write = method == HTTP_PUT ? of_put : of_delete;
 
-    if (!is_read && method != HTTP_PUT && method != HTTP_DELETE) {
-        reply_method_not_allowed(call, "GET, HEAD, PUT, DELETE");
-        return;
-    }
-    if (!call_take_key(call, rest) || !call_check_query(call, is_read ? of_read : of_write))
+    if (!call_check_method(call, "GET, HEAD, PUT, DELETE") || !call_take_key(call, rest) ||
+        !call_check_query(call, is_read ? of_read : of_write))
         return;
     if (!call_succeeded(call, service_authorize(&call->op, right, call_key(call))))
         return;

@@ -21,14 +21,13 @@ struct lease_state {
     struct buf answer;
 };
 
-static void lease_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct lease_state *s = call->state;
+    struct lease_state *s = state;
 
     service_lease_fini(&s->lease);
     json_decref(s->body);
     buf_fini(&s->answer);
-    free(s);
 }
 
 /* --- answers --- */
@@ -145,15 +144,13 @@ static void list_done(struct service_op *op, int status)
 
 /* --- requests --- */
 
-static const char *const no_parameters[] = {NULL};
-
 static void grant(struct call *call, struct lease_state *s)
 {
     static const char *const names[] = {"ttl", NULL};
     static const char example[] = "{\"ttl\":\"30s\"}";
     struct fields body = {.call = call};
 
-    if (!call_check_query(call, no_parameters))
+    if (!call_check_query(call, call_no_parameters))
         return;
     body.object = fields_load(call, BODY_VALUES_MAX, example);
     if (body.object == NULL)
@@ -207,10 +204,8 @@ static void route_one(struct call *call, struct lease_state *s)
 /* A body could only be a new TTL, which the client would then rely on. */
 static void route_renew(struct call *call, struct lease_state *s)
 {
-    if (call->request->method != HTTP_POST) {
-        reply_method_not_allowed(call, "POST");
+    if (!call_check_method(call, "POST"))
         return;
-    }
     if (call->request->body.len > 0) {
         json_t *body = fields_load(call, BODY_VALUES_MAX, "{}");
 
@@ -242,16 +237,14 @@ static void route_id(struct call *call, struct lease_state *s, struct dkv_slice 
     else if (wrong != NULL)
         reply_problem(call, &problem_bad_lease, "\"%.*s\" %s", params_quoted_len(id),
                       (const char *)id.data, wrong);
-    else if (call_check_query(call, no_parameters))
+    else if (call_check_query(call, call_no_parameters))
         (slash != NULL ? route_renew : route_one)(call, s);
 }
 
 void route_leases(struct call *call, struct dkv_slice rest)
 {
-    struct lease_state *s = xcalloc(1, sizeof(*s));
+    struct lease_state *s = call_new_state(call, sizeof(*s), state_fini);
 
-    call->state = s;
-    call->cleanup = lease_state_free;
     if (!params_take_idempotency_key(call, &s->lease.txn.idempotency_key))
         return;
     if (call_has_condition(call))

@@ -24,14 +24,13 @@ struct list_state {
     bool shows_leases;
 };
 
-static void list_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct list_state *s = call->state;
+    struct list_state *s = state;
 
     service_list_fini(&s->page);
     buf_fini(&s->items);
     buf_fini(&s->prefixes);
-    free(s);
 }
 
 static void add_item(struct service_list *page, struct dkv_slice key,
@@ -98,21 +97,6 @@ static void list_done(struct service_op *op, int status)
         json_bytes_add(body, "next", s->page.last);
     buf_add_text(body, "}\n");
     reply_with(call, 200, &fields, body->data, body->len);
-}
-
-static bool take_limit(struct call *call, struct list_state *s)
-{
-    struct buf text = {0};
-    bool is_bad = false, is_there = call_query_decoded(call, "limit", &text, &is_bad);
-    uint64_t n = 0;
-
-    for (size_t i = 0; i < text.len && !is_bad; i++) {
-        is_bad = text.data[i] < '0' || text.data[i] > '9' || n > PAGE_ITEMS;
-        n = n * 10 + text.data[i] - '0';
-    }
-    buf_fini(&text);
-    s->page.limit = is_there ? n : PAGE_ITEMS;
-    return !is_bad && s->page.limit >= 1 && s->page.limit <= PAGE_ITEMS;
 }
 
 static bool take_separator(struct call *call, struct list_state *s)
@@ -183,7 +167,6 @@ void route_list(struct call *call, struct dkv_slice rest)
                                              "keys",   "consistency", "revision",  "separator",
                                              "leases", "time",        NULL};
     struct list_state *s;
-    struct dkv_slice keys;
 
     (void)rest;
     if (!may_list(call))
@@ -194,22 +177,11 @@ void route_list(struct call *call, struct dkv_slice rest)
     }
     if (!call_check_query(call, parameters))
         return;
-    s = xcalloc(1, sizeof(*s));
+    s = call_new_state(call, sizeof(*s), state_fini);
     s->page.item = add_item;
-    call->state = s;
-    call->cleanup = list_state_free;
-    keys = call_query(call, "keys");
-    s->page.keys_only = http_query_is(keys, "1");
-    if (keys.data != NULL && !s->page.keys_only && !http_query_is(keys, "0")) {
-        reply_problem(call, &problem_bad_query, "keys takes 1, keys without values, or 0");
-        return;
-    }
-    if (!params_take_bounds(call, &s->page.prefix, &s->page.after))
-        return;
-    if (!take_limit(call, s)) {
-        reply_problem(call, &problem_bad_query, "limit takes a number from 1 to %d", PAGE_ITEMS);
-        return;
-    }
-    if (take_separator(call, s) && take_leases(call, s) && may_show(call, s))
+    if (params_take_switch(call, "keys", &s->page.keys_only) &&
+        params_take_bounds(call, &s->page.prefix, &s->page.after) &&
+        params_take_limit(call, PAGE_ITEMS, &s->page.limit) && take_separator(call, s) &&
+        take_leases(call, s) && may_show(call, s))
         moment_take(call, read_page);
 }

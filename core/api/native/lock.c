@@ -132,38 +132,29 @@ static void release(struct call *call, struct service_lock *lock)
         service_unlock(&call->op, lock, on_unlocked);
 }
 
-static void lock_free(struct call *call)
+static void state_fini(void *state)
 {
-    service_lock_fini(call->state);
-    free(call->state);
+    service_lock_fini(state);
 }
 
 void route_lock(struct call *call, struct dkv_slice rest)
 {
-    enum http_method method = call->request->method;
     struct service_lock *lock;
 
-    if (method != HTTP_POST && method != HTTP_DELETE) {
-        reply_method_not_allowed(call, "POST, DELETE");
+    if (!call_check_method(call, "POST, DELETE") ||
+        !call_check_no_condition(call, "a lock has no ETag; its fence is the condition"))
         return;
-    }
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header, "a lock has no ETag; its fence is the condition");
-        return;
-    }
     if (rest.len == 0) {
         reply_problem(call, &problem_bad_key, "the key is empty; write /lock/KEY");
         return;
     }
     if (!call_take_key(call, rest))
         return;
-    lock = xcalloc(1, sizeof(*lock));
+    lock = call_new_state(call, sizeof(*lock), state_fini);
     lock->key = call_key(call);
-    call->state = lock;
-    call->cleanup = lock_free;
     if (!params_take_idempotency_key(call, &lock->idempotency_key))
         return;
-    if (method == HTTP_POST)
+    if (call->request->method == HTTP_POST)
         acquire(call, lock);
     else
         release(call, lock);

@@ -17,13 +17,12 @@ struct locks_state {
     struct buf answer;
 };
 
-static void locks_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct locks_state *s = call->state;
+    struct locks_state *s = state;
 
     service_lock_list_fini(&s->list);
     buf_fini(&s->answer);
-    free(s);
 }
 
 static void add_candidate(struct buf *to, const struct lock_candidate *candidate)
@@ -88,19 +87,15 @@ static bool may_show(struct call *call, const struct service_lock_list *list)
 void route_locks(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {"prefix", "after", "after_b64", "limit", NULL};
-    struct locks_state *s = xcalloc(1, sizeof(*s));
+    struct locks_state *s = call_new_state(call, sizeof(*s), state_fini);
 
     (void)rest;
-    call->state = s;
-    call->cleanup = locks_state_free;
     s->list.item = add_lock;
     buf_add_text(&s->answer, "{\"locks\":[");
-    if (call->request->method != HTTP_GET)
-        reply_method_not_allowed(call, "GET");
-    else if (call_has_condition(call))
-        reply_problem(call, &problem_bad_header, "a list has no ETag, and takes no condition");
-    else if (call_check_query(call, parameters) &&
-             params_take_bounds(call, &s->list.prefix, &s->list.after) &&
-             params_take_limit(call, LOCK_LIST_MAX, &s->list.limit) && may_show(call, &s->list))
+    if (call_check_method(call, "GET") &&
+        call_check_no_condition(call, "a list has no ETag, and takes no condition") &&
+        call_check_query(call, parameters) &&
+        params_take_bounds(call, &s->list.prefix, &s->list.after) &&
+        params_take_limit(call, LOCK_LIST_MAX, &s->list.limit) && may_show(call, &s->list))
         service_lock_list(&call->op, &s->list, on_listed);
 }

@@ -137,11 +137,6 @@ static void on_read(struct service_op *op, int status)
     }
 }
 
-static void poll_free(struct call *call)
-{
-    free(call->state);
-}
-
 void route_long_poll(struct call *call, enum service_consistency consistency)
 {
     struct long_poll *poll;
@@ -149,13 +144,11 @@ void route_long_poll(struct call *call, enum service_consistency consistency)
 
     if (!params_take_duration(call, "wait", ROUTE_WAIT_MAX_MS, &wait_ms))
         return;
-    poll = xcalloc(1, sizeof(*poll));
+    poll = call_new_state(call, sizeof(*poll), NULL);
     poll->watch = (struct service_watch){.op = &call->op, .ops = &poll_ops};
     poll->scope =
         (struct service_watch_scope){.keys = {.kind = KV_RANGE_KEY, .key = call_key(call)},
                                      .deadline_us = clock_now_us() + wait_ms * 1000};
     poll->consistency = consistency;
-    call->state = poll;
-    call->cleanup = poll_free;
     service_get(&call->op, call_key(call), consistency, on_read);
 }

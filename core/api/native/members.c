@@ -13,23 +13,15 @@
 #include "api/rest/routes.h"
 #include "base/mem.h"
 
-static const char *const nothing[] = {NULL};
 static const char *const force[] = {"force", NULL};
 
 /* --- asking --- */
 
-static void free_change(struct call *call)
-{
-    free(call->state);
-}
-
 void members_ask(struct call *call, const struct request_members *wish, service_done_fn *done)
 {
-    struct service_change *change = xmalloc(sizeof(*change));
+    struct service_change *change = call_new_state(call, sizeof(*change), NULL);
 
     change->request = *wish;
-    call->state = change;
-    call->cleanup = free_change;
     service_change_members(&call->op, change, done);
 }
 
@@ -201,16 +193,10 @@ static void answer(struct service_op *op, int status)
 /* False, and answered, unless the request is of the one method, and has nothing that would be overlooked. */
 static bool is_plain(struct call *call, enum http_method method, const char *const *parameters)
 {
-    if (call->request->method != method) {
-        reply_method_not_allowed(call, http_method_text(method));
-        return false;
-    }
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header,
-                      "members have no ETag; If-Match and If-None-Match are for /kv/KEY");
-        return false;
-    }
-    return call_check_query(call, parameters);
+    return call_check_method(call, http_method_text(method)) &&
+           call_check_no_condition(
+               call, "members have no ETag; If-Match and If-None-Match are for /kv/KEY") &&
+           call_check_query(call, parameters);
 }
 
 static bool take_force(struct call *call, bool *is_forced_out)
@@ -370,7 +356,7 @@ static void route_all(struct call *call)
     enum http_method method = call->request->method;
 
     if (method == HTTP_GET || method == HTTP_HEAD) {
-        if (call_check_query(call, nothing))
+        if (call_check_query(call, call_no_parameters))
             cluster_ask(call, show_members);
     } else if (method != HTTP_POST) {
         reply_method_not_allowed(call, "GET, HEAD, POST");
@@ -387,7 +373,7 @@ static const struct step {
     const char *const *parameters;
 } steps[] = {
     {"", HTTP_DELETE, MEMBER_REMOVE, force},
-    {"/promote", HTTP_POST, MEMBER_PROMOTE, nothing},
+    {"/promote", HTTP_POST, MEMBER_PROMOTE, call_no_parameters},
     {"/demote", HTTP_POST, MEMBER_DEMOTE, force},
 };
 enum { STEPS = sizeof(steps) / sizeof(steps[0]) };
@@ -442,7 +428,7 @@ void route_members(struct call *call, struct dkv_slice rest)
     wish.action = step->action;
     if (is_plain(call, step->method, step->parameters) && take_path_name(call, name, wish.name) &&
         take_force(call, &wish.is_forced))
-        ask_change(call, &wish, nothing, NULL, NULL);
+        ask_change(call, &wish, call_no_parameters, NULL, NULL);
 }
 
 static bool read_replace(struct call *call, const json_t *body, struct request_members *wish)
@@ -476,7 +462,7 @@ void route_leader(struct call *call, struct dkv_slice rest)
     struct request_members wish = {.action = MEMBER_LEAD};
 
     (void)rest;
-    if (is_plain(call, HTTP_POST, nothing))
+    if (is_plain(call, HTTP_POST, call_no_parameters))
         ask_change(call, &wish, fields, NULL, read_leader);
 }
 
@@ -486,5 +472,5 @@ void route_conflict(struct call *call, struct dkv_slice rest)
 
     (void)rest;
     if (is_plain(call, HTTP_DELETE, force) && take_force(call, &wish.is_forced))
-        ask_change(call, &wish, nothing, NULL, NULL);
+        ask_change(call, &wish, call_no_parameters, NULL, NULL);
 }

@@ -6,17 +6,12 @@
 #include "api/rest/embedded.h"
 #include "api/rest/reply.h"
 
-static bool is_reading(const struct http_request *request)
-{
-    return request->method == HTTP_GET || request->method == HTTP_HEAD;
-}
-
 bool route_page_is_wanted(const struct http_request *request)
 {
     static const char html[] = "text/html";
     struct dkv_slice accept = http_request_header(request, "Accept");
 
-    return is_reading(request) && accept.len > 0 &&
+    return (request->method == HTTP_GET || request->method == HTTP_HEAD) && accept.len > 0 &&
            memmem(accept.data, accept.len, html, sizeof(html) - 1) != NULL;
 }
 
@@ -42,10 +37,8 @@ void route_page(struct call *call, struct dkv_slice rest)
     static const char index[] = "index.html";
     const struct embedded_file *file;
 
-    if (!is_reading(call->request)) {
-        reply_method_not_allowed(call, "GET, HEAD");
+    if (!call_check_method(call, "GET, HEAD"))
         return;
-    }
     if (rest.len == 0) {
         route_page_redirect(call);
         return;

@@ -15,12 +15,11 @@ struct upload {
     uint64_t written_us; /* the age of the request when the last piece was written */
 };
 
-static void free_upload(struct call *call)
+static void state_fini(void *state)
 {
-    struct upload *u = call->state;
+    struct upload *u = state;
 
     buf_fini(&u->backup.request.data);
-    free(u);
 }
 
 static void on_aborted(struct service_op *op, int status)
@@ -169,10 +168,8 @@ void snapshot_restore(struct call *call)
         reply_problem(call, &problem_encoding, "send the backup as it is");
         return;
     }
-    u = xcalloc(1, sizeof(*u));
+    u = call_new_state(call, sizeof(*u), state_fini);
     u->backup.request.tokens = tokens;
-    call->state = u;
-    call->cleanup = free_upload;
     request->user = call;
     request->on_body = read_body;
     request->on_abort = on_abort;

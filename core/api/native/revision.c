@@ -30,9 +30,7 @@ void route_revision(struct call *call, struct dkv_slice rest)
     static const char *const parameters[] = {"revision", "time", "consistency", NULL};
 
     (void)rest;
-    if (call->request->method != HTTP_GET && call->request->method != HTTP_HEAD)
-        reply_method_not_allowed(call, "GET, HEAD");
-    else if (call_check_query(call, parameters))
+    if (call_check_method(call, "GET, HEAD") && call_check_query(call, parameters))
         moment_take(call, check_revision);
 }
 
@@ -60,8 +58,6 @@ void route_compact(struct call *call, struct dkv_slice rest)
     static const char *const parameters[] = {"revision", "time", NULL};
 
     (void)rest;
-    if (call->request->method != HTTP_POST)
-        reply_method_not_allowed(call, "POST");
-    else if (call_check_query(call, parameters))
+    if (call_check_method(call, "POST") && call_check_query(call, parameters))
         moment_take(call, compact);
 }

@@ -95,12 +95,11 @@ struct download {
     bool has_started, waits_for_drain;
 };
 
-static void free_download(struct call *call)
+static void state_fini(void *state)
 {
-    struct download *d = call->state;
+    struct download *d = state;
 
     buf_fini(&d->backup.request.data);
-    free(d);
 }
 
 static void on_aborted(struct service_op *op, int status)
@@ -211,9 +210,7 @@ static void download(struct call *call)
 
     if (!call_check_query(call, parameters) || !call_take_consistency(call, &consistency))
         return;
-    d = xcalloc(1, sizeof(*d));
-    call->state = d;
-    call->cleanup = free_download;
+    d = call_new_state(call, sizeof(*d), state_fini);
     d->is_asking = true;
     http_request_set_lengthy(call->request);
     service_backup_begin(&call->op, &d->backup, consistency, on_piece);

@@ -228,12 +228,12 @@ static void put(struct call *call, struct change *c)
 
 /* --- what is asked --- */
 
-static void free_change(struct call *call)
+static void state_fini(void *state)
 {
-    struct change *c = call->state;
+    struct change *c = state;
 
     access_wish_fini(&c->wish);
-    mem_free_secret(c, sizeof(*c));
+    explicit_bzero(c, sizeof(*c));
 }
 
 static bool take_name(struct call *call, struct dkv_slice rest)
@@ -259,10 +259,8 @@ void route_tokens(struct call *call, struct dkv_slice rest)
     static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
     enum http_method method = call->request->method;
     bool is_read = method == HTTP_GET || method == HTTP_HEAD;
-    struct change *c = xcalloc(1, sizeof(*c));
+    struct change *c = call_new_state(call, sizeof(*c), state_fini);
 
-    call->state = c;
-    call->cleanup = free_change;
     if (!take_name(call, rest))
         return;
     if (!is_read && (c->name[0] == '\0' || (method != HTTP_PUT && method != HTTP_DELETE)))

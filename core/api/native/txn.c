@@ -31,9 +31,9 @@ struct txn_state {
     uint64_t granted;    /* the lease of the put with a ttl that follows; else 0 */
 };
 
-static void txn_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct txn_state *s = call->state;
+    struct txn_state *s = state;
 
     service_txn_fini(&s->txn);
     txn_body_fini(&s->body);
@@ -41,7 +41,6 @@ static void txn_state_free(struct call *call)
     buf_fini(&s->last_key);
     if (s->spilled != NULL)
         evbuffer_free(s->spilled);
-    free(s);
 }
 
 /* --- the answer --- */
@@ -190,22 +189,15 @@ void route_txn(struct call *call, struct dkv_slice rest)
     struct txn_state *s;
 
     (void)rest;
-    if (call->request->method != HTTP_POST) {
-        reply_method_not_allowed(call, "POST");
+    if (!call_check_method(call, "POST") ||
+        !call_check_no_condition(
+            call, "If-Match and If-None-Match are for /kv/KEY; here conditions go into \"if\""))
         return;
-    }
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header,
-                      "If-Match and If-None-Match are for /kv/KEY; here conditions go into \"if\"");
-        return;
-    }
-    s = xcalloc(1, sizeof(*s));
+    s = call_new_state(call, sizeof(*s), state_fini);
     s->visitor = (struct kv_txn_visitor){begin_result, add_item, end_result, s};
     s->request = call->request;
     s->txn.visitor = &s->visitor;
     s->txn.page_bytes = PAGE_BYTES;
-    call->state = s;
-    call->cleanup = txn_state_free;
     if (!call_check_query(call, parameters) || !call_take_consistency(call, &s->txn.consistency) ||
         !params_take_idempotency_key(call, &s->txn.idempotency_key))
         return;

@@ -23,15 +23,15 @@ struct asked {
 
 /* --- the request; each function that returns false has answered --- */
 
-static void free_asked(struct call *call)
+static void state_fini(void *state)
 {
-    struct asked *a = call->state;
+    struct asked *a = state;
 
     for (size_t i = 0; i < a->count; i++)
         free(a->parts[i]);
     json_decref(a->body.object);
     buf_fini(&a->range_end);
-    mem_free_secret(a, sizeof(*a));
+    explicit_bzero(a, sizeof(*a));
 }
 
 static bool is_read(const struct call *call)
@@ -65,10 +65,8 @@ static void refuse_path(struct call *call)
 static struct asked *begin(struct call *call, struct dkv_slice rest)
 {
     static const char *const of_read[] = {"consistency", NULL}, *const of_write[] = {NULL};
-    struct asked *a = xcalloc(1, sizeof(*a));
+    struct asked *a = call_new_state(call, sizeof(*a), state_fini);
 
-    call->state = a;
-    call->cleanup = free_asked;
     a->body.call = call;
     if (!split_path(a, rest))
         refuse_path(call);

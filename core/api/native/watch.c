@@ -211,15 +211,12 @@ static bool take_keys(struct call *call, struct kv_range *keys_out)
 static bool take_option(struct call *call, const char *name, unsigned bit)
 {
     struct stream *stream = call->state;
-    struct dkv_slice value = call_query(call, name);
+    bool is_on;
 
-    if (value.data == NULL || http_query_is(value, "0"))
-        return true;
-    stream->format |= bit;
-    if (http_query_is(value, "1"))
-        return true;
-    reply_problem(call, &problem_bad_query, "%s takes 1 or 0", name);
-    return false;
+    if (!params_take_switch(call, name, &is_on))
+        return false;
+    stream->format |= is_on ? bit : 0;
+    return true;
 }
 
 static bool accepts_events(const struct http_request *request)
@@ -260,14 +257,9 @@ static bool take_request(struct call *call, struct stream *stream)
 {
     static const char *const names[] = {"key", "prefix", "since", "keys", "previous", NULL};
 
-    if (call->request->method != HTTP_GET) {
-        reply_method_not_allowed(call, "GET");
+    if (!call_check_method(call, "GET") ||
+        !call_check_no_condition(call, "a watch has no ETag; use since"))
         return false;
-    }
-    if (call_has_condition(call)) {
-        reply_problem(call, &problem_bad_header, "a watch has no ETag; use since");
-        return false;
-    }
     stream->format = accepts_events(call->request) ? FORMAT_SSE : 0;
     return call_check_query(call, names) && take_keys(call, &stream->scope.keys) &&
            take_option(call, "keys", FORMAT_KEYS) &&
@@ -276,22 +268,19 @@ static bool take_request(struct call *call, struct stream *stream)
            take_last_event(call);
 }
 
-static void stream_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct stream *stream = call->state;
+    struct stream *stream = state;
 
     watch_encoder_reset(&stream->encoder);
-    free(stream);
 }
 
 void route_watch(struct call *call, struct dkv_slice rest)
 {
-    struct stream *stream = xcalloc(1, sizeof(*stream));
+    struct stream *stream = call_new_state(call, sizeof(*stream), state_fini);
     int status;
 
     (void)rest;
-    call->state = stream;
-    call->cleanup = stream_free;
     if (!take_request(call, stream))
         return;
     stream->watch.op = &call->op;

@@ -67,7 +67,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->place = NULL;
     call->end_stream = NULL;
     call->state = NULL;
-    call->cleanup = NULL;
+    call->state_fini = NULL;
     service_op_init(&call->op, api->service, &front_end);
     api->live_count++;
     return call;
@@ -78,13 +78,27 @@ void call_free(struct call *call)
     service_op_close(&call->op);
 }
 
+static void free_state(struct call *call)
+{
+    if (call->state_fini != NULL)
+        call->state_fini(call->state);
+    free(call->state);
+}
+
+void *call_new_state(struct call *call, size_t size, void (*fini)(void *state))
+{
+    free_state(call);
+    call->state = xcalloc(1, size);
+    call->state_fini = fini;
+    return call->state;
+}
+
 static void release(struct service_op *op)
 {
     struct call *call = call_of(op);
     struct api *api = call->api;
 
-    if (call->cleanup != NULL)
-        call->cleanup(call);
+    free_state(call);
     small_buf_fini(&call->key);
     dkv_assert(api->live_count > 0);
     api->live_count--;
@@ -165,6 +179,24 @@ bool call_has_condition(const struct call *call)
     return http_request_field(call->request, HTTP_IF_MATCH).data != NULL ||
            http_request_field(call->request, HTTP_IF_NONE_MATCH).data != NULL;
 }
+
+bool call_check_method(struct call *call, const char *allowed)
+{
+    if (strstr(allowed, http_method_text(call->request->method)) != NULL)
+        return true;
+    reply_method_not_allowed(call, allowed);
+    return false;
+}
+
+bool call_check_no_condition(struct call *call, const char *detail)
+{
+    if (!call_has_condition(call))
+        return true;
+    reply_problem(call, &problem_bad_header, "%s", detail);
+    return false;
+}
+
+const char *const call_no_parameters[] = {NULL};
 
 static void refuse_parameter(struct call *call, struct dkv_slice name, const char *const *names)
 {

@@ -35,8 +35,8 @@ struct call {
     const char *place;    /* in the body, with which the detail of a problem begins; or NULL */
     /* Set once a streamed answer has begun: a problem document then goes here, and ends the stream. */
     void (*end_stream)(struct call *call, const void *document, size_t len);
-    void *state; /* of a route that needs more; freed by cleanup */
-    void (*cleanup)(struct call *call);
+    void *state; /* from call_new_state */
+    void (*state_fini)(void *state);
 };
 
 static inline struct call *call_of(struct service_op *op)
@@ -45,8 +45,10 @@ static inline struct call *call_of(struct service_op *op)
 }
 
 struct call *call_new(struct api *api, struct http_request *request);
-/* The storage may still have a read of the call: then cleanup runs when that has ended. */
+/* The storage may still have a read of the call: then its state is freed when that has ended. */
 void call_free(struct call *call);
+/* Replaces the call's state by `size` zeros.  fini frees what the state holds, and may be NULL. */
+void *call_new_state(struct call *call, size_t size, void (*fini)(void *state));
 struct dkv_slice call_key(const struct call *call);
 void call_set_key(struct call *call, struct dkv_slice key); /* copies */
 
@@ -61,13 +63,18 @@ bool call_take_consistency(struct call *call, enum service_consistency *consiste
 /* Header lines about the state that a stale answer comes from; NULL for any other. */
 const char *call_stale_lines(struct call *call);
 
-/* Whether there is If-Match or If-None-Match.  What has no ETag refuses them: they could only be ignored, and the
- * client would take the answer for its proof. */
+/* Whether the method is in `allowed`, such as "GET, HEAD".  Else answers 405 and returns false. */
+bool call_check_method(struct call *call, const char *allowed);
+
+/* Whether there is If-Match or If-None-Match. */
 bool call_has_condition(const struct call *call);
+/* What has no ETag answers them with 400: ignored, they would pass for a proof. */
+bool call_check_no_condition(struct call *call, const char *detail);
 
 /* Whether all of the query is known to the route: each parameter is one of the names, once.  Else
  * answers 400 and returns false. */
 bool call_check_query(struct call *call, const char *const *names);
+extern const char *const call_no_parameters[];
 
 /* Value of a query parameter, undecoded; data NULL if absent. */
 struct dkv_slice call_query(const struct call *call, const char *name);

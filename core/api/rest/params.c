@@ -116,6 +116,17 @@ bool params_take_number(struct call *call, const char *name, uint64_t *number_ou
     return take(call, name, &problem_bad_query, parse_number, number_out);
 }
 
+bool params_take_switch(struct call *call, const char *name, bool *is_on_out)
+{
+    struct dkv_slice value = call_query(call, name);
+
+    *is_on_out = http_query_is(value, "1");
+    if (value.data == NULL || *is_on_out || http_query_is(value, "0"))
+        return true;
+    reply_problem(call, &problem_bad_query, "%s takes 0 or 1", name);
+    return false;
+}
+
 bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out)
 {
     return take(call, name, &problem_bad_lease, params_parse_lease, lease_out);

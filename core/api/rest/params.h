@@ -27,6 +27,7 @@ static inline int params_quoted_len(struct dkv_slice text)
 bool params_take_duration(struct call *call, const char *name, uint64_t max_ms, uint64_t *ms_out);
 bool params_take_number(struct call *call, const char *name, uint64_t *number_out,
                         bool *is_there_out);
+bool params_take_switch(struct call *call, const char *name, bool *is_on_out);
 bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out);
 /* ?lease= or ?ttl=, but not both. */
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out);

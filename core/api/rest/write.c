@@ -15,12 +15,11 @@ struct write_state {
     service_done_fn *done;
 };
 
-static void write_state_free(struct call *call)
+static void state_fini(void *state)
 {
-    struct write_state *s = call->state;
+    struct write_state *s = state;
 
     service_txn_fini(&s->txn);
-    free(s);
 }
 
 static void txn_done(struct service_op *op, int status)
@@ -48,9 +47,7 @@ void write_one_key(struct call *call, const struct kv_command *command, uint64_t
         service_write(&call->op, command, done);
         return;
     }
-    s = xcalloc(1, sizeof(*s));
-    call->state = s;
-    call->cleanup = write_state_free;
+    s = call_new_state(call, sizeof(*s), state_fini);
     s->done = done;
     s->txn.idempotency_key = idempotency_key;
     s->lease = ttl_ms != 0 ? service_txn_new_lease(&call->op, &s->txn) : lease;
