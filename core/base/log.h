@@ -73,15 +73,7 @@ bool log_set_level(const char *comp, enum log_level level);
 /* Tests: every line goes to sink instead, on the thread that logs.  NULL ends it. */
 void log_capture(void (*sink)(void *ctx, enum log_level level, const char *line), void *ctx);
 
-enum log_kind {
-    LOG_KIND_END,
-    LOG_KIND_U64,
-    LOG_KIND_I64,
-    LOG_KIND_BOOL,
-    LOG_KIND_STR,
-    LOG_KIND_MS,
-    LOG_KIND_KEY
-};
+enum log_kind { LOG_KIND_END, LOG_KIND_U64, LOG_KIND_I64, LOG_KIND_STR, LOG_KIND_MS, LOG_KIND_KEY };
 
 struct log_field {
     const char *name;
@@ -89,7 +81,6 @@ struct log_field {
     union {
         uint64_t u64;
         int64_t i64;
-        bool is_true;
         const char *str;
         struct dkv_slice key;
     };
@@ -102,10 +93,6 @@ struct log_field {
 #define LOG_I64(name_, v)                                                                          \
     {                                                                                              \
         .name = (name_), .kind = LOG_KIND_I64, .i64 = (v)                                          \
-    }
-#define LOG_BOOL(name_, v)                                                                         \
-    {                                                                                              \
-        .name = (name_), .kind = LOG_KIND_BOOL, .is_true = (v)                                     \
     }
 #define LOG_STR(name_, v)                                                                          \
     {                                                                                              \

@@ -222,9 +222,6 @@ void log_line_add(struct log_line *line, const struct log_field *field, const ui
     case LOG_KIND_I64:
         fits = putf(line, "%" PRId64, field->i64);
         break;
-    case LOG_KIND_BOOL:
-        fits = put_text(line, field->is_true ? "true" : "false");
-        break;
     case LOG_KIND_MS:
         fits = putf(line, "%" PRIu64 ".%03u", field->u64 / 1000, (unsigned)(field->u64 % 1000));
         break;

@@ -20,7 +20,7 @@ struct page_growth {
 };
 
 struct history_directory {
-    struct history_table pages, landmarks;
+    struct history_table pages;
     uint8_t bytes[];
 };
 
@@ -51,14 +51,6 @@ struct history_cursor {
     struct history_table page; /* empty if none is loaded */
     size_t page_number, row;
     struct buf key;
-};
-
-struct history_scan {
-    struct history_reader *reader;
-    struct history_file *file;
-    uint64_t after, last_revision;
-    struct history_buffer buffer;
-    struct history_block block; /* `end` is 0 before the first call */
 };
 
 /* --- files and blocks --- */
@@ -192,44 +184,29 @@ static int read_cached(struct history_reader *r, struct cached_block *cached,
     return DKV_OK;
 }
 
-/* Copies the table at *offset to its place in the directory, and moves the offset on. */
-static int load_table(struct history_reader *r, struct history_file *file,
-                      struct history_directory *directory, enum history_block_type type,
-                      uint64_t *offset)
-{
-    struct history_table *table =
-        type == HISTORY_DIRECTORY ? &directory->pages : &directory->landmarks;
-    uint8_t *to = directory->bytes + (*offset - file->directory_offset);
-    struct history_buffer buffer = {0};
-    struct history_block block;
-    int status = read_block(r, file, &buffer, *offset, &block);
-
-    if (status == DKV_OK) {
-        memcpy(to, block.payload.at, decoder_left(&block.payload));
-        decoder_init(&block.payload, to, decoder_left(&block.payload));
-        if (block.type != type || history_table_decode(block.payload, table) != DKV_OK)
-            status = fail(file, DKV_ECORRUPT);
-        *offset = block.end;
-    }
-    buf_fini(&buffer.bytes);
-    return status;
-}
-
 /* Borrowed from the file; NULL if it cannot be read. */
 static const struct history_directory *directory_of(struct history_reader *r,
                                                     struct history_file *file)
 {
     struct history_directory *known = atomic_load(&file->directory), *loaded;
-    uint64_t offset = file->directory_offset;
+    struct history_buffer buffer = {0};
+    struct history_block block;
 
-    if (known != NULL)
-        return known;
-    loaded = xmalloc(sizeof(*loaded) + (file->bytes - offset));
-    if (load_table(r, file, loaded, HISTORY_DIRECTORY, &offset) == DKV_OK &&
-        load_table(r, file, loaded, HISTORY_LANDMARKS, &offset) == DKV_OK &&
-        atomic_compare_exchange_strong(&file->directory, &known, loaded))
-        return loaded;
-    free(loaded);
+    if (known == NULL && read_block(r, file, &buffer, file->directory_offset, &block) == DKV_OK) {
+        size_t len = decoder_left(&block.payload);
+
+        loaded = xmalloc(sizeof(*loaded) + len);
+        memcpy(loaded->bytes, block.payload.at, len);
+        decoder_init(&block.payload, loaded->bytes, len);
+        if (block.type != HISTORY_DIRECTORY ||
+            history_table_decode(block.payload, &loaded->pages) != DKV_OK)
+            (void)fail(file, DKV_ECORRUPT);
+        else if (atomic_compare_exchange_strong(&file->directory, &known, loaded))
+            known = loaded;
+        if (known != loaded)
+            free(loaded);
+    }
+    buf_fini(&buffer.bytes);
     return known;
 }
 
@@ -428,70 +405,6 @@ int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
         }
         *sum_out += (int32_t)(uint32_t)word;
     }
-    return DKV_OK;
-}
-
-/* --- by revision --- */
-
-struct history_scan *history_scan_new(struct history_reader *reader, struct history_file *file,
-                                      uint64_t after)
-{
-    struct history_scan *scan = xcalloc(1, sizeof(*scan));
-
-    scan->reader = reader;
-    scan->file = file;
-    scan->after = after;
-    scan->buffer.read_ahead = HISTORY_SCAN_BYTES;
-    return scan;
-}
-
-void history_scan_free(struct history_scan **scan)
-{
-    if (*scan == NULL)
-        return;
-    buf_fini(&(*scan)->buffer.bytes);
-    free(*scan);
-    *scan = NULL;
-}
-
-static int find_start(struct history_scan *s)
-{
-    const struct history_directory *directory = directory_of(s->reader, s->file);
-    size_t passed;
-
-    if (directory == NULL)
-        return HISTORY_EFETCHING;
-    passed = history_table_search(&directory->landmarks, (struct dkv_slice){0}, s->after);
-    s->block.end = passed == 0 ? HISTORY_HEAD_BYTES
-                               : history_table_row(&directory->landmarks, passed - 1).value;
-    return DKV_OK;
-}
-
-static int find_changes(struct history_scan *s)
-{
-    int status = s->block.end == 0 ? find_start(s) : DKV_OK;
-
-    while (status == DKV_OK &&
-           (s->block.type != HISTORY_CHANGES || decoder_left(&s->block.payload) == 0)) {
-        if (s->block.end >= s->file->index_offset)
-            return DKV_ENOENT;
-        status = read_block(s->reader, s->file, &s->buffer, s->block.end, &s->block);
-    }
-    return status;
-}
-
-int history_scan_next(struct history_scan *scan, struct kv_change *change_out)
-{
-    do {
-        int status = find_changes(scan);
-
-        if (status != DKV_OK)
-            return status;
-        if (history_change_decode(&scan->block.payload, change_out) != DKV_OK ||
-            !covers(scan->file, change_out->revision) || change_out->revision < scan->last_revision)
-            return fail(scan->file, DKV_ECORRUPT);
-        scan->last_revision = change_out->revision;
-    } while (change_out->revision <= scan->after);
     return DKV_OK;
 }
 

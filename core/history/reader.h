@@ -1,8 +1,7 @@
-/* Reads the files of the history (files.h): by key through their indexes, or in the order of
- * revisions.
+/* Reads the files of the history (files.h): by key through their indexes, or by time.
  *
  * Every call may block, so none belongs on a thread that serves Raft.  One thread at a time uses a
- * reader with its cursors and scans, and holds references to their files meanwhile.
+ * reader with its cursors, and holds references to their files meanwhile.
  *
  * HISTORY_EFETCHING from any call: the file was removed, is damaged or cannot be opened now.  Damage
  * has been reported by then, and history_files_get says what holds next. */
@@ -58,17 +57,6 @@ int history_cursor_growth(struct history_cursor *cursor, struct dkv_slice first,
  * function.  A change from a file has `has_new`, but its new_record is empty. */
 int history_reader_change(struct history_reader *reader, struct history_file *file, uint64_t place,
                           struct kv_change *change_out);
-
-/* --- by revision --- */
-
-struct history_scan;
-
-/* The changes of a file after a revision, in the order in which they were made. */
-struct history_scan *history_scan_new(struct history_reader *reader, struct history_file *file,
-                                      uint64_t after);
-void history_scan_free(struct history_scan **scan);
-/* The change is borrowed until the next call.  DKV_OK, or DKV_ENOENT at the end. */
-int history_scan_next(struct history_scan *scan, struct kv_change *change_out);
 
 /* --- by time, in files and window alike --- */
 

@@ -181,13 +181,10 @@ void http_reply(struct http_request *req, int status, const struct http_reply_fi
 /* An error in the style of the server's error body (below). */
 void http_reply_error(struct http_request *req, int status, const char *code, const char *detail);
 
-/* In parts: start, then the body, then end.  With a length known, exactly that many bytes are added
- * to http_reply_buffer or given to http_reply_chunk; with HTTP_LENGTH_CHUNKED any number. */
+/* In parts: start, then the body, then end.  With a length known, exactly that many bytes are given
+ * to http_reply_chunk; with HTTP_LENGTH_CHUNKED any number. */
 void http_reply_start(struct http_request *req, int status, const struct http_reply_fields *fields,
                       uint64_t length);
-/* Where the body of an answer of known length is added, so that it is copied once.  Borrowed until
- * control returns to the loop.  NULL when nobody wants the body (HEAD, client gone): leave it. */
-struct evbuffer *http_reply_buffer(struct http_request *req);
 /* DKV_OK; DKV_PENDING when taken, but the client is slow: go on after on_drain; DKV_ECANCELED when
  * nobody wants the body: go to http_reply_end. */
 int http_reply_chunk(struct http_request *req, const void *data, size_t len);
@@ -203,10 +200,6 @@ void http_reply_end(struct http_request *req);
 /* Gives up an answer that has started: the connection is closed, because there is no other way
  * to tell the client that the rest will not come. */
 void http_reply_abort(struct http_request *req);
-
-/* Appends "Name: value" and CRLF to lines, whose data can then be `extra`; DKV_EINVAL when the value holds a control
- * byte, so that no header can be smuggled out. */
-int http_field_add(struct buf *lines, const char *name, struct dkv_slice value);
 
 /* ---- Connections that speak HTTP/2 ---- */
 

@@ -366,18 +366,6 @@ void http_reply_start(struct http_request *req, int status, const struct http_re
     evbuffer_add(out, "\r\n", 2);
 }
 
-struct evbuffer *http_reply_buffer(struct http_request *req)
-{
-    struct exchange *ex = exchange_of(req);
-
-    dkv_assert(ex->state == EXCHANGE_ANSWERING && !ex->out_chunked);
-    if (ex->conn == NULL || ex->out_bodiless)
-        return NULL;
-    /* What the caller adds is not seen here, so its length is taken on trust. */
-    ex->out_left = 0;
-    return target_of(ex);
-}
-
 static void add_chunk_size(struct evbuffer *out, size_t len)
 {
     static const char hex[] = "0123456789abcdef";
@@ -524,16 +512,4 @@ void http__drain_streams(struct http_conn *conn)
     ex->wants_drain = false;
     if (ex->request.on_drain != NULL)
         ex->request.on_drain(&ex->request);
-}
-
-int http_field_add(struct buf *lines, const char *name, struct dkv_slice value)
-{
-    if (!http_text_is_clean(value.data, value.len))
-        return DKV_EINVAL;
-    buf_add_text(lines, name);
-    buf_add(lines, ": ", 2);
-    buf_add(lines, value.data, value.len);
-    buf_add(lines, "\r\n", 2);
-    *buf_reserve(lines, 1) = '\0'; /* behind the end: fields.extra is a C string */
-    return DKV_OK;
 }

@@ -190,7 +190,6 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
     s->durable = r->durable;
     s->commit = r->commit;
     s->applied = r->applied;
-    s->commit_in_term = r->role == RAFT_LEADER && raft__commit_is_current(r);
     s->is_voter = r->self_slot < MEMBERS_MAX && (raft__voters(r) >> r->self_slot & 1) != 0;
     s->is_installing = r->restoring;
     s->is_recovering = raft__is_recovering(r);
@@ -199,8 +198,6 @@ void raft_status(const struct raft *r, struct raft_status *status_out)
     s->transfer_target = r->transfer_target;
     s->ring_bytes = r->tail.ring_bytes;
     s->uncommitted_bytes = r->uncommitted_bytes;
-    s->reads_pending = r->reads_count + r->remote_reads.count;
-    s->tickets_pending = r->tickets_count;
     s->leader_contact_us = r->leader_contact_us;
     s->elections_started = r->elections_started;
     if (r->role == RAFT_LEADER)

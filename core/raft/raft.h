@@ -345,14 +345,12 @@ struct raft_status {
     struct raft_hard_state hard;
     raft_index compacted; /* the log begins after this */
     raft_index last, durable, commit, applied;
-    bool commit_in_term;    /* leader: an entry of its own term is committed, reads can be served */
-    bool is_voter;          /* in the latest configuration */
-    bool is_installing;     /* until the state machine has the snapshot */
-    bool is_recovering;     /* hard.lost_term, lost_index say how much is missing at most */
-    bool waits_for_upgrade; /* it recovers, and its leader is of version 0.1, which cannot help */
+    bool is_voter;           /* in the latest configuration */
+    bool is_installing;      /* until the state machine has the snapshot */
+    bool is_recovering;      /* hard.lost_term, lost_index say how much is missing at most */
+    bool waits_for_upgrade;  /* it recovers, and its leader is of version 0.1, which cannot help */
     raft_id transfer_target; /* 0 = none */
     uint64_t ring_bytes, uncommitted_bytes;
-    uint32_t reads_pending, tickets_pending;
     uint64_t leader_contact_us;                 /* follower: when the leader was last heard */
     uint64_t elections_started;                 /* since RAFT_START */
     uint32_t peers_count;                       /* leader: all members but itself; else 0 */
@@ -391,6 +389,5 @@ raft_term raft_term_at(const struct raft *r, raft_index index);
 const struct raft_members *raft_members_at(const struct raft *r, raft_index index);
 
 void raft_status(const struct raft *r, struct raft_status *status_out);
-uint64_t raft_digest(const struct raft *r); /* of the whole state; equal runs, equal digests */
 
 #endif

@@ -54,7 +54,6 @@ struct wal__job {
     struct buf data; /* from data_offset on; room for headers is left */
     uint64_t data_offset;
     uint32_t slot; /* of the first record */
-    uint32_t chain_before;
     struct buf slots;
     raft_index last_index; /* of the log once this is on disk; 0 = unchanged */
 

@@ -226,7 +226,6 @@ static void note_torn(struct scan *s, raft_index index, raft_term term)
 /* Every header says how many records its batch has, and they are consecutive entries. */
 static void cut_off(struct scan *s, const struct beyond *b, raft_index next)
 {
-    s->out->torn_bytes = s->view.size - s->at;
     s->out->tail_unknown = true;
     note_torn(s, b->index, b->term);
     if (s->batch_left > 0)

@@ -216,7 +216,6 @@ void wal__gather(struct wal *w, struct wal__job *job, uint8_t type, const struct
         s->data_end = wal__pad_block(s->data_end);
         job->data_offset = s->data_end;
         job->slot = s->slots_used;
-        job->chain_before = w->chain;
     }
     *add_record(job) =
         (struct wal__record){.type = type,

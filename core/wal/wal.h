@@ -72,7 +72,6 @@ struct wal_recovery {
      * that was acknowledged and has rotted (docs/decisions/0009-torn-end.md).  The next start does
      * not know of it if anything was written to the log in between. */
     bool tail_unknown;
-    uint64_t torn_bytes; /* from there to the end of the file */
     /* The last entry that what was cut off is known to have had, and its term: 0 if no header can be
      * read there.  The term may be too low if the batch had entries of several. */
     raft_index torn_index;

@@ -53,7 +53,7 @@ static void correct_checksums(uint8_t *bytes, size_t size)
     }
 }
 
-/* These two return the number of changes that could be read. */
+/* Returns the number of changes that could be read. */
 static uint64_t read_by_key(struct history_reader *reader, struct history_file *file)
 {
     struct history_cursor *cursor = history_cursor_new(reader, file);
@@ -74,16 +74,23 @@ static uint64_t read_by_key(struct history_reader *reader, struct history_file *
     return count;
 }
 
-static uint64_t read_by_revision(struct history_reader *reader, struct history_file *file)
+/* What counts, lists and times read.  Their answers may be anything, but must come. */
+static void read_summaries(struct history_reader *reader, struct history_file *file)
 {
-    struct history_scan *scan = history_scan_new(reader, file, 0);
-    struct kv_change change;
-    uint64_t count = 0;
+    struct history_cursor *cursor = history_cursor_new(reader, file);
+    const struct dkv_slice none = {0};
+    struct history_entry entry;
+    struct history_stamp stamp;
+    struct budget budget = {0};
+    int64_t sum;
+    int status = history_cursor_seek(cursor, none, 0, &entry);
 
-    while (history_scan_next(scan, &change) == DKV_OK)
-        count++;
-    history_scan_free(&scan);
-    return count;
+    for (unsigned keys = 0; status == DKV_OK && keys <= UINT16_MAX; keys++)
+        status = history_cursor_next_key(cursor, &entry);
+    (void)history_cursor_growth(cursor, none, none, CHANGES / 2, &budget, &sum);
+    if (history_stamp_before(reader, file, CHANGES / 2, &stamp) == DKV_OK)
+        dkv_assert(stamp.through > file->after && stamp.through <= file->through);
+    history_cursor_free(&cursor);
 }
 
 /* Takes the file, and says whether all of it could be read. */
@@ -91,9 +98,9 @@ static bool read_file(struct fs *fs, struct history_file *file, bool is_forged)
 {
     struct history *history = history_new(&(struct history_config){0});
     struct history_reader *reader = history_reader_new(history, fs);
-    uint64_t by_key = read_by_key(reader, file), by_revision = read_by_revision(reader, file);
-    bool is_whole = by_key == file->changes && by_revision == file->changes;
+    bool is_whole = read_by_key(reader, file) == file->changes;
 
+    read_summaries(reader, file);
     dkv_assert(is_whole || is_forged || atomic_load(&file->is_damaged));
     history_reader_free(&reader);
     history_free(&history);

@@ -18,7 +18,7 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h \
     tests/sim/greeting.c tests/sim/clusters.c tests/sim/clusters.h tests/sim/histories.c \
     tests/unit/raft/cores/world.h tests/unit/raft/cores/world.c tests/unit/raft/cores/life.c \
     tests/unit/raft/cores/net.c tests/unit/raft/cores/disk.c tests/unit/raft/cores/check.c \
-    tests/unit/raft/cores/loss.c tests/unit/api/ask.c tests/unit/api/ask.h
+    tests/unit/raft/cores/digest.c tests/unit/raft/cores/loss.c tests/unit/api/ask.c tests/unit/api/ask.h
 if HAVE_CMOCKA
 libdkvtest_a_SOURCES += tests/sim/replicas.c tests/sim/replicas.h tests/sim/replicas_clients.c tests/unit/raft/lone.c tests/unit/raft/lone.h \
     tests/unit/raft/vectors.c tests/unit/raft/vectors.h

@@ -140,11 +140,6 @@ json_t *body_read_shown(struct dkv_slice body, const char *const *names, const c
     return json;
 }
 
-json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err)
-{
-    return body_read_shown(body, names, NULL, err);
-}
-
 /* --- bodies that may be large --- */
 
 enum { DEPTH_MAX = 16, SHOWN_NAME_MAX = 60 };

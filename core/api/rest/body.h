@@ -7,9 +7,8 @@
 #include "dkv/types.h"
 
 /* One object, whose members all have one of these names; no body at all is an object without members.  Else NULL, and
- * err says what is wrong, where, and what to write.  It never quotes more than a name: there may be secrets. */
-json_t *body_read(struct dkv_slice body, const char *const *names, struct dkv_error *err);
-/* Also tolerates the read-only fields in `shown`, so that a client can send back what GET showed. */
+ * err says what is wrong, where, and what to write.  It never quotes more than a name: there may be secrets.
+ * It tolerates the read-only fields in `shown`, so that a client can send back what GET showed. */
 json_t *body_read_shown(struct dkv_slice body, const char *const *names, const char *const *shown,
                         struct dkv_error *err);
 

@@ -47,10 +47,8 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
                      struct dkv_snapshot *view, const atomic_bool *is_cancelled,
                      struct dkv_error *err);
 
-/* DKV_ECORRUPT names what does not fit; DKV_ENOTSUP: written by a newer version. */
-int kv_snapshot_read_info(struct fs *fs, const char *path, struct kv_snapshot_info *info_out,
-                          struct dkv_error *err);
-/* Reads the whole file: checksums, counts, digest. */
+/* Reads the whole file: checksums, counts, digest.  DKV_ECORRUPT names what does not fit;
+ * DKV_ENOTSUP: written by a newer version. */
 int kv_snapshot_verify(struct fs *fs, const char *path, struct kv_snapshot_info *info_out,
                        const atomic_bool *is_cancelled, struct dkv_error *err);
 

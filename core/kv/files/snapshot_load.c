@@ -200,20 +200,6 @@ int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
     return status;
 }
 
-int kv_snapshot_read_info(struct fs *fs, const char *path, struct kv_snapshot_info *info_out,
-                          struct dkv_error *err)
-{
-    struct fs_file *file;
-    uint64_t header_len;
-    int status = snapshot__open(fs, path, &file, info_out, &header_len, err);
-
-    if (status == DKV_OK)
-        (void)fs->ops->close(file);
-    else
-        (void)dkv_error_wrap(err, "snapshot %s", path);
-    return status;
-}
-
 /* --- verify and restore --- */
 
 /* Damage in the store must not be taken for damage in the file. */

@@ -29,7 +29,7 @@ static int read_wish(const char *name, const char *body, const char *secret,
 
     err = (struct dkv_error){0};
     access_hash_of(slice(secret != NULL ? secret : ""), &hash);
-    json = body_read(slice(body), access_wish_members, &err);
+    json = body_read_shown(slice(body), access_wish_members, NULL, &err);
     status = json == NULL ? err.status : access_wish_read(name, json, &hash, NOW_S, wish, &err);
     json_decref(json);
     *why = err.text;

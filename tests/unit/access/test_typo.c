@@ -156,7 +156,7 @@ static void test_bad_json_gets_its_cause(void **state)
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct dkv_error err = {0};
 
-        assert_null(body_read(slice(cases[i][0]), access_wish_members, &err));
+        assert_null(body_read_shown(slice(cases[i][0]), access_wish_members, NULL, &err));
         assert_cause(cases[i][0], err.text, cases[i][1]);
     }
 }

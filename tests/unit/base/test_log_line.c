@@ -106,7 +106,6 @@ static void a_long_line_is_cut_and_still_whole(void **state)
         log_line_begin(&line, &h);
         log_line_add(&line, &(struct log_field)LOG_STR("s", text), hash_key);
         log_line_add(&line, &(struct log_field)LOG_U64("n", INT64_MAX), hash_key);
-        log_line_add(&line, &(struct log_field)LOG_BOOL("b", true), hash_key);
         log_line_add(&line, &(struct log_field)LOG_KEY("k", ((struct dkv_slice){"ab", 2})),
                      hash_key);
         log_line_add(&line, &(struct log_field)LOG_STR("t", "y"), hash_key);
@@ -114,9 +113,9 @@ static void a_long_line_is_cut_and_still_whole(void **state)
         assert_true(line.len <= LOG_LINE_MAX);
         json = json_loads(line.text, JSON_REJECT_DUPLICATES, NULL);
         assert_non_null(json);
-        /* ts, level, comp, msg, event, node and the five fields */
+        /* ts, level, comp, msg, event, node and the four fields */
         if (json_object_get(json, "cut") == NULL)
-            assert_int_equal(json_object_size(json), 11);
+            assert_int_equal(json_object_size(json), 10);
         else
             assert_true(line.len > LOG_LINE_MAX - 64);
         json_decref(json);

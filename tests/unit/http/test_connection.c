@@ -448,13 +448,9 @@ static void test_a_body_is_added_straight_to_the_output(void **state)
     client_send(fd, GET("/later") GET("/later") "HEAD /later HTTP/1.1\r\nHost: a\r\n\r\n");
     await(the->kept_count == 3);
     for (int i = 2; i >= 0; i--) {
-        struct evbuffer *out;
-
         http_reply_start(the->kept[i], 200, NULL, 4);
-        out = http_reply_buffer(the->kept[i]);
-        assert_int_equal(out == NULL, i == 2);
-        if (out != NULL)
-            evbuffer_add(out, i == 0 ? "zero" : "one!", 4);
+        assert_int_equal(
+            http_reply_chunk(the->kept[i], i == 0 ? "zero" : "one!", 4) == DKV_ECANCELED, i == 2);
         http_reply_end(the->kept[i]);
     }
     expect(fd, "one!HTTP/1.1 200 OK\r\n");

@@ -199,8 +199,6 @@ static void test_the_header_tells_what_is_inside(void **state)
     assert_memory_equal(f->back.cluster_id, f->info.cluster_id, 16);
     assert_int_equal(f->back.members_len, 4);
     assert_memory_equal(f->back.members, "who?", 4);
-    assert_int_equal(kv_snapshot_read_info(f->fs, "s", &f->back, &f->err), DKV_OK);
-    assert_true(f->back.index == f->info.index);
 }
 
 static void change(struct fixture *f, uint64_t offset, uint8_t mask)

@@ -133,11 +133,25 @@ static void assert_whole_after(uint64_t revision)
 
     assert_int_equal(history_files_get(history, revision, &files), DKV_OK);
     for (size_t i = 0; i < files.count; i++) {
-        struct history_scan *scan = history_scan_new(reader, files.files[i], revision);
+        struct history_cursor *cursor = history_cursor_new(reader, files.files[i]);
+        struct history_entry entry;
+        uint64_t count = 0, sum = 0;
+        int status = history_cursor_seek(cursor, (struct dkv_slice){0}, 0, &entry);
 
-        while (history_scan_next(scan, &change) == DKV_OK)
-            assert_int_equal(change.old_record.revision, ++revision);
-        history_scan_free(&scan);
+        for (; status == DKV_OK; status = history_cursor_next(cursor, &entry)) {
+            if (entry.revision <= revision)
+                continue;
+            assert_int_equal(history_reader_change(reader, files.files[i], entry.place, &change),
+                             DKV_OK);
+            assert_int_equal(change.old_record.revision, entry.revision);
+            count++;
+            sum += entry.revision - revision;
+        }
+        assert_int_equal(status, DKV_ENOENT);
+        /* The revisions follow each other without a gap. */
+        assert_int_equal(sum, count * (count + 1) / 2);
+        revision += count;
+        history_cursor_free(&cursor);
     }
     assert_true(revision >= files.window_floor);
     history_files_release(&files);

@@ -209,6 +209,7 @@ _Noreturn void world__fail(const struct world *w, const char *what, uint32_t n);
 void world__say(const struct world *w, uint32_t n, const char *what,
                 uint64_t value); /* if verbose */
 void world__trace(struct world *w, uint64_t value);
+uint64_t raft_digest(const struct raft *r); /* of the whole state; equal runs, equal digests */
 uint64_t world__mix(uint64_t h, uint64_t v);
 int world__step(struct world *w, uint32_t n, struct raft_event *event);
 void world__poll(struct world *w, uint32_t n);

@@ -1,6 +1,7 @@
 /* One number for the whole state, to compare runs of the simulator.  It takes field after field, so
  * that neither padding nor addresses count. */
 #include "raft/core.h"
+#include "world.h"
 
 static void mix(uint64_t *h, uint64_t v)
 {
