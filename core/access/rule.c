@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/slice.h"
+
 static const struct {
     const char *text;
     enum access_right right;
@@ -25,11 +27,6 @@ const char *access_right_text(enum access_right right)
     while (i < RIGHTS - 1 && rights[i].right != right)
         i++;
     return rights[i].text;
-}
-
-static bool is_word(struct dkv_slice text, const char *word)
-{
-    return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
 }
 
 /* Up to the next blank, which is taken too; false if there is none. */
@@ -74,18 +71,18 @@ const char *access_rule_parse(struct dkv_slice text, struct access_rule *rule_ou
     bool is_whole = take_word(&rest, &verb) && take_word(&rest, &right);
     size_t i = 0;
 
-    if (!is_word(verb, "allow") && !is_word(verb, "deny"))
+    if (!slice_is(verb, "allow") && !slice_is(verb, "deny"))
         return "does not begin with allow or deny; write for example \"allow read app/\"";
     if (!is_whole)
         return "is not whole; write for example \"allow read app/\"";
-    while (i < RIGHTS && !is_word(right, rights[i].text))
+    while (i < RIGHTS && !slice_is(right, rights[i].text))
         i++;
     if (i == RIGHTS)
         return "has an unknown right; there are read, write, list, admin and backup, one in each "
                "rule";
-    if (rights[i].right == ACCESS_BACKUP && !is_word(text, "allow backup *"))
+    if (rights[i].right == ACCESS_BACKUP && !slice_is(text, "allow backup *"))
         return "is about backups, which have all keys; the only such rule is \"allow backup *\"";
-    rule_out->allows = is_word(verb, "allow");
+    rule_out->allows = slice_is(verb, "allow");
     rule_out->right = rights[i].right;
     return take_prefix(rest, &rule_out->prefix);
 }

@@ -8,6 +8,7 @@
 #include "access/table_json.h"
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 
 enum { DOCUMENT_VERSION = 1, DOCUMENT_VERSION_USERS = 2 };
@@ -26,32 +27,17 @@ struct access_table {
 
 /* --- one token --- */
 
-static int digit_of(char c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 json_t *access_hash_json(const struct access_hash *hash)
 {
     char text[2 * sizeof(hash->bytes) + 1];
 
-    for (size_t i = 0; i < sizeof(hash->bytes); i++)
-        (void)snprintf(text + 2 * i, 3, "%02x", hash->bytes[i]);
-    return json_string(text);
+    return json_string(hex_format(hash->bytes, sizeof(hash->bytes), text));
 }
 
 bool access_hash_read(const char *text, struct access_hash *hash_out)
 {
-    if (text == NULL || strlen(text) != 2 * sizeof(hash_out->bytes))
-        return false;
-    for (size_t i = 0; i < sizeof(hash_out->bytes); i++) {
-        int high = digit_of(text[2 * i]), low = digit_of(text[2 * i + 1]);
-
-        if (high < 0 || low < 0)
-            return false;
-        hash_out->bytes[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
+    return text != NULL && strlen(text) == 2 * sizeof(hash_out->bytes) &&
+           hex_parse(text, sizeof(hash_out->bytes), hash_out->bytes);
 }
 
 static int read_rules(const json_t *list, struct access_rule *rules, struct access_token *token,

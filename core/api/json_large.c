@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/typed.h"
 #include "base/utf8.h"
 
 enum {
@@ -47,16 +48,6 @@ static long code_unit(const uint8_t *at, size_t left)
     return unit;
 }
 
-static void add_code_point(struct buf *to, long point)
-{
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    int more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
-
-    buf_add_u8(to, (uint8_t)(leads[more] | point >> 6 * more));
-    while (more-- > 0)
-        buf_add_u8(to, (uint8_t)(0x80 | (point >> 6 * more & 0x3f)));
-}
-
 /* Returns the length of the escape at the start, or 0 if it is not valid. */
 static size_t add_escape(struct buf *to, const uint8_t *at, size_t left)
 {
@@ -72,13 +63,13 @@ static size_t add_escape(struct buf *to, const uint8_t *at, size_t left)
     if (high < 0 || (high >= 0xdc00 && high <= 0xdfff))
         return 0;
     if (high < 0xd800 || high > 0xdfff) {
-        add_code_point(to, high);
+        typed_add_utf8(to, (uint32_t)high);
         return 6;
     }
     low = code_unit(at + 6, left - 6);
     if (low < 0xdc00 || low > 0xdfff)
         return 0;
-    add_code_point(to, 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00));
+    typed_add_utf8(to, (uint32_t)(0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00)));
     return 12;
 }
 

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
+
 bool cluster_identity_is_set(const struct cluster_identity *identity)
 {
     return (get_u64(identity->id) | get_u64(identity->id + 8)) != 0;
@@ -31,12 +33,10 @@ bool cluster_identity_is_older(const struct cluster_identity *a, const struct cl
 void cluster_identity_format(const struct cluster_identity *identity,
                              char text_out[CLUSTER_IDENTITY_TEXT_SIZE])
 {
-    if (!cluster_identity_is_set(identity)) {
+    if (cluster_identity_is_set(identity))
+        (void)hex_format(identity->id, sizeof(identity->id), text_out);
+    else
         (void)snprintf(text_out, CLUSTER_IDENTITY_TEXT_SIZE, "none");
-        return;
-    }
-    for (size_t i = 0; i < sizeof(identity->id); i++)
-        (void)snprintf(text_out + 2 * i, 3, "%02x", identity->id[i]);
 }
 
 void cluster_identity_encode(struct buf *to, const struct cluster_identity *identity)

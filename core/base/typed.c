@@ -9,7 +9,7 @@ enum { NOT_UTF8 = 0xfffd };
 
 /* --- encodings --- */
 
-static void add_utf8(struct buf *to, uint32_t code)
+void typed_add_utf8(struct buf *to, uint32_t code)
 {
     static const uint8_t lead[] = {0x00, 0xc0, 0xe0, 0xf0};
     unsigned more = (unsigned)((code >= 0x80) + (code >= 0x800) + (code >= 0x10000));
@@ -39,7 +39,7 @@ static void add_utf16(struct buf *to, const uint8_t *bytes, size_t len)
             code = 0x10000 + ((code & 0x3ff) << 10 | (next & 0x3ff));
             i += 2;
         }
-        add_utf8(to, code);
+        typed_add_utf8(to, code);
     }
 }
 

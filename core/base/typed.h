@@ -8,6 +8,8 @@
 
 #include "base/buf.h"
 
+void typed_add_utf8(struct buf *to, uint32_t code);
+
 /* Gives the text without its byte order mark.  UTF-16 with a byte order mark is converted to UTF-8
  * in `room`, which must be empty and which the caller frees.  Anything else is borrowed as it is. */
 struct dkv_slice typed_decode(struct dkv_slice text, struct buf *room);

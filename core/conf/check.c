@@ -221,11 +221,11 @@ static const char *find_pattern_typo(const char *text)
         return "is one value, because it is in quotes; leave them out, or quote each value";
     if (strpbrk(text, " \t;") != NULL)
         return "has a space or a semicolon; separate values with commas";
-    if (typed_find_invisible(conf__slice(text)) != 0)
+    if (typed_find_invisible(slice_of(text)) != 0)
         return "has an invisible character, such as a no-break space; type it again";
     if (strchr(text, '*') != NULL || text[0] == '.')
         return "is a wildcard, which never matches; list each one, or write * alone for any";
-    if (typed_begins_with_quote(conf__slice(text)) || typed_ends_with_quote(conf__slice(text)))
+    if (typed_begins_with_quote(slice_of(text)) || typed_ends_with_quote(slice_of(text)))
         return "has single or typographic quotes; leave them out";
     return NULL;
 }
@@ -258,7 +258,7 @@ static void check_allowed_hosts(struct conf *conf)
             continue;
         if (wrong == NULL && is_malformed)
             wrong = "is no host name; leave out scheme, port and path";
-        if (wrong == NULL && !name_is_valid(conf__slice(text), ADDRESS_HOST_SIZE))
+        if (wrong == NULL && !name_is_valid(slice_of(text), ADDRESS_HOST_SIZE))
             wrong = "is no host name; write ASCII letters, digits, dots and dashes only";
         if (wrong != NULL)
             report_pattern(conf, "allowed_hosts", i, wrong, is_malformed);

@@ -340,7 +340,7 @@ static void read_set(struct conf *conf, const char *set)
     origin.name = conf__printf(conf, "--set %s", name);
     if (equals == NULL || first == NULL || first == name || last[1] == '\0') {
         conf_error(conf, &origin, "expected --set section.key=value%s",
-                   *end == ' ' || typed_begins_with_quote(conf__slice(end))
+                   *end == ' ' || typed_begins_with_quote(slice_of(end))
                        ? ", without spaces or quotes around the key"
                        : "");
         return;

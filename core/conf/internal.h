@@ -8,8 +8,10 @@
 
 #include <stdarg.h>
 
+#include "base/slice.h"
 #include "conf/conf.h"
 #include "conf/schema.h"
+#include "conf/units.h"
 
 #define CONF_FILE_MAX      (1u << 20) /* bytes */
 #define CONF_TOTAL_MAX     (4u << 20) /* bytes of all files */
@@ -109,7 +111,6 @@ struct conf_section *conf__section(struct conf *conf, const char *kind, const ch
                                    const struct conf_origin *origin);
 bool conf__is_plugin_kind(const char *section);
 
-struct dkv_slice conf__slice(const char *text);
 bool conf__is_path(const char *key, const char *text);
 /* For a known key or a plugin's option; false after complaining. */
 bool conf__check_typos(struct conf *conf, const struct conf_scope *scope,
@@ -150,5 +151,7 @@ void conf__check_sections(struct conf *conf);
 void conf__check_archive_section(struct conf *conf, const struct conf_section *section);
 /* 0 if the URL has no scheme. */
 size_t conf__scheme_len(const char *url);
+
+const char *conf__format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE]);
 
 #endif

@@ -9,16 +9,6 @@
 
 #define VALUE_COLUMN 48 /* where the origin stands in a dump */
 
-static const char *number_text(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE])
-{
-    if (type == CONF_TYPE_SIZE)
-        return units_format_size(value, text);
-    if (type == CONF_TYPE_DURATION)
-        return units_format_duration(value, text);
-    snprintf(text, UNITS_TEXT_SIZE, "%" PRIu64, value);
-    return text;
-}
-
 static void print_key_sample(const struct conf_key *key, FILE *to)
 {
     char least[UNITS_TEXT_SIZE], most[UNITS_TEXT_SIZE];
@@ -27,8 +17,8 @@ static void print_key_sample(const struct conf_key *key, FILE *to)
     if ((key->flags & CONF_KEY_RELOADABLE) != 0)
         fputs(" Reloadable.", to);
     if (key->max != 0)
-        fprintf(to, "\n# %s to %s.", number_text(key->type, key->min, least),
-                number_text(key->type, key->max, most));
+        fprintf(to, "\n# %s to %s.", conf__format_number(key->type, key->min, least),
+                conf__format_number(key->type, key->max, most));
     fprintf(to, "\n%s%s = %s\n", (key->flags & CONF_KEY_LIVE) != 0 ? "" : "#", key->name,
             key->sample != NULL ? key->sample : key->fallback);
 }

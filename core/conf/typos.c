@@ -7,11 +7,6 @@
 #include "base/typed.h"
 #include "conf/internal.h"
 
-struct dkv_slice conf__slice(const char *text)
-{
-    return (struct dkv_slice){text, strlen(text)};
-}
-
 /* The plugins are not loaded yet, so the name has to tell which options hold arbitrary text. */
 bool conf__is_path(const char *key, const char *text)
 {
@@ -50,7 +45,7 @@ static bool has_variable(const char *text, bool is_path)
 /* NULL, or what is wrong.  It does not quote the text, which may be a password. */
 static const char *find_typo(struct conf *conf, const char *text, bool is_path)
 {
-    struct dkv_slice all = conf__slice(text);
+    struct dkv_slice all = slice_of(text);
     uint32_t invisible = typed_find_invisible(all);
 
     if (invisible != 0)
@@ -86,7 +81,7 @@ static const char *find_list_typo(const struct conf_item *item)
         return "has a semicolon; separate values with commas";
     if (strstr(text, " =") != NULL || strstr(text, "= ") != NULL)
         return "has a space next to its =; leave it out";
-    if (!item->is_literal && typed_begins_with_quote(conf__slice(text)))
+    if (!item->is_literal && typed_begins_with_quote(slice_of(text)))
         return "has single or typographic quotes; leave them out";
     return NULL;
 }

@@ -43,7 +43,7 @@ static void complain(struct conf *conf, const struct conf_key *key, const struct
                    conf__shown(conf, item->text), wrong);
 }
 
-static const char *format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE])
+const char *conf__format_number(enum conf_type type, uint64_t value, char text[UNITS_TEXT_SIZE])
 {
     if (type == CONF_TYPE_SIZE)
         return units_format_size(value, text);
@@ -85,8 +85,8 @@ static bool convert_number(struct conf *conf, const struct conf_key *key,
     }
     if (key->max != 0 && (value < key->min || value > key->max)) {
         conf_error(conf, &item->origin, "%s.%s = %s must be between %s and %s", key->section,
-                   key->name, item->text, format_number(key->type, key->min, least),
-                   format_number(key->type, key->max, most));
+                   key->name, item->text, conf__format_number(key->type, key->min, least),
+                   conf__format_number(key->type, key->max, most));
         return false;
     }
     *field = value;

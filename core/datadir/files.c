@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/site.h"
 
@@ -57,27 +58,9 @@ int datadir__write_text(struct fs *fs, const char *name, const char *text)
 
 /* --- identity --- */
 
-static void format_id(const uint8_t id[16], char to[33])
-{
-    for (int i = 0; i < 16; i++)
-        snprintf(to + i * 2, 3, "%02x", id[i]);
-}
-
 static bool is_hex(const char *text)
 {
     return text[0] != '\0' && text[strspn(text, "0123456789abcdef")] == '\0';
-}
-
-static bool parse_id(const char *text, uint8_t id_out[16])
-{
-    if (!is_hex(text) || strlen(text) != 32)
-        return false;
-    for (int i = 0; i < 16; i++) {
-        const char digits[] = {text[i * 2], text[i * 2 + 1], '\0'};
-
-        id_out[i] = (uint8_t)strtoul(digits, NULL, 16);
-    }
-    return true;
 }
 
 int datadir_write_identity(struct fs *fs, const struct datadir_identity *identity)
@@ -86,7 +69,7 @@ int datadir_write_identity(struct fs *fs, const struct datadir_identity *identit
     char id[33];
     int status;
 
-    format_id(identity->cluster_id, id);
+    (void)hex_format(identity->cluster_id, sizeof(identity->cluster_id), id);
     buf_addf(&text,
              "# Who this data belongs to; dkvd checks it at every start.  Do not edit.\n"
              "node = %s\nincarnation = %016llx\ncluster = %s\ncluster_id = %s\nmembers = %s\n%s",
@@ -128,7 +111,7 @@ static bool take_line(const char *line, struct datadir_identity *identity)
         take_value(line, "members = ", identity->members, sizeof(identity->members)))
         return true;
     if (take_value(line, "cluster_id = ", number, sizeof(number)))
-        return parse_id(number, identity->cluster_id);
+        return strlen(number) == 32 && hex_parse(number, 16, identity->cluster_id);
     if (take_value(line, "incarnation = ", number, sizeof(number))) {
         identity->incarnation = strtoull(number, NULL, 16);
         return is_hex(number) && strlen(number) <= 16;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/hex.h"
 #include "datadir/internal.h"
 
 #define FILE_NAME "IDENTITY"
@@ -30,13 +31,9 @@ static bool parse(const char *text, struct cluster_identity *identity_out)
 {
     char again[TEXT_SIZE], *rest;
 
-    if (strlen(text) < CLUSTER_IDENTITY_TEXT_SIZE)
+    if (strlen(text) < CLUSTER_IDENTITY_TEXT_SIZE ||
+        !hex_parse(text, sizeof(identity_out->id), identity_out->id))
         return false;
-    for (size_t i = 0; i < sizeof(identity_out->id); i++) {
-        const char digits[] = {text[2 * i], text[2 * i + 1], '\0'};
-
-        identity_out->id[i] = (uint8_t)strtoul(digits, NULL, 16);
-    }
     identity_out->founded_us = strtoull(text + CLUSTER_IDENTITY_TEXT_SIZE, &rest, 10);
     identity_out->forked_us = strtoull(rest, NULL, 10);
     format(identity_out, again);

@@ -9,6 +9,7 @@
 
 #include "../unit/api/ask.h"
 #include "base/buf.h"
+#include "base/slice.h"
 
 /* The token that may do everything. */
 #define API_WORLD_TOKEN "dkv_first-token-of-the-node-0123456789abcdefghijk"
@@ -56,10 +57,5 @@ const char *api_world_problem(struct api_world *world);
 
 /* Adds the bytes, all of them percent-encoded. */
 void api_world_encode(struct buf *to, const void *data, size_t len);
-
-static inline struct dkv_slice slice_of(const char *text)
-{
-    return (struct dkv_slice){text, strlen(text)};
-}
 
 #endif

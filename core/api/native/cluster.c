@@ -11,6 +11,7 @@
 #include "api/native/stats.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
+#include "base/hex.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/clock.h"
@@ -74,12 +75,10 @@ static json_t *hex(const uint8_t *bytes, size_t len)
 {
     char text[65];
 
-    for (size_t i = 0; i < len; i++)
-        snprintf(text + i * 2, 3, "%02x", bytes[i]);
-    return json_string(text);
+    return json_string(hex_format(bytes, len, text));
 }
 
-static json_t *name_or_null(const char *name)
+json_t *cluster_name_or_null(const char *name)
 {
     return name[0] == '\0' ? json_null() : json_string(name);
 }
@@ -169,7 +168,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     conflict_add_fields(body, &view);
     json_object_set_new(body, "role", json_string(role_names[view.role]));
     json_object_set_new(body, "term", number(view.term));
-    json_object_set_new(body, "leader", name_or_null(view.leader));
+    json_object_set_new(body, "leader", cluster_name_or_null(view.leader));
     json_object_set_new(body, "commit_index", number(view.commit_index));
     json_object_set_new(body, "applied_index", number(view.applied_index));
     json_object_set_new(body, "revision", number(view.revision));
@@ -229,8 +228,8 @@ static json_t *member(const struct member_view *m)
 
     json_object_set_new(object, "name", json_string(m->name));
     json_object_set_new(object, "peer", json_string(m->peer));
-    json_object_set_new(object, "http", name_or_null(m->http));
-    json_object_set_new(object, "etcd", name_or_null(m->etcd));
+    json_object_set_new(object, "http", cluster_name_or_null(m->http));
+    json_object_set_new(object, "etcd", cluster_name_or_null(m->etcd));
     json_object_set_new(object, "role", json_string(member_role(m)));
     if (!m->is_joining && !m->is_voter && !m->is_leader)
         json_object_set_new(object, "becomes_voter", json_boolean(!m->stays_learner));
@@ -239,9 +238,9 @@ static json_t *member(const struct member_view *m)
     json_object_set_new(object, "match_index", number(m->match_index));
     json_object_set_new(object, "applied_index", number(m->applied_index));
     json_object_set_new(object, "lag", number(m->lag));
-    json_object_set_new(object, "storage", name_or_null(m->storage));
-    json_object_set_new(object, "version", name_or_null(m->report.version));
-    json_object_set_new(object, "access", name_or_null(access_names[m->report.access]));
+    json_object_set_new(object, "storage", cluster_name_or_null(m->storage));
+    json_object_set_new(object, "version", cluster_name_or_null(m->report.version));
+    json_object_set_new(object, "access", cluster_name_or_null(access_names[m->report.access]));
     return object;
 }
 
@@ -258,7 +257,7 @@ json_t *cluster_members(const struct cluster_view *view, bool with_joining)
 
 json_t *cluster_leader(const struct cluster_view *view)
 {
-    return name_or_null(view->leader);
+    return cluster_name_or_null(view->leader);
 }
 
 struct asking {

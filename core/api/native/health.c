@@ -7,6 +7,7 @@
 #include "api/native/stats.h"
 #include "api/rest/reply.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "service/health.h"
 
 struct health {
@@ -16,15 +17,10 @@ struct health {
     struct service_health results;
 };
 
-static bool is_named(struct dkv_slice text, const char *name)
-{
-    return text.len == strlen(name) && memcmp(text.data, name, text.len) == 0;
-}
-
 static bool counts(const struct health *h, const struct service_check *check)
 {
     if (h->only.len > 0)
-        return is_named(h->only, check->name);
+        return slice_is(h->only, check->name);
     return !http_query_is(h->excluded, check->name);
 }
 

@@ -10,6 +10,7 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "base/mem.h"
+#include "base/slice.h"
 #include "service/txn/leases.h"
 #include "service/auth/users.h"
 
@@ -35,10 +36,8 @@ static void state_fini(void *state)
 /* The root token is stored under the name of its setting, and shown as in /access/self. */
 static void add_owner(struct buf *to, struct dkv_slice owner)
 {
-    static const char stored_root[] = "access.token_file";
-
-    if (owner.len == strlen(stored_root) && memcmp(owner.data, stored_root, owner.len) == 0)
-        owner = (struct dkv_slice){ACCESS_ROOT, strlen(ACCESS_ROOT)};
+    if (slice_is(owner, "access.token_file"))
+        owner = slice_of(ACCESS_ROOT);
     buf_add_u8(to, ',');
     json_bytes_add(to, "owner", owner);
 }
@@ -224,14 +223,12 @@ static void route_renew(struct call *call, struct lease_state *s)
 /* `rest` follows "/leases/". */
 static void route_id(struct call *call, struct lease_state *s, struct dkv_slice rest)
 {
-    static const char renew[] = "/renew";
     const char *slash = memchr(rest.data, '/', rest.len);
     struct dkv_slice id = {rest.data,
                            slash != NULL ? (size_t)(slash - (const char *)rest.data) : rest.len};
     const char *wrong = params_parse_lease(id, &s->lease.id);
 
-    if (slash != NULL &&
-        (rest.len - id.len != strlen(renew) || memcmp(slash, renew, strlen(renew)) != 0))
+    if (slash != NULL && !slice_is((struct dkv_slice){slash, rest.len - id.len}, "/renew"))
         reply_problem(call, &problem_no_route,
                       "there are /leases, /leases/ID and /leases/ID/renew");
     else if (wrong != NULL)

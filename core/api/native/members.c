@@ -12,6 +12,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
+#include "base/slice.h"
 
 static const char *const force[] = {"force", NULL};
 
@@ -223,13 +224,6 @@ static struct dkv_slice trimmed(const json_t *string)
     return (struct dkv_slice){text, len};
 }
 
-static bool is_text(const json_t *string, const char *text)
-{
-    struct dkv_slice s = trimmed(string);
-
-    return s.data != NULL && s.len == strlen(text) && memcmp(s.data, text, s.len) == 0;
-}
-
 static const char *what_is_wrong_with_name(const json_t *name)
 {
     if (name == NULL)
@@ -302,15 +296,16 @@ static bool read_role(struct call *call, const json_t *body, struct request_memb
 {
     const json_t *role = json_object_get(body, "role"),
                  *becomes = json_object_get(body, "becomes_voter");
-    bool is_learner = is_text(role, "learner");
+    bool is_learner = slice_is(trimmed(role), "learner");
 
-    if (role != NULL && !is_learner && !is_text(role, "voter") && !is_text(role, "joining") &&
-        !(is_text(role, "leader") && is_leader(call, wish->name))) {
+    if (role != NULL && !is_learner && !slice_is(trimmed(role), "voter") &&
+        !slice_is(trimmed(role), "joining") &&
+        !(slice_is(trimmed(role), "leader") && is_leader(call, wish->name))) {
         reply_problem(
             call, &problem_bad_body,
             "role: write \"voter\" (the default), which votes as soon as it has caught up, "
             "or \"learner\", which never does%s",
-            is_text(role, "leader") ? "; POST /cluster/leader chooses the leader" : "");
+            slice_is(trimmed(role), "leader") ? "; POST /cluster/leader chooses the leader" : "");
         return false;
     }
     if (becomes != NULL && !json_is_true(becomes) && !(json_is_false(becomes) && is_learner)) {
@@ -329,7 +324,8 @@ static bool check_http(struct call *call, const json_t *http, const char *name)
     struct member_view known;
 
     if (http == NULL || json_is_null(http) ||
-        (find_member(call, name, &known) && (known.http[0] == '\0' || is_text(http, known.http))))
+        (find_member(call, name, &known) &&
+         (known.http[0] == '\0' || slice_is(trimmed(http), known.http))))
         return true;
     reply_problem(call, &problem_bad_body,
                   "http: it cannot be set here; set http.advertise on node %s. The address for "

@@ -5,6 +5,7 @@
 
 #include "api/rest/embedded.h"
 #include "api/rest/reply.h"
+#include "base/slice.h"
 
 bool route_page_is_wanted(const struct http_request *request)
 {
@@ -23,10 +24,10 @@ void route_page_redirect(struct call *call)
     reply_with(call, 307, &fields, NULL, 0);
 }
 
-static const struct embedded_file *find_file(const char *name, size_t len)
+static const struct embedded_file *find_file(struct dkv_slice name)
 {
     for (const struct embedded_file *file = embedded_page; file->name != NULL; file++) {
-        if (strlen(file->name) == len && memcmp(file->name, name, len) == 0)
+        if (slice_is(name, file->name))
             return file;
     }
     return NULL;
@@ -34,7 +35,6 @@ static const struct embedded_file *find_file(const char *name, size_t len)
 
 void route_page(struct call *call, struct dkv_slice rest)
 {
-    static const char index[] = "index.html";
     const struct embedded_file *file;
 
     if (!call_check_method(call, "GET, HEAD"))
@@ -43,8 +43,8 @@ void route_page(struct call *call, struct dkv_slice rest)
         route_page_redirect(call);
         return;
     }
-    file = rest.len == 1 ? find_file(index, sizeof(index) - 1)
-                         : find_file((const char *)rest.data + 1, rest.len - 1);
+    file = find_file(rest.len == 1 ? slice_of("index.html")
+                                   : (struct dkv_slice){(const char *)rest.data + 1, rest.len - 1});
     if (file == NULL)
         reply_problem(call, &problem_no_route, "the web page has no such file; open /ui/");
     else

@@ -39,11 +39,6 @@ static json_t *number_or_null(uint64_t n)
     return n == 0 ? json_null() : number(n);
 }
 
-static json_t *text_or_null(const char *text)
-{
-    return text[0] == '\0' ? json_null() : json_string(text);
-}
-
 static json_t *milliseconds(uint64_t us)
 {
     return json_real((double)us / 1000);
@@ -84,7 +79,7 @@ static json_t *members(const struct service *service)
     service_known_members(service, &view);
     for (const struct member_view *m = view.members; m < view.members + view.members_count; m++)
         json_array_append_new(list, json_pack("{ss ss so ss}", "name", m->name, "peer", m->peer,
-                                              "http", text_or_null(m->http), "role",
+                                              "http", cluster_name_or_null(m->http), "role",
                                               m->is_voter ? "voter" : "learner"));
     return list;
 }
@@ -139,7 +134,7 @@ static json_t *slow_write(const struct slow_write *write)
                      milliseconds(write->queue_us), "disk_ms", milliseconds(write->disk_us),
                      "peers_ms", milliseconds(write->peers_us), "storage_ms",
                      milliseconds(write->storage_us), "slowest_peer",
-                     text_or_null(write->slowest_peer));
+                     cluster_name_or_null(write->slowest_peer));
 }
 
 static json_t *slow_entries(void)

@@ -21,6 +21,7 @@ void health_each_check(struct call *call, void (*each)(void *ctx, const char *na
 
 /* cluster.c */
 bool cluster_is_plain_read(struct call *call); /* GET or HEAD without a query; else it answers */
+json_t *cluster_name_or_null(const char *name);
 json_t *cluster_time_or_null(time_t at);
 
 #endif

@@ -7,6 +7,7 @@
 #include "api/rest/body.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/slice.h"
 
 /* The margin lets a list that is somewhat too long get its count. */
 enum { VALUES_MARGIN = 18000, VALUES_PER_LIST_PLACE = 16 };
@@ -22,11 +23,6 @@ struct reader {
     struct txn_body *body;
     struct service_txn *txn;
 };
-
-static bool is_text(struct dkv_slice slice, const char *text)
-{
-    return slice.len == strlen(text) && memcmp(slice.data, text, slice.len) == 0;
-}
 
 /* --- keys --- */
 
@@ -87,7 +83,7 @@ static bool read_operand(const struct fields *f, const char *name, struct kv_con
     if (condition->target == KV_TARGET_VALUE)
         return fields_take_bytes(f, "value", "value_b64", &condition->value);
     if (condition->target == KV_TARGET_LEASE)
-        return is_text(body_text(body_get(f->object, name)), "0000000000000000") ||
+        return slice_is(body_text(body_get(f->object, name)), "0000000000000000") ||
                fields_take_lease(f, name, &condition->number);
     if (condition->target != KV_TARGET_EXISTS)
         return fields_take_number(f, name, &condition->number);
@@ -109,7 +105,7 @@ static bool read_relation(const struct fields *f, struct kv_condition *condition
         return false;
     for (unsigned i = 0; i <= last; i++) {
         condition->relation = (enum kv_relation)i;
-        if (is_text(sign, signs[i]))
+        if (slice_is(sign, signs[i]))
             return true;
     }
     return fields_refuse(f, "is", &problem_bad_body, "%s",

@@ -9,6 +9,7 @@
 #include "api/rest/auth.h"
 #include "api/rest/conflict.h"
 #include "api/rest/params.h"
+#include "base/slice.h"
 #include "base/text.h"
 #include "base/assert.h"
 #include "service/read/revisions.h"
@@ -557,20 +558,16 @@ void reply_created(struct call *call, json_t *json)
     reply_json_with(call, 201, json);
 }
 
-static bool is_path(struct dkv_slice path, const char *text)
-{
-    return path.len == strlen(text) && memcmp(path.data, text, path.len) == 0;
-}
-
 const char *api_error_body(void *ctx, const struct http_error *error, struct buf *body)
 {
     const struct api *api = ctx;
     char detail[256];
 
     /* The server knows how long a body may be, but not what decides it. */
-    if (error->status == 413 && (is_path(error->path, "/txn") || is_path(error->path, "/leases"))) {
+    if (error->status == 413 &&
+        (slice_is(error->path, "/txn") || slice_is(error->path, "/leases"))) {
         snprintf(detail, sizeof(detail), "%s%s; split the request", error->detail,
-                 is_path(error->path, "/txn")
+                 slice_is(error->path, "/txn")
                      ? " (512 KiB and twice cluster.value_max, at most 8 MiB)"
                      : "");
         dump(body, problem_json(problem_too_large.status, problem_too_large.code,

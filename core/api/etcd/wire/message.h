@@ -10,6 +10,7 @@
 
 #include "api/etcd/etcd.pb-c.h"
 #include "base/buf.h"
+#include "base/slice.h"
 
 struct evbuffer;
 
@@ -57,16 +58,6 @@ struct evbuffer *message_buffer_new(void);
 void message_add_bytes(struct evbuffer *to, const void *data, size_t len);
 /* Empties `from`. */
 void message_move(struct evbuffer *to, struct evbuffer *from);
-
-static inline bool slice_begins_with(struct dkv_slice bytes, const char *text)
-{
-    return bytes.len >= strlen(text) && memcmp(bytes.data, text, strlen(text)) == 0;
-}
-
-static inline bool slice_is(struct dkv_slice bytes, const char *text)
-{
-    return bytes.len == strlen(text) && slice_begins_with(bytes, text);
-}
 
 static inline struct dkv_slice message_slice(ProtobufCBinaryData bytes)
 {
