@@ -11,6 +11,7 @@ libdkvcore_a_SOURCES += \
     core/base/exit_codes.h core/base/exit_codes.c \
     core/base/histogram.h \
     core/base/exposure.h \
+    core/base/job_thread.h core/base/job_thread.c \
     core/base/list.h core/base/name.h core/base/scratch.h \
     core/base/log.h core/base/log.c \
     core/base/limits.h \

@@ -24,8 +24,6 @@ libdkvcore_a_SOURCES += \
     core/node/plugins.h \
     core/node/serve/etcd_listener.c \
     core/node/serve/etcd_listener.h \
-    core/node/serve/hasher.c \
-    core/node/serve/hasher.h \
     core/node/serve/offload.c \
     core/node/serve/offload.h \
     core/node/serve/rest.c \

@@ -1,32 +1,22 @@
 #include "node/daemon_env.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/job_thread.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "base/thread.h"
-
-struct queue {
-    struct thread thread;
-    struct mailbox jobs;
-    struct list taken;     /* from the mailbox, and not begun yet */
-    struct list stop_mail; /* only wakes the thread, which looks at the flag before the mail */
-    struct daemon_env *env;
-};
 
 struct daemon_env {
     struct env base;
     struct mailbox finished;
-    struct queue queues[ENV_QUEUE_COUNT];
+    struct job_thread queues[ENV_QUEUE_COUNT];
     struct rng rng; /* raft thread */
 };
 
@@ -52,7 +42,7 @@ static uint64_t next_random(struct env *env)
 
 static void submit(struct env *env, enum env_queue queue, struct env_job *job)
 {
-    mailbox_post(&container_of(env, struct daemon_env, base)->queues[queue].jobs, &job->link);
+    job_thread_submit(&container_of(env, struct daemon_env, base)->queues[queue], job);
 }
 
 static void fail_stop(struct env *env, int exit_code, const char *why)
@@ -66,65 +56,6 @@ static void fail_stop(struct env *env, int exit_code, const char *why)
 
 static const struct env_ops daemon_ops = {
     .now_us = now_us, .random = next_random, .submit = submit, .fail_stop = fail_stop};
-
-static void wait_for_jobs(struct queue *q)
-{
-    struct pollfd fd = {.fd = mailbox_fd(&q->jobs), .events = POLLIN};
-
-    while (poll(&fd, 1, -1) < 0)
-        dkv_assert(errno == EINTR);
-}
-
-static void run_queue(void *ctx)
-{
-    struct queue *q = ctx;
-    struct list *node;
-
-    while (!thread_should_stop(&q->thread)) {
-        if (!mailbox_drain(&q->jobs, &q->taken) && mailbox_sleep(&q->jobs)) {
-            wait_for_jobs(q);
-            continue;
-        }
-        while (!thread_should_stop(&q->thread) && (node = list_pop(&q->taken)) != NULL) {
-            struct env_job *job = container_of(node, struct env_job, link);
-
-            job->work(job);
-            mailbox_post(&q->env->finished, &job->link);
-        }
-    }
-}
-
-/* What was not begun joins what is finished, to be dropped with it. */
-static void stop_queue(struct queue *q)
-{
-    struct list *node;
-
-    list_init(&q->stop_mail);
-    thread_request_stop(&q->thread);
-    mailbox_post(&q->jobs, &q->stop_mail);
-    thread_join(&q->thread);
-    (void)mailbox_drain(&q->jobs, &q->taken);
-    while ((node = list_pop(&q->taken)) != NULL) {
-        if (node != &q->stop_mail)
-            mailbox_post(&q->env->finished, node);
-    }
-    mailbox_close(&q->jobs);
-}
-
-static int start_queue(struct daemon_env *env, int i, struct dkv_error *err)
-{
-    struct queue *q = &env->queues[i];
-    int status = mailbox_open(&q->jobs, err);
-
-    if (status != DKV_OK)
-        return status;
-    q->env = env;
-    list_init(&q->taken);
-    status = thread_start(&q->thread, queue_names[i], NULL, run_queue, q, err);
-    if (status != DKV_OK)
-        mailbox_close(&q->jobs);
-    return status;
-}
 
 int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error *err)
 {
@@ -142,7 +73,7 @@ int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error
     if (status != DKV_OK)
         goto fail_env;
     for (; started < ENV_QUEUE_COUNT; started++) {
-        status = start_queue(env, started, err);
+        status = job_thread_start(&env->queues[started], queue_names[started], &env->finished, err);
         if (status != DKV_OK)
             goto fail_queues;
     }
@@ -151,26 +82,11 @@ int daemon_env_open(struct fs *fs, struct daemon_env **env_out, struct dkv_error
 
 fail_queues:
     while (started-- > 0)
-        stop_queue(&env->queues[started]);
+        job_thread_stop(&env->queues[started]);
     mailbox_close(&env->finished);
 fail_env:
     free(env);
     return status;
-}
-
-static void drop_jobs(struct daemon_env *env)
-{
-    struct list jobs;
-    struct list *node;
-
-    list_init(&jobs);
-    (void)mailbox_drain(&env->finished, &jobs);
-    while ((node = list_pop(&jobs)) != NULL) {
-        struct env_job *job = container_of(node, struct env_job, link);
-
-        if (job->drop != NULL)
-            job->drop(job);
-    }
 }
 
 void daemon_env_close(struct daemon_env **env)
@@ -181,8 +97,8 @@ void daemon_env_close(struct daemon_env **env)
         return;
     *env = NULL;
     for (int i = 0; i < ENV_QUEUE_COUNT; i++)
-        stop_queue(&e->queues[i]);
-    drop_jobs(e);
+        job_thread_stop(&e->queues[i]);
+    job_thread_drop(&e->finished);
     mailbox_close(&e->finished);
     free(e);
 }
@@ -199,16 +115,5 @@ struct mailbox *daemon_env_mailbox(struct daemon_env *env)
 
 bool daemon_env_turn(struct daemon_env *env)
 {
-    struct list jobs;
-    struct list *node;
-
-    list_init(&jobs);
-    if (!mailbox_drain(&env->finished, &jobs))
-        return false;
-    while ((node = list_pop(&jobs)) != NULL) {
-        struct env_job *job = container_of(node, struct env_job, link);
-
-        job->done(job);
-    }
-    return true;
+    return job_thread_complete(&env->finished);
 }

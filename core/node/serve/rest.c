@@ -16,7 +16,6 @@
 #include "base/slowlog.h"
 #include "http/http.h"
 #include "node/serve/etcd_listener.h"
-#include "node/serve/hasher.h"
 #include "node/serve/offload.h"
 
 struct rest {
@@ -28,7 +27,9 @@ struct rest {
     struct http_server *server;
     struct http_server *metrics_server; /* NULL: there is none on this thread */
     struct etcd_listener etcd;
-    struct hasher *hasher; /* NULL until the first password */
+    struct offload *hasher; /* NULL until the first password */
+    struct env_job hash_job;
+    struct service_hash *hash; /* NULL unless that job runs */
     unsigned servers_draining;
     void (*drained)(void *ctx);
     void *drained_ctx;
@@ -128,29 +129,44 @@ static void fill_random(struct service_backend *backend, void *bytes_out, size_t
     dkv_assert(got == (ssize_t)len);
 }
 
+static void derive_hash(struct env_job *job)
+{
+    struct service_hash *hash = container_of(job, struct rest, hash_job)->hash;
+
+    hash->is_derived = access_password_derive(hash->input.password, hash->input.salt, hash->secret);
+}
+
+static void on_hashed(struct env_job *job)
+{
+    struct rest *rest = container_of(job, struct rest, hash_job);
+    struct service_hash *hash = rest->hash;
+
+    rest->hash = NULL;
+    hash->done(hash);
+}
+
+/* bcrypt has a thread of its own, so that logins and reads of the history do not delay each other. */
 static bool hash_password(struct service_backend *backend, struct service_hash *hash)
 {
     struct rest *rest = container_of(backend, struct rest, backend);
 
-    if (rest->hasher == NULL)
-        rest->hasher = hasher_open(rest->config.base);
-    if (rest->hasher != NULL)
-        hasher_submit(rest->hasher, hash);
-    return rest->hasher != NULL;
+    dkv_assert(rest->hash == NULL);
+    rest->hash = hash;
+    rest->hash_job = (struct env_job){.work = derive_hash, .done = on_hashed};
+    if (!offload_submit(&rest->hasher, rest->config.base, "dkv-passwords", &rest->hash_job))
+        rest->hash = NULL;
+    return rest->hash != NULL;
 }
 
 static int offload(struct service_backend *backend, struct env_job *job)
 {
     struct rest *rest = container_of(backend, struct rest, backend);
-    struct dkv_error err = {0};
 
+    dkv_assert(job->drop != NULL);
     if (rest->is_closing)
         return DKV_ECANCELED;
     /* It fails for lack of descriptors or threads, which clients hear of as an overload. */
-    if (rest->offload == NULL && offload_open(rest->config.base, &rest->offload, &err) != DKV_OK)
-        return DKV_ENOMEM;
-    offload_submit(rest->offload, job);
-    return DKV_OK;
+    return offload_submit(&rest->offload, rest->config.base, "dkv-past", job) ? DKV_OK : DKV_ENOMEM;
 }
 
 void *rest_ctx(struct service_backend *backend)
@@ -522,7 +538,7 @@ void rest_close(struct rest **rest)
     if (r->etcd.http != NULL)
         (void)etcd_listener_flush(&r->etcd);
     r->backend.hash = NULL;
-    hasher_close(&r->hasher);
+    offload_close(&r->hasher);
     r->is_closing = true;
     offload_close(&r->offload);
     service_cancel(r->service);
