@@ -2,10 +2,10 @@
  * the other members hold. */
 #include <limits.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
 
 #include "base/log.h"
 #include "os/descriptors.h"
+#include "os/disk_space.h"
 #include "node/node_private.h"
 
 static const struct settings *latest_settings(const struct node *n)
@@ -96,12 +96,9 @@ uint64_t node__free_disk_bytes(void *ctx)
 {
     const struct node *n = ctx;
     char path[PATH_MAX];
-    struct statvfs disk;
 
     (void)snprintf(path, sizeof(path), "%s/wal", n->settings->node.data_dir);
-    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
-        return UINT64_MAX;
-    return (uint64_t)disk.f_bavail * disk.f_frsize;
+    return disk_space_of(path).available_bytes;
 }
 
 /* Each worker has a server for each kind of client, and its part of what there is room for. */

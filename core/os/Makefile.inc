@@ -5,6 +5,8 @@ libdkvcore_a_SOURCES += \
     core/os/core_dumps.h \
     core/os/descriptors.c \
     core/os/descriptors.h \
+    core/os/disk_space.c \
+    core/os/disk_space.h \
     core/os/first_token.c \
     core/os/first_token.h \
     core/os/free_memory.c \

@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
+
+#include "os/disk_space.h"
 
 static void read_memory(struct system_stats *stats)
 {
@@ -49,15 +50,15 @@ static uint64_t microseconds(struct timeval time)
 
 void system_stats_read(const char *data_dir, struct system_stats *stats_out)
 {
-    struct statvfs disk;
+    struct disk_space disk = data_dir != NULL ? disk_space_of(data_dir) : (struct disk_space){0};
     struct rusage usage;
     struct rlimit limit;
 
     *stats_out = (struct system_stats){.open_fds = count_descriptors()};
     read_memory(stats_out);
-    if (data_dir != NULL && statvfs(data_dir, &disk) == 0) {
-        stats_out->disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
-        stats_out->disk_available_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (disk.total_bytes != 0) {
+        stats_out->disk_bytes = disk.total_bytes;
+        stats_out->disk_available_bytes = disk.available_bytes;
     }
     if (getrusage(RUSAGE_SELF, &usage) == 0)
         stats_out->cpu_us = microseconds(usage.ru_utime) + microseconds(usage.ru_stime);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -13,6 +12,7 @@
 #include "node/node_private.h"
 #include "node/storage/restore_room.h"
 #include "history/files.h"
+#include "os/disk_space.h"
 
 enum { MIB = 1 << 20, LOG_RESERVE_BYTES = 256 * MIB, RESERVE_SHARE = 4 };
 
@@ -92,13 +92,14 @@ static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint
 {
     const struct node *n = ctx;
     const char *dir = place == BACKUP_IN_DATA_DIR ? n->settings->node.data_dir : n->backup_dir.path;
-    struct statvfs disk;
+    struct disk_space disk;
     uint64_t reserve;
 
-    if (!needs_disk_of(n, dir) || statvfs(dir, &disk) != 0 || disk.f_blocks == 0)
+    if (!needs_disk_of(n, dir))
         return DKV_OK;
-    reserve = reserve_for(place, bytes + more_bytes, (uint64_t)disk.f_blocks * disk.f_frsize);
-    if ((uint64_t)disk.f_bavail * disk.f_frsize >= reserve + more_bytes)
+    disk = disk_space_of(dir);
+    reserve = reserve_for(place, bytes + more_bytes, disk.total_bytes);
+    if (disk.available_bytes >= reserve + more_bytes)
         return DKV_OK;
     return dkv_error_set(err, DKV_ENOSPC, "no space: %llu MiB must stay free for the log; %s",
                          (unsigned long long)(reserve / MIB),

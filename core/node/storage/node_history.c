@@ -2,10 +2,10 @@
  * it. */
 #include <limits.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
 
 #include "base/clock.h"
 #include "node/node_private.h"
+#include "os/disk_space.h"
 #include "plugin/host.h"
 #include "history/disk/disk.h"
 
@@ -29,12 +29,9 @@ static uint64_t free_bytes(void *ctx)
 {
     const struct node *n = container_of(ctx, struct node, history_disk_lock);
     char path[PATH_MAX];
-    struct statvfs disk;
 
     (void)snprintf(path, sizeof(path), "%s/" HISTORY_DIR, datadir_path(n->datadir));
-    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
-        return UINT64_MAX;
-    return (uint64_t)disk.f_bavail * disk.f_frsize;
+    return disk_space_of(path).available_bytes;
 }
 
 static void sync_files(void *ctx)

@@ -2,9 +2,9 @@
 
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "base/error.h"
+#include "os/disk_space.h"
 #include "os/free_memory.h"
 #include "history/disk/disk.h"
 #include "replica/request_backup.h"
@@ -51,13 +51,9 @@ static uint64_t size_with(const struct kv_footprint *content, uint64_t overhead)
 
 static int check_disk(const char *path, uint64_t bytes, uint64_t reclaimable, struct dkv_error *err)
 {
-    uint64_t needed = bytes + bytes / 16 + MIB, available;
-    struct statvfs disk;
+    uint64_t needed = excess(bytes + bytes / 16 + MIB, reclaimable);
+    uint64_t available = disk_space_of(path).available_bytes;
 
-    /* Some file systems report no size at all. */
-    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
-        return DKV_OK;
-    available = (uint64_t)disk.f_bavail * disk.f_frsize + reclaimable;
     if (needed <= available)
         return DKV_OK;
     return dkv_error_set(err, DKV_ENOSPC,
