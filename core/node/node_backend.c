@@ -60,19 +60,37 @@ bool node__take_requests(struct node *n)
     return any;
 }
 
-void node__node_view(void *ctx, struct node_view *view_out)
+static void worker_ask(struct service_backend *backend, struct request *request)
 {
-    struct node *n = ctx;
+    struct node *n = rest_ctx(backend);
+
+    request->origin = rest_origin(backend);
+    mailbox_post(&n->from_workers, &request->link);
+}
+
+static void worker_node_view(struct service_backend *backend, struct node_view *view_out)
+{
+    struct node *n = rest_ctx(backend);
 
     status_board_get(&n->board, clock_now_us(), view_out);
 }
 
-void node__members(void *ctx, struct cluster_view *view_out)
+static void worker_members(struct service_backend *backend, struct cluster_view *view_out)
 {
-    struct node *n = ctx;
+    struct node *n = rest_ctx(backend);
 
     status_board_get_members(&n->board, view_out);
 }
+
+static void worker_stats(struct service_backend *backend, struct node_stats *stats_out)
+{
+    node__stats(rest_ctx(backend), stats_out);
+}
+
+const struct service_backend_ops node__worker_ops = {.ask = worker_ask,
+                                                     .node_view = worker_node_view,
+                                                     .members = worker_members,
+                                                     .stats = worker_stats};
 
 /* A failed assertion may be any thread's: nothing but a text is looked at. */
 static void say_role(void *ctx)

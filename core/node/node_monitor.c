@@ -84,9 +84,9 @@ static void publish(struct node *n)
     pthread_mutex_unlock(&n->monitor->lock);
 }
 
-void node__stats(void *ctx, struct node_stats *stats_out)
+void node__stats(struct node *n, struct node_stats *stats_out)
 {
-    struct node_monitor *m = ((struct node *)ctx)->monitor;
+    struct node_monitor *m = n->monitor;
 
     pthread_mutex_lock(&m->lock);
     *stats_out = m->published;

@@ -232,7 +232,7 @@ void node__close_monitor(struct node *n); /* after the workers and the env */
 void node__monitor(struct node *n);       /* each turn of the loop */
 void node__report_status(struct node *n); /* to the service manager, if it has changed */
 void node__measure(const struct node *n, struct node_stats *stats_out);
-void node__stats(void *ctx, struct node_stats *stats_out); /* any thread: as last published */
+void node__stats(struct node *n, struct node_stats *stats_out); /* any thread: as last published */
 
 /* node_probe.c */
 int node__probe(void *ctx, const struct replica_member *member, char *why, size_t size);
@@ -246,10 +246,9 @@ int node__store_joined_cluster(struct node *n, const struct net_hello_answer *an
 
 /* node_backend.c */
 void node__tell_role(struct node *n);
-extern const struct service_backend_ops node__local_ops;      /* for REST on the raft thread */
-bool node__take_requests(struct node *n);                     /* from the workers */
-void node__node_view(void *ctx, struct node_view *view_out);  /* any thread */
-void node__members(void *ctx, struct cluster_view *view_out); /* any thread */
+extern const struct service_backend_ops node__local_ops; /* for REST on the raft thread */
+extern const struct service_backend_ops node__worker_ops;
+bool node__take_requests(struct node *n); /* from the workers */
 void node__publish(struct node *n);
 
 #endif

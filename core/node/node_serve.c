@@ -29,32 +29,16 @@ int node__open_plugins(struct node *n, struct dkv_error *err)
     return DKV_OK;
 }
 
-static int open_workers(struct node *n, struct dkv_error *err)
+static int open_workers(struct node *n, struct rest_config *config, struct dkv_error *err)
 {
-    struct worker_config config = {.settings = n->settings,
-                                   .limits = node__rest_limits(n),
-                                   .store = n->store,
-                                   .storage_verdict = &n->verdict,
-                                   .history = n->history,
-                                   .header = &n->header,
-                                   .transport = n->life->plugins.http_transport,
-                                   .peer_transport = n->life->plugins.peer_transport,
-                                   .etcd_transport = n->life->plugins.etcd_transport,
-                                   .etcd_module = n->life->plugins.etcd_module,
-                                   .to_raft = &n->from_workers,
-                                   .access = n->life->access,
-                                   .connections_max = n->connections_max,
-                                   .ctx = n,
-                                   .node_view = node__node_view,
-                                   .stats = node__stats,
-                                   .members = node__members};
     uint64_t wanted = n->settings->threads.workers;
 
+    config->ops = &node__worker_ops;
     while (n->workers_count < wanted && n->workers_count < NODE_WORKERS_MAX) {
-        int status;
+        int number = (int)n->workers_count + 1, status;
 
-        config.number = (int)n->workers_count + 1;
-        status = worker_open(&config, &n->workers[n->workers_count], err);
+        config->serves_metrics = number == 1;
+        status = worker_open(config, number, &n->workers[n->workers_count], err);
         if (status != DKV_OK)
             return status;
         n->workers_count++;
@@ -78,14 +62,13 @@ int node__open_rest(struct node *n, struct dkv_error *err)
                                  .etcd_module = n->life->plugins.etcd_module,
                                  .ops = &node__local_ops,
                                  .access = n->life->access,
-                                 .has_company = true,
                                  .serves_metrics = true,
                                  .connections_max = n->connections_max,
                                  .ctx = n};
     int status;
 
     if (n->settings->threads.workers > 0)
-        return open_workers(n, err);
+        return open_workers(n, &config, err);
     status = rest_open(&config, &n->rest, err);
     return status == DKV_OK ? rest_listen(n->rest, err) : status;
 }

@@ -76,7 +76,7 @@ static void on_turn(evutil_socket_t fd, short what, void *arg)
     service_turn(rest->service);
     now_us = clock_now_us();
     took_us = now_us - since_us;
-    if (rest->config.has_company && took_us >= TURN_LONG_US)
+    if (rest->config.origin == NULL && took_us >= TURN_LONG_US)
         rest->turn_us = now_us + (took_us < TURN_PAUSE_MAX_US ? took_us : TURN_PAUSE_MAX_US);
     if (evtimer_pending(rest->turn, NULL))
         arm_turn(rest); /* after the pause */
@@ -172,6 +172,11 @@ static int offload(struct service_backend *backend, struct env_job *job)
 void *rest_ctx(struct service_backend *backend)
 {
     return container_of(backend, struct rest, backend)->config.ctx;
+}
+
+struct request_origin *rest_origin(struct service_backend *backend)
+{
+    return container_of(backend, struct rest, backend)->config.origin;
 }
 
 static int wrap(void *ctx, struct event_base *base, evutil_socket_t fd,
@@ -290,8 +295,8 @@ static void configure(const struct rest_config *config, struct dkv_transport *tr
     http->connections_per_ip_max = (uint32_t)s->max_connections_per_ip;
     http->waiting_max = s->max_waiting != 0 ? (uint32_t)s->max_waiting
                                             : config->connections_max - config->connections_max / 4;
-    http->reuse_port = config->reuse_port;
-    http->turn_max_us = config->has_company ? READ_TURN_US : 0;
+    http->reuse_port = config->origin != NULL;
+    http->turn_max_us = config->origin == NULL ? READ_TURN_US : 0;
     http->warn = warn;
     http->transport =
         (struct http_transport){.ctx = transport,

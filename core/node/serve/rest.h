@@ -34,8 +34,8 @@ struct rest_config {
     const struct service_backend_ops *ops;
     struct access_board *access; /* borrowed */
     void *ctx;                   /* rest_ctx gives it back */
-    bool has_company;            /* Raft lives on this thread too */
-    bool reuse_port;
+    /* Where the Raft thread returns requests.  NULL: Raft runs on this thread too. */
+    struct request_origin *origin;
     bool serves_metrics; /* on metrics.listen, if that is set */
     uint32_t connections_max;
 };
@@ -52,5 +52,6 @@ bool rest_follows_history(const struct rest *rest);
 void rest_drain(struct rest *rest, void (*done)(void *ctx), void *ctx);
 void rest_close(struct rest **rest); /* nothing may be pending in the backend */
 void *rest_ctx(struct service_backend *backend);
+struct request_origin *rest_origin(struct service_backend *backend);
 
 #endif

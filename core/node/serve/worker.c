@@ -7,12 +7,13 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/mailbox.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
 struct worker {
     struct request_origin origin; /* of the requests that its clients make */
-    struct worker_config config;
+    struct rest_config config;
     struct thread thread;
     struct mailbox mail; /* requests that the raft thread gives back, and its orders */
     atomic_bool is_drained;
@@ -46,45 +47,11 @@ static void give_order(struct worker *w, void (*carry_out)(struct request *reque
     mailbox_post(&w->mail, &order->head.link);
 }
 
-/* --- the backend of this thread --- */
-
-static void on_ask(struct service_backend *backend, struct request *request)
-{
-    struct worker *w = rest_ctx(backend);
-
-    request->origin = &w->origin;
-    mailbox_post(w->config.to_raft, &request->link);
-}
-
 /* Raft thread. */
 static void give_back(struct request_origin *origin, struct request *request)
 {
     mailbox_post(&container_of(origin, struct worker, origin)->mail, &request->link);
 }
-
-static void on_node_view(struct service_backend *backend, struct node_view *view_out)
-{
-    struct worker *w = rest_ctx(backend);
-
-    w->config.node_view(w->config.ctx, view_out);
-}
-
-static void on_members(struct service_backend *backend, struct cluster_view *view_out)
-{
-    struct worker *w = rest_ctx(backend);
-
-    w->config.members(w->config.ctx, view_out);
-}
-
-static void on_stats(struct service_backend *backend, struct node_stats *stats_out)
-{
-    struct worker *w = rest_ctx(backend);
-
-    w->config.stats(w->config.ctx, stats_out);
-}
-
-static const struct service_backend_ops worker_ops = {
-    .ask = on_ask, .node_view = on_node_view, .members = on_members, .stats = on_stats};
 
 /* --- its loop --- */
 
@@ -113,22 +80,6 @@ static int begin(void *ctx, struct dkv_error *err)
 {
     struct worker *w = ctx;
     struct event_config *config = event_config_new();
-    struct rest_config rest = {.settings = w->config.settings,
-                               .limits = w->config.limits,
-                               .store = w->config.store,
-                               .storage_verdict = w->config.storage_verdict,
-                               .history = w->config.history,
-                               .header = w->config.header,
-                               .transport = w->config.transport,
-                               .peer_transport = w->config.peer_transport,
-                               .etcd_transport = w->config.etcd_transport,
-                               .etcd_module = w->config.etcd_module,
-                               .ops = &worker_ops,
-                               .access = w->config.access,
-                               .ctx = w,
-                               .connections_max = w->config.connections_max,
-                               .serves_metrics = w->config.number == 1,
-                               .reuse_port = true};
     int status;
 
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
@@ -139,8 +90,8 @@ static int begin(void *ctx, struct dkv_error *err)
     w->mail_event = event_new(w->base, mailbox_fd(&w->mail), EV_READ | EV_PERSIST, on_mail, w);
     dkv_assert(w->mail_event != NULL);
     (void)event_add(w->mail_event, NULL);
-    rest.base = w->base;
-    status = rest_open(&rest, &w->rest, err);
+    w->config.base = w->base;
+    status = rest_open(&w->config, &w->rest, err);
     if (status == DKV_OK)
         status = rest_listen(w->rest, err);
     return status;
@@ -198,7 +149,7 @@ static void free_worker(struct worker *w)
     free(w);
 }
 
-int worker_open(const struct worker_config *config, struct worker **worker_out,
+int worker_open(const struct rest_config *config, int number, struct worker **worker_out,
                 struct dkv_error *err)
 {
     struct worker *w = xcalloc(1, sizeof(*w));
@@ -206,6 +157,7 @@ int worker_open(const struct worker_config *config, struct worker **worker_out,
     int status;
 
     w->config = *config;
+    w->config.origin = &w->origin;
     w->origin.give_back = give_back;
     status = mailbox_open(&w->mail, err);
     if (status != DKV_OK) {
@@ -214,7 +166,7 @@ int worker_open(const struct worker_config *config, struct worker **worker_out,
     }
     (void)sem_init(&w->halted, 0, 0);
     (void)sem_init(&w->may_end, 0, 0);
-    snprintf(name, sizeof(name), "dkv-worker-%d", config->number % 1000);
+    snprintf(name, sizeof(name), "dkv-worker-%d", number % 1000);
     status = thread_start(&w->thread, name, begin_or_end, run, w, err);
     if (status != DKV_OK) {
         free_worker(w);
