@@ -211,8 +211,8 @@ static void configure_sizes(const struct node *n, struct replica_config *c)
     c->message_bytes_max = limits.message_bytes;
     c->segment_bytes = limits.segment_bytes;
     c->first_segment_bytes = limits.first_segment_bytes;
-    c->key_max = limits.key_max;
-    c->value_max = limits.value_max;
+    c->limits.key_max = limits.key_max;
+    c->limits.value_max = limits.value_max;
     c->base_key_max = limits.key_max;
     c->base_value_max = limits.value_max;
 }
@@ -235,7 +235,6 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .has_company = n->identity.dir.has_company,
                                  .alone_term = n->identity.dir.alone_term,
                                  .is_joining = n->identity.is_joining,
-                                 .auto_join = s->cluster.auto_join,
                                  .hold_us = hold_us(n),
                                  .listen_us = ADMISSION_LISTEN_US,
                                  .http_address = s->http.advertise.text,
@@ -244,19 +243,17 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .history = n->history,
                                  .history_disk = n->history_disk,
                                  .storage_name = s->storage.plugin,
-                                 .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
                                  .storage_is_durable = n->store->caps & DKV_CAP_DURABLE,
                                  .storage_is_away = n->is_storage_away,
                                  .storage_explains = n->store->ops->explain != NULL,
                                  .is_volatile = n->datadir == NULL || n->identity.is_joining,
                                  .has_log = n->identity.dir.has_log,
                                  .state = n->state,
+                                 .limits = node__replica_limits(n),
                                  .heartbeat_us = s->raft.heartbeat_interval_us,
                                  .election_us = s->raft.election_timeout_us,
                                  .disk_stall_us = s->raft.disk_stall_timeout_us,
                                  .lease_reads = s->raft.lease_reads,
-                                 .request_timeout_us = s->http.request_timeout_us,
-                                 .slow_request_us = s->log.slow_request_us,
                                  .messages_in_flight = MESSAGES_IN_FLIGHT,
                                  .batch_delay_us = BATCH_DELAY_US,
                                  .read_hedge_us = READ_HEDGE_US,
@@ -264,17 +261,10 @@ void node__configure_replica(struct node *n, struct replica_config *c)
                                  .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
                                  .log_memory_bytes = LOG_MEMORY_BYTES,
                                  .spare_segments = SPARE_SEGMENTS,
-                                 .log_bytes_max = s->snapshot.log_size,
-                                 .log_keep_bytes = s->snapshot.keep_size,
-                                 .log_catch_up_bytes = s->snapshot.catch_up_size,
-                                 .snapshot_interval_us = s->snapshot.schedule_us,
                                  .cluster_name = s->cluster.name,
                                  .backup_host = node__backup_host(n),
                                  .backup_dir = n->backup_dir.path,
-                                 .backup_interval_us = s->backup.interval_us,
-                                 .backup_keep = (uint32_t)s->backup.keep,
                                  .chunk_bytes = (uint32_t)s->snapshot.chunk_size,
-                                 .deadlines_max = s->cluster.max_deadlines,
                                  .check_interval_us = STORAGE_CHECK_US,
                                  .check_bytes = STORAGE_CHECK_BYTES};
     configure_sizes(n, c);

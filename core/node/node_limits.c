@@ -36,27 +36,32 @@ struct rest_limits node__rest_limits(const struct node *n)
                                 .value_max = n->value_max};
 }
 
-void node__adopt_limits(struct node *n)
+struct replica_limits node__replica_limits(const struct node *n)
 {
     const struct settings *s = latest_settings(n);
+
+    return (struct replica_limits){.auto_join = s->cluster.auto_join,
+                                   .asks_for_tokens = s->access.mode == SETTINGS_ACCESS_TOKEN,
+                                   .request_timeout_us = s->http.request_timeout_us,
+                                   .slow_request_us = s->log.slow_request_us,
+                                   .log_bytes_max = s->snapshot.log_size,
+                                   .log_keep_bytes = s->snapshot.keep_size,
+                                   .log_catch_up_bytes = s->snapshot.catch_up_size,
+                                   .snapshot_interval_us = s->snapshot.schedule_us,
+                                   .backup_interval_us = s->backup.interval_us,
+                                   .backup_keep = (uint32_t)s->backup.keep,
+                                   .deadlines_max = s->cluster.max_deadlines,
+                                   .key_max = n->key_max,
+                                   .value_max = n->value_max};
+}
+
+void node__adopt_limits(struct node *n)
+{
     const struct rest_limits rest = node__rest_limits(n);
-    const struct replica_limits replica = {.auto_join = s->cluster.auto_join,
-                                           .asks_for_tokens =
-                                               s->access.mode == SETTINGS_ACCESS_TOKEN,
-                                           .request_timeout_us = s->http.request_timeout_us,
-                                           .slow_request_us = s->log.slow_request_us,
-                                           .log_bytes_max = s->snapshot.log_size,
-                                           .log_keep_bytes = s->snapshot.keep_size,
-                                           .log_catch_up_bytes = s->snapshot.catch_up_size,
-                                           .snapshot_interval_us = s->snapshot.schedule_us,
-                                           .backup_interval_us = s->backup.interval_us,
-                                           .backup_keep = (uint32_t)s->backup.keep,
-                                           .deadlines_max = s->cluster.max_deadlines,
-                                           .key_max = n->key_max,
-                                           .value_max = n->value_max};
+    const struct replica_limits replica = node__replica_limits(n);
 
     replica_set_limits(n->replica, &replica);
-    node__limit_history(n, &s->history);
+    node__limit_history(n, &latest_settings(n)->history);
     if (n->rest != NULL)
         rest_set_limits(n->rest, &rest);
     for (size_t i = 0; i < n->workers_count; i++)

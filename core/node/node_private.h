@@ -168,6 +168,7 @@ void node__store_urls(struct node *n); /* each turn of the loop */
 
 /* node_limits.c */
 struct rest_limits node__rest_limits(const struct node *n);
+struct replica_limits node__replica_limits(const struct node *n);
 /* Of this node alone, with the storage and its state as they were at the start. */
 struct size_limits node__size_limits(const struct node *n);
 uint64_t node__free_disk_bytes(void *ctx); /* as in struct replica_ops */

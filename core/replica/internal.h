@@ -167,7 +167,7 @@ void replica__reset_log(struct replica *r, raft_index index, raft_term term, con
 /* The bytes that the log's segments may take, and within which it keeps compacted ones. */
 static inline uint64_t replica__log_files_max(const struct replica_config *config)
 {
-    return 2 * config->log_bytes_max + 3 * config->segment_bytes;
+    return 2 * config->limits.log_bytes_max + 3 * config->segment_bytes;
 }
 
 #endif

@@ -464,19 +464,7 @@ void replica_peer_lost(struct replica *replica, raft_id peer)
 
 void replica_set_limits(struct replica *replica, const struct replica_limits *limits)
 {
-    replica->config.auto_join = limits->auto_join;
-    replica->config.asks_for_tokens = limits->asks_for_tokens;
-    replica->config.request_timeout_us = limits->request_timeout_us;
-    replica->config.slow_request_us = limits->slow_request_us;
-    replica->config.log_bytes_max = limits->log_bytes_max;
-    replica->config.log_keep_bytes = limits->log_keep_bytes;
-    replica->config.log_catch_up_bytes = limits->log_catch_up_bytes;
-    replica->config.snapshot_interval_us = limits->snapshot_interval_us;
-    replica->config.backup_interval_us = limits->backup_interval_us;
-    replica->config.backup_keep = limits->backup_keep;
-    replica->config.deadlines_max = limits->deadlines_max;
-    replica->config.key_max = limits->key_max;
-    replica->config.value_max = limits->value_max;
+    replica->config.limits = *limits;
     wal_set_kept_bytes_max(replica->wal, replica__log_files_max(&replica->config));
 }
 

@@ -74,6 +74,21 @@ struct replica_member {
     raft_id replaces;   /* who leaves when this learner votes; 0: nobody */
 };
 
+/* What can change while it runs. */
+struct replica_limits {
+    bool auto_join;       /* who asks to join is let in */
+    bool asks_for_tokens; /* access.mode, which this node only reports */
+    uint64_t request_timeout_us;
+    uint64_t slow_request_us; /* a write that takes longer gets a line; 0 = none does */
+    uint64_t log_bytes_max, log_keep_bytes, log_catch_up_bytes;
+    /* A snapshot is made at least so often if there is anything new.  0: no schedule. */
+    uint64_t snapshot_interval_us;
+    uint64_t backup_interval_us; /* 0: no schedule */
+    uint32_t backup_keep;
+    uint32_t key_max, value_max;
+    uint64_t deadlines_max; /* of leases and receipts together */
+};
+
 struct replica_config {
     struct env *env;
     const struct replica_ops *ops;
@@ -94,14 +109,12 @@ struct replica_config {
      * from then on the log has entries of this term, or of a later one.  0: no. */
     raft_term alone_term;
     bool is_joining; /* no cluster has this node yet: it waits for a leader, and has no vote */
-    bool auto_join;  /* who asks to join is let in */
     const char *http_address; /* what this node tells the others */
     const char *etcd_url;     /* the same for etcd's API; NULL or "": this node does not serve it */
     struct node_header *header;        /* borrowed; the replica keeps it up to date; may be NULL */
     struct history *history;           /* borrowed, as is the next; may be NULL */
     struct history_disk *history_disk; /* NULL: the history has no files */
     const char *storage_name;
-    bool asks_for_tokens; /* access.mode, which this node only reports */
     bool storage_is_durable;
     bool storage_is_away; /* it could not be opened yet: this life of the node goes on without it */
     bool storage_explains; /* it is asked from time to time whether it answers */
@@ -115,28 +128,22 @@ struct replica_config {
     struct kv_state state;  /* what the storage holds */
     unsigned entry_version; /* the newest entries that this build reads: KV_COMMAND_VERSION */
 
-    uint64_t heartbeat_us, election_us, disk_stall_us, request_timeout_us;
-    bool lease_reads;         /* as in struct raft_config */
-    uint64_t slow_request_us; /* a write that takes longer gets a line; 0 = none does */
+    struct replica_limits limits;
+    uint64_t heartbeat_us, election_us, disk_stall_us;
+    bool lease_reads;                       /* as in struct raft_config */
     uint64_t batch_delay_us, read_hedge_us; /* as in struct raft_config */
     uint32_t message_bytes_max, messages_in_flight, requests_pending_max;
     uint64_t uncommitted_bytes_max, log_memory_bytes;
     uint64_t first_segment_bytes; /* as in struct wal_config */
-    uint64_t segment_bytes, log_bytes_max, log_keep_bytes, log_catch_up_bytes;
-    uint64_t
-        snapshot_interval_us; /* a file is made at least so often if there is anything new; 0: no */
+    uint64_t segment_bytes;
     uint32_t spare_segments, chunk_bytes;
     uint32_t
         file_chunk_bytes; /* of snapshot files, so that small ones have several; 0: the usual */
-    uint32_t key_max, value_max;
     uint32_t base_key_max, base_value_max; /* a write beyond them gets version 4; 0: none does */
-    uint64_t deadlines_max;                /* of leases and receipts together */
     const char *cluster_name;              /* for backups; may be NULL */
     struct archive_host archive;
     struct backup_host backup_host;
-    const char *backup_dir;      /* its path, for people */
-    uint64_t backup_interval_us; /* 0: no schedule */
-    uint32_t backup_keep;
+    const char *backup_dir;     /* its path, for people */
     uint64_t check_interval_us; /* how often the storage is looked through for damage; 0: never */
     size_t check_bytes;         /* that are read for it at once, each tenth of a second */
 };
@@ -231,16 +238,6 @@ void replica_set_auth(struct replica *replica, bool has_users, bool is_enabled);
 /* The highest that another member has said; 0: none has. */
 uint64_t replica_newest_tokens_revision(const struct replica *replica);
 
-/* What can change while it runs. */
-struct replica_limits {
-    bool auto_join, asks_for_tokens;
-    uint64_t request_timeout_us, slow_request_us;
-    uint64_t log_bytes_max, log_keep_bytes, log_catch_up_bytes, snapshot_interval_us;
-    uint64_t backup_interval_us;
-    uint32_t backup_keep;
-    uint32_t key_max, value_max;
-    uint64_t deadlines_max;
-};
 void replica_set_limits(struct replica *replica, const struct replica_limits *limits);
 
 /* --- the loop --- */

@@ -133,8 +133,8 @@ void endpoint_configure(struct node *n, const struct replica_config *config)
                                            .peers = {e->peers, n->world->plan->settings.nodes},
                                            .self = n->number,
                                            .bootstrap = true,
-                                           .key_max = config->key_max,
-                                           .value_max = config->value_max};
+                                           .key_max = config->limits.key_max,
+                                           .value_max = config->limits.value_max};
     e->identity.self = n->id;
     e->identity.is_joining = false;
     e->identity.members_count = config->members_count;

@@ -35,7 +35,7 @@ void greeting_configure(struct node *n, struct replica_config *config)
         return;
     config->has_company = dir->has_company;
     config->alone_term = dir->alone_term;
-    config->auto_join = true;
+    config->limits.auto_join = true;
     config->listen_us = ADMISSION_LISTEN_US;
     config->hold_us = admission_hold_us(&n->endpoint->identity, true);
 }

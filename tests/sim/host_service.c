@@ -342,9 +342,9 @@ void host_service_open(struct host_service *s, const struct replica_config *conf
                                           .sweep_wanted = sweep_wanted,
                                           .hash = take_hash,
                                           .guard = access_guard_new(s->board, hash_key),
-                                          .key_max = config->key_max,
-                                          .value_max = config->value_max,
-                                          .request_timeout_us = config->request_timeout_us,
+                                          .key_max = config->limits.key_max,
+                                          .value_max = config->limits.value_max,
+                                          .request_timeout_us = config->limits.request_timeout_us,
                                           .idempotency_ttl_ms = IDEMPOTENCY_TTL_MS,
                                           .reads_max = READS_MAX};
     status = kv_reader_open(&s->store, NULL, &s->verdict, &s->backend.reader, NULL);

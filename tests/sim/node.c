@@ -256,7 +256,7 @@ struct replica_config node_config(const struct node *n, uint64_t log_bytes)
     c.lease_reads = (s->leases >> n->number & 1) != 0;
     c.check_interval_us = 1000 * s->check_ms;
     if (s->txn_percent != 0 && s->seed % 8 == 2)
-        c.deadlines_max = 6;
+        c.limits.deadlines_max = 6;
     if (s->txn_percent != 0 && s->seed % 2 == 1)
         c.first_segment_bytes = c.segment_bytes / 2;
     c.file_chunk_bytes = (uint32_t)s->file_chunk_bytes;

@@ -65,8 +65,8 @@ int replicas_try_start(struct replicas *all, uint32_t number, struct dkv_error *
 
     config.ops = &all->ops;
     config.segment_bytes = all->segment_size;
-    config.log_catch_up_bytes = all->catch_up_size;
-    config.snapshot_interval_us = all->snapshot_interval_us;
+    config.limits.log_catch_up_bytes = all->catch_up_size;
+    config.limits.snapshot_interval_us = all->snapshot_interval_us;
     config.check_interval_us = all->check_interval_us;
     config.check_bytes = all->check_bytes;
     if (all->adapt != NULL)

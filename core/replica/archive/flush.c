@@ -41,7 +41,7 @@ void archive__ask_flush(struct replica *r, struct request_flush *flush)
     r->archive->flushes_count++;
     flush->replica = r;
     flush->why[0] = '\0';
-    flush->head.deadline_us = r->now_us + r->config.request_timeout_us;
+    flush->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
     flush->barrier =
         (struct request_barrier){.head = {.kind = REQUEST_BARRIER, .done = on_barrier}};
     replica__ask_barrier(r, &flush->barrier);

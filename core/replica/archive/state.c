@@ -87,7 +87,7 @@ static void watch_disk(struct replica *r)
     if (r->now_us < a->disk_us || c->ops->free_disk_bytes == NULL)
         return;
     a->disk_us = r->now_us + DISK_US;
-    a->is_short_of_space = wal_bytes_after(r->wal, a->progress.index) > c->log_bytes_max &&
+    a->is_short_of_space = wal_bytes_after(r->wal, a->progress.index) > c->limits.log_bytes_max &&
                            c->ops->free_disk_bytes(c->ctx) < FREE_SEGMENTS_MIN * c->segment_bytes;
 }
 

@@ -75,7 +75,7 @@ void propose__on_order(struct replica *r, raft_id from, const struct backup_orde
         p->phase = PROPOSAL_DRAINING;
         p->from = from;
         p->saver.incoming = staged->footprint;
-        p->deadline_us = r->now_us + r->config.request_timeout_us;
+        p->deadline_us = r->now_us + r->config.limits.request_timeout_us;
     }
     p->order = *order;
     p->heard_us = r->now_us;
@@ -204,7 +204,7 @@ static void await_saver(struct replica *r)
         log_info("snapshot", "restore.saved", "the content that a restore will replace is saved",
                  LOG_STR("file", path), LOG_END);
         p->phase = PROPOSAL_SAVED;
-        p->deadline_us = r->now_us + r->config.request_timeout_us;
+        p->deadline_us = r->now_us + r->config.limits.request_timeout_us;
         return;
     }
     (void)snprintf(why, sizeof(why),

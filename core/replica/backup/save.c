@@ -208,7 +208,7 @@ void saver__begin(struct replica *r, struct backup_saver *saver, bool is_replace
         saver->refused_bytes = 0;
         saver->refused_until_us = r->now_us + REFUSAL_US;
     }
-    saver->keep = r->config.backup_keep;
+    saver->keep = r->config.limits.backup_keep;
     atomic_store(&saver->is_cancelled, false);
 }
 

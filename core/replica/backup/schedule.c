@@ -34,7 +34,7 @@ static void note_missing_dir(struct backup_schedule *s, const char *why)
     s->listed = (struct backup_folder){0};
     s->view.is_dir_missing = true;
     s->view.result =
-        s->replica->config.backup_interval_us != 0 ? VIEW_BACKUP_FAILED : VIEW_BACKUP_NONE;
+        s->replica->config.limits.backup_interval_us != 0 ? VIEW_BACKUP_FAILED : VIEW_BACKUP_NONE;
     s->view.file[0] = '\0';
     (void)snprintf(s->view.error, sizeof(s->view.error), "%.299s", why);
 }
@@ -70,7 +70,7 @@ static void list_if_due(struct replica *r)
     struct backup_schedule *s = &r->backup->schedule;
 
     if (r->now_us < s->list_us || r->config.is_volatile ||
-        (r->config.backup_interval_us == 0 && r->config.backup_host.open_dir == NULL))
+        (r->config.limits.backup_interval_us == 0 && r->config.backup_host.open_dir == NULL))
         return;
     s->phase = SCHEDULE_LISTING;
     s->listing = (struct backup_listing){.folder = saver__folder(r)};
@@ -84,14 +84,14 @@ void schedule__view(const struct replica *r, struct backup_view *view_out)
     uint64_t now_s = r->backup->schedule.view.success_s == 0 ? 0 : backup__time_s(r);
 
     *view_out = r->backup->schedule.view;
-    view_out->interval_s = r->config.backup_interval_us / SECONDS(1);
+    view_out->interval_s = r->config.limits.backup_interval_us / SECONDS(1);
     view_out->age_s = now_s > view_out->success_s ? now_s - view_out->success_s : 0;
 }
 
 static void fail(struct replica *r, const char *why)
 {
     struct backup_schedule *s = &r->backup->schedule;
-    uint64_t interval_us = r->config.backup_interval_us;
+    uint64_t interval_us = r->config.limits.backup_interval_us;
 
     s->phase = SCHEDULE_IDLE;
     s->retry_us = r->now_us + (interval_us < RETRY_US ? interval_us : RETRY_US);
@@ -136,7 +136,7 @@ static bool is_due(const struct replica *r)
     const struct backup_schedule *s = &r->backup->schedule;
     uint64_t now_s;
 
-    if (r->config.backup_interval_us == 0 || r->config.is_volatile || r->is_stopping ||
+    if (r->config.limits.backup_interval_us == 0 || r->config.is_volatile || r->is_stopping ||
         r->now_us < s->retry_us || s->view.is_dir_missing || backup__awaits_content(r))
         return false;
     /* The election after a start is no failure. */
@@ -147,7 +147,7 @@ static bool is_due(const struct replica *r)
         return false;
     now_s = backup__time_s(r);
     return s->view.result != VIEW_BACKUP_OK || now_s < s->view.success_s ||
-           SECONDS(now_s - s->view.success_s) >= r->config.backup_interval_us;
+           SECONDS(now_s - s->view.success_s) >= r->config.limits.backup_interval_us;
 }
 
 void schedule__turn(struct replica *r)

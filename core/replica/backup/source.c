@@ -14,7 +14,8 @@ void source__begin(struct replica *r, struct backup_source *source)
 {
     dkv_assert(!source->is_pinning && source->pin.view == NULL);
     kv_export_fini(&source->export);
-    *source = (struct backup_source){.deadline_us = r->now_us + r->config.request_timeout_us};
+    *source =
+        (struct backup_source){.deadline_us = r->now_us + r->config.limits.request_timeout_us};
 }
 
 static void describe(struct replica *r, struct kv_export *export, const struct kv_state *state)

@@ -254,8 +254,8 @@ int stage__begin(struct replica *r, uint64_t id, raft_id from, const char **why_
     s->id = id;
     s->from = from;
     s->active_us = r->now_us;
-    s->key_max = r->config.key_max;
-    s->value_max = r->config.value_max;
+    s->key_max = r->config.limits.key_max;
+    s->value_max = r->config.limits.value_max;
     s->must_match = from != 0 && r->config.backup_host.read_founding != NULL &&
                     backup__awaits_restore(r) && identity__has_backup(r, r->config.self);
     s->reader = kv_backup_reader_new(check_record, s);

@@ -210,7 +210,7 @@ static void order_when_spread(struct replica *r)
         c->term = r->term;
         c->heard_us = r->now_us;
         c->ordered_us = 0;
-    } else if (r->now_us < c->heard_us + r->config.request_timeout_us) {
+    } else if (r->now_us < c->heard_us + r->config.limits.request_timeout_us) {
         return;
     } else if (r->leader == 0) {
         upload__end(r, DKV_EUNAVAIL, "");

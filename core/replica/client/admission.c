@@ -158,7 +158,7 @@ static int reserve_deadlines(struct replica *r, struct request_write *write,
 {
     enum { RESERVED_RECEIPTS = 10000 };
     uint64_t used = r->state.leases + r->state.receipts;
-    uint64_t limit = r->config.deadlines_max + (traits->adds_data ? 0 : RESERVED_RECEIPTS);
+    uint64_t limit = r->config.limits.deadlines_max + (traits->adds_data ? 0 : RESERVED_RECEIPTS);
     uint32_t count = traits->new_deadlines;
 
     if (count == 0 || write->new_deadlines != 0)

@@ -80,12 +80,14 @@ static bool fits(const struct replica *r, const struct relay_write *write,
     struct kv_command command;
 
     if (traits->op != KV_OP_PUT && traits->op != KV_OP_DELETE)
-        return traits->key_max <= r->config.key_max && traits->value_max <= r->config.value_max;
+        return traits->key_max <= r->config.limits.key_max &&
+               traits->value_max <= r->config.limits.value_max;
     if (kv_command_decode(write->command, write->command_len, &command) != DKV_OK)
         return false;
     if (traits->is_own && command.key.len < sizeof(KV_KEY_TOKENS))
         return true;
-    return command.key.len <= r->config.key_max && command.value.len <= r->config.value_max;
+    return command.key.len <= r->config.limits.key_max &&
+           command.value.len <= r->config.limits.value_max;
 }
 
 /* A follower asks for the renewal of one lease.  The leader decides what gets into the log. */
@@ -245,7 +247,7 @@ static void take_back(struct replica *r, struct list *returned)
                container_of(at, struct request_write, head.link)->accepted_us <= write->accepted_us)
             at = at->next;
         list_insert_before(at, link);
-        write->head.deadline_us = write->accepted_us + r->config.request_timeout_us;
+        write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
     }
 }
 

@@ -49,7 +49,7 @@ static void refuse_fenced(struct replica *r)
 
 void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
 {
-    uint64_t wait_us = r->config.request_timeout_us;
+    uint64_t wait_us = r->config.limits.request_timeout_us;
 
     if (barrier->wait_max_us != 0 && barrier->wait_max_us < wait_us)
         wait_us = barrier->wait_max_us;

@@ -70,7 +70,8 @@ bool replica__tell_if_slow(struct replica *r, const struct request_write *write,
     uint64_t accepted_us = write->accepted_us, now_us = replica__now(r);
     struct phase_times t;
 
-    if (r->config.slow_request_us == 0 || now_us < accepted_us + r->config.slow_request_us)
+    if (r->config.limits.slow_request_us == 0 ||
+        now_us < accepted_us + r->config.limits.slow_request_us)
         return false;
     phases_explain(&r->client->phases, index, accepted_us, now_us, &t);
     if (r->config.ops->slow_write != NULL)

@@ -42,7 +42,7 @@ void replica__ask_write(struct replica *r, struct request_write *write)
 {
     write->new_deadlines = 0;
     write->accepted_us = r->now_us;
-    write->head.deadline_us = write->accepted_us + r->config.request_timeout_us;
+    write->head.deadline_us = write->accepted_us + r->config.limits.request_timeout_us;
     r->client->writes_count++;
     list_push(&r->client->writes_new, &write->head.link);
     r->needs_turn = true;

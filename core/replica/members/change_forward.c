@@ -45,7 +45,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
     struct request_members *q = request;
 
     if (q->head.deadline_us == 0)
-        q->head.deadline_us = r->now_us + r->config.request_timeout_us;
+        q->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
     q->ticket = status__take_ticket(r);
     q->since_us = r->now_us;
     q->asked = q->transfer_term = q->step_term = 0;
@@ -122,8 +122,8 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
         free(f);
         return; /* the asker has a deadline */
     }
-    if (time_us > r->config.request_timeout_us)
-        time_us = r->config.request_timeout_us;
+    if (time_us > r->config.limits.request_timeout_us)
+        time_us = r->config.limits.request_timeout_us;
     q->head.deadline_us = r->now_us + time_us;
     replica__ask_members(r, q);
     q->has_begun = (flags & HAS_BEGUN) != 0; /* an earlier leader may have done it */

@@ -143,7 +143,7 @@ static void let_in(struct replica *r, struct joiner *joiner)
 
     if (r->now_us < joiner->again_us || (peer != NULL && replica__runs(r, peer)))
         return;
-    joiner->again_us = r->now_us + r->config.request_timeout_us;
+    joiner->again_us = r->now_us + r->config.limits.request_timeout_us;
     q = xcalloc(1, sizeof(*q));
     q->head = (struct request){.kind = REQUEST_MEMBERS, .done = let_in_done};
     q->action = peer == NULL ? MEMBER_ADD : MEMBER_REPLACE;
@@ -192,16 +192,17 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
         if (joiner == NULL)
             return; /* it asks again */
         *joiner = (struct joiner){.first_seen_us = r->now_us};
-        log_info("raft", "members.asks_to_join", "a node asks to join the cluster",
-                 LOG_STR("peer", who->name), LOG_STR("address", who->address),
-                 LOG_STR("let_in", r->config.auto_join ? "at once" : "when an operator says so"),
-                 LOG_END);
+        log_info(
+            "raft", "members.asks_to_join", "a node asks to join the cluster",
+            LOG_STR("peer", who->name), LOG_STR("address", who->address),
+            LOG_STR("let_in", r->config.limits.auto_join ? "at once" : "when an operator says so"),
+            LOG_END);
     }
     /* It may have been restarted with a corrected address. */
     joiner->member = *who;
     joiner->seen_us = r->now_us;
     r->needs_turn = true;
-    if (r->config.auto_join)
+    if (r->config.limits.auto_join)
         let_in(r, joiner);
 }
 

@@ -20,7 +20,7 @@ bool replica_believes_stranger(struct replica *replica, raft_id id, const char *
 {
     struct replica *r = replica;
 
-    if (r->config.auto_join)
+    if (r->config.limits.auto_join)
         return true;
     for (size_t i = 0; i < VOUCHED_MAX; i++) {
         const struct vouched *v = &r->members->vouched[i];

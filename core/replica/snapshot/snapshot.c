@@ -125,7 +125,8 @@ static raft_index harmless_cut(const struct replica *r)
     raft_index wanted = first_wanted(r), forget = repair__compact_through(r);
     raft_index cut = hooks__compaction_limit(r);
 
-    if (!replica__is_full(r) && wal_bytes_after(r->wal, wanted - 1) <= r->config.log_catch_up_bytes)
+    if (!replica__is_full(r) &&
+        wal_bytes_after(r->wal, wanted - 1) <= r->config.limits.log_catch_up_bytes)
         cut = least(cut, wanted - 1);
     return cut > forget ? cut : forget; /* nobody can be sent a hole */
 }
@@ -164,7 +165,7 @@ static raft_index last_not_kept(const struct replica *r, const struct raft_statu
 {
     uint64_t bytes = wal_bytes_after(r->wal, status->compacted);
     uint64_t bytes_per_entry = bytes / (status->last - status->compacted) + 1;
-    uint64_t kept = r->config.log_keep_bytes / bytes_per_entry;
+    uint64_t kept = r->config.limits.log_keep_bytes / bytes_per_entry;
     raft_index last = status->last - least(kept, status->last), needed = needed_cut(r);
 
     return least(last > needed ? last : needed, harmless_cut(r));
@@ -382,7 +383,7 @@ static bool log_is_long(const struct replica *r)
     } else if (r->state.index <= from) {
         return false;
     }
-    return (wal_bytes_after(r->wal, from) > r->config.log_bytes_max || needed_cut(r) != 0) &&
+    return (wal_bytes_after(r->wal, from) > r->config.limits.log_bytes_max || needed_cut(r) != 0) &&
            (!r->config.storage_is_durable || cut_point(r, r->state.index) != 0);
 }
 
@@ -394,7 +395,8 @@ static bool is_older_too_old(const struct replica *r)
     SCRATCH struct raft_status status;
 
     raft_status(r->raft, &status);
-    return newest != 0 && wal_bytes_after(r->wal, status.compacted) > 3 * r->config.log_bytes_max &&
+    return newest != 0 &&
+           wal_bytes_after(r->wal, status.compacted) > 3 * r->config.limits.log_bytes_max &&
            cut_point(r, newest) == newest;
 }
 
@@ -424,8 +426,8 @@ static bool is_due(struct replica *r)
 
     if (s->noted_us == 0)
         s->noted_us = r->now_us;
-    return r->config.snapshot_interval_us != 0 && r->state.index > s->newest.index &&
-           r->now_us >= s->noted_us + r->config.snapshot_interval_us;
+    return r->config.limits.snapshot_interval_us != 0 && r->state.index > s->newest.index &&
+           r->now_us >= s->noted_us + r->config.limits.snapshot_interval_us;
 }
 
 void replica__maybe_compact(struct replica *r)

@@ -57,8 +57,8 @@ enum view_health replica__health(const struct replica *r)
 
 static enum view_access access_mode(const struct replica *r)
 {
-    return r->config.asks_for_tokens || client__is_auth_enabled(r) ? VIEW_ACCESS_TOKEN
-                                                                   : VIEW_ACCESS_OFF;
+    return r->config.limits.asks_for_tokens || client__is_auth_enabled(r) ? VIEW_ACCESS_TOKEN
+                                                                          : VIEW_ACCESS_OFF;
 }
 
 struct member_report replica__report(const struct replica *r)

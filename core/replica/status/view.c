@@ -335,7 +335,7 @@ uint64_t status__take_ticket(struct replica *r)
 
 void replica__ask_cluster(struct replica *r, struct request_cluster *query)
 {
-    query->head.deadline_us = r->now_us + r->config.request_timeout_us;
+    query->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
     query->ticket = status__take_ticket(r);
     query->is_asked = false;
     list_push(&r->status->queries, &query->head.link);

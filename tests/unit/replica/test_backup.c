@@ -84,8 +84,8 @@ static void schedule(struct replicas *all, uint32_t n, struct replica_config *co
     (void)n;
     config->cluster_name = "demo";
     config->wall_clock_us = LEAP_DAY_S * SECOND_US + all->now_us;
-    config->backup_interval_us = INTERVAL_S * SECOND_US;
-    config->backup_keep = KEEP;
+    config->limits.backup_interval_us = INTERVAL_S * SECOND_US;
+    config->limits.backup_keep = KEEP;
 }
 
 static void restart_with_schedule(struct replicas *all)

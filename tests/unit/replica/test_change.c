@@ -183,7 +183,7 @@ static void test_who_asks_to_join_is_let_in_where_that_is_allowed(void **state)
     want_to_join(all, leader, "n4");
     replicas_run(all, T_US);
     assert_null(named(all, leader, "n4"));
-    all->nodes[leader].replica->config.auto_join = true;
+    all->nodes[leader].replica->config.limits.auto_join = true;
     want_to_join(all, (leader + 1) % 3, "n4");
     replicas_run(all, T_US);
     assert_non_null(named(all, leader, "n4"));
@@ -357,7 +357,7 @@ static void test_a_stranger_is_believed_while_a_member_knows_it(void **state)
     assert_int_equal(answer(all, leader, &a, MEMBER_REMOVE, "n4"), DKV_OK);
     replicas_run(all, 25 * T_US);
     assert_false(is_believed(all, away, NEW_ID, "n4"));
-    all->nodes[away].replica->config.auto_join = true;
+    all->nodes[away].replica->config.limits.auto_join = true;
     assert_true(is_believed(all, away, NEW_ID, "n4"));
 }
 

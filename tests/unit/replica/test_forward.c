@@ -251,7 +251,7 @@ static void allow_only_short_keys(struct replicas *all, uint32_t n, struct repli
 {
     (void)all;
     (void)n;
-    config->key_max = 2;
+    config->limits.key_max = 2;
 }
 
 /* The tokens are under such a key. */

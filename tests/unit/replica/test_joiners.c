@@ -68,7 +68,7 @@ static void test_auto_join_skips_a_joiner_that_died_while_another_change_ran(voi
     uint32_t leader = replicas_leader(all), slow = (leader + 1) % 3;
     struct asking a = {0};
 
-    all->nodes[leader].replica->config.auto_join = true;
+    all->nodes[leader].replica->config.limits.auto_join = true;
     replicas_run(all, T_US);
     all->nodes[slow].is_disk_slow = true;
     ask(all, leader, &a, MEMBER_DEMOTE, all->members[(leader + 2) % 3].name);
@@ -119,7 +119,7 @@ static void test_a_replacement_that_loses_its_data_too_is_replaced(void **state)
     uint32_t leader = replicas_leader(all), lost = (leader + 1) % 3;
     const char *name = all->members[lost].name;
 
-    all->nodes[leader].replica->config.auto_join = true;
+    all->nodes[leader].replica->config.limits.auto_join = true;
     replicas_kill(all, lost);
     keep_asking(all, leader, NEW_ID, name, 1);
     keep_asking(all, leader, NEW_ID + 1, name, 2);

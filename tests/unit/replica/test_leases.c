@@ -395,7 +395,7 @@ static void allow_three_deadlines(struct replicas *all, uint32_t n, struct repli
 {
     (void)all;
     (void)n;
-    config->deadlines_max = 3;
+    config->limits.deadlines_max = 3;
 }
 
 static void test_max_deadlines_counts_receipts_and_what_is_not_applied(void **state)

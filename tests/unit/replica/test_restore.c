@@ -352,11 +352,11 @@ static void test_the_limits_of_every_member_count(void **state)
     uint32_t leader = prepare(all, NULL), small = (leader + 1) % 3;
     struct client_backup c;
 
-    all->nodes[small].replica->config.value_max = 399;
+    all->nodes[small].replica->config.limits.value_max = 399;
     assert_int_equal(restores_run(all, leader, &c, &file), BACKUP_ELIMITS);
     assert_non_null(strstr(c.request.why, "value of 400 bytes (key \"new0\")"));
-    all->nodes[small].replica->config.value_max = 400;
-    all->nodes[leader].replica->config.key_max = 4;
+    all->nodes[small].replica->config.limits.value_max = 400;
+    all->nodes[leader].replica->config.limits.key_max = 4;
     assert_int_equal(restores_run(all, leader, &c, &file), BACKUP_ELIMITS);
     assert_non_null(strstr(c.request.why, "key of 5 bytes"));
     assert_nothing_changed(all);
@@ -483,8 +483,8 @@ static void test_the_entry_is_replayed_if_its_snapshot_is_lost(void **state)
 
     /* The file goes with its entry. */
     assert_int_equal(restores_count_files(all, 0, "restore", ".applied"), 1);
-    all->nodes[0].replica->config.log_bytes_max = LOG_SIZE;
-    all->nodes[0].replica->config.log_keep_bytes = 0;
+    all->nodes[0].replica->config.limits.log_bytes_max = LOG_SIZE;
+    all->nodes[0].replica->config.limits.log_keep_bytes = 0;
     replicas_fill(all, 0, "more", 5 * LOG_SIZE);
     replicas_run(all, 5 * SECOND_US);
     assert_int_equal(restores_count_files(all, 0, "restore", ""), 0);

@@ -70,7 +70,7 @@ static void test_each_member_reports_its_version_and_access_mode(void **state)
     const struct cluster_view *view;
 
     replicas_run(all, T_US);
-    all->nodes[other].replica->config.asks_for_tokens = true;
+    all->nodes[other].replica->config.limits.asks_for_tokens = true;
     view = view_at(all, (leader + 2) % 3);
     for (uint32_t n = 0; n < all->count; n++) {
         assert_string_equal(view->members[n].report.version, PACKAGE_VERSION);
