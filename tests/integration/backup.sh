@@ -98,7 +98,7 @@ is_restored() {
 }
 wait_for 60 is_restored 2 "$file"
 is "the backup is restored" "200 4 $revision true kept" \
-    "$code $(body '"\(.keys) \(.backup.revision) \(.revision > 1e15) \(.tokens)"')"
+    "$code $(body '"\(.keys) \(.backup.revision) \(.revision > 1e13 and .revision < 1e14) \(.tokens)"')"
 restored=$(body .revision)
 replaced=$(body .replaced.file)
 wait "$watcher"

@@ -365,7 +365,7 @@ def test_a_survivor_without_room_for_a_restore_serves_and_tries_at_its_next_star
         survivor.stop()
         assert "restore.survivor_failed" in Path(survivor.path + ".log").read_text()
         os.remove(survivor.path + "/filler")
-        assert first_fence(survivor) > 10 ** 15
+        assert 10 ** 13 < first_fence(survivor) < 10 ** 14
 
 
 def test_a_rebuilt_cluster_keeps_the_backups_of_the_lost_one():

@@ -16,24 +16,67 @@
 
 #define SECOND_US    UINT64_C(1000000)
 #define YEAR_2020_US (UINT64_C(1577836800) * SECOND_US)
+/* Lua and its JSON library write a number with 14 digits. */
+#define LUA_EXACT_END UINT64_C(100000000000000)
+
+/* A clock before 2020 is wrong but may still order two rebuilds, so it gets a small share of the
+ * range. The rest lasts until 2080. */
+enum { STEP_US = 20, EARLY_STEP_US = 500 };
+
+/* Release 0.4 counted microseconds. A cluster that has got such a revision must keep to them, or
+ * its next rebuild from the same backup would repeat revisions. */
+static uint64_t steps_at(uint64_t highest, uint64_t time_us)
+{
+    if (highest >= LUA_EXACT_END)
+        return time_us;
+    if (time_us < YEAR_2020_US)
+        return time_us / EARLY_STEP_US;
+    return YEAR_2020_US / EARLY_STEP_US + (time_us - YEAR_2020_US) / STEP_US;
+}
+
+static uint64_t steps_max(uint64_t highest)
+{
+    return highest >= LUA_EXACT_END ? KV_RESTORE_REVISION_MAX : LUA_EXACT_END / 100 * 99;
+}
+
+uint64_t kv_restore_revision_at(uint64_t highest, uint64_t time_us)
+{
+    uint64_t steps = steps_at(highest, time_us);
+
+    return steps <= steps_max(highest) ? steps : 0;
+}
 
 bool kv_restore_trusts_clock(const struct kv_restore_basis *basis)
 {
-    return basis->now_us >= YEAR_2020_US && basis->now_us <= KV_RESTORE_REVISION_MAX &&
+    uint64_t by_clock = kv_restore_revision_at(basis->highest, basis->now_us);
+
+    if (basis->is_survivor && by_clock <= basis->highest)
+        return false;
+    return basis->now_us >= YEAR_2020_US && by_clock != 0 &&
            basis->now_us / SECOND_US >= basis->backup_time_s;
+}
+
+/* How far the cluster of the backup was ahead of the clock. The backup's time has whole seconds. */
+static uint64_t lead_of_backup(const struct kv_restore_basis *basis)
+{
+    uint64_t time_us = basis->backup_time_s * SECOND_US;
+
+    if (basis->backup_revision < steps_at(basis->highest, time_us + SECOND_US))
+        return 0;
+    return basis->backup_revision - steps_at(basis->highest, time_us);
 }
 
 uint64_t kv_restore_revision(const struct kv_restore_basis *basis)
 {
     bool is_trusted = kv_restore_trusts_clock(basis);
-    uint64_t by_clock = basis->now_us;
+    uint64_t by_clock = kv_restore_revision_at(basis->highest, basis->now_us);
     /* A gap would put the revision ahead of the clock, and a rebuild soon after would fall below it. */
     uint64_t least = basis->highest + (is_trusted ? 1 : KV_RESTORE_REVISION_GAP);
 
     /* A cluster that was ahead of the clock has gone on from there. */
-    if (is_trusted && basis->backup_revision / SECOND_US > basis->backup_time_s)
-        by_clock += basis->backup_revision - basis->backup_time_s * SECOND_US;
-    if (by_clock > KV_RESTORE_REVISION_MAX)
+    if (is_trusted)
+        by_clock += lead_of_backup(basis);
+    if (by_clock > steps_max(basis->highest))
         return basis->highest + KV_RESTORE_REVISION_GAP;
     return by_clock > least ? by_clock : least;
 }

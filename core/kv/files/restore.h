@@ -26,12 +26,16 @@ struct kv_restore_basis {
     uint64_t highest; /* of the revisions of the cluster and the backup */
     uint64_t backup_revision, backup_time_s;
     uint64_t now_us;
+    bool is_survivor; /* of --recover-alone: the backup is new, but lacks writes */
 };
 
+/* The revision that stands for a time, in a cluster that has reached `highest`: a step for each 20
+ * microseconds, or each microsecond once revisions have more than 14 digits. 0: it is too late. */
+uint64_t kv_restore_revision_at(uint64_t highest, uint64_t time_us);
 bool kv_restore_trusts_clock(const struct kv_restore_basis *basis);
 /* Clients may have seen revisions that neither the cluster nor the backup knows any more. Only the
- * time outlasts a lost cluster, so the result is the time in microseconds, which no cluster's writes
- * overtake. It is above basis->highest whatever the clock says. */
+ * time outlasts a lost cluster, so the result follows from it. It is above basis->highest whatever
+ * the clock says. The leader puts it into the entry, so all versions apply the same. */
 uint64_t kv_restore_revision(const struct kv_restore_basis *basis);
 
 struct kv_restore {

@@ -126,7 +126,9 @@ static uint64_t choose_revision(const struct replica *r)
     struct kv_restore_basis basis = {.highest = highest,
                                      .backup_revision = p->order.revision,
                                      .backup_time_s = p->order.time_s,
-                                     .now_us = backup__time_us(r)};
+                                     .now_us = backup__time_us(r),
+                                     .is_survivor =
+                                         r->backup->survivor.phase == SURVIVOR_RESTORING};
 
     if (!kv_restore_trusts_clock(&basis) && p->order.time_s != UINT64_MAX)
         log_warn("snapshot", "restore.wrong_clock",

@@ -1,8 +1,8 @@
 /* The survivor of --recover-alone would issue the revisions and fencing tokens of lost writes again.
  * So before it serves, it streams its own content into a restore, which continues at the clock.
  *
- * Nothing is recorded: this is due while the revision is below the time of the recovery. It is tried
- * once after each start, because a node without room for it must still give out its data. */
+ * This is due in the start that goes on alone, and later while the revision is below the time of the
+ * recovery. It is tried once a start, because a node without room must still give out its data. */
 #include "replica/backup/state.h"
 
 #include "base/assert.h"
@@ -14,9 +14,11 @@
 bool survivor__awaits_restore(const struct replica *r)
 {
     const struct backup_survivor *s = &r->backup->survivor;
+    uint64_t revision = kv_state_revision(&r->state);
 
     if (s->phase == SURVIVOR_OVER || !r->config.backup_host.restores_survivor ||
-        r->state.base + r->state.index >= replica_identity(r)->forked_us)
+        (r->config.alone_term == 0 &&
+         revision >= kv_restore_revision_at(revision, replica_identity(r)->forked_us)))
         return false;
     /* Its empty store must not take the place of the backup that founds the cluster. */
     if (identity__awaits_restore(r))

@@ -20,24 +20,59 @@ static uint64_t restore(uint64_t own, uint64_t backup, uint64_t now_us)
                                                           .now_us = now_us});
 }
 
-static void test_rebuilds_a_millisecond_apart_leave_room_for_the_writes_between(void **state)
+#define LUA_END UINT64_C(100000000000000)
+
+static void test_rebuilds_leave_room_for_the_writes_between(void **state)
 {
-    static const uint64_t backups[] = {1, SAVED_US - 1, SAVED_US + 500, SAVED_US + YEAR_US};
+    const uint64_t saved = kv_restore_revision_at(0, SAVED_US);
+    const uint64_t backups[] = {1,       saved - 1,    saved + 500,    2 * saved,
+                                LUA_END, SAVED_US - 1, SAVED_US + 500, SAVED_US + YEAR_US};
 
     (void)state;
     for (size_t i = 0; i < sizeof(backups) / sizeof(backups[0]); i++) {
-        uint64_t first = restore(1, backups[i], SAVED_US + 1000);
-        uint64_t in_place = restore(first + 400, backups[i], SAVED_US + 2000);
+        uint64_t apart_us = backups[i] < LUA_END ? 20000 : 1000;
+        uint64_t first = restore(1, backups[i], SAVED_US + apart_us);
+        uint64_t in_place = restore(first + 400, backups[i], SAVED_US + 2 * apart_us);
 
         assert_true(first > backups[i] + 400 && in_place > first + 400);
-        assert_true(restore(1, backups[i], SAVED_US + 3000) > in_place + 400);
+        assert_true(restore(1, backups[i], SAVED_US + 3 * apart_us) > in_place + 400);
     }
+}
+
+static void test_lua_can_write_it_whatever_the_clock_says(void **state)
+{
+    uint64_t before = 0;
+
+    (void)state;
+    for (uint64_t year = 1970; year < 2300; year++) {
+        uint64_t revision = restore(1, 5, (year - 1970) * YEAR_US);
+
+        assert_in_range(revision, year <= 2080 ? before + 1 : 6, LUA_END - 1);
+        assert_in_range(restore(revision, 5, SAVED_US), revision + 1, LUA_END - 1);
+        before = revision;
+    }
+}
+
+static void test_16_digits_stay(void **state)
+{
+    (void)state;
+    assert_int_equal(restore(SAVED_US - YEAR_US, 5, SAVED_US + 7), SAVED_US + 7);
+    assert_int_equal(restore(1, SAVED_US - YEAR_US, SAVED_US + 7), SAVED_US + 7);
 }
 
 static void test_a_clock_that_stays_behind_still_orders_rebuilds(void **state)
 {
     (void)state;
-    assert_true(restore(1, 5, YEAR_US + 1000) > restore(1, 5, YEAR_US) + 400);
+    assert_true(restore(1, 5, YEAR_US + SECOND_US) > restore(1, 5, YEAR_US) + 400);
+}
+
+static void test_a_survivor_ahead_of_its_clock_passes_the_lost_writes(void **state)
+{
+    const uint64_t own = kv_restore_revision_at(0, SAVED_US + YEAR_US);
+    const struct kv_restore_basis basis = {own + 1, own, SAVED_US / SECOND_US, SAVED_US, true};
+
+    (void)state;
+    assert_true(kv_restore_revision(&basis) > own + KV_RESTORE_REVISION_GAP);
 }
 
 static void test_no_clock_makes_it_fall_or_inexact(void **state)
@@ -59,7 +94,10 @@ static void test_no_clock_makes_it_fall_or_inexact(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rebuilds_a_millisecond_apart_leave_room_for_the_writes_between),
+        cmocka_unit_test(test_rebuilds_leave_room_for_the_writes_between),
+        cmocka_unit_test(test_lua_can_write_it_whatever_the_clock_says),
+        cmocka_unit_test(test_16_digits_stay),
+        cmocka_unit_test(test_a_survivor_ahead_of_its_clock_passes_the_lost_writes),
         cmocka_unit_test(test_a_clock_that_stays_behind_still_orders_rebuilds),
         cmocka_unit_test(test_no_clock_makes_it_fall_or_inexact),
     };
