@@ -369,6 +369,16 @@ void history_free(struct history **history)
     free(h);
 }
 
+void history_note_restore(struct history *history, uint64_t revision)
+{
+    if (history == NULL)
+        return;
+    history__lock(history);
+    history->unwanted = history__max(history->unwanted, revision);
+    history__files_changed(history);
+    history__unlock(history);
+}
+
 /* --- readers --- */
 
 uint64_t history_visible(const struct history *history)

@@ -35,6 +35,8 @@ void history_note_current(struct history *history, uint64_t age_ms, uint64_t gra
 /* history_expire gives up the changes that are older than this, in window and files; 0: none. */
 void history_set_retain_ms(struct history *history, uint64_t retain_ms);
 void history_expire(struct history *history);
+/* A restore has made this revision, so no member has a change before it.  NULL is fine. */
+void history_note_restore(struct history *history, uint64_t revision);
 /* The window is full of changes that no sealed file has, so the next batch should wait.  No lock. */
 bool history_awaits_files(const struct history *history);
 

@@ -92,6 +92,25 @@ def test_peers_supply_a_lagging_a_damaged_and_a_new_node():
             node.stop()
 
 
+def test_a_member_that_is_down_does_not_hold_up_the_history_after_a_restore():
+    with Cluster(3, "lmdb") as cluster:
+        leader = cluster.leader()
+        down, other = (node for node in cluster.nodes if node is not leader)
+        leader.put("key", "old")
+        down.kill()
+        back_up_and_restore(leader)
+        equal(leader.ask_settled("GET", "/history/key").status, 200)
+        assert not holds(leader.path + ".log", "history.begins")
+
+        # A start does not know that the history begins with a restore.
+        other.stop()
+        other.start()
+        wait_for(other.is_ready)
+        began = time.monotonic()
+        equal(other.ask_settled("GET", "/history/key").status, 200)
+        assert time.monotonic() - began < 30 or not os.environ.get("TEST_FULL")
+
+
 def test_without_a_peer_the_floor_rises_above_damage():
     with Cluster(1, conf=SMALL_WINDOW) as cluster:
         node, = cluster.nodes

@@ -13,6 +13,7 @@
 #include "base/exit_codes.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "history/history.h"
 #include "replica/client/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -230,6 +231,7 @@ static void finish(struct replica *r, const struct kv_state *state)
     const struct kv_state replaced = r->state;
 
     dkv_assert(state->index == in->entry.index);
+    history_note_restore(r->config.history, in->restore.revision);
     apply__content_replaced(r, state);
     log_info("snapshot", "restore.done", "the content is now that of a backup",
              LOG_U64("revision", in->restore.revision), LOG_U64("keys", state->keys),

@@ -1,5 +1,8 @@
 /* Fetches the newest gap of the history from its end backwards, one chunk at a time.  The gap is
- * given up when every member has said that it lacks it, or none has supplied anything for a while. */
+ * given up when every member has said that it lacks it, or none has supplied anything for a while.
+ *
+ * Each start asks for what is older than the oldest file, which mostly no member has.  Clients would
+ * wait for nothing, so for that gap a member that is down only gets the time to connect. */
 #include "replica/history/state.h"
 
 #include "base/codec.h"
@@ -7,7 +10,8 @@
 #include "base/log.h"
 #include "kv/command.h"
 
-enum { RETRY_US = 1000 * 1000, ANSWER_US = 5 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
+enum { RETRY_US = 1000 * 1000, ANSWER_US = 5 * 1000 * 1000 };
+enum { CONNECT_US = 2 * 1000 * 1000, PATIENCE_US = 60 * 1000 * 1000 };
 
 static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 {
@@ -26,10 +30,17 @@ static bool may_supply(const struct replica *r, const struct replica_peer *peer)
 
 static bool is_hopeless(const struct replica *r)
 {
-    if (r->now_us >= r->undo->fetch.progress_us + PATIENCE_US)
+    const struct undo_fetch *f = &r->undo->fetch;
+    struct history_reach reach;
+    bool awaits_absent;
+
+    if (r->now_us >= f->progress_us + PATIENCE_US)
         return true;
+    history_get_reach(r->config.history, &reach);
+    awaits_absent = f->gap.after > reach.floor || r->now_us < f->progress_us + CONNECT_US;
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (may_supply(r, &r->peers[i]))
+        if (may_supply(r, &r->peers[i]) &&
+            (awaits_absent || r->config.ops->is_reachable(r->config.ctx, r->peers[i].member.id)))
             return false;
     }
     return true;
