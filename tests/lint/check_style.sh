@@ -51,6 +51,24 @@ while read -r what lines; do
 done <"$scratch/long" >>"$findings"
 lint_result "no function is longer than $FUNCTION_LINES lines"
 
+# Tests reach into a running module through these. Any other function needs a caller that ships.
+for_tests='admission_peer_at etcd_knows_status hraftd_knows_status reply_knows_status snapshot_knows_status
+log_capture http_server_adopt http_server_address inbound_port links_has links_peer_at raft_role_text'
+
+# A function without a caller is named twice: by its declaration and by its definition.
+# shellcheck disable=SC2016
+grep -E '^(core|cli|plugins|tests/conformance)/' "$scratch/c" | xargs -r awk -v for_tests="$for_tests" '
+    FILENAME ~ /^core\/.*\.c$/ && /^[a-z].*\(/ && !/^(static|typedef) / {
+        name = $0; sub(/\(.*/, "", name); sub(/.*[ *]/, "", name); file[name] = FILENAME
+    }
+    !/^ *(\/\*|\* )/ { for (i = split($0, word, /[^A-Za-z0-9_]+/); i > 0; i--) count[word[i]]++ }
+    END {
+        for (i = split(for_tests " main", word); i > 0; i--) delete file[word[i]]
+        for (name in file)
+            if (count[name] <= 2) print file[name] ": no program calls " name "; delete it"
+    }' >>"$findings"
+lint_result "each function of core has a caller outside the tests"
+
 tab=$(printf '\t')
 {
     find_in c "$tab" | sed 's|^\([^:]*:[0-9]*\):.*|\1: a tab|'

@@ -9,11 +9,12 @@ build=$scratch/build
 fresh_tree()
 {
     rm -rf "$tree" "$build"
-    mkdir -p "$tree/core/base" "$tree/core/raft" "$tree/core/kv" "$tree/include/dkv" \
+    mkdir -p "$tree/core/base" "$tree/core/raft" "$tree/core/kv" "$tree/include/dkv" "$tree/cli" \
         "$tree/plugins/storage/toy" "$tree/scripts" "$build/core/raft" "$build/plugins/storage/toy"
     cp "$srcdir/.clang-format" "$tree/" 2>"$scratch/err"
     printf '#ifndef RAFT_GOOD_H\n#define RAFT_GOOD_H\n\nint good(int n);\n\n#endif\n' >"$tree/core/raft/good.h"
     printf '#include "raft/good.h"\n\nint good(int n)\n{\n    return n + 1;\n}\n' >"$tree/core/raft/good.c"
+    printf '#include "raft/good.h"\n\nint main(void)\n{\n    return good(0);\n}\n' >"$tree/cli/main.c"
     printf '#include "dkv/storage.h"\n' >"$tree/plugins/storage/toy/toy.c"
     printf '#!/bin/sh\necho good\n' >"$tree/scripts/good"
 }
@@ -117,6 +118,8 @@ catches check_style.sh "a long file"
 catches check_style.sh "a long function"
 printf '\tint x;\n' >>"$tree/core/raft/good.c"
 catches check_style.sh "a tab"
+rm "$tree/cli/main.c"
+catches check_style.sh "a function without a caller"
 printf 'int x; // why\n' >>"$tree/core/raft/good.c"
 catches check_style.sh "a // comment"
 printf 'int x; \n' >>"$tree/core/raft/good.c"
