@@ -52,8 +52,10 @@ TESTS += $(dist_check_SCRIPTS) $(check_PROGRAMS)
 # Every plugin, installed or test-only, linked into one folder, as an installation would have it: not
 # writable by a group either, which umask 0002 makes of every file.
 check_DATA += tests/plugindir/.stamp
-tests/plugindir/.stamp: $(plugins_PROGRAMS) $(EXTRA_PROGRAMS)
-	$(AM_V_GEN)$(MKDIR_P) tests/plugindir && for so in $(plugins_PROGRAMS) $(EXTRA_PROGRAMS); do \
+extra_without_bench = $(EXTRA_PROGRAMS:tests/bench/%=)
+test_plugins = $(extra_without_bench:tests/blackbox/%=)
+tests/plugindir/.stamp: $(plugins_PROGRAMS) $(test_plugins)
+	$(AM_V_GEN)$(MKDIR_P) tests/plugindir && for so in $(plugins_PROGRAMS) $(test_plugins); do \
 	  chmod go-w $$so && $(LN_S) -f $(abs_builddir)/$$so tests/plugindir/ || exit 1; done && \
 	  chmod go-w tests/plugindir && touch $@
 

@@ -53,7 +53,7 @@ configure_if_stale() (
     make Makefile
 )
 
-# compile BUILD: also the test programs that its stage runs.
+# compile BUILD: also the test programs that its stage runs, and in --full the benchmarks.
 compile() (
     # Huge pages save the compilers a tenth of their time.
     export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
@@ -65,7 +65,8 @@ compile() (
         make -C "$work/fuzz" -j"$jobs" $(variable fuzz fuzz_programs)
     else
         make -C "$work/$1" -j"$jobs" "${unoptimized[@]}" check TESTS= \
-            check_PROGRAMS="$(tests_of "$1" | programs_among)"
+            check_PROGRAMS="$(tests_of "$1" | programs_among)" || exit 1
+        [ "$mode" != full ] || make -C "$work/$1" -j"$jobs" bench
     fi
 )
 

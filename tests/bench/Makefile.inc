@@ -1,5 +1,15 @@
+# `make bench` builds these programs. `make check` builds only those that its tests run.
+bench_programs =
+EXTRA_PROGRAMS += $(bench_programs)
+check_DATA += tests/bench/load/load$(EXEEXT) tests/bench/slow_clients$(EXEEXT) tests/bench/cache_policies$(EXEEXT)
+tests/bench/storage_bench.log: tests/bench/storage_bench$(EXEEXT)
+.PHONY: bench
+bench: all
+	$(MAKE) $(AM_MAKEFLAGS) $(bench_programs) tests/plugindir/.stamp
+
 # load: the load generator.  Its parts are a library, so that their tests link what it links.
-noinst_LIBRARIES += libdkvload.a
+EXTRA_LIBRARIES = libdkvload.a
+CLEANFILES += libdkvload.a
 libdkvload_a_SOURCES = \
     tests/bench/load/dialect.h tests/bench/load/dialect.c \
     tests/bench/load/engine.h tests/bench/load/engine.c \
@@ -23,7 +33,7 @@ libdkvload_a_CPPFLAGS += -DLOAD_WITH_TLS $(OPENSSL_CFLAGS)
 LOAD_LIBS += $(OPENSSL_LIBS)
 endif
 
-noinst_PROGRAMS += tests/bench/load/load
+bench_programs += tests/bench/load/load
 tests_bench_load_load_SOURCES = tests/bench/load/main.c
 tests_bench_load_load_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_load_load_LDADD = $(LOAD_LIBS)
@@ -57,15 +67,15 @@ tests_bench_test_stanzas_CPPFLAGS = $(BENCH_TEST_CPPFLAGS)
 tests_bench_test_stanzas_LDADD = $(BENCH_TEST_LDADD)
 endif
 
-noinst_PROGRAMS += tests/bench/http_bench
+bench_programs += tests/bench/http_bench
 tests_bench_http_bench_SOURCES = tests/bench/http_bench.c
 tests_bench_http_bench_LDADD = $(CORE_LIBS)
-noinst_PROGRAMS += tests/bench/slow_clients
+bench_programs += tests/bench/slow_clients
 tests_bench_slow_clients_SOURCES = tests/bench/slow_clients.c
 tests_bench_slow_clients_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests
 tests_bench_slow_clients_LDADD = $(LOAD_LIBS)
 
-noinst_PROGRAMS += tests/bench/features/features
+bench_programs += tests/bench/features/features
 tests_bench_features_features_SOURCES = tests/bench/features/features.h tests/bench/features/leases.c \
     tests/bench/features/main.c tests/bench/features/retries.c tests/bench/features/stream.c \
     tests/bench/features/watches.c
@@ -83,13 +93,13 @@ EXTRA_DIST += tests/bench/backup.sh tests/bench/page.sh tests/bench/page.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/large_store.sh tests/bench/lib.sh
 
-noinst_PROGRAMS += tests/bench/storage_bench
+bench_programs += tests/bench/storage_bench
 tests_bench_storage_bench_SOURCES = tests/bench/storage_bench.c tests/bench/storage_bench.h \
     tests/bench/storage_bench_views.c
 tests_bench_storage_bench_LDADD = $(CORE_LIBS)
 dist_check_SCRIPTS += tests/bench/storage_bench.sh
 
-noinst_PROGRAMS += tests/bench/cache_policies
+bench_programs += tests/bench/cache_policies
 tests_bench_cache_policies_SOURCES = tests/bench/cache_policies.c \
     plugins/storage/cache/policy.c plugins/storage/cache/policy.h
 tests_bench_cache_policies_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/plugins/storage/cache

@@ -21,7 +21,6 @@ fi
 : "${MIB:=1024}" "${VALUE:=4096}" "${RATE:=500}" "${ROUNDS:=3}" "${KEYS:=1000000}" "${STORAGE:=lmdb}"
 : "${DKVCTL:=$lib_builddir/dkvctl}"
 need_tool curl jq
-[ -x "$LOAD" ] || give_up "no load generator at $LOAD"
 make_work
 
 # The processes beside the nodes end with the script.

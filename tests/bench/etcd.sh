@@ -38,7 +38,7 @@ One node, which is restarted before each list, so that its peak memory is that o
   range          one Range, if the server allows an answer of that size
 A watch on the list's connection gets an event every 10 ms meanwhile.
 
-It needs a build (make check TESTS=), and the Go of tests/bench/etcd/go.mod. ETCD names another etcd.
+It needs a build (make bench), and the Go of tests/bench/etcd/go.mod. ETCD names another etcd.
 TEXT
 }
 

@@ -29,7 +29,7 @@ Before it is measured, dkv's history is filled to its limit with overwrites.
   --strict       a missed target is a failure; otherwise only what could not be measured is
   --json FILE    gets the value of each round
 
-It needs a build (make check TESTS=), and the Go of tests/bench/etcd/go.mod. ETCD names another etcd.
+It needs a build (make bench), and the Go of tests/bench/etcd/go.mod. ETCD names another etcd.
 TEXT
 }
 

@@ -96,7 +96,7 @@ build_dkv() {
     fi
     mkdir -p "$lib_builddir" || exit 1
     if ! (cd "$lib_builddir" && { [ -f config.status ] || "$lib_srcdir/configure" -q; } &&
-        make -s -j"$(nproc)" && make -s -j"$(nproc)" tests/plugindir/.stamp) >"$lib_builddir/peers.log" 2>&1; then
+        make -s -j"$(nproc)" bench) >"$lib_builddir/peers.log" 2>&1; then
         tail -n 20 "$lib_builddir/peers.log" >&2
         exit 1
     fi

@@ -20,7 +20,9 @@ tests_blackbox_test_linear_LDADD = liblinear.a $(UNIT_LIBS)
 endif
 dist_check_SCRIPTS += tests/blackbox/verdicts.sh
 
-noinst_PROGRAMS += tests/blackbox/clients tests/blackbox/switch tests/blackbox/fault
+EXTRA_PROGRAMS += tests/blackbox/clients
+check_DATA += tests/blackbox/clients$(EXEEXT)
+noinst_PROGRAMS += tests/blackbox/switch tests/blackbox/fault
 tests_blackbox_clients_SOURCES = tests/blackbox/clients.c tests/blackbox/seed.h
 tests_blackbox_clients_CPPFLAGS = $(BLACKBOX_CPPFLAGS)
 tests_blackbox_clients_LDADD = $(LOAD_LIBS)

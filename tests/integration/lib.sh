@@ -497,6 +497,15 @@ need_tool() {
     [ -x "$DKVD" ] || give_up "no dkvd at $DKVD: build it, or set DKVD or DKV_BUILDDIR"
 }
 
+# need_built PROGRAM...: `make` alone does not build the load generator and the benchmarks.
+need_built() {
+    local program
+    for program in "$@"; do
+        [ -x "$program" ] || make -s -C "$lib_builddir" "${program#"$lib_builddir"/}" >&2 </dev/null ||
+            give_up "$program is built"
+    done
+}
+
 # need_module MODULE...: of Python. They are not imported, because that takes long.
 need_module() {
     local module find='import importlib.util, sys; sys.exit(not importlib.util.find_spec(sys.argv[1]))'

@@ -107,6 +107,7 @@ kills() {
     program=$(program_of "$1")
     if [[ $1 = *.sh || $1 = *.py ]]; then
         build all
+        build tests/bench/load/load tests/bench/slow_clients tests/blackbox/clients
         relink dkvd "$own/build/dkvd"
         [[ $files != *cli/* ]] || relink dkvctl "$own/build/dkvctl"
         with_mutant=$program
