@@ -1,74 +1,50 @@
 # shellcheck shell=bash disable=SC2154
 # Which tests of `make check` each stage of scripts/test runs, and how their results are read. Sourced.
-# A test that no pattern names runs under AddressSanitizer in --ci, and on the plain build too in --full.
+#
+# A test runs in the stages that its comment `stages:` names, or else in those of default_stages. --ci leaves out
+# the stages that are written as full:STAGE. A slow test has the comment `order: first`, so that it does not run
+# alone at the end.
 
-# The stage main and --ci leave out stacked storages, bounds on space, and tests of the suite and the benchmarks.
-full_only='/storage_(delay_.*|cache_(delay|trie|lmdb|redis)|lmdb_stall)\.sh|/(suite_bites|storage_bench|selftest_runner)\.sh'
-# Each of these takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
-full_only+='|/(recovery_manual|backends|plugin_outside|check_musl)\.sh'
-full_only+='|/(storage_(cache_)?rocksdb|rocksdb_long)\.(sh|py)'
-# It repeats commands under strace, with a kill at each of their renames.
-full_only+='|/setup_machine\.sh'
-
-# The stage main has every test program, the comparison with etcd, and these scripts.
-main_scripts='/(sim|conformance)/.*\.sh|/integration/(cmdline|dkvctl|rest|cluster|recovery|reload|tokens|tls|redis|cache|upgrade)\.sh'
-main_scripts+='|/integration/(txn|watch|backup)\.sh|/etcd/differential\.sh'
-main_scripts+='|/lint/check_(includes|purity|symbols|style|rules|conf_docs|rest_docs|log_events|links|advice|languages|replica)\.sh'
-
-# Sanitizers add nothing to the checks of sources, installed files and scripts, nor to the proof that the suite
-# finds planted bugs. They see the cache and the storage `delay` over one storage each.
-# upgrade_0.3.sh repeats upgrade_0.2.sh on another sample. recipes.sh is about the clients' programs.
-not_for_sanitizers='/lint/|/(plugin_outside|plugin_abi|demo|storage_bench|suite_bites|backends)\.sh'
-not_for_sanitizers+='|/(upgrade_0\.3|recipes)\.sh'
-not_for_sanitizers+='|/storage_(delay_memory|cache_(trie|lmdb|redis|rocksdb))\.sh'
-
-has_threads='/(integration|conformance)/.*\.(sh|py)|/(conformance|integration|base|plugin|node)/test_|/test_rwlock'
-has_threads+='|/etcd/(methods|cluster)\.sh'
-# These start no node, or send requests one by one to one thread; rest_workers.sh repeats rest.sh with more threads.
-not_for_tsan='/(cmdline|errors|malformed|addresses|rest|typed)\.sh'
-# These vary the files that a node finds at its start, and use its threads as recovery.sh and upgrade.sh do.
-not_for_tsan+='|/(recovery_manual|upgrade_0\..*|volumes)\.sh'
-# On corrupted pages liblmdb follows wild pointers, from which the plugin recovers and ThreadSanitizer does not.
-not_for_tsan+='|/test_lmdb_(damage|flips)'
-# ThreadSanitizer does not see the atomics of a library that was built without it.
-not_for_tsan+='|rocksdb'
-
-# make distcheck runs the tests that read files of the tree, or install.
-in_tarball='/lint/|/fuzz/|/(plugin_outside|demo|cmdline|recovery)\.sh'
-# These are slow, and would find the same in the same files. The stage distcheck checks that no file is missing.
-same_in_tarball='/lint/(check_(shell|build|musl|web|go)|selftest_runner)\.sh'
-
-# The slowest tests start first, so that none of them runs alone at the end.
-slowest='/(blackbox/quick|sim/simulate|lint/check_shell|conformance/storage_((delay|cache)_)?lmdb)\.sh'
-slowest+='|/(tokens|storage_away|cluster|redis|backends|trouble|threads|stops|recovery|recovery_manual|operator|errors|damage)\.sh'
-
-# These scripts leave out some checks under a sanitizer.
-need_plain_build='/(members|recovery|secrets|footprint|etcd/limits|blackbox/(quick|verdicts))\.sh'
-
-# These repeat one scenario for each crash point or flipped bit, so --ci runs them on the plain build alone.
-exhaustive='/test_(crash_images|bit_flips|lmdb_flips|restore_crashes)$'
-
-programs='/[^/.]*$'
-
-# first_steps.sh builds dkv, so it has the stage demo to itself.
-all_tests() {
-    variable "$1" TESTS | tr ' ' '\n' | grep -v '/first_steps\.sh'
+# default_stages TEST: sets $test_stages.
+default_stages() {
+    case $1 in
+    tests/lint/*) test_stages='lint distcheck' ;;
+    tests/sim/*.sh) test_stages='main gcc full:asan' ;;
+    tests/conformance/*.sh) test_stages='main gcc full:asan tsan' ;;
+    tests/integration/*.sh | tests/integration/*.py) test_stages='full:gcc asan tsan' ;;
+    *.sh | *.py) test_stages='full:gcc asan' ;;
+    tests/fuzz/*) test_stages='main gcc asan distcheck' ;;
+    */conformance/* | */integration/* | */base/* | */plugin/* | */node/*) test_stages='main gcc asan tsan' ;;
+    *) test_stages='main gcc asan' ;;
+    esac
 }
 
-# select_tests STAGE: filters lines of tests. In --ci, each script runs on one of the two builds.
+# with_comment KEY: appends to each line of tests what follows `KEY:` in a comment of the script, or of TEST.c.
+with_comment() {
+    awk -v key="$1" 'NF {
+        file = $1 ~ /\.(sh|py)$/ ? $1 : $1 ".c"
+        value = ""
+        while (value == "" && (getline line <file) > 0)
+            if (sub("^(#|/[*]) " key ": ", "", line))
+                value = line
+        close(file)
+        sub(/ \*\/$/, "", value)
+        print $1, value
+    }'
+}
+
+all_tests() {
+    variable "$1" TESTS | tr ' ' '\n'
+}
+
+# select_tests STAGE: filters lines of tests.
 select_tests() {
-    local with_gcc="$main_scripts|$need_plain_build|$not_for_sanitizers"
-    case $mode:$1 in
-    *:main) grep -E "$programs|$main_scripts|/archive_s3\.py" | grep -v -E "$full_only" ;;
-    ci:lint) grep /lint/ | grep -v -E "$full_only" ;;
-    *:lint) grep /lint/ ;;
-    ci:gcc) grep -E "$programs|$with_gcc" | grep -v -E "/lint/|$full_only" ;;
-    ci:asan) grep -v -E "$with_gcc|$full_only|$exhaustive" ;;
-    *:gcc) grep -v /lint/ ;;
-    *:asan) grep -v -E "$not_for_sanitizers" ;;
-    *:tsan) grep -v -E "$not_for_sanitizers|$not_for_tsan" | grep -E "$has_threads" ;;
-    *:distcheck) grep -E "$in_tarball" | grep -v -E "$same_in_tarball" ;;
-    esac
+    local test test_stages
+    with_comment stages | while read -r test test_stages; do
+        [ -n "$test_stages" ] || default_stages "$test"
+        [ "$mode" = ci ] || test_stages=${test_stages//full:/}
+        [[ " $test_stages " != *" $1 "* ]] || echo "$test"
+    done
 }
 
 # tests_of STAGE [BUILD]: one in each line.
@@ -92,9 +68,7 @@ programs_among() {
 }
 
 slowest_first() {
-    local list
-    list=$(cat)
-    { grep -E "$slowest" <<<"$list"; grep -v -E "$slowest" <<<"$list"; } | xargs
+    with_comment order | awk '$2 == "first" { print $1; next } { rest = rest " " $1 } END { print rest }' | xargs
 }
 
 # run_suite STAGE BUILD: runs make check with the tests of the stage, and counts the results.

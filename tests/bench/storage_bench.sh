@@ -1,5 +1,8 @@
 #!/bin/sh
 # A short run of storage_bench on each storage plugin that is built: every figure is there.
+#
+# It tests a tool of the tests, not the product.
+# stages: full:gcc
 set -u
 
 bench=${DKV_BUILDDIR:?}/tests/bench/storage_bench

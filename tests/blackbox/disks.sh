@@ -3,6 +3,7 @@
 #
 # ext4 and xfs can be shut down so that they write nothing more. btrfs cannot. So its image lies on an ext4, in
 # $work/underN, and that one is shut down: for btrfs the disk is gone, with all that it had not flushed.
+# uses: mkfs.ext4 mkfs.xfs mkfs.btrfs
 
 has_disks=0 # so many nodes have one
 

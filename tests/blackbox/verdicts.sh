@@ -1,5 +1,8 @@
 #!/bin/bash
 # The checker agrees with known verdicts on recorded histories.
+#
+# It leaves out some checks under a sanitizer.
+# stages: gcc full:asan
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/../integration/lib.sh"

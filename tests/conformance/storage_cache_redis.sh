@@ -1,5 +1,8 @@
 #!/bin/sh
 # On a real server.
+#
+# Stacked storages are left to --full, where sanitizers see the cache and `delay` over one storage each.
+# stages: full:gcc
 . "${DKV_SRCDIR:?}/tests/conformance/redis_server.sh"
 
 trap redis_stop EXIT

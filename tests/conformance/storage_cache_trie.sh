@@ -1,3 +1,6 @@
 #!/bin/sh
 # So large that nearly everything stays.
+#
+# Stacked storages are left to --full, where sanitizers see the cache and `delay` over one storage each.
+# stages: full:gcc
 exec "$(dirname "$0")/check_storage.sh" "$@" 'cache(trie)'

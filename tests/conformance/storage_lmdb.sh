@@ -1,2 +1,3 @@
 #!/bin/sh
+# order: first
 exec "$(dirname "$0")/check_storage.sh" "$@" lmdb

@@ -1,5 +1,6 @@
 #!/bin/sh
 # A snapshot that nobody reads is given up after snapshot_max, and the file stops growing.
+# stages: full:gcc full:asan tsan
 out=$(mktemp) || exit 99
 trap 'rm -f "$out"' EXIT
 "${DKV_BUILDDIR:?}/dkv-plugin-check" --only 44 lmdb snapshot_max=1s commit_ops=50 \

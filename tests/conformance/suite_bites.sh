@@ -1,6 +1,9 @@
 #!/bin/sh
 # The conformance suite finds bugs: plugins with a planted one fail the cases that are about it, and
 # the same plugin without one passes them all.
+#
+# It tests a tool of the tests, not the product.
+# stages: full:gcc
 set -u
 
 suite="${DKV_BUILDDIR:?}/dkv-plugin-check"

@@ -1,5 +1,9 @@
 /* The lmdb plugin over a file in which one bit has changed: it answers with what was written, or says that
  * it is damaged.  It never ends the process, and a snapshot that is read to its end is right. */
+/*
+ * On corrupted pages liblmdb follows wild pointers, from which ThreadSanitizer does not recover.
+ */
+/* stages: main gcc asan */
 #include "lmdb_fixture.h"
 
 #include <fcntl.h>

@@ -3,6 +3,7 @@
  * snapshot, and all of them again after two commits.  A signal fails the test.
  *
  * LMDB_FLIPS is the number of flips for each kind of page, LMDB_FLIP_SEED their seed. */
+/* stages: main gcc full:asan */
 #include "lmdb_fixture.h"
 
 #include <fcntl.h>

@@ -1,5 +1,7 @@
 """Maintenance, members and health, with and without a leader."""
 # needs: module:grpc module:etcd3 plugin:lmdb
+# stages: full:gcc asan tsan
+# order: first
 import hashlib
 import concurrent.futures
 import json

@@ -1,5 +1,7 @@
 """Limits and bad input. After each case the node still serves, and its memory has stayed small."""
 # needs: module:grpc module:etcd3 module:hpack
+# It leaves out some checks under a sanitizer.
+# stages: gcc full:asan
 import functools
 import gzip
 import resource

@@ -1,5 +1,6 @@
 """etcd's API on one node, where a comparison with etcd cannot show what it must do."""
 # needs: module:grpc module:etcd3 module:hpack
+# stages: full:gcc asan tsan
 import check_gateway
 import check_keys
 import check_watches

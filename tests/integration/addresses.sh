@@ -1,6 +1,10 @@
 #!/bin/bash
 # A node is reachable as its configuration means it: a port alone, an address or a name that comes later,
 # a name that leads to loopback here only, a host name that changes.
+#
+# It gives ThreadSanitizer no concurrent requests to look at.
+# stages: full:gcc asan
+# uses: ip
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -3,6 +3,10 @@
 # many Debian packages, and go from one plugin to the next, one node after another, until every plugin has
 # followed on every other one. Redis is killed and flushed meanwhile. Every acknowledged write is there in the
 # end, and the nodes, each on another plugin, have the same digest.
+#
+# It takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
+# stages: full:gcc
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
@@ -11,6 +15,7 @@ set -u
 . "$lib_srcdir/tests/conformance/redis_server.sh"
 ask_plainly=1
 need_tool jq
+need_built "$LOAD"
 for plugin in memory trie lmdb redis cache; do
     [ -e "${DKV_PLUGIN_PATH:-}/$plugin.so" ] || skip_all "missing: the plugin $plugin is not built"
 done

@@ -1,6 +1,8 @@
 #!/bin/bash
 # A backup of one node goes into three with other names and another storage: what is refused, and what
 # becomes of keys, revisions, watches, leases and tokens. The first node also saves on a schedule.
+#
+# stages: main gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

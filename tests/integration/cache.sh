@@ -1,12 +1,14 @@
 #!/bin/bash
 # The cache storage in a node: what is wrong with its section is said at the start, and beside nodes without
 # a cache it has the same content, under load and after a kill.
+#
+# stages: main gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
-[ -x "$LOAD" ] || give_up "no load generator at $LOAD: make check builds it"
+need_built "$LOAD"
 
 # refuses NAME TEXT LINE...: a node with these lines ends with 78 and says the text.
 refuses() {

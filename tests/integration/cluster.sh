@@ -1,6 +1,9 @@
 #!/bin/bash
 # Three real nodes that are started in any order, killed, stopped, left behind, wiped. At the end of
 # each case all nodes have the same state at the same index, and every acknowledged write.
+#
+# stages: main gcc full:asan tsan
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

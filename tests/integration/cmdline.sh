@@ -1,5 +1,8 @@
 #!/bin/sh
 # The command line of dkvd: texts, exit codes, origins.  No daemon is started.
+#
+# It gives ThreadSanitizer no concurrent requests to look at.
+# stages: main gcc full:asan distcheck
 set -u
 
 dkvd="${DKV_BUILDDIR:?}/dkvd"

@@ -1,6 +1,8 @@
 #!/bin/bash
 # Storage that is damaged, lost, exchanged for another plugin or full, in a real cluster: it is noticed
 # and named, and the node is back by itself.
+#
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -1,6 +1,9 @@
 #!/bin/bash
 # scripts/demo: it leaves alone what runs, so that neither another demo nor a node that outlived its demo loses
 # its data to --fresh. The same data serves with and without --tls, and what it prints can be pasted.
+#
+# Sanitizers add nothing to a check of installed files or scripts.
+# stages: gcc distcheck
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

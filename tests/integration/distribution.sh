@@ -2,6 +2,7 @@
 # The packages for distributions: lintian finds nothing in the Debian packages, and the RPM spec builds.
 #
 # usage: distribution.sh DIRECTORY-WITH-DEBIAN-PACKAGES TARBALL
+# uses: lintian rpmbuild
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/integration/lib.sh

@@ -1,6 +1,10 @@
 #!/bin/bash
 # What bad input gets, from the command line to a client that sends one byte a second: what is
 # wrong, in words that help, and the node goes on.
+#
+# It gives ThreadSanitizer no concurrent requests to look at.
+# stages: full:gcc asan
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

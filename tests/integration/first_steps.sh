@@ -1,6 +1,9 @@
 #!/bin/bash
 # The first command of the README, as an ordinary user whose files a group may write to: umask 0002, which is the
 # default of some distributions.
+#
+# It builds dkv, so no suite runs it. The stage demo does.
+# stages: none
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

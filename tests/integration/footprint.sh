@@ -1,5 +1,8 @@
 #!/bin/bash
 # An empty node with default settings takes at most 40 MB of disk, and its files grow with use.
+#
+# It leaves out some checks under a sanitizer.
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317 # check and wait_for call the functions
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"

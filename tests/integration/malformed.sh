@@ -1,6 +1,9 @@
 #!/bin/bash
 # Requests that are malformed, or that two readers could take for different ones: each is refused, the connection is
 # closed, and what was smuggled in behind it is never done.
+#
+# It gives ThreadSanitizer no concurrent requests to look at.
+# stages: full:gcc asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

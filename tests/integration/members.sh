@@ -3,12 +3,15 @@
 # good and replaced, and in the end there are three other nodes than at the beginning. Nothing is lost.
 #
 # usage: members.sh [FILE]    stanzas of FILE instead of `apt-cache dumpavail`
+#
+# It leaves out some checks under a sanitizer.
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
-[ -x "$LOAD" ] || give_up "no load generator at $LOAD: make check builds it"
+need_built "$LOAD"
 
 make_work
 input=${1:-$work/stanzas}

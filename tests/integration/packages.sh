@@ -10,7 +10,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/integration/lib.sh
 . "$here/lib.sh"
 need_tool curl jq
-[ -x "$LOAD" ] || give_up "no load generator at $LOAD: make tests/bench/load/load"
+need_built "$LOAD"
 kills=0
 
 make_work

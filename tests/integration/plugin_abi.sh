@@ -1,6 +1,9 @@
 #!/bin/bash
 # Plugins built against the headers of release 0.2.0 (ABI 1.0) work in this daemon, and those of
 # release 0.1 are refused. tests/plugins/abi-1.0 is a frozen copy of those headers: never edit it.
+#
+# Sanitizers add nothing to a check of installed files or scripts.
+# stages: gcc
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -2,6 +2,10 @@
 # Plugins from outside: dkv is installed into a folder, tests/plugins/outside is built with what was
 # installed and nothing else, by gcc and by clang, and a node keeps its data in the one and speaks
 # through the other.
+#
+# It takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
+# stages: full:gcc distcheck
+# uses: clang
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

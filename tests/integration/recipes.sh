@@ -1,5 +1,8 @@
 #!/bin/bash
 # The programs of docs/recipes.md, as they stand there, while nodes are killed and programs paused.
+#
+# It is about the clients' programs, which sanitizers do not see.
+# stages: gcc
 # shellcheck disable=SC2317
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"

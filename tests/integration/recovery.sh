@@ -1,6 +1,10 @@
 #!/bin/bash
 # What a start, and `dkvd --check-recovery` before it, says of a log that is whole, torn, damaged,
 # incomplete or somebody else's: the file, the offset, the entries, and what to do.
+#
+# It leaves out some checks under a sanitizer.
+# stages: main gcc full:asan tsan distcheck
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

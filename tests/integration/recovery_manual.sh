@@ -5,6 +5,10 @@
 # survives; the plugins rotate, so that each has both parts once. Rounds mostly wait, so they run
 # side by side: the script starts itself with the number of a round. STORAGES="redis" runs one
 # round, with that plugin on every node.
+#
+# It takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
+# stages: full:gcc full:asan
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

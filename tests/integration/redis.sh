@@ -2,6 +2,9 @@
 # Three nodes with one Redis server, which is killed, stopped, flushed, brought back with less, and meddled
 # with, while clients write. Every acknowledged write is there in the end, the same on all nodes, and no
 # node was started again by hand.
+#
+# stages: main gcc full:asan tsan
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
@@ -10,6 +13,7 @@ set -u
 . "$lib_srcdir/tests/conformance/redis_server.sh"
 ask_plainly=1
 need_tool jq
+need_built "$LOAD"
 [ -e "${DKV_PLUGIN_PATH:-}/redis.so" ] || skip_all "missing: the redis plugin is not built"
 
 end_all() {

@@ -1,5 +1,8 @@
 #!/bin/bash
 # The REST surface on a real node: every route, status, header and byte that a client may rely on.
+#
+# For ThreadSanitizer, rest_workers.sh repeats it with more threads.
+# stages: main gcc full:asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

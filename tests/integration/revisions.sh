@@ -8,7 +8,8 @@ set -u
 # shellcheck source=tests/conformance/redis_server.sh
 . "$lib_srcdir/tests/conformance/redis_server.sh"
 ask_plainly=1
-need_tool curl jq "$LOAD"
+need_tool curl jq
+need_built "$LOAD"
 storages=('' memory trie lmdb redis cache)
 for plugin in "${storages[@]:1}"; do
     [ -e "${DKV_PLUGIN_PATH:-}/$plugin.so" ] || skip_all "missing: the plugin $plugin is not built"

@@ -1,4 +1,6 @@
 """Real nodes on the storage rocksdb. rocksdb_long.py runs the scenarios that take longer."""
+# ThreadSanitizer does not see the atomics of a library that was built without it.
+# stages: full:gcc asan
 import base64
 import contextlib
 import glob

@@ -1,6 +1,9 @@
 #!/bin/bash
 # Secrets stay where they belong. A node has tokens, the key of TLS and the password of its storage. Whatever is done
 # wrong, they are in no log, no answer and no file of the node, and a crash leaves no core dump with them.
+#
+# It leaves out some checks under a sanitizer.
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 export LC_ALL=C

@@ -1,6 +1,9 @@
 #!/bin/bash
 # dkvd --setup where the machine matters: addresses, names, a full disk, kills, owners and systemctl.
 # It runs in namespaces with their own mounts and only loopback.
+#
+# It repeats commands under strace, with a kill at each of their renames.
+# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 if [ -z "${IN_NAMESPACE:-}" ] && [ "$(id -u)" = 0 ] && unshare --mount --net true 2>/dev/null; then

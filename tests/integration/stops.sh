@@ -1,6 +1,8 @@
 #!/bin/bash
 # How a node stops while it has work: with a storage that answers late, with and without threads of its own,
 # asked once or twice. What was taken is there afterwards, and who waits hears how it ended.
+#
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # Storage that is away, hangs, has lost its content or breaks its contract: no wrong answer, writes go on
 # through that node, it says what the matter is, and it is back by itself.
+#
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

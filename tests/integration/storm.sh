@@ -9,6 +9,7 @@ set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl
+need_built "$LOAD" "$lib_builddir/tests/bench/slow_clients"
 CLIENTS=500
 
 # Ten times the default, for machines that are busy with other things.

@@ -2,12 +2,14 @@
 # The daemon with every thread it can have: two workers, and a thread that applies. A mixed load on
 # all nodes, logs that are cut all the time, a leader that is killed and comes back behind the cut.
 # What this must show shows under the thread sanitizer.
+#
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq
-[ -x "$LOAD" ] || give_up "no load generator at $LOAD: make check builds it"
+need_built "$LOAD"
 
 # mixed NAME SECONDS SERVER...
 mixed() {

@@ -1,11 +1,14 @@
 #!/bin/bash
 # Three nodes over TLS: clients by HTTPS, nodes that have to prove who they are, and certificates that
 # change, break and are revoked while clients go on.
+#
+# stages: main gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"
 need_tool curl jq openssl
+need_built "$LOAD"
 
 # No request may fail here, so a machine that stands still for a while must not cause an election.
 cluster_new 3 memory

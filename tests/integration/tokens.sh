@@ -1,6 +1,9 @@
 #!/bin/bash
 # Tokens on three nodes: made on one, valid on all, taken back everywhere within a second; they survive restarts,
 # snapshots and another storage; and no secret is ever in a log, an error or on a disk.
+#
+# stages: main gcc full:asan tsan
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

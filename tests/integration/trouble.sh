@@ -1,6 +1,8 @@
 #!/bin/bash
 # What a cluster does without a majority, without an answer, without disk space and without file
 # descriptors: honest errors, and by itself back to work.
+#
+# order: first
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

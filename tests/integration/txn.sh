@@ -1,6 +1,8 @@
 #!/bin/bash
 # Transactions, leases and Idempotency-Key on three nodes: through followers, and across the loss of
 # the leader.
+#
+# stages: main gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Input as people type and save it, against the daemon: what --check-config refuses, secrets inside
 # options, token files and token bodies.
+#
+# It gives ThreadSanitizer no concurrent requests to look at.
+# stages: full:gcc asan
 # shellcheck disable=SC2317 # the functions are called through check
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -2,6 +2,9 @@
 # This version opens the data directories that release 0.2.0 has left, with every storage, tokens,
 # changed members and compacted logs. n1 and n5 were stopped, the others killed; n1 lags behind.
 # An argument selects the sample of another release. From 0.3 on it has leases and receipts.
+#
+# It varies the files that a node finds, and shows ThreadSanitizer no more than upgrade.sh does.
+# stages: full:gcc asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

@@ -1,5 +1,8 @@
 #!/bin/bash
 # Data directories as Kubernetes mounts them: they belong to root, and the node is another user.
+#
+# It varies the files that a node finds, and shows ThreadSanitizer no more than upgrade.sh does.
+# stages: full:gcc asan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/lib.sh

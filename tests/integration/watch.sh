@@ -1,5 +1,6 @@
 #!/bin/bash
 # Watches, long polls and locks on three nodes, of which n2 serves clients on worker threads.
+# stages: main gcc full:asan tsan
 # shellcheck disable=SC2317
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # A node cannot know that another one has its data, so no message may advise to destroy it.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 verbs='empty|delete|remove|wipe|erase|clear'

@@ -1,6 +1,9 @@
 #!/bin/sh
 # What the build promises: configure does not remove the folder core, names what is missing for
 # Debian and Fedora, and the tarball has every document.
+#
+# It is slow, and would find the same in the tarball.
+# stages: lint
 . "$(dirname "$0")/lib.sh"
 
 [ -f configure ] || lint_skip "no configure: run autogen.sh"

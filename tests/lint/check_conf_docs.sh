@@ -1,5 +1,6 @@
 #!/bin/sh
 # Every key and every option is in the manual pages and in the sample, with the same default.
+# stages: main lint distcheck
 set -u
 
 dkvd="${DKV_BUILDDIR:?}/dkvd"

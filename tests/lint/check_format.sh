@@ -1,6 +1,7 @@
 #!/bin/sh
 # The code looks as clang-format 14 with the project's .clang-format leaves it.  Other versions
 # differ in details, so they are not asked.
+# uses: clang-format-14
 . "$(dirname "$0")/lib.sh"
 
 formatter=

@@ -1,5 +1,8 @@
 #!/bin/sh
 # Go files pass gofmt, except those in legacy_files.  With --vet they also pass go vet, which downloads nothing.
+#
+# It is slow, and would find the same in the tarball.
+# stages: lint
 . "$(dirname "$0")/lib.sh"
 
 command -v gofmt >"$scratch/which" || lint_skip "gofmt is not installed"

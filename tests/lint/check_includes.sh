@@ -3,6 +3,8 @@
 # it is free for all; check_purity.sh looks after what the pure parts take from it.
 #
 # With --print: who does include whom, a line for each folder of core.
+#
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 cat >"$scratch/table" <<'TABLE'

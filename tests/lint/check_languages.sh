@@ -2,6 +2,8 @@
 # No new source file escapes a linter: check_tidy.sh has the C files, check_shell.sh the shell scripts,
 # check_python.sh the Python files of tests and scripts, check_go.sh the Go files of tests, and check_web.sh
 # those of the page.  The build compiles the .proto files of core.
+#
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 legacy_files | while IFS= read -r file; do

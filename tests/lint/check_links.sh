@@ -1,5 +1,6 @@
 #!/bin/sh
 # Links between documents lead to a file and a heading, and the pages that the code cites exist.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 # anchors FILE: the headings outside of code blocks, as link targets

@@ -1,5 +1,6 @@
 #!/bin/sh
 # docs/log-events.md lists exactly the events that the source logs, with their levels.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 page=docs/log-events.md

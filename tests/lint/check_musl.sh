@@ -1,5 +1,8 @@
 #!/bin/sh
 # All that `make` builds compiles with musl, the C library of Alpine.
+#
+# It takes over half a minute of CPU time, and cheaper scripts cover most of its subject.
+# stages: full:lint
 . "$(dirname "$0")/lib.sh"
 
 command -v musl-gcc >"$scratch/which" || lint_skip "musl-gcc (musl-tools) is not installed"

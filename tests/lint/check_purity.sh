@@ -2,6 +2,8 @@
 # The parts that run in the simulator name no clock, system call, thread, random number, stream or
 # event loop: everything of the world comes through struct env or struct service_backend.
 # Checked on the objects, where no macro can hide it, against what they may name.
+#
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 # Folders that must be pure, and the objects that they may lean on.

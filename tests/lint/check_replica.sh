@@ -1,5 +1,6 @@
 #!/bin/sh
 # The rules of core/replica that the compiler and check_includes.sh cannot keep.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 FIELDS_MAX=60

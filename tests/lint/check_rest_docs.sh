@@ -1,5 +1,6 @@
 #!/bin/sh
 # docs/rest.md has every path that is routed and every code that an error can have.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 sed -n 's/^    {"\(\/[a-z/.]*\)", ROUTE_.*/\1/p' core/api/rest/router.c | sort -u >"$scratch/paths"

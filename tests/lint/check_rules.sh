@@ -1,5 +1,6 @@
 #!/bin/sh
 # Every rule of tests/rules is said in words and has a test that bears its name, and the code names no other.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 # Each file is read once: FILE RULE for every name in it, r_e1 being R-E1.

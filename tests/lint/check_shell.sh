@@ -1,5 +1,9 @@
 #!/bin/sh
 # Shell scripts pass shellcheck.
+#
+# It is slow, and would find the same in the tarball.
+# stages: lint
+# order: first
 . "$(dirname "$0")/lib.sh"
 
 command -v shellcheck >"$scratch/which" || lint_skip "shellcheck is not installed"

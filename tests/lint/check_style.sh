@@ -1,6 +1,8 @@
 #!/bin/sh
 # What neither the compiler nor clang-format sees.  tests/lint/style_exceptions lists what may be
 # longer, with the reason.
+#
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 exceptions=tests/lint/style_exceptions

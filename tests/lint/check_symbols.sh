@@ -1,5 +1,6 @@
 #!/bin/sh
 # Each plugin exports its descriptor and nothing else, so that two of them never meet by name.
+# stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 command -v nm >"$scratch/nm" || lint_skip "nm is not installed"

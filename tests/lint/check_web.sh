@@ -1,5 +1,9 @@
 #!/bin/sh
 # The page's JavaScript passes eslint and tsc --checkJs, its HTML tidy, and its CSS the validator of CSSTree.
+#
+# It is slow, and would find the same in the tarball.
+# stages: lint
+# uses: node-css-tree
 . "$(dirname "$0")/lib.sh"
 
 # Only Debian's own node looks there by itself.

@@ -1,6 +1,9 @@
 #!/bin/bash
 # scripts/test runs each selected stage once and in the right order, and no failure is lost between its lanes.
 # A copy of it runs here, with stages that only record themselves.
+#
+# It tests a tool of the tests, not the product.
+# stages: full:lint
 set -u
 # shellcheck source=tests/integration/lib.sh
 . "$(dirname "$0")/../integration/lib.sh"
@@ -8,6 +11,11 @@ make_work
 mkdir "$work/scripts"
 cp -r "$lib_srcdir/scripts/test" "$lib_srcdir/scripts/lib" "$work/scripts/"
 chmod -R u+w "$work/scripts"
+mkdir -p "$work"/plugins "$work"/tests/{conformance,integration,mutants,unit}
+: >"$work/tests/mutants/table"
+echo '# stages: main gcc full:asan' >"$work/tests/integration/rest.sh"
+echo '# stages: full:gcc full:asan tsan' >"$work/tests/conformance/storage_delay_lmdb.sh"
+echo '/* stages: gcc full:asan */' >"$work/tests/unit/test_slow.c"
 cat >>"$work/scripts/lib/test_stages.sh" <<'STAGES'
 need_packages() { :; }
 need_package_lists() { :; }
@@ -20,8 +28,8 @@ build_versitygw() { compile versitygw; }
 build_etcd37() { compile etcd37; }
 build_noetcd() { compile noetcd; }
 variable() {
-    echo tests/unit/test_new tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
-        tests/conformance/storage_delay_lmdb.sh
+    echo tests/unit/test_{new,slow} tests/conformance/test_new tests/lint/check_new.sh tests/integration/{new,rest}.sh \
+        tests/conformance/storage_delay_lmdb.sh tests/integration/scenario.py
 }
 failing() { echo "${FAILING:+not }ok 1 in $mode"; }
 record() {
@@ -76,6 +84,8 @@ is "and nothing is left" '0 0 passed, 0 failed' "$(run --failed)"
 
 run --ci --list >/dev/null
 is "--ci runs a new script under ASan" asan "$(stages_of integration/new.sh)"
+is "also one in Python" asan "$(stages_of integration/scenario.py)"
+is "a program in the stages that its source names" gcc "$(stages_of unit/test_slow)"
 is "a main script with gcc" gcc "$(stages_of integration/rest.sh)"
 is "a new lint once" lint "$(stages_of lint/check_new.sh)"
 is "programs on both builds" 'gcc asan, gcc asan' "$(stages_of unit/test_new), $(stages_of conformance/test_new)"

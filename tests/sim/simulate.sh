@@ -1,6 +1,8 @@
 #!/bin/sh
 # Whole clusters in virtual time: the plans of errors that were found, then plans out of seeds.  See
 # tests/sim/README.md.  DKV_SIM_RUNS=N: so many seeds.
+#
+# order: first
 set -u
 srcdir=${DKV_SRCDIR:-.}
 sim=${DKV_BUILDDIR:-.}/tests/sim/dkv-sim

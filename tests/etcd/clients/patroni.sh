@@ -3,6 +3,7 @@
 # The death of dkv's leader causes no failover of PostgreSQL, and that of the primary exactly one.
 # It also fails over after restarts of all nodes, and after a restore. RESTART_ORDERS='123 132 213 231 312 321'
 # tries each order.
+# uses: postgres
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/clients/lib.sh

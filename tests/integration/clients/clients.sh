@@ -1,6 +1,7 @@
 #!/bin/bash
 # A node as it comes, and the programs that people use with it: HTTP libraries of four languages, two
 # proxies with their health checks, and ab. Curl is what all other tests use.
+# uses: ab go haproxy javac nginx node module:requests
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)

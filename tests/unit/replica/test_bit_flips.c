@@ -5,6 +5,10 @@
  * so, and for each such bit it is run with the others, who must give it back.
  *
  * BIT_FLIPS=all takes each bit where nothing was ever written, too; else it is one of 512. */
+/*
+ * It repeats one scenario for each crash point or flipped bit, so --ci leaves out the sanitizers.
+ */
+/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

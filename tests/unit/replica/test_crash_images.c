@@ -1,6 +1,10 @@
 /* Whatever a power cut leaves on the disk: the node starts, and has all that it had promised.
  *
  * CRASH_IMAGES=N tries N states at each change of the disk, instead of a few. */
+/*
+ * It repeats one scenario for each crash point or flipped bit, so --ci leaves out the sanitizers.
+ */
+/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

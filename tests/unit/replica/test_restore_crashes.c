@@ -1,6 +1,10 @@
 /* A restore with a power cut at every point: after each step of the world, and at each operation
  * of each disk. No storage ever shows a mixture, all nodes end with the old content or all with the
  * new, and the answer that the client got is true. RESTORE_SEEDS sets the number of random runs. */
+/*
+ * It repeats one scenario for each crash point or flipped bit, so --ci leaves out the sanitizers.
+ */
+/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

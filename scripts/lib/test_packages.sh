@@ -1,0 +1,151 @@
+# shellcheck shell=bash disable=SC2154
+# The Debian packages that each stage of scripts/test needs. Sourced after test_suites.sh and test_stages.sh.
+#
+# What the tests demand is read from the tests, so a stage cannot run one whose tools it has not installed.
+
+# package_of DEMAND: of a program, or of module:NAME for Python. It fails for one that it does not know.
+package_of() {
+    case $1 in
+    # Every Debian system has these, or packages_for gives them to every stage.
+    apt-cache | awk | du | flock | iconv | nsenter | prlimit | sed | setpriv | tar | timeout | unshare) ;;
+    cc | gcc | make | nm | pkg-config | readelf) ;;
+    curl | jq | openssl | python3 | redis-cli | redis-server | xz) ;;
+    # The stage builds these, or the machine must bring them.
+    coredns | docker | docker-compose | etcdutl) ;;
+    # These are often installed without a package.
+    ab) packages_of ab=apache2-utils ;;
+    go | gofmt) packages_of "$1=golang-go" ;;
+    haproxy | prometheus) packages_of "$1=$1" ;;
+    javac) packages_of javac=default-jdk-headless ;;
+    nginx) packages_of 'nginx=nginx-light|nginx' ;;
+    node) packages_of node=nodejs ;;
+    promtool) packages_of 'promtool=promtool|prometheus' ;;
+
+    chromium | clang | debootstrap | eslint | faketime | flake8 | git | lintian | mandoc | node-css-tree) echo "$1" ;;
+    shellcheck | strace | tidy | yq) echo "$1" ;;
+    abidw) echo abigail-tools ;;
+    chromedriver) echo chromium-driver ;;
+    clang-format-14) echo 'clang-format-14|clang-format' ;;
+    clang-tidy-14) echo 'clang-tidy-14|clang-tidy' ;;
+    epmd | */rabbitmq-server) echo rabbitmq-server ;;
+    etcd) echo etcd-server ;;
+    etcdctl) echo etcd-client ;;
+    ip | ss) echo iproute2 ;;
+    mdb_dump) echo lmdb-utils ;;
+    mkfs.btrfs) echo btrfs-progs ;;
+    mkfs.ext4) echo e2fsprogs ;;
+    mkfs.xfs) echo xfsprogs ;;
+    musl-gcc) echo musl-tools ;;
+    patroni) echo patroni python3-etcd ;;
+    postgres) echo postgresql ;;
+    rpmbuild) echo rpm ;;
+    systemd-*) echo systemd ;;
+    tsc) echo node-typescript ;;
+
+    module:dns) echo python3-dnspython ;;
+    module:grpc) echo python3-grpcio ;;
+    module:etcd3 | module:hpack | module:jsonschema | module:requests | module:selenium | module:swift)
+        echo "python3-${1#*:}"
+        ;;
+    namespace:net*) echo iproute2 ;;
+    namespace:mount | plugin:*) ;;
+    *) return 1 ;;
+    esac
+}
+
+# The scripts of `make check` in any configuration. No build exists yet that could be asked.
+all_scripts() {
+    find plugins tests -name Makefile.inc -exec awk '
+        /^dist_check_SCRIPTS/ { is_listed = 1 }
+        is_listed { for (i = 1; i <= NF; i++) if ($i ~ /^tests\//) print $i }
+        !/\\$/ { is_listed = 0 }' {} +
+}
+
+# scripts_of STAGE: those of its suite, and those that its function names.
+scripts_of() {
+    local pattern
+    all_scripts | select_tests "$1"
+    [ "$1" != mutants ] || awk '/^[0-9]/ && $2 ~ /\.(sh|py)$/ { print "tests/" $2 }' tests/mutants/table
+    for pattern in $(declare -f "stage_$1" | grep -o -E 'tests/[^ ";]*\.(sh|py)'); do echo "$pattern"; done
+}
+
+# Reads lines of scripts, and prints what they demand, as do the shell scripts that they source or start. A demand is
+# an argument of need_tool, need_module or `command -v`, an item of `for tool in`, or a word of `# needs:` or `# uses:`.
+demands() {
+    awk '
+        function add(file) {
+            if (!(file in seen))
+                seen[queue[++count] = file]
+        }
+        function demand(text, prefix,    words, n, i) {
+            sub(/[;|&>)#].*/, "", text)
+            n = split(text, words, " ")
+            for (i = 1; i <= n; i++) {
+                gsub(/"/, "", words[i])
+                sub(/^[A-Z]+=/, "", words[i])
+                if (words[i] ~ /^[$]ETCD[A-Z]*$/)
+                    print tolower(substr(words[i], 2))
+                else if (words[i] !~ /[$]/)
+                    print prefix words[i]
+            }
+        }
+        function scan(line, folder) {
+            if (match(line, /^# (needs|uses): /))
+                demand(substr(line, RLENGTH + 1))
+            if (line ~ /^ *#/ && line !~ /shellcheck source=/ || queue[at] ~ /\.py$/)
+                return
+            if (match(line, /(need_tool|command -v|for tool in) /))
+                demand(substr(line, RSTART + RLENGTH))
+            if (match(line, /need_module /))
+                demand(substr(line, RSTART + RLENGTH), "module:")
+            if (index(line, ".sh") || index(line, "/run"))
+                follow(line, folder)
+        }
+        function follow(line, folder,    words, n, i) {
+            n = split(line, words, /[ "=;]/)
+            for (i = 1; i <= n; i++) {
+                if (words[i] !~ /\.sh$/ && words[i] !~ /\/run$/)
+                    continue
+                if (index(words[i], "tests/")) {
+                    add(substr(words[i], index(words[i], "tests/")))
+                } else {
+                    sub(/^.*\//, "", words[i])
+                    add(folder words[i])
+                }
+            }
+        }
+        NF { add($1) }
+        END {
+            for (at = 1; at <= count; at++) {
+                folder = queue[at]
+                sub(/[^\/]*$/, "", folder)
+                while ((getline line <queue[at]) > 0)
+                    scan(line, folder)
+                close(queue[at])
+            }
+        }' | sort -u
+}
+
+# build_packages STAGE: what its builds and its own function need.
+build_packages() {
+    case $1 in
+    asan | tsan | fuzz) echo clang lld 'libclang-rt-14-dev|libclang-rt-dev' ;;
+    etcd37 | kubernetes | archive) package_of go ;;
+    upgrade | distcheck) echo git ;;
+    containers | distros) echo debhelper systemd ;;
+    esac
+    case $1 in
+    gcc | lint | asan | tidy | long | nemeses | mutants | distcheck | containers | distros) echo librocksdb-dev ;;
+    esac
+    if [ "$1" = containers ] && command -v docker >/dev/null && ! timeout 20 docker compose version >/dev/null 2>&1; then
+        packages_of docker-compose=docker-compose
+    fi
+}
+
+# packages_for STAGE. tests/lint/check_stages.sh reports a demand that package_of does not know.
+packages_for() {
+    local demand
+    echo "$BUILD_PACKAGES libcmocka-dev ca-certificates curl jq openssl procps python3 xz-utils redis-server redis-tools"
+    build_packages "$1"
+    for demand in $(scripts_of "$1" | demands); do package_of "$demand" || :; done
+}
