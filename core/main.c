@@ -47,6 +47,8 @@ static int load_whole(const struct cmdline *cmdline, struct conf **conf_out)
 
     conf_check_plugins(*conf_out, plugins_kind);
     status = plugins_check(*conf_out, &err);
+    if (bucket_check_conf(*conf_out, cmdline->action == CMDLINE_RUN) == DKV_EPERM)
+        status = DKV_EPERM;
     (void)first_token_read(*conf_out, &hash);
     jwt_file_check(*conf_out);
     if (code == EXIT_CODE_OK && cmdline->action == CMDLINE_CHECK_CONFIG)
@@ -134,12 +136,11 @@ static int run_archive_tool(const struct cmdline *cmdline, struct conf *conf)
 /* The tools also run where the node's certificates and data are gone, so only the archive is checked. */
 static int archive_tool(const struct cmdline *cmdline)
 {
-    struct dkv_error err = {0};
     struct conf *conf;
     int code = load(cmdline, &conf);
 
     thread_raise_default_stack();
-    if (bucket_check_conf(conf, &err) != DKV_OK)
+    if (bucket_check_conf(conf, false) != DKV_OK)
         code = EXIT_CODE_CONFIG;
     conf_report(conf, stderr);
     if (code == EXIT_CODE_OK)

@@ -105,7 +105,6 @@ int plugins_check(struct conf *conf, struct dkv_error *err)
         keep_first(plain_peers_check(conf, caps, &found), &found, err);
     if (s->etcd.listen.count > 0)
         check_etcd(conf, err);
-    keep_first(bucket_check_conf(conf, &found), &found, err);
     return err->status;
 }
 

@@ -61,7 +61,7 @@ int archive_plugin_open(struct archive_plugin *plugin, struct dkv_error *err)
     status = plugin->ops.open(&plugin->args, &instance, &found);
     /* These statuses would pass for the state of an object. */
     if (status > DKV_OK || status == DKV_ENOENT || status == DKV_ECORRUPT || status == DKV_ENOTSUP)
-        status = DKV_EINVAL;
+        status = status == DKV_ENOENT ? DKV_EUNAVAIL : DKV_EINVAL;
     if (status != DKV_OK)
         return dkv_error_set(err, status, "%.*s", (int)sizeof(found.text) - 1,
                              found.text[0] != '\0' ? found.text : status_text(status));

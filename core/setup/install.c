@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "datadir/fs_kind.h"
 #include "os/first_token.h"
+#include "archive/store/bucket.h"
 #include "node/plugins.h"
 #include "setup/internal.h"
 
@@ -154,6 +155,7 @@ static int check_staged(struct setup *s)
 
     conf_check_plugins(conf, plugins_kind);
     (void)plugins_check(conf, &err);
+    (void)bucket_check_conf(conf, false);
     (void)first_token_read(conf, &hash);
     conf_report(conf, stderr);
     s->begins_alone = conf_settings(conf)->cluster.peers.count == 1;

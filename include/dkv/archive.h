@@ -51,13 +51,16 @@ struct dkv_archive_ops {
     uint32_t size; /* sizeof(struct dkv_archive_ops) */
     uint32_t reserved;
 
-    /* Checks the arguments.  It must not touch the store, because a node starts without that. */
+    /* Checks the arguments.  It must not touch the store, because a node starts without that.
+     * DKV_EINVAL ends the start.  After another error, as for a file that may come later, the node
+     * serves and calls open() again. */
     int (*open)(const struct dkv_archive_args *args, struct dkv_archive **archive_out,
                 struct dkv_error *err);
     void (*close)(struct dkv_archive *archive);
 
     /* After DKV_OK the object is durable, and every instance sees it.  No reader ever sees a part of
-     * it.  A failed put may have stored it, so a put may find its name taken, and replaces it. */
+     * it.  A failed put may have stored it, so a put may find its name taken, and replaces it.
+     * If the store forbids that, DKV_EPERM makes the daemon compare the content. */
     int (*put)(struct dkv_archive *archive, const char *name, struct dkv_slice content,
                struct dkv_error *err);
     /* Passes the content to `data` once, in order, in pieces of any size. */

@@ -1,5 +1,6 @@
 """Nodes whose archive is slow, full, gone, refusing or damaged."""
 # needs: curl module:swift
+import itertools
 import os
 import re
 import tarfile
@@ -11,7 +12,7 @@ from buckets import (KEY, OTHER_KEY, Archive, Proxy, Request, Server, assert_no_
                      flush, new_directory, new_file, refusal, replace_file, run)
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
-DATA, DAMAGE = 65, 70
+DATA, DAMAGE, CONFIG = 65, 70, 78
 IS_FULL = bool(os.environ.get("TEST_FULL"))
 
 
@@ -83,6 +84,47 @@ def test_new_credentials_and_keys_need_no_restart(server):
     for key in KEY, OTHER_KEY:
         expect(archive.dkvd("--archive-check", key_file=new_file(key)), DAMAGE, "key: no key")
     check_restores(archive, "key", b"new")
+
+
+def test_lost_answers_in_a_bucket_that_refuses_overwrites(server):
+    stored = set()
+    refusals = itertools.cycle([(403, "AccessDenied"), (409, "Conflict"), (412, "PreconditionFailed"),
+                                (400, "InvalidRequest"), (405, "MethodNotAllowed")])
+
+    def write_once(request):
+        if request.command == "PUT" and request.path in stored:
+            return refusal(*next(refusals))
+        if request.command == "PUT":
+            stored.add(request.path)
+            request.forward()
+            request.drop()
+
+    archive = Archive(Proxy(server, write_once))
+    with one_node(archive) as cluster:
+        for value in "123":
+            cluster.nodes[0].put("key", value)
+            flush(cluster.nodes[0])
+        equal(metric(cluster.nodes[0], "failures_total"), 0)
+    check_restores(Archive(server, url=archive["url"]), "key", b"3")
+
+
+def test_files_and_directories_may_come_late(server):
+    for archive in Archive(server), Archive():
+        late = {archive["key_file"]: "key: "}
+        if "endpoint" in archive:
+            late[archive["credentials_file"]] = "credentials: "
+        else:
+            late[archive.directory] = "directory: "
+        for path in late:
+            path.rename(f"{path}.late")
+        for tool in "--check-config", "--archive-check", "--archive-list":
+            expect(archive.dkvd(tool), CONFIG, "archive.key_file: ")
+        with one_node(archive) as cluster:
+            for path, cause in reversed(late.items()):
+                wait_for_error(cluster.nodes[0], cause)
+                os.rename(f"{path}.late", path)
+            flush(cluster.nodes[0])
+    expect(Archive(server).dkvd(credentials_file=""), CONFIG, "AWS_ACCESS_KEY_ID")
 
 
 def test_a_node_that_has_joined_takes_over_the_archive(_):

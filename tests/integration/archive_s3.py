@@ -80,6 +80,52 @@ def test_slow_down_and_lost_answers_are_retried(server):
     equal(len(proxy.requests), 4)
 
 
+def test_errors_have_the_request_id(server):
+    in_body = 403, {}, b"<Error><Code>AccessDenied</Code><RequestId>4442587FB7D0A2F9</RequestId></Error>"
+    expect(check(Proxy(server, lambda _: in_body)), PERMISSION, "(HTTP 403 AccessDenied, request id 4442587FB7D0A2F9)")
+    expect(check(Proxy(server, lambda _: (200, {"x-amz-request-id": "tx1"}, b""))), CONFIG, "request id tx1")
+    proxy = Proxy(server, lambda _: (408, {"x-amz-request-id": "tx2"}, b"<html>"))
+    expect(check(proxy), UNAVAILABLE, "timed out", "(HTTP 408, request id tx2)")
+    equal(len(proxy.requests), 4)
+    assert "request id" not in check(Proxy(server, lambda _: refusal(403, "X", x_amz_request_id="\x1b[2J")))[1]
+
+
+def test_a_proxy_is_named_without_its_password(server):
+    dead, refusing = f"127.0.0.1:{unused_port()}", Proxy(server, lambda _: (407, {}, b""))
+    secure = server.endpoint.replace("http:", "https:")
+    login = "http://user:" + quote(SECRET).replace("/", "%2F") + "@"
+    for endpoint in server.endpoint, secure:
+        output = expect(check(server, endpoint=endpoint, environment={"all_proxy": f"{login}{dead}/"}), UNAVAILABLE,
+                        f"proxy: {dead} cannot be reached")
+        assert "s3cr3t" not in output, output
+        expect(check(server, endpoint=endpoint, environment={"all_proxy": refusing.endpoint}), PERMISSION, "proxy: ",
+               "HTTP 407")
+    expect(check(server, endpoint=f"http://{dead}", environment={"all_proxy": dead, "no_proxy": "127.0.0.1"}),
+           UNAVAILABLE, "FAILED: address: ")
+
+
+def test_server_side_encryption(server):
+    header, key_id = "x-amz-server-side-encryption", "arn:aws:kms:eu-west-1:1:alias/dkv"
+    kms = ["--set", "archive.s3.server_side_encryption=aws:kms", "--set", "archive.s3.kms_key_id=" + key_id]
+
+    def policy(request):
+        if request.command == "PUT":
+            asked = request.headers[header], request.headers[header + "-aws-kms-key-id"]
+            return (200, {"ETag": "x"}, b"") if asked == ("aws:kms", key_id) else refusal(403, "AccessDenied")
+
+    proxy = Proxy(server, policy)
+    expect(check(proxy), PERMISSION, "put     FAILED", "server_side_encryption")
+    assert "put     ok" in check(proxy, *kms)[1]
+    for method, _, headers in proxy.requests:
+        assert method == "PUT" or header not in headers
+    # The real server verifies the signature before it looks at these headers.
+    assert "Signature" not in check(server, *kms)[1]
+    for answer in refusal(400, "KMS.DisabledException"), refusal(403, "AccessDenied", "no kms:GenerateDataKey "):
+        expect(check(Proxy(server, lambda _: answer), *kms), PERMISSION, "FAILED: encryption: ")
+    expect(check(server, *kms[2:]), CONFIG, "needs server_side_encryption")
+    expect(check(server, *kms[:2], "--set", "archive.s3.kms_key_id=a b"), CONFIG, "must be the id")
+
+
 def test_each_missing_permission_is_found(server):
     proxy = Proxy(server, lambda r: (r.command == "DELETE" or "list-type" in r.path) and refusal(403, "AccessDenied"))
     expect(check(proxy), PERMISSION, "put     ok", "get     ok", "list    FAILED: cred", "delete  FAILED: cred")

@@ -133,9 +133,9 @@ class Server:
                   f"http://{user}@127.0.0.1:{self.port}/{BUCKET}{path}"), (0, "200"))
 
 
-def refusal(status, code, **headers):
+def refusal(status, code, message="", **headers):
     """An answer for Proxy.fault.  Like those of AWS, it repeats what must not reach a log."""
-    body = f'<?xml version="1.0"?>\n<Error><Code>{code}</Code><Message>{SECRET}</Message></Error>'
+    body = f'<?xml version="1.0"?>\n<Error><Code>{code}</Code><Message>{message}{SECRET}</Message></Error>'
     return status, {name.replace("_", "-"): value for name, value in headers.items()}, body.encode()
 
 
@@ -171,7 +171,7 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_PUT = do_DELETE = answer
+    do_GET = do_PUT = do_DELETE = do_CONNECT = answer
 
     def log_message(self, *_):
         pass

@@ -1,6 +1,7 @@
 #include "archive/store/bucket.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -143,6 +144,18 @@ static int run_call(struct bucket *b, struct io_call *call, struct dkv_error *er
     return status;
 }
 
+static bool has_content(struct bucket *b, const char *name, struct dkv_slice data)
+{
+    struct dkv_error ignored;
+    struct buf found = {0};
+    bool is_equal = get_object(&b->store, name, &found, &ignored) == DKV_OK &&
+                    found.len == data.len &&
+                    (data.len == 0 || memcmp(found.data, data.data, data.len) == 0);
+
+    buf_fini(&found);
+    return is_equal;
+}
+
 static int put_object(struct archive_store *store, const char *name, struct dkv_slice data,
                       struct dkv_error *err)
 {
@@ -157,6 +170,12 @@ static int put_object(struct archive_store *store, const char *name, struct dkv_
     if (status == DKV_OK)
         status = run_call(b, &call, err);
     buf_fini(&call.object);
+    /* A bucket that refuses overwrites also refuses to repeat a put whose answer was lost.  After
+     * other errors an object may be readable without being durable. */
+    if (status == DKV_EPERM && has_content(b, name, data)) {
+        *err = (struct dkv_error){0};
+        return DKV_OK;
+    }
     return status;
 }
 
@@ -224,41 +243,55 @@ void bucket_close(struct archive_store **store)
 
 /* --- checking the configuration --- */
 
-static int check_url(struct conf *conf, const char *key, const char *url, struct dkv_error *err)
+static int report(struct conf *conf, const char *key, bool may_wait, const struct dkv_error *err)
+{
+    if (!may_wait) {
+        conf_error_once(conf, conf_origin(conf, key), "%s: %s", key, err->text);
+        return err->status;
+    }
+    conf_warning(conf, conf_origin(conf, key), "%s: %s; the archive waits for it", key, err->text);
+    return DKV_OK;
+}
+
+static bool is_unreadable(const char *path)
+{
+    return path[0] != '\0' && access(path, R_OK) != 0;
+}
+
+static int check_url(struct conf *conf, const char *key, const char *url, bool may_wait,
+                     struct dkv_error *err)
 {
     struct archive_plugin plugin;
     int status = archive_plugin_load(conf, url, &plugin, err);
 
-    if (status == DKV_OK)
-        status = archive_plugin_open(&plugin, err);
-    if (status != DKV_OK)
-        conf_error_once(conf, conf_origin(conf, key), "%s: %s", key, err->text);
+    if (status != DKV_OK) {
+        status = report(conf, key, false, err);
+    } else if (archive_plugin_open(&plugin, err) != DKV_OK) {
+        /* A plugin may report a missing file as a wrong configuration. */
+        bool may_pass = err->status != DKV_EINVAL || is_unreadable(plugin.args.credentials_file) ||
+                        is_unreadable(plugin.args.ca_file);
+
+        status = report(conf, key, may_wait && may_pass, err);
+    }
     archive_plugin_close(&plugin);
     return status;
 }
 
-static int check_key_file(struct conf *conf, const char *path, struct dkv_error *err)
-{
-    struct envelope_keys keys;
-    int status = key_file_read(path, &keys, err);
-
-    explicit_bzero(&keys, sizeof(keys));
-    if (status != DKV_OK)
-        conf_error(conf, conf_origin(conf, "archive.key_file"), "archive.key_file: %s", err->text);
-    return status;
-}
-
-int bucket_check_conf(struct conf *conf, struct dkv_error *err)
+int bucket_check_conf(struct conf *conf, bool may_wait)
 {
     const struct settings_archive *s = &conf_settings(conf)->archive;
+    struct dkv_error err = {0};
+    struct envelope_keys keys;
     int status;
 
     if (!s->is_on)
         return DKV_OK;
-    status = check_url(conf, "archive.url", s->url, err);
+    status = check_url(conf, "archive.url", s->url, may_wait, &err);
     if (status == DKV_OK && strcmp(s->source_url, s->url) != 0)
-        status = check_url(conf, "archive.restore_from", s->source_url, err);
-    if (s->key_file[0] != '\0' && check_key_file(conf, s->key_file, err) != DKV_OK)
-        status = err->status;
+        status = check_url(conf, "archive.restore_from", s->source_url, may_wait, &err);
+    if (s->key_file[0] != '\0' && key_file_read(s->key_file, &keys, &err) != DKV_OK &&
+        report(conf, "archive.key_file", may_wait, &err) != DKV_OK)
+        status = err.status;
+    explicit_bzero(&keys, sizeof(keys));
     return status;
 }

@@ -4,6 +4,8 @@
 #ifndef ARCHIVE_STORE_BUCKET_H
 #define ARCHIVE_STORE_BUCKET_H
 
+#include <stdbool.h>
+
 #include "archive/store.h"
 
 struct conf;
@@ -21,7 +23,8 @@ void bucket_cancel(struct archive_store *store);
 /* No call may be running.  NULL is fine. */
 void bucket_close(struct archive_store **store);
 
-/* Adds to conf what would keep bucket_open from opening the stores that it names. */
-int bucket_check_conf(struct conf *conf, struct dkv_error *err);
+/* Adds to conf what would keep the stores that it names from working.  With `may_wait`, what can
+ * pass without a change of the configuration, such as a missing file, is only a warning. */
+int bucket_check_conf(struct conf *conf, bool may_wait);
 
 #endif

@@ -274,7 +274,9 @@ void base__run_task(struct replica *r)
     } else if (b->part < b->record.parts) {
         writer__run(r, &part_task);
     } else {
-        if (w->restore_index != 0 && w->restore_index <= b->done.index) {
+        /* A repeated put must have the same content. */
+        if (b->record.restore_index == 0 && w->restore_index != 0 &&
+            w->restore_index <= b->done.index) {
             b->record.restore_index = w->restore_index;
             b->record.restore_us = stamps__time_of(r, w->restore_index);
         }

@@ -40,7 +40,7 @@ static int status_of(const struct file_archive *a, int error, struct dkv_error *
         return DKV_OK;
     if (error == ENOSPC || error == EDQUOT)
         status = DKV_ENOSPC;
-    else if (error == EACCES || error == EPERM || error == EROFS)
+    else if (error == EACCES || error == EPERM || error == EROFS || error == EEXIST)
         status = DKV_EPERM;
     return archive_error(err, status, "directory: %s, in %s", strerror(error), a->path);
 }

@@ -10,7 +10,8 @@ enum { SKEW_MAX_S = 300, WORD_SIZE = 64 };
 
 /* The message and the other elements of an error may repeat credentials, and are never shown. */
 struct s3_error {
-    char code[WORD_SIZE], region[WORD_SIZE];
+    char code[WORD_SIZE], region[WORD_SIZE], request_id[WORD_SIZE];
+    bool is_about_encryption;
 };
 
 struct cause {
@@ -24,6 +25,8 @@ struct cause {
 #define EXPIRED "credentials: the session token has expired"
 #define FULL    "bucket: it is full, or over its quota"
 #define BUSY    "server: it asks for fewer requests"
+#define LOCKED  "bucket: it refuses to replace or delete the object"
+#define REFUSED "server: it refuses the request"
 
 /* The first match counts. */
 static const struct cause CAUSES[] = {
@@ -49,8 +52,14 @@ static const struct cause CAUSES[] = {
     {"TemporaryRedirect", 0, DKV_EUNAVAIL, true, "region: the bucket is new, or in another"},
     {"RequestTimeout", 0, DKV_EUNAVAIL, true, "server: the upload was too slow for it"},
     {"SlowDown", 0, DKV_EUNAVAIL, true, BUSY},
+    {"OperationAborted", 0, DKV_EUNAVAIL, true, "server: it is busy with the same object"},
     {NULL, 401, DKV_EPERM, false, "credentials: the server refuses them"},
     {NULL, 403, DKV_EPERM, false, "credentials: they do not allow this request"},
+    {NULL, 407, DKV_EPERM, false, "proxy: it demands a user and password, or refuses them"},
+    {NULL, 408, DKV_EUNAVAIL, true,
+     "server: it, or a proxy, has timed out waiting for the request"},
+    {NULL, 409, DKV_EPERM, false, LOCKED},
+    {NULL, 412, DKV_EPERM, false, LOCKED},
     {NULL, 413, DKV_EIO, false, "server: it, or a proxy, must accept bodies of 16 MiB"},
     {NULL, 429, DKV_EUNAVAIL, true, BUSY},
     {NULL, 500, DKV_EUNAVAIL, true, "server: it has failed"},
@@ -59,7 +68,9 @@ static const struct cause CAUSES[] = {
     {NULL, 504, DKV_EUNAVAIL, true, "server: a proxy got no answer from it"},
     {NULL, 507, DKV_ENOSPC, false, FULL},
     {"", 0, DKV_EINVAL, false, "address: the answer is not S3's; check archive.endpoint"},
-    {NULL, 0, DKV_EIO, false, "server: it refuses the request"},
+    {NULL, 400, DKV_EPERM, false, REFUSED},
+    {NULL, 405, DKV_EPERM, false, REFUSED},
+    {NULL, 0, DKV_EIO, false, REFUSED},
 };
 
 static const struct cause *find_cause(const char *code, long http_status)
@@ -74,7 +85,7 @@ static const struct cause *find_cause(const char *code, long http_status)
 
 static void copy_word(char to[WORD_SIZE], const char *text)
 {
-    size_t len = strspn(text, ARCHIVE_NAME_CHARACTERS);
+    size_t len = strspn(text, ARCHIVE_NAME_CHARACTERS "+/=:");
 
     if (len > 0 && len < WORD_SIZE && text[len] == '\0')
         memcpy(to, text, len + 1);
@@ -88,6 +99,38 @@ static void read_error(void *ctx, const char *path, const char *text)
         copy_word(e->code, text);
     else if (strcmp(path, "/Error/Region") == 0)
         copy_word(e->region, text);
+    else if (strcmp(path, "/Error/RequestId") == 0)
+        copy_word(e->request_id, text);
+    if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/Error/Message") == 0)
+        e->is_about_encryption |= strncmp(text, "KMS", strlen("KMS")) == 0 ||
+                                  strstr(text, "kms:") != NULL ||
+                                  strcasestr(text, "encryption") != NULL;
+}
+
+/* Many causes share a code such as AccessDenied, so the request and the message must tell. */
+static const char *explain(const struct cause *cause, const struct s3_error *e,
+                           const struct http_response *r)
+{
+    if (cause->code != NULL)
+        return cause->text;
+    if (e->is_about_encryption)
+        return "encryption: check server_side_encryption, kms_key_id and the rights to that key";
+    if (r->status == 403 && e->code[0] == '\0' && r->proxy[0] != '\0' && r->tunnel_status == 0)
+        return "proxy: it refuses the request";
+    if (r->status == 403 && r->is_put)
+        return "credentials: they may not put, or the bucket demands other server_side_encryption";
+    return cause->text;
+}
+
+int diagnose_add_request_id(const struct http_response *response, struct dkv_error *err)
+{
+    char id[WORD_SIZE] = "";
+    size_t len = strlen(err->text);
+
+    copy_word(id, response->request_id);
+    if (id[0] != '\0')
+        snprintf(err->text + len, sizeof(err->text) - len, " (request id %s)", id);
+    return err->status;
 }
 
 static int diagnose_refusal(const struct http_response *r, const struct location *l,
@@ -96,12 +139,13 @@ static int diagnose_refusal(const struct http_response *r, const struct location
     long skew_s = r->date > 0 ? time(NULL) - r->date : 0;
     struct s3_error e = {.code = ""};
     const struct cause *cause;
-    char answer[WORD_SIZE + 32];
+    char answer[2 * WORD_SIZE + 48];
 
     (void)xml_read((struct dkv_slice){r->body, r->len}, read_error, &e);
     copy_word(e.region, r->region);
-    snprintf(answer, sizeof(answer), "HTTP %ld%s%s", r->status, e.code[0] == '\0' ? "" : " ",
-             e.code);
+    copy_word(e.request_id, r->request_id);
+    snprintf(answer, sizeof(answer), "HTTP %ld%s%s%s%s", r->status, e.code[0] == '\0' ? "" : " ",
+             e.code, e.request_id[0] == '\0' ? "" : ", request id ", e.request_id);
     if (r->status <= 400 && e.region[0] != '\0' && strcmp(e.region, l->region) != 0)
         return archive_error(err, DKV_EINVAL, "region: set archive.region = %s (%s)", e.region,
                              answer);
@@ -110,7 +154,7 @@ static int diagnose_refusal(const struct http_response *r, const struct location
                              labs(skew_s), skew_s > 0 ? "ahead of" : "behind", answer);
     cause = find_cause(e.code, r->status);
     *is_transient_out = cause->is_transient;
-    return archive_error(err, cause->status, "%s (%s)", cause->text, answer);
+    return archive_error(err, cause->status, "%s (%s)", explain(cause, &e, r), answer);
 }
 
 static int diagnose_transfer(const struct http_response *r, const struct location *l,
@@ -127,10 +171,21 @@ static int diagnose_transfer(const struct http_response *r, const struct locatio
         return archive_error(err, DKV_EIO, "server: the answer is too long");
     if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
         return archive_error(err, DKV_EINVAL, "certificate: %s; see archive.ca_file", detail);
-    if (code == CURLE_OPERATION_TIMEDOUT)
-        return archive_error(err, DKV_EUNAVAIL, "address: %s does not answer in time", l->host);
+    if (r->tunnel_status >= 300)
+        return archive_error(err, r->tunnel_status < 500 ? DKV_EPERM : DKV_EUNAVAIL,
+                             "proxy: %s gives no tunnel to %s (HTTP %ld)", r->proxy, l->host,
+                             r->tunnel_status);
+    if (code == CURLE_COULDNT_RESOLVE_PROXY ||
+        (code == CURLE_COULDNT_CONNECT && r->proxy[0] != '\0'))
+        return archive_error(err, DKV_EUNAVAIL, "proxy: %s cannot be reached: %s", r->proxy,
+                             curl_easy_strerror(code));
     *is_transient_out = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR ||
                         code == CURLE_GOT_NOTHING || code == CURLE_PARTIAL_FILE;
+    if (r->proxy[0] != '\0' && r->tunnel_status == 0 && r->status == 0)
+        return archive_error(err, DKV_EUNAVAIL, "proxy: %s brings no answer from %s: %s", r->proxy,
+                             l->host, curl_easy_strerror(code));
+    if (code == CURLE_OPERATION_TIMEDOUT)
+        return archive_error(err, DKV_EUNAVAIL, "address: %s does not answer in time", l->host);
     return archive_error(err, DKV_EUNAVAIL, "address: %s://%s: %s", l->scheme, l->host,
                          curl_easy_strerror(code));
 }
@@ -140,8 +195,10 @@ int diagnose_response(const struct http_response *response, const struct locatio
 {
     *is_transient_out = false;
     /* A server may refuse an upload and close the connection before it has read the body. */
-    if (response->result != CURLE_OK && response->status < 300)
-        return diagnose_transfer(response, location, is_transient_out, err);
+    if (response->result != CURLE_OK && response->status < 300) {
+        (void)diagnose_transfer(response, location, is_transient_out, err);
+        return diagnose_add_request_id(response, err);
+    }
     if (response->status == 200 || response->status == 204)
         return DKV_OK;
     return diagnose_refusal(response, location, is_transient_out, err);

@@ -1,5 +1,5 @@
 /* Turns the outcome of a request into a status, and a text that begins with what to correct:
- * address, certificate, region, credentials, clock, bucket or server. */
+ * address, proxy, certificate, region, credentials, encryption, clock, bucket or server. */
 #ifndef S3_DIAGNOSE_H
 #define S3_DIAGNOSE_H
 
@@ -9,5 +9,8 @@
 /* is_transient_out: the same request may succeed in a moment. */
 int diagnose_response(const struct http_response *response, const struct location *location,
                       bool *is_transient_out, struct dkv_error *err);
+
+/* Adds the id of the request, if the server has given one, to the text.  Returns the status. */
+int diagnose_add_request_id(const struct http_response *response, struct dkv_error *err);
 
 #endif

@@ -8,6 +8,8 @@
 #define DATE_HEADER   "date:"
 #define ETAG_HEADER   "etag:"
 #define REGION_HEADER "x-amz-bucket-region:"
+#define ID_HEADER     "x-amz-request-id:"
+#define PROXY_TRACE   "Uses proxy env variable "
 
 enum {
     BODY_BYTES_MAX = 17 << 20, /* more than any object or page */
@@ -61,7 +63,7 @@ static size_t take_header(char *data, size_t size, size_t count, void *ctx)
 {
     struct http_response *r = ctx;
     size_t len = size * count;
-    char line[128] = "";
+    char line[160] = "";
 
     memcpy(line, data, len < sizeof(line) ? len : sizeof(line) - 1);
     if (strncasecmp(line, DATE_HEADER, strlen(DATE_HEADER)) == 0)
@@ -70,7 +72,30 @@ static size_t take_header(char *data, size_t size, size_t count, void *ctx)
         r->has_etag = true;
     else if (strncasecmp(line, REGION_HEADER, strlen(REGION_HEADER)) == 0)
         (void)sscanf(line + strlen(REGION_HEADER), "%63s", r->region);
+    else if (strncasecmp(line, ID_HEADER, strlen(ID_HEADER)) == 0)
+        (void)sscanf(line + strlen(ID_HEADER), "%127s", r->request_id);
     return len;
+}
+
+/* Before 8.7, only its trace tells whether libcurl uses a proxy.  The line ends with NAME == 'URL',
+ * and the URL may have a password. */
+static int take_trace(CURL *easy, curl_infotype type, char *data, size_t len, void *ctx)
+{
+    struct http_response *r = ctx;
+    const char *end = data + len, *host;
+
+    (void)easy;
+    if (type != CURLINFO_TEXT || memmem(data, len, PROXY_TRACE, strlen(PROXY_TRACE)) == NULL ||
+        memmem(data, len, "no_proxy ==", strlen("no_proxy ==")) != NULL ||
+        memmem(data, len, "NO_PROXY ==", strlen("NO_PROXY ==")) != NULL)
+        return 0;
+    while (end > data && strchr("\n'/", end[-1]) != NULL)
+        end--;
+    host = end;
+    while (host > data && strchr("@/'", host[-1]) == NULL)
+        host--;
+    snprintf(r->proxy, sizeof(r->proxy), "%.*s", (int)(end - host), host);
+    return 0;
 }
 
 static void configure(const struct http *http, CURL *easy, const struct http_request *request,
@@ -90,11 +115,14 @@ static void configure(const struct http *http, CURL *easy, const struct http_req
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, response);
     curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, take_header);
     curl_easy_setopt(easy, CURLOPT_HEADERDATA, response);
+    curl_easy_setopt(easy, CURLOPT_DEBUGFUNCTION, take_trace);
+    curl_easy_setopt(easy, CURLOPT_DEBUGDATA, response);
+    curl_easy_setopt(easy, CURLOPT_VERBOSE, 1L);
     if (http->ca_file[0] != '\0') {
         curl_easy_setopt(easy, CURLOPT_CAINFO, http->ca_file);
         curl_easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
     }
-    if (strcmp(request->method, "PUT") == 0) {
+    if (response->is_put) {
         const void *body = request->body.len == 0 ? "" : request->body.data;
 
         curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.len);
@@ -125,13 +153,15 @@ void http_send(struct http *http, const struct http_request *request,
 {
     CURL *easy = curl_easy_init();
 
-    *response_out = (struct http_response){.result = CURLE_OUT_OF_MEMORY};
+    *response_out = (struct http_response){.result = CURLE_OUT_OF_MEMORY,
+                                           .is_put = strcmp(request->method, "PUT") == 0};
     if (easy == NULL)
         return;
     configure(http, easy, request, response_out);
     if (curl_multi_add_handle(http->multi, easy) == CURLM_OK) {
         response_out->result = perform(http);
         curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &response_out->status);
+        curl_easy_getinfo(easy, CURLINFO_HTTP_CONNECTCODE, &response_out->tunnel_status);
         curl_multi_remove_handle(http->multi, easy);
     }
     curl_easy_cleanup(easy);

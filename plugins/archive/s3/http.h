@@ -23,6 +23,10 @@ struct http_response {
     CURLcode result;
     char detail[CURL_ERROR_SIZE]; /* of a failed result */
     long status;
+    bool is_put;
+    char proxy[64];     /* host and port of the proxy that libcurl has chosen, or "" */
+    long tunnel_status; /* of the proxy's answer to CONNECT, or 0 */
+    char request_id[128];
     bool has_etag;
     time_t date;     /* of the server; not positive if it is unknown */
     char region[64]; /* from x-amz-bucket-region, or "" */

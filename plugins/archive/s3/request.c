@@ -52,17 +52,21 @@ static bool add_header(struct curl_slist **headers, const char *name, const char
     return longer != NULL;
 }
 
-static bool add_signed_headers(const struct location *l, const struct prepared *p, const char *now,
+static bool add_signed_headers(const struct s3_client *c, const struct prepared *p, const char *now,
                                struct curl_slist **headers)
 {
+    const struct location *l = &c->location;
     bool is_put = strcmp(p->request->method, "PUT") == 0;
-    const struct sign_field fields[] = {{"content-md5", p->body_md5},
-                                        {"content-type", is_put ? "application/octet-stream" : ""},
-                                        {"host", l->host},
-                                        {"x-amz-content-sha256", p->body_hash},
-                                        {"x-amz-date", now},
-                                        {"x-amz-security-token", p->credentials.token},
-                                        {NULL, NULL}};
+    const struct sign_field fields[] = {
+        {"content-md5", p->body_md5},
+        {"content-type", is_put ? "application/octet-stream" : ""},
+        {"host", l->host},
+        {"x-amz-content-sha256", p->body_hash},
+        {"x-amz-date", now},
+        {"x-amz-security-token", p->credentials.token},
+        {"x-amz-server-side-encryption", is_put ? c->encryption : ""},
+        {"x-amz-server-side-encryption-aws-kms-key-id", is_put ? c->kms_key_id : ""},
+        {NULL, NULL}};
     const struct sign_request to_sign = {.method = p->request->method,
                                          .path = p->path,
                                          .query = p->request->query,
@@ -92,7 +96,7 @@ static void send_once(struct s3_client *c, const struct prepared *p,
     struct tm tm;
 
     (void)strftime(now, sizeof(now), "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &tm));
-    if (add_signed_headers(&c->location, p, now, &r.headers))
+    if (add_signed_headers(c, p, now, &r.headers))
         http_send(&c->http, &r, response_out);
     else
         *response_out = (struct http_response){.result = CURLE_OUT_OF_MEMORY};

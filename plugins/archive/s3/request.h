@@ -9,6 +9,8 @@ struct s3_client {
     struct location location;
     struct http http;
     char *credentials_file, *profile;
+    const char *encryption; /* the value of x-amz-server-side-encryption, or "" */
+    char *kms_key_id;
 };
 
 struct s3_request {

@@ -5,15 +5,19 @@
 
 #include "common/archive.h"
 #include "credentials.h"
+#include "diagnose.h"
 #include "listing.h"
 #include "request.h"
 #include "sign.h"
 
 struct s3_options {
-    const char *profile;
-    int64_t addressing, page_size;
+    const char *profile, *kms_key_id;
+    int64_t addressing, page_size, encryption;
     uint64_t timeout_ms;
 };
+
+enum encryption { ENCRYPTION_NO, ENCRYPTION_AES256, ENCRYPTION_KMS, ENCRYPTION_KMS_DSSE };
+static const char *const ENCRYPTIONS[] = {"no", "AES256", "aws:kms", "aws:kms:dsse", NULL};
 
 struct s3_archive {
     struct dkv_archive base;
@@ -35,10 +39,11 @@ static int s3_put(struct dkv_archive *archive, const char *name, struct dkv_slic
 
     http_response_fini(&response);
     /* A web console or a portal may answer 200 to anything. */
-    if (status == DKV_OK && !response.has_etag)
-        return archive_error(err, DKV_EINVAL,
-                             "address: the answer to a put has no ETag; check archive.endpoint");
-    return status;
+    if (status != DKV_OK || response.has_etag)
+        return status;
+    (void)archive_error(err, DKV_EINVAL,
+                        "address: the answer to a put has no ETag; check archive.endpoint");
+    return diagnose_add_request_id(&response, err);
 }
 
 static int s3_get(struct dkv_archive *archive, const char *name, dkv_archive_data_fn *data,
@@ -83,8 +88,9 @@ static int list_page(struct s3_archive *a, const char *prefix, const char *after
     if (query == NULL)
         return archive_error(err, DKV_ENOMEM, "out of memory");
     status = request_run(&a->client, &request, &response, err);
-    if (status == DKV_OK)
-        status = listing_read_page(listing, (struct dkv_slice){response.body, response.len}, err);
+    if (status == DKV_OK &&
+        listing_read_page(listing, (struct dkv_slice){response.body, response.len}, err) != DKV_OK)
+        status = diagnose_add_request_id(&response, err);
     else if (status == DKV_ENOENT)
         status = archive_error(err, DKV_EINVAL,
                                "address: the server takes the bucket for an object; leave the "
@@ -118,9 +124,24 @@ static void s3_close(struct dkv_archive *archive)
     http_close(&client->http);
     free(client->credentials_file);
     free(client->profile);
+    free(client->kms_key_id);
     free(archive);
 }
 
+static int check_encryption(const struct s3_options *o, struct dkv_error *err)
+{
+    if (o->kms_key_id[0] != '\0' && o->encryption < ENCRYPTION_KMS)
+        return archive_error(err, DKV_EINVAL,
+                             "encryption: kms_key_id needs server_side_encryption = aws:kms");
+    for (const char *c = o->kms_key_id; *c != '\0'; c++) {
+        if ((unsigned char)*c <= ' ' || (unsigned char)*c > '~')
+            return archive_error(err, DKV_EINVAL,
+                                 "encryption: kms_key_id must be the id, alias or ARN of a key");
+    }
+    return DKV_OK;
+}
+
+/* Another program may write the files later, but the environment stays as it is. */
 static int check_files(const struct dkv_archive_args *args, const char *profile,
                        struct dkv_error *err)
 {
@@ -128,8 +149,10 @@ static int check_files(const struct dkv_archive_args *args, const char *profile,
     int status = credentials_read(args->credentials_file, profile, &credentials, err);
 
     explicit_bzero(&credentials, sizeof(credentials));
+    if (status != DKV_OK && args->credentials_file[0] != '\0')
+        status = err->status = DKV_EUNAVAIL;
     if (status == DKV_OK && args->ca_file[0] != '\0' && access(args->ca_file, R_OK) != 0)
-        return archive_error(err, DKV_EINVAL, "certificate: %s: %s", args->ca_file,
+        return archive_error(err, DKV_EUNAVAIL, "certificate: %s: %s", args->ca_file,
                              strerror(errno));
     return status;
 }
@@ -143,6 +166,8 @@ static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **arc
     int status = location_parse(args, (enum addressing)o->addressing, &location, err);
 
     if (status == DKV_OK)
+        status = check_encryption(o, err);
+    if (status == DKV_OK)
         status = check_files(args, o->profile, err);
     if (status != DKV_OK)
         return status;
@@ -150,11 +175,15 @@ static int s3_open(const struct dkv_archive_args *args, struct dkv_archive **arc
     if (a == NULL)
         return archive_error(err, DKV_ENOMEM, "out of memory");
     snprintf(a->page_size, sizeof(a->page_size), "%d", (int)o->page_size);
-    a->client = (struct s3_client){.location = location,
-                                   .credentials_file = strdup(args->credentials_file),
-                                   .profile = strdup(o->profile)};
+    a->client = (struct s3_client){
+        .location = location,
+        .credentials_file = strdup(args->credentials_file),
+        .profile = strdup(o->profile),
+        .encryption = o->encryption == ENCRYPTION_NO ? "" : ENCRYPTIONS[o->encryption],
+        .kms_key_id = strdup(o->kms_key_id)};
     if (!http_open(&a->client.http, args->host, args->ca_file, (long)(o->timeout_ms / 1000)) ||
-        a->client.credentials_file == NULL || a->client.profile == NULL) {
+        a->client.credentials_file == NULL || a->client.profile == NULL ||
+        a->client.kms_key_id == NULL) {
         s3_close(&a->base);
         return archive_error(err, DKV_ENOMEM, "out of memory");
     }
@@ -177,6 +206,17 @@ static const struct dkv_option OPTIONS[] = {
      .fallback = "auto",
      .choices = ADDRESSINGS,
      .help = "Whether the path or the host names the bucket; auto = the host on AWS only."},
+    {.name = "server_side_encryption",
+     .type = DKV_OPTION_CHOICE,
+     .offset = offsetof(struct s3_options, encryption),
+     .fallback = "no",
+     .choices = ENCRYPTIONS,
+     .help = "The encryption that each put asks of the server, for a bucket that demands it."},
+    {.name = "kms_key_id",
+     .type = DKV_OPTION_STRING,
+     .offset = offsetof(struct s3_options, kms_key_id),
+     .fallback = "",
+     .help = "The id, alias or ARN of the key for aws:kms; empty = the server's default."},
     {.name = "timeout",
      .type = DKV_OPTION_DURATION,
      .offset = offsetof(struct s3_options, timeout_ms),
