@@ -23,7 +23,7 @@ core/replica/archive base/ replica/addon.h replica/archive/ replica/internal.h r
 core/replica/backup base/ history/history.h replica/addon.h kv/files/footprint.h replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
 core/history base/ kv/machine/arena.h history/ kv/changes.h kv/machine/machine.h kv/txn.h
 core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
-core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/status/api.h
+core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/members/api.h replica/status/api.h
 core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
 core/replica/repair base/ replica/addon.h history/disk/disk.h replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
 core/replica/snapshot base/ replica/addon.h replica/history/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h

@@ -1,5 +1,8 @@
 /* Keeps the newest complete base that is older than archive.retain, and all after it. A pass follows
- * each base that was read back, and touches only the writer's own timeline. */
+ * each base that was read back, and touches only the writer's own timeline.
+ *
+ * A base must be old by two clocks. The wall clock may be wrong, now or when the base was made. The
+ * replicated clock may fall behind real time, but never runs ahead of it. */
 #include "replica/archive/state.h"
 
 #include "base/assert.h"
@@ -19,17 +22,17 @@ void retention__drop(struct replica *r)
 void retention__begin(struct replica *r)
 {
     struct archive_retention *p = &r->archive->writer.retention;
-    uint64_t now_us = backup__time_us(r), retain_us = r->config.archive.retain_us;
 
-    if (p->is_due || retain_us == 0 || now_us <= retain_us)
+    if (p->is_due || r->config.archive.retain_us == 0)
         return;
     p->is_due = true;
-    p->before_us = now_us - retain_us;
-    p->verified = r->archive->writer.chain.done.index;
+    p->now_us = backup__time_us(r);
+    p->verified = r->archive->writer.chain.base.state;
 }
 
 static int choose_kept(struct archive_writer *w)
 {
+    const struct archive_host *host = &w->replica->config.archive;
     struct archive_retention *p = &w->retention;
     int status = archive_catalogue_add(&p->catalogue, &w->bucket, &w->timeline, "", 0, &w->err);
     const struct archive_timeline *t = archive_find_timeline(&p->catalogue, &w->timeline);
@@ -41,9 +44,17 @@ static int choose_kept(struct archive_writer *w)
 
         if (archive_is_unusable(got))
             continue;
-        if (got != DKV_OK || base.time_us > p->before_us || done->index > p->verified)
+        if (got != DKV_OK || done->index > p->verified.index)
             return got;
-        if (archive_count_parts(t, done) == base.parts)
+        /* A restore sets the replicated clock, so the number of later bases stands in for it. */
+        if (base.state.base != p->verified.base) {
+            if (t->bases_count - i <= host->retain_us / host->base_interval_us + 2)
+                continue;
+        } else if (base.state.clock_ms + host->retain_us / 1000 > p->verified.clock_ms) {
+            break;
+        }
+        if (base.time_us + host->retain_us <= p->now_us &&
+            archive_count_parts(t, done) == base.parts)
             p->kept = done->index;
     }
     return status;

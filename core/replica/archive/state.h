@@ -86,8 +86,8 @@ struct archive_new_base {
 
 struct archive_retention {
     bool is_due;
-    uint64_t before_us;
-    raft_index verified; /* the base that was read back */
+    uint64_t now_us;          /* by the wall clock */
+    struct kv_state verified; /* of the base that was read back */
     struct archive_catalogue catalogue;
     raft_index kept; /* the oldest base that stays; 0: not decided */
     size_t next;

@@ -140,7 +140,8 @@ void replica__propose(struct replica *r)
         return;
     if (r->role != RAFT_LEADER)
         replica__forward(r);
-    else if (client__admit_writes(r, &sets_deadlines) && (!sets_deadlines || lease__flush_clock(r)))
+    else if (client__admit_writes(r, &sets_deadlines) &&
+             lease__tick_before_writes(r, sets_deadlines))
         propose_as_leader(r);
 }
 

@@ -24,9 +24,8 @@ uint64_t lease__expired(const struct replica *r); /* leases, since the start */
 
 /* clock.c */
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
-/* Proposes the time that was counted.  An entry that sets a deadline may follow only if this has
- * returned true in the same turn, or its lease would end early. */
-bool lease__flush_clock(struct replica *r);
+/* The writes may follow only if this has returned true in the same turn. */
+bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
 /* Estimates the present clock on any node.  No decision may depend on it. */
 uint64_t lease__clock_ms(const struct replica *r);
 

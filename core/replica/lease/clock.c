@@ -6,13 +6,15 @@
 #include "replica/lease/state.h"
 
 #include "base/assert.h"
+#include "replica/members/api.h"
 #include "replica/status/api.h"
 
 enum {
     /* A leader that was paused reads the renewals in its sockets before much time has passed. */
     TURN_MAX_US = 250 * 1000,
     /* This much counted time is lost at most when a leader fails. */
-    TICK_INTERVAL_US = 1000 * 1000
+    TICK_INTERVAL_US = 1000 * 1000,
+    RETENTION_TICK_US = 60 * 1000 * 1000
 };
 
 static bool has_unapplied_tick(const struct replica *r)
@@ -75,6 +77,19 @@ void lease__tick_if_due(struct replica *r)
 
     if (s->timers.count > 0 && s->clock.counted_us >= TICK_INTERVAL_US && !replica__lacks_space(r))
         (void)lease__flush_clock(r);
+}
+
+/* The archive's retention reads this clock too, so writes move it also while no deadline exists. */
+bool lease__tick_before_writes(struct replica *r, bool sets_deadlines)
+{
+    uint64_t retain_us = r->config.archive.retain_us, counted_us = r->lease->clock.counted_us;
+
+    if (sets_deadlines)
+        return lease__flush_clock(r);
+    if (retain_us != 0 && (counted_us >= RETENTION_TICK_US || counted_us >= retain_us / 16) &&
+        members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && !replica__lacks_space(r))
+        (void)lease__flush_clock(r);
+    return true;
 }
 
 static void tick_applied(struct replica *r, const struct raft_entry *entry)

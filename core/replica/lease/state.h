@@ -57,6 +57,9 @@ void lease__read_backlog(struct replica *r);
 
 /* clock.c */
 void lease__count_time(struct replica *r);
+/* Proposes the time that was counted.  An entry that sets a deadline may follow only if this has
+ * returned true in the same turn, or its lease would end early. */
+bool lease__flush_clock(struct replica *r);
 void lease__tick_if_due(struct replica *r);
 /* The clock once all that this leader has counted is applied.  It needs its first entry applied. */
 uint64_t lease__projected_ms(const struct replica *r);

@@ -239,6 +239,66 @@ static void test_retention_keeps_its_period_and_other_timelines(void **state)
     assert_in_range(bucket_mem_count(&bucket, "/done"), 3, 5);
 }
 
+#define YEAR_US (INT64_C(365) * 86400 * 1000000)
+
+static int64_t clock_error_us;
+static void (*usual_adapt)(struct replicas *replicas, uint32_t n, struct replica_config *config);
+
+static uint64_t wrong_wall_us(void *ctx)
+{
+    (void)ctx;
+    return wall_us() + (uint64_t)clock_error_us;
+}
+
+static void use_wrong_clock(struct replicas *replicas, uint32_t n, struct replica_config *config)
+{
+    usual_adapt(replicas, n, config);
+    config->backup_host.wall_clock_us = wrong_wall_us;
+}
+
+static void restart_all(void)
+{
+    for (uint32_t n = 0; n < NODES; n++)
+        cut_power(n);
+    (void)replicas_leader(all);
+    replicas_run(all, T_US);
+}
+
+static void test_retention_outlasts_a_wrong_clock(void **state)
+{
+    static const int years[] = {1, 0, -1, 0, 1, 2, 3, 4, -20, 5};
+    uint64_t first;
+
+    (void)state;
+    settings.base_interval_us = 10 * SECOND_US;
+    settings.retain_us = 60 * SECOND_US;
+    new_cluster();
+    usual_adapt = all->adapt;
+    all->adapt = use_wrong_clock;
+    restart_all();
+    first = write_and_flush(1);
+    for (size_t i = 0; i < sizeof(years) / sizeof(years[0]); i++) {
+        clock_error_us = years[i] * YEAR_US;
+        if (i % 3 == 1)
+            change_leader();
+        else if (i % 3 == 2)
+            restart_all();
+        write_for(2);
+    }
+    assert_true(bucket_mem_count(&bucket, "/done") > 10);
+    assert_int_equal(bucket.calls[BUCKET_REMOVE], 0);
+    assert_int_equal(keys_at(ARCHIVE_AT_REVISION, first), 1);
+
+    /* The bases from the future expire too, and no node runs for as long as the retention. */
+    clock_error_us = 0;
+    for (int i = 0; i < 6; i++) {
+        restart_all();
+        write_for(15);
+    }
+    (void)refused_at(ARCHIVE_AT_REVISION, first, "");
+    assert_in_range(bucket_mem_count(&bucket, "/done"), 6, 10);
+}
+
 static void test_nothing_is_deleted_before_a_base_was_read_back(void **state)
 {
     (void)state;
@@ -364,6 +424,7 @@ int main(void)
         TEST(test_a_diverged_leader_is_followed_by_a_new_base),
         TEST(test_a_flush_notices_an_emptied_bucket),
         TEST(test_retention_keeps_its_period_and_other_timelines),
+        TEST(test_retention_outlasts_a_wrong_clock),
         TEST(test_nothing_is_deleted_before_a_base_was_read_back),
         TEST(test_a_stopping_leader_flushes),
         TEST(test_a_leader_without_a_quorum_uploads_the_rest),
