@@ -63,7 +63,7 @@ grep -E '^(core|cli|plugins|tests/conformance)/' "$scratch/c" | xargs -r awk -v 
     FILENAME ~ /^core\/.*\.c$/ && /^[a-z].*\(/ && !/^(static|typedef) / {
         name = $0; sub(/\(.*/, "", name); sub(/.*[ *]/, "", name); file[name] = FILENAME
     }
-    !/^ *(\/\*|\* )/ { for (i = split($0, word, /[^A-Za-z0-9_]+/); i > 0; i--) count[word[i]]++ }
+    !/^ *(\/\*|\* |#include)/ { for (i = split($0, word, /[^A-Za-z0-9_]+/); i > 0; i--) count[word[i]]++ }
     END {
         for (i = split(for_tests " main", word); i > 0; i--) delete file[word[i]]
         for (name in file)
