@@ -62,7 +62,6 @@ nobase_dist_doc_DATA += docs/decisions/0032-repair.md
 nobase_dist_doc_DATA += docs/decisions/0033-digests-are-compared.md
 nobase_dist_doc_DATA += docs/decisions/0034-leases.md
 nobase_dist_doc_DATA += docs/decisions/0035-strangers.md
-nobase_dist_doc_DATA += docs/decisions/0036-snapshot-patches.md
 nobase_dist_doc_DATA += docs/decisions/0037-handshakes.md
 nobase_dist_doc_DATA += docs/decisions/0039-cluster-identity.md
 nobase_dist_doc_DATA += docs/decisions/0040-machine-reads-first.md

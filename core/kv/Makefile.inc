@@ -22,8 +22,6 @@ libdkvcore_a_SOURCES += \
     core/kv/files/snapshot.h \
     core/kv/files/snapshot_format.h \
     core/kv/files/snapshot_load.c \
-    core/kv/files/snapshot_patch.h core/kv/files/snapshot_patch.c \
-    core/kv/files/snapshot_salvage.c \
     core/kv/files/snapshot_save.c
 libdkvcore_a_SOURCES += \
     core/kv/machine/arena.h core/kv/machine/arena.c \

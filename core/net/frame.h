@@ -30,7 +30,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_SNAPSHOT_CHUNK = 9,
                   FRAME_SNAPSHOT_ACK = 10,
                   FRAME_PART = 11,            /* the next bytes of a stream of frames */
-                  FRAME_SNAPSHOT_WANTED = 12, /* u64 least index | summary, if any */
+                  FRAME_SNAPSHOT_WANTED = 12, /* u64 least index; the rest is ignored */
                   FRAME_ACKNOWLEDGED = 13,    /* what members have acknowledged to the leader */
                   FRAME_MEMBERS = 14,         /* a change of members, asked of the leader */
                   FRAME_MEMBERS_ANSWER = 15,

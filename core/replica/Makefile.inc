@@ -116,7 +116,6 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/api.h \
     core/replica/snapshot/folder.c \
     core/replica/snapshot/folder.h \
-    core/replica/snapshot/patch.c \
     core/replica/snapshot/receive.c \
     core/replica/snapshot/send.c \
     core/replica/snapshot/snapshot.c \

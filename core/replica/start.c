@@ -60,7 +60,6 @@ static int restore_storage(struct replica *r, const struct wal_recovery *recover
     if (found.damaged[0] != '\0')
         log_error("snapshot", "snapshot.damaged", "a snapshot file is damaged and is not used",
                   LOG_STR("err", found.damage.text), LOG_END);
-    snapshot__note_damaged(r, &found.damaged_file);
     file = found.newest;
     snapshot__start_with(r, &file);
     snapshot__note_startable(r, found.older);

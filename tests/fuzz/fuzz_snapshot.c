@@ -11,7 +11,6 @@
 #include "base/codec.h"
 #include "follower.h"
 #include "kv/files/snapshot_format.h"
-#include "kv/files/snapshot_patch.h"
 #include "replica/relay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,8 +20,7 @@ enum {
     IS_SEALED = 2,     /* then all sums fit */
     HAS_OWN_STATE = 2, /* else the machine's state is that of the records */
     IS_SENT = 4,
-    IS_JUMBLED = 8,  /* some chunks get lost first, or come twice */
-    IS_PATCHED = 16, /* it takes each part in a repair */
+    IS_JUMBLED = 8, /* some chunks get lost first, or come twice */
     INDEX = 20,
     TERM = 3,
     PIECE = 150
@@ -240,53 +238,6 @@ static void check_stream(struct fs *fs, const struct kv_snapshot_info *info, boo
     free(members);
 }
 
-/* --- it is repaired, or repairs another --- */
-
-static bool apply(struct fs *fs, const char *damaged, const char *patch)
-{
-    struct dkv_error err = {0};
-    int status;
-
-    (void)fs->ops->remove(fs, "repaired");
-    status = kv_snapshot_apply_patch(fs, damaged, patch, "repaired", NULL, &err);
-    dkv_assert(status == DKV_OK ? kv_snapshot_is_patch(fs, patch) : err.text[0] != '\0');
-    return status == DKV_OK;
-}
-
-/* Whatever the damaged file and the summary are, the patch of a good file gives a good file or an error. */
-static void repair(struct fs *fs, const char *damaged, const char *whole, struct dkv_slice summary,
-                   struct dkv_slice changes)
-{
-    static struct kv_snapshot_info info;
-    struct dkv_error err = {0};
-
-    (void)fs->ops->remove(fs, "patch");
-    if (kv_snapshot_make_patch(fs, whole, summary, "patch", NULL, &err) != DKV_OK)
-        return;
-    if (apply(fs, damaged, "patch") && kv_snapshot_verify(fs, whole, &info, NULL, &err) == DKV_OK)
-        dkv_assert(kv_snapshot_verify(fs, "repaired", &info, NULL, &err) == DKV_OK);
-    change(fs, "patch", changes.data, changes.len, true);
-    (void)apply(fs, damaged, "patch");
-}
-
-static void check_repairs(struct fs *fs, struct dkv_slice input)
-{
-    static const char *const files[] = {"fuzzed", "s"};
-
-    dkv_assert(fs->ops->rename(fs, "s", "fuzzed") == DKV_OK);
-    save_good(fs);
-    for (int i = 0; i < 2; i++) {
-        struct buf summary = {0};
-
-        (void)kv_snapshot_summarize(fs, files[i], input.len % (INDEX + 2), NULL, &summary);
-        repair(fs, files[i], files[1 - i], (struct dkv_slice){summary.data, summary.len}, input);
-        buf_fini(&summary);
-    }
-    repair(fs, "s", "s", input, input);
-    (void)apply(fs, "s", "fuzzed");
-    dkv_assert(fs_mem_open_files(fs) == 0);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct kv_snapshot_info info;
@@ -306,8 +257,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     is_good = check_file(fs, &info);
     if ((data[0] & IS_SENT) != 0)
         check_stream(fs, &info, is_good, (data[0] & IS_JUMBLED) != 0);
-    if ((data[0] & IS_PATCHED) != 0)
-        check_repairs(fs, (struct dkv_slice){data + 1, size - 1});
     fs->ops->free(fs);
     return 0;
 }

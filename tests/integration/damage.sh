@@ -150,7 +150,7 @@ is "which it has now" memory "$(field storage "$n")"
 node_stop "$n" || give_up "it stops"
 for file in "$work/n$n"/snap/*.snap; do flip "$file" precious-key; done
 node_start "$n"
-check "a damaged chunk of a snapshot is repaired" wait_for 60 says "$n" snapshot.repaired
+check "a corrupted snapshot is found" wait_for 60 says "$n" snapshot.damaged
 check "and the node has the content of the others" settled
 for i in $(seq "$nodes"); do node_kill "$i"; done
 

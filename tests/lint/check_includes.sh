@@ -26,7 +26,7 @@ core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/i
 core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/members/api.h replica/status/api.h
 core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
 core/replica/repair base/ replica/addon.h history/disk/disk.h replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
-core/replica/snapshot base/ replica/addon.h replica/history/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h kv/files/snapshot_patch.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
+core/replica/snapshot base/ replica/addon.h replica/history/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
 core/replica/status base/ replica/addon.h replica/history/api.h replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h replica/archive/api.h
 core/history/counts base/ history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/txn.h

@@ -338,5 +338,5 @@ int kv_restore_make_snapshot(struct fs *fs, const char *from, const char *to,
         return KV_RESTORE_ESOURCE;
     info->digest = c.state.digest;
     info->keys = c.state.keys;
-    return snapshot__write(fs, to, info, true, fill, &c, err);
+    return snapshot__write(fs, to, info, fill, &c, err);
 }

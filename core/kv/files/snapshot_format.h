@@ -1,4 +1,4 @@
-/* Private to kv/snapshot_*.c: constants of the file, and the reader and writer they share. */
+/* Private to this folder: the constants of a snapshot file, and its writer. */
 #ifndef KV_FILES_SNAPSHOT_FORMAT_H
 #define KV_FILES_SNAPSHOT_FORMAT_H
 
@@ -23,35 +23,12 @@ enum {
 #define SNAPSHOT__CHUNK_MAGIC 0x4b4e4843u /* "CHNK" */
 #define SNAPSHOT__END_MAGIC   0x0a444e45u /* "END\n" */
 
-/* Gets every chunk's payload in turn; borrows.  Non-zero stops and is returned. */
-typedef int snapshot__chunk_fn(void *ctx, const uint8_t *payload, size_t len);
-
-/* Reads all chunks and the end, checking every checksum and the counts of chunks. */
-int snapshot__walk(struct fs_file *file, const struct kv_snapshot_info *info, uint64_t header_len,
-                   snapshot__chunk_fn *each, void *ctx, uint64_t *records_out,
-                   struct dkv_error *err);
-int snapshot__read_header(struct fs_file *file, struct kv_snapshot_info *info_out,
-                          uint64_t *header_len_out, struct dkv_error *err);
-
-/* Takes the next record off a payload.  False at the end; sets *bad_out when it does not fit. */
-bool snapshot__next_record(const uint8_t **at, const uint8_t *end, struct dkv_slice *key_out,
-                           struct dkv_slice *value_out, bool *bad_out);
-
-/* Opens the file and reads its header. */
-int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
-                   struct kv_snapshot_info *info_out, uint64_t *header_len_out,
-                   struct dkv_error *err);
-
-/* As snapshot__walk, but for a damaged file: it leaves out what is not an intact chunk. */
-int snapshot__salvage(struct fs *fs, const char *path, const atomic_bool *is_cancelled,
-                      snapshot__chunk_fn *each, void *ctx);
-
-/* Writes and syncs a new file with the records that fill() adds.  With is_whole they must be those of
- * info's digest.  Errors as kv_snapshot_save. */
+/* Writes and syncs a new file with the records that fill() adds.  They must be those of info's
+ * digest.  Errors as kv_snapshot_save. */
 struct snapshot__writer;
 typedef int snapshot__fill_fn(void *ctx, struct snapshot__writer *writer);
 int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
-                    bool is_whole, snapshot__fill_fn *fill, void *ctx, struct dkv_error *err);
+                    snapshot__fill_fn *fill, void *ctx, struct dkv_error *err);
 int snapshot__add(struct snapshot__writer *s, struct dkv_slice key, struct dkv_slice value);
 /* For fill() to call between chunks, when it holds nothing that others wait for. */
 int snapshot__sync_if_much(struct snapshot__writer *s);

@@ -41,8 +41,8 @@ static void decode_header(const uint8_t *at, struct kv_snapshot_info *info_out)
     info_out->members_len = get_u32(at + 76);
 }
 
-int snapshot__read_header(struct fs_file *file, struct kv_snapshot_info *info_out,
-                          uint64_t *header_len_out, struct dkv_error *err)
+static int read_header(struct fs_file *file, struct kv_snapshot_info *info_out,
+                       uint64_t *header_len_out, struct dkv_error *err)
 {
     uint8_t header[SNAPSHOT__HEADER_FIXED + KV_SNAPSHOT_MEMBERS_MAX + 8];
     uint32_t len;
@@ -72,8 +72,9 @@ int snapshot__read_header(struct fs_file *file, struct kv_snapshot_info *info_ou
     return file->fs->ops->size(file, &info_out->bytes);
 }
 
-bool snapshot__next_record(const uint8_t **at, const uint8_t *end, struct dkv_slice *key_out,
-                           struct dkv_slice *value_out, bool *bad_out)
+/* False at the end of the payload; sets *bad_out when a record does not fit. */
+static bool next_record(const uint8_t **at, const uint8_t *end, struct dkv_slice *key_out,
+                        struct dkv_slice *value_out, bool *bad_out)
 {
     struct decoder d;
 
@@ -90,6 +91,9 @@ bool snapshot__next_record(const uint8_t **at, const uint8_t *end, struct dkv_sl
     return !*bad_out;
 }
 
+/* Gets every chunk's payload in turn; borrows.  Non-zero stops and is returned. */
+typedef int chunk_fn(void *ctx, const uint8_t *payload, size_t len);
+
 struct walk {
     struct fs_file *file;
     uint64_t offset, chunks;
@@ -98,7 +102,7 @@ struct walk {
     XXH3_state_t *sums;
 };
 
-static int walk_chunk(struct walk *w, const uint8_t *header, snapshot__chunk_fn *each, void *ctx,
+static int walk_chunk(struct walk *w, const uint8_t *header, chunk_fn *each, void *ctx,
                       struct dkv_error *err)
 {
     uint32_t len = get_u32(header + 4);
@@ -154,9 +158,9 @@ static int walk_end(const struct walk *w, const struct kv_snapshot_info *info,
     return DKV_OK;
 }
 
-int snapshot__walk(struct fs_file *file, const struct kv_snapshot_info *info, uint64_t header_len,
-                   snapshot__chunk_fn *each, void *ctx, uint64_t *records_out,
-                   struct dkv_error *err)
+static int walk_chunks(struct fs_file *file, const struct kv_snapshot_info *info,
+                       uint64_t header_len, chunk_fn *each, void *ctx, uint64_t *records_out,
+                       struct dkv_error *err)
 {
     struct walk w = {.file = file, .offset = header_len, .sums = XXH3_createState()};
     uint8_t header[SNAPSHOT__CHUNK_HEADER];
@@ -186,15 +190,15 @@ int snapshot__walk(struct fs_file *file, const struct kv_snapshot_info *info, ui
     return status;
 }
 
-int snapshot__open(struct fs *fs, const char *path, struct fs_file **file_out,
-                   struct kv_snapshot_info *info_out, uint64_t *header_len_out,
-                   struct dkv_error *err)
+static int open_file(struct fs *fs, const char *path, struct fs_file **file_out,
+                     struct kv_snapshot_info *info_out, uint64_t *header_len_out,
+                     struct dkv_error *err)
 {
     int status = fs->ops->open(fs, path, FS_READ | FS_BULK, file_out);
 
     if (status != DKV_OK)
         return dkv_error_set(err, status, "open: %s", status_text(status));
-    status = snapshot__read_header(*file_out, info_out, header_len_out, err);
+    status = read_header(*file_out, info_out, header_len_out, err);
     if (status != DKV_OK)
         (void)fs->ops->close(*file_out);
     return status;
@@ -282,7 +286,7 @@ static int load_chunk(void *ctx, const uint8_t *payload, size_t len)
 
     if (snapshot__is_cancelled(l->is_cancelled))
         return DKV_ECANCELED;
-    while (snapshot__next_record(&at, end, &key, &value, &bad)) {
+    while (next_record(&at, end, &key, &value, &bad)) {
         const uint8_t *name = key.data;
 
         if (kv_space_is_replicated(name[0]))
@@ -318,7 +322,7 @@ static int load_all(struct fs_file *file, struct load *l, const struct kv_snapsh
 
     l->index = info->index;
     l->cluster_id = info->cluster_id;
-    status = snapshot__walk(file, info, header_len, load_chunk, l, &records, err);
+    status = walk_chunks(file, info, header_len, load_chunk, l, &records, err);
     if (status != DKV_OK)
         return status;
     if (records != l->records || info->keys != l->keys)
@@ -337,7 +341,7 @@ int kv_snapshot_verify(struct fs *fs, const char *path, struct kv_snapshot_info 
     struct load l = {.is_cancelled = is_cancelled};
     struct fs_file *file;
     uint64_t header_len;
-    int status = snapshot__open(fs, path, &file, info_out, &header_len, err);
+    int status = open_file(fs, path, &file, info_out, &header_len, err);
 
     if (status == DKV_OK) {
         status = load_all(file, &l, info_out, header_len, err);
@@ -366,7 +370,7 @@ int kv_snapshot_restore(struct fs *fs, const char *path, struct dkv_store *store
     struct load l = {.is_cancelled = is_cancelled, .directory = directory};
     struct fs_file *file = NULL;
     uint64_t header_len;
-    int status = snapshot__open(fs, path, &file, info, &header_len, err);
+    int status = open_file(fs, path, &file, info, &header_len, err);
 
     if (status != DKV_OK)
         goto done;

@@ -122,7 +122,7 @@ static int save_end(struct snapshot__writer *s)
 }
 
 int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_info *info,
-                    bool is_whole, snapshot__fill_fn *fill, void *ctx, struct dkv_error *err)
+                    snapshot__fill_fn *fill, void *ctx, struct dkv_error *err)
 {
     struct snapshot__writer s = {.chunk_bytes = info->chunk_bytes != 0 ? info->chunk_bytes
                                                                        : SNAPSHOT__CHUNK_TARGET};
@@ -142,9 +142,8 @@ int snapshot__write(struct fs *fs, const char *path, const struct kv_snapshot_in
         status = fill(ctx, &s);
     if (status == DKV_OK)
         status = end_chunk(&s);
-    if (status == DKV_OK && is_whole &&
-        (s.keys != info->keys || s.digest.low != info->digest.low ||
-         s.digest.high != info->digest.high))
+    if (status == DKV_OK && (s.keys != info->keys || s.digest.low != info->digest.low ||
+                             s.digest.high != info->digest.high))
         status = DKV_ECORRUPT; /* nobody could use it */
     if (status == DKV_OK)
         status = save_end(&s);
@@ -208,5 +207,5 @@ int kv_snapshot_save(struct fs *fs, const char *path, const struct kv_snapshot_i
 {
     struct view_reader v = {.view = view, .is_cancelled = is_cancelled};
 
-    return snapshot__write(fs, path, info, true, add_view, &v, err);
+    return snapshot__write(fs, path, info, add_view, &v, err);
 }

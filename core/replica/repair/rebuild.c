@@ -109,12 +109,14 @@ void replica__ask_for_content(struct replica *r)
     if (r->leader == 0 || r->now_us < s->wanted_us || snapshot__is_receiving(r))
         return;
     raft_status(r->raft, &status);
-    if (snapshot__ask(r, status.compacted > r->repair->log.content_least
-                             ? status.compacted
-                             : r->repair->log.content_least))
-        s->wanted_us = r->now_us + ASK_US;
+    buf_reset(&r->frame);
+    buf_add_u64(&r->frame,
+                status.compacted > s->log.content_least ? status.compacted : s->log.content_least);
+    (void)replica__send(r, r->leader, FRAME_SNAPSHOT_WANTED, &r->frame);
+    s->wanted_us = r->now_us + ASK_US;
 }
 
+/* A node before 0.5 may append a summary of its corrupted snapshot.  It takes a whole file too. */
 void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct blob *payload)
 {
     const struct replica_peer *peer = replica__peer(r, from);
@@ -129,7 +131,7 @@ void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct b
     }
     if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
         peer->sender == NULL)
-        snapshot__send(r, from, least, (struct dkv_slice){d.at, payload->len - sizeof(least)});
+        replica__send_snapshot(r, from, least);
 }
 
 /* --- the way back --- */

@@ -53,16 +53,8 @@ bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uin
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 void replica__stop_snapshot(struct replica *r, raft_id to);
 void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload);
-/* As replica__send_snapshot, but a patch if the summary, which is borrowed, allows one. */
-void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary);
 
 /* receive.c */
 void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload);
-
-/* patch.c */
-void snapshot__note_damaged(struct replica *r,
-                            const struct snapshot_file *file); /* NULL: none is of use */
-/* Sends FRAME_SNAPSHOT_WANTED to the leader.  False: not now; the caller tries again. */
-bool snapshot__ask(struct replica *r, raft_index least);
 
 #endif

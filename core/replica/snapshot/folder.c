@@ -103,7 +103,7 @@ void snapshot__remove_strays(struct fs *fs, const struct wal_recovery *log)
 
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     (void)fs->ops->remove(fs, SNAPSHOT_RECV_TMP);
-    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
+    (void)fs->ops->remove(fs, SNAPSHOT_DIR "/patch.tmp"); /* of a release before 0.5 */
     (void)read_folder(fs, &folder);
     for (size_t i = 0; i < folder.count; i++) {
         char path[SNAPSHOT_PATH_MAX];
@@ -147,7 +147,6 @@ static int look_at(struct fs *fs, const struct snapshot_file *file, struct snaps
     }
     if (found->damaged[0] == '\0') {
         snprintf(found->damaged, sizeof(found->damaged), "%s", path);
-        found->damaged_file = *file;
         found->damage = why;
     }
     return DKV_OK;

@@ -10,10 +10,9 @@
 #include "wal/wal.h"
 
 enum { SNAPSHOT_PATH_MAX = 64, SNAPSHOT_FILES_KEPT = 2 };
-#define SNAPSHOT_DIR       "snap"
-#define SNAPSHOT_SAVE_TMP  "snap/save.tmp"
-#define SNAPSHOT_RECV_TMP  "snap/receive.tmp"
-#define SNAPSHOT_PATCH_TMP "snap/patch.tmp" /* exists only within one job of ENV_QUEUE_SNAPSHOTS */
+#define SNAPSHOT_DIR      "snap"
+#define SNAPSHOT_SAVE_TMP "snap/save.tmp"
+#define SNAPSHOT_RECV_TMP "snap/receive.tmp"
 
 /* One complete, verified file. */
 struct snapshot_file {
@@ -26,7 +25,6 @@ struct snapshot_found {
     raft_index older;            /* of the one before, which is not looked into; 0: none */
     /* The newest that lies in the log, if it cannot be used, and why; else "". */
     char damaged[SNAPSHOT_PATH_MAX];
-    struct snapshot_file damaged_file;
     struct dkv_error damage;
 };
 

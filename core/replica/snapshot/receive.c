@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
-#include "kv/files/snapshot_patch.h"
+#include "kv/files/snapshot.h"
 #include "replica/addon.h"
 #include "replica/repair/api.h"
 
@@ -74,25 +74,6 @@ static void write_work(struct replica_job *job)
         discard(in);
 }
 
-/* The repaired file takes the place of the patch, and is then checked as if it had been received. */
-static int apply_patch(struct snapshot_receiver *in)
-{
-    struct fs *fs = in->job.replica->env->fs;
-    char damaged[SNAPSHOT_PATH_MAX];
-    int status;
-
-    if (in->damaged.index == 0)
-        return dkv_error_set(&in->err, DKV_EINVAL, "it is a patch that is no longer needed");
-    status = fs->ops->rename(fs, SNAPSHOT_RECV_TMP, SNAPSHOT_PATCH_TMP);
-    if (status != DKV_OK)
-        return dkv_error_set(&in->err, status, "rename the patch: %s", status_text(status));
-    snapshot__path(damaged, &in->damaged);
-    status = kv_snapshot_apply_patch(fs, damaged, SNAPSHOT_PATCH_TMP, SNAPSHOT_RECV_TMP,
-                                     snapshot__stop_flag(in->job.replica), &in->err);
-    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
-    return status == DKV_OK ? DKV_OK : dkv_error_wrap(&in->err, "repair %s", damaged);
-}
-
 /* Everything is checked before anything is replaced. */
 static int finish_file(struct snapshot_receiver *in)
 {
@@ -103,12 +84,8 @@ static int finish_file(struct snapshot_receiver *in)
     in->file = NULL;
     if (status != DKV_OK)
         return dkv_error_set(&in->err, status, "sync: %s", status_text(status));
-    in->is_patch = kv_snapshot_is_patch(fs, SNAPSHOT_RECV_TMP);
-    if (in->is_patch)
-        status = apply_patch(in);
-    if (status == DKV_OK)
-        status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info,
-                                    snapshot__stop_flag(in->job.replica), &in->err);
+    status = kv_snapshot_verify(fs, SNAPSHOT_RECV_TMP, in->info,
+                                snapshot__stop_flag(in->job.replica), &in->err);
     if (status != DKV_OK)
         return status;
     if (in->info->index != in->what.index || in->info->term != in->what.term)
@@ -181,19 +158,12 @@ static void finish_done(struct replica_job *job)
     in->is_finishing = false;
     if (in->what.index == 0 || in->status == DKV_ECANCELED)
         return;
-    /* A patch is tried once.  What has failed may also be a patch that is too damaged to be recognized. */
-    snapshot__note_damaged(r, NULL);
     if (in->status == DKV_ENOSPC)
         (void)hooks__free_space(r);
     if (in->status != DKV_OK) {
         give_up(r, in->status == DKV_ECORRUPT ? RELAY_DAMAGED : RELAY_REFUSED, in->err.text);
         return;
     }
-    if (in->is_patch)
-        log_info("snapshot", "snapshot.repaired",
-                 "a damaged snapshot is repaired with records from the leader",
-                 LOG_U64("index", in->what.index), LOG_U64("bytes", in->info->bytes),
-                 LOG_U64("received_bytes", in->total), LOG_END);
     tell_raft(r);
 }
 
@@ -235,7 +205,6 @@ static void write_next(struct replica *r)
         if (in->info == NULL)
             in->info = xmalloc(sizeof(*in->info));
         in->keep_from = r->snapshots->startable;
-        in->damaged = r->snapshots->repair.damaged;
         snapshot__abandon_file(r);
         replica__submit(r, ENV_QUEUE_SNAPSHOTS, &in->job, finish_work, finish_done);
         return;

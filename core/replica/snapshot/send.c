@@ -7,10 +7,9 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "kv/files/snapshot_patch.h"
 #include "replica/repair/api.h"
 
-enum { RESEND_US = 1000 * 1000, PATCH_WAIT_US = 6 * 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
+enum { RESEND_US = 1000 * 1000, GIVE_UP_US = 60 * 1000 * 1000 };
 
 static void report(struct replica *r, raft_id peer, raft_index index, bool ok)
 {
@@ -30,7 +29,6 @@ static void sender_free(struct snapshot_sender *s)
         peer->sender = NULL;
     if (s->file != NULL)
         (void)s->file->fs->ops->close(s->file);
-    buf_fini(&s->summary);
     free(s->chunk);
     free(s);
 }
@@ -45,12 +43,11 @@ static void sender_end(struct snapshot_sender *s, bool ok, bool tell)
     if (peer != NULL && peer->sender == s)
         peer->sender = NULL;
     s->is_over = true;
-    atomic_store(&s->is_patch_unwanted, true);
-    if (!s->is_busy)
+    if (!s->job.is_busy)
         sender_free(s);
 }
 
-static void read_work(struct env_job *job)
+static void read_work(struct replica_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
     struct fs *fs = s->replica->env->fs;
@@ -94,7 +91,7 @@ static bool send_chunk(struct snapshot_sender *s)
 
 static void read_dropped(struct env_job *job)
 {
-    sender_free(container_of(job, struct snapshot_sender, job));
+    sender_free(container_of(job, struct snapshot_sender, job.queued));
 }
 
 static void give_up_file(struct snapshot_sender *s)
@@ -106,11 +103,10 @@ static void give_up_file(struct snapshot_sender *s)
     sender_end(s, false, true);
 }
 
-static void read_done(struct env_job *job)
+static void read_done(struct replica_job *job)
 {
     struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
 
-    s->is_busy = false;
     if (s->is_over) {
         sender_free(s);
         return;
@@ -128,74 +124,11 @@ static void read_next(struct snapshot_sender *s)
 {
     uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * s->replica->config.chunk_bytes;
 
-    if (s->is_busy || s->what.index == 0 || (s->total > 0 && s->sent == s->total) ||
+    if (s->job.is_busy || s->what.index == 0 || (s->total > 0 && s->sent == s->total) ||
         s->sent - s->acked >= window ||
         !replica__may_share(s->replica, s->what.index, s->started_us))
         return;
-    s->is_busy = true;
-    s->job = (struct env_job){.work = read_work, .done = read_done, .drop = read_dropped};
-    s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_BACKGROUND, &s->job);
-}
-
-/* The patch is unlinked as soon as it is open, so its space is free again however the transfer ends. */
-static void patch_work(struct env_job *job)
-{
-    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
-    struct dkv_slice summary = {s->summary.data, s->summary.len};
-    struct fs *fs = s->replica->env->fs;
-    struct dkv_error err = {0};
-    char path[SNAPSHOT_PATH_MAX];
-
-    snapshot__path(path, &s->what);
-    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
-    s->status =
-        kv_snapshot_make_patch(fs, path, summary, SNAPSHOT_PATCH_TMP, &s->is_patch_unwanted, &err);
-    if (s->status == DKV_OK)
-        s->status = fs->ops->open(fs, SNAPSHOT_PATCH_TMP, FS_READ | FS_BULK, &s->file);
-    (void)fs->ops->remove(fs, SNAPSHOT_PATCH_TMP);
-}
-
-static void do_without_patch(struct snapshot_sender *s, const char *why)
-{
-    log_info("snapshot", "snapshot.no_patch",
-             "the follower's damaged snapshot is not repaired; it gets the whole file",
-             LOG_STR("why", why), LOG_END);
-    buf_fini(&s->summary);
-}
-
-static void patch_done(struct env_job *job)
-{
-    struct snapshot_sender *s = container_of(job, struct snapshot_sender, job);
-
-    s->is_busy = false;
-    if (s->is_over) {
-        sender_free(s);
-        return;
-    }
-    if (s->status == DKV_ECORRUPT) {
-        give_up_file(s);
-        return;
-    }
-    if (s->status != DKV_OK)
-        do_without_patch(s, s->status == DKV_ETOOBIG ? "most of it is lost or has changed"
-                                                     : status_text(s->status));
-    s->progress_us = replica__now(s->replica);
-    read_next(s);
-}
-
-static void make_patch(struct snapshot_sender *s)
-{
-    s->is_busy = true;
-    s->job = (struct env_job){.work = patch_work, .done = patch_done, .drop = read_dropped};
-    s->replica->env->ops->submit(s->replica->env, ENV_QUEUE_SNAPSHOTS, &s->job);
-}
-
-void snapshot__abandon_patches(struct replica *r)
-{
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].sender != NULL)
-            atomic_store(&r->peers[i].sender->is_patch_unwanted, true);
-    }
+    replica__submit(s->replica, ENV_QUEUE_BACKGROUND, &s->job, read_work, read_done);
 }
 
 static void start(struct snapshot_sender *s, const struct snapshot_file *file)
@@ -212,35 +145,20 @@ static void start(struct snapshot_sender *s, const struct snapshot_file *file)
              LOG_END);
     (void)replica__step(r, &event);
     replica__ask_witnesses(r);
-    if (s->summary.len != 0)
-        make_patch(s);
-    else
-        read_next(s);
+    read_next(s);
 }
 
-static bool is_of_use(const struct replica *r, const struct snapshot_sender *s)
-{
-    const struct snapshots *all = r->snapshots;
-
-    return all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad;
-}
-
-/* A patch needs a file that is not older than the damaged one. */
 static void start_or_wait(struct replica *r, struct snapshot_sender *s)
 {
     struct snapshots *all = r->snapshots;
-    raft_index damaged =
-        kv_snapshot_summary_index((struct dkv_slice){s->summary.data, s->summary.len});
 
-    if (!is_of_use(r, s))
-        all->file_wanted = true;
-    else if (all->newest.index < damaged && damaged <= r->state.index)
-        all->file_would_help = true;
-    else
+    if (all->newest.index > 0 && all->newest.index >= s->least && !all->newest_is_bad)
         start(s, &all->newest);
+    else
+        all->file_wanted = true;
 }
 
-void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_slice summary)
+void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
 {
     struct replica_peer *peer = replica__peer(r, to);
     struct snapshot_sender *s;
@@ -256,16 +174,11 @@ void snapshot__send(struct replica *r, raft_id to, raft_index least, struct dkv_
     s->peer = to;
     s->started_us = r->now_us;
     s->chunk = xmalloc(r->config.chunk_bytes);
-    buf_add(&s->summary, summary.data, summary.len);
+    s->job.queued.drop = read_dropped;
     peer->sender = s;
     raft_status(r->raft, &status);
     s->least = least > status.compacted ? least : status.compacted;
     start_or_wait(r, s);
-}
-
-void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
-{
-    snapshot__send(r, to, least, (struct dkv_slice){NULL, 0});
 }
 
 void snapshot__start_waiting(struct replica *r)
@@ -302,7 +215,7 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
     if (s->total == 0)
         return; /* of an earlier transfer: nothing was sent yet */
     s->progress_us = r->now_us;
-    if (ack.refused == RELAY_DAMAGED && s->summary.len == 0) {
+    if (ack.refused == RELAY_DAMAGED) {
         log_error("snapshot", "snapshot.damaged", "a follower finds the snapshot damaged",
                   LOG_STR("peer", peer->member.name), LOG_U64("index", ack.index), LOG_END);
         snapshot__distrust(r, &s->what);
@@ -315,25 +228,15 @@ void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *p
         sender_end(s, true, true);
         return;
     }
-    if (ack.offset < s->acked && !s->is_busy)
+    if (ack.offset < s->acked && !s->job.is_busy)
         s->sent = ack.offset; /* the receiver began again */
     s->acked = ack.offset;
-    if (s->sent < s->acked && !s->is_busy)
+    if (s->sent < s->acked && !s->job.is_busy)
         s->sent = s->acked;
     read_next(s);
 }
 
-/* If no newer file can be made, a whole older file is better than nothing. */
-static void stop_waiting_for_patch(struct replica *r, struct snapshot_sender *s)
-{
-    if (s->summary.len == 0 || r->now_us < s->started_us + PATCH_WAIT_US ||
-        r->snapshots->making == MAKING_FILE)
-        return;
-    do_without_patch(s, "this node cannot make a new snapshot now");
-    start_or_wait(r, s);
-}
-
-/* When all was sent, the follower may need a while to check the file, or to apply the patch. */
+/* When all was sent, the follower may need a while to check the file. */
 static bool is_time_to_resend(const struct replica *r, const struct snapshot_sender *s)
 {
     if (s->sent != s->total)
@@ -347,9 +250,7 @@ static void sender_tick(struct replica *r, struct snapshot_sender *s)
         sender_end(s, false, false);
         return;
     }
-    if (s->what.index == 0)
-        stop_waiting_for_patch(r, s);
-    if (s->what.index == 0 || s->is_busy)
+    if (s->what.index == 0 || s->job.is_busy)
         return;
     if (r->now_us > s->progress_us + GIVE_UP_US) {
         sender_end(s, false, true);
@@ -386,9 +287,7 @@ bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uin
 void snapshot__senders_fini(struct replica *r)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].sender != NULL) {
-            r->peers[i].sender->is_busy = false; /* the jobs' threads are gone by now */
-            sender_free(r->peers[i].sender);
-        }
+        if (r->peers[i].sender != NULL)
+            sender_free(r->peers[i].sender); /* The jobs' threads are gone by now. */
     }
 }

@@ -39,7 +39,6 @@ void snapshot__note_newest(struct replica *r, const struct snapshot_file *file)
 
     if (s->newest.index > file->index)
         return;
-    snapshot__note_damaged(r, NULL);
     s->newest = *file;
     s->newest_is_bad = false;
     s->noted_us = r->now_us;
@@ -52,8 +51,6 @@ void snapshot__distrust(struct replica *r, const struct snapshot_file *file)
 
     if (s->newest.index != file->index && s->startable != file->index)
         return;
-    if (file->index >= s->repair.damaged.index)
-        snapshot__note_damaged(r, file);
     s->newest_is_bad = s->newest_is_bad || s->newest.index == file->index;
     s->file_wanted = true;
     if (s->startable != file->index)
@@ -70,7 +67,6 @@ void snapshot__abandon_file(struct replica *r)
 void replica__snapshots_stop(struct replica *r)
 {
     snapshot__abandon_file(r);
-    snapshot__abandon_patches(r);
     atomic_store(&r->snapshots->is_stopping, true);
 }
 
@@ -244,8 +240,6 @@ static void note_space(struct replica *r, int status)
 {
     struct snapshots *s = r->snapshots;
 
-    if (s->is_optional && status != DKV_OK)
-        return;
     s->lacks_space = status == DKV_ENOSPC && (s->file_wanted || !r->config.storage_is_durable);
     if (status == DKV_ENOSPC) {
         s->noted_us = r->now_us;
@@ -300,7 +294,6 @@ static void save_done(struct replica_job *job)
     s->making = MAKING_NOTHING;
     snapshot__note_newest(r, &file); /* unless the leader's came in the meantime */
     s->file_wanted = s->newest_is_bad;
-    s->file_would_help = false;
     log_info("snapshot", "snapshot.made", "a snapshot is complete",
              LOG_U64("index", s->info->index), LOG_U64("keys", s->info->keys), LOG_END);
     snapshot__note_startable(r, s->info->index);
@@ -332,7 +325,6 @@ static void pin_done(struct apply_job *job)
         r->is_stopping || r->differs) {
         let_view_go(s);
         s->making = MAKING_NOTHING;
-        s->file_would_help = s->file_would_help || s->is_optional; /* it was not tried */
         return;
     }
     if (s->info == NULL)
@@ -445,10 +437,8 @@ void replica__maybe_compact(struct replica *r)
     is_long = log_is_long(r);
     s->pinned = r->state.index;
     is_needed = s->file_wanted || (is_long && !r->config.storage_is_durable);
-    s->is_optional = s->file_would_help && !is_needed;
-    s->file_would_help = false;
     /* The schedule comes last: the log is cut also where its snapshots fail. */
-    if (is_needed || s->is_optional)
+    if (is_needed)
         post(r, APPLY_PIN, MAKING_PIN, pin_done);
     else if (is_long)
         post(r, APPLY_SYNC, MAKING_SYNC, sync_done);

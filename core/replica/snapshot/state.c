@@ -19,7 +19,6 @@ void snapshots__close(struct replica *r)
 
     snapshot__senders_fini(r);
     snapshot__receiver_fini(r);
-    buf_fini(&s->repair.summary);
     free(s->info);
     free(s->receiver.info);
     free(s->install_members);

@@ -16,16 +16,14 @@ struct snapshot_sender {
     raft_id peer;
     struct snapshot_file what; /* index 0: waits for a file to be made */
     raft_index least;          /* an older file is of no use to the peer */
-    struct env_job job;
-    bool is_busy, is_over; /* over: freed when the job comes back */
+    struct replica_job job;
+    bool is_over; /* It is freed when the job comes back. */
     struct fs_file *file;
     uint64_t total, acked, sent; /* total 0: not known yet */
     uint64_t started_us, progress_us, resent_us;
     uint8_t *chunk;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
     size_t chunk_len;
-    struct buf summary; /* of the peer's damaged file: it gets a patch; empty: the whole file */
-    atomic_bool is_patch_unwanted;
     int status;
 };
 
@@ -45,9 +43,7 @@ struct snapshot_receiver {
     uint64_t total, queued, written;
     struct list chunks;
     struct replica_job job;
-    raft_index keep_from;         /* startable when the finishing job was submitted */
-    struct snapshot_file damaged; /* likewise: what a patch would be for */
-    bool is_patch;                /* as that job has found */
+    raft_index keep_from; /* startable when the finishing job was submitted */
     bool is_finishing;
     bool is_restarted; /* the write under way belongs to a transfer that is over */
     struct fs_file *file;
@@ -56,19 +52,6 @@ struct snapshot_receiver {
     struct kv_snapshot_info *info;
     struct dkv_error err;
     int status;
-};
-
-/* A damaged file of this node, whose intact chunks need not be sent again. */
-struct snapshot_repair {
-    struct replica *replica;
-    struct snapshot_file damaged;    /* index 0: none */
-    struct snapshot_file summarized; /* this and the next two are the job's while it is busy */
-    struct buf summary;
-    int status;
-    struct env_job job;
-    bool is_busy;
-    raft_term asked_term; /* the summary was sent to its leader; 0: not yet */
-    uint64_t first_asked_us, again_us;
 };
 
 struct snapshots {
@@ -80,10 +63,8 @@ struct snapshots {
     raft_index synced;    /* a storage that is durable has everything up to here for certain */
 
     enum snapshot_making making;
-    bool file_wanted;     /* a peer needs one */
-    bool file_would_help; /* to make a patch: it is tried once */
-    bool is_optional;     /* the one that is being made is only for that */
-    bool lacks_space;     /* the last one could not be made for lack of it */
+    bool file_wanted;   /* a peer needs one */
+    bool lacks_space;   /* the last one could not be made for lack of it */
     uint64_t noted_us;  /* when the newest came, or the node began: the schedule counts from then */
     bool is_impossible; /* the storage plugin has no snapshots */
     raft_index pinned;  /* what the file that is made has, at least */
@@ -99,7 +80,6 @@ struct snapshots {
     int status;
 
     struct snapshot_receiver receiver;
-    struct snapshot_repair repair;
 
     struct raft_install install; /* index 0: none under way */
     uint8_t *install_members;
@@ -112,7 +92,6 @@ struct snapshots {
 void snapshot__note_newest(struct replica *r, const struct snapshot_file *file);
 
 /* send.c */
-void snapshot__abandon_patches(struct replica *r);
 void snapshot__start_waiting(struct replica *r); /* a file is there for those that wait */
 void snapshot__senders_fini(struct replica *r);
 

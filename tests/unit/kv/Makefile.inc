@@ -21,11 +21,6 @@ check_PROGRAMS += tests/unit/kv/test_backup_file
 tests_unit_kv_test_backup_file_SOURCES = tests/unit/kv/test_backup_file.c
 tests_unit_kv_test_backup_file_LDADD = $(UNIT_LIBS)
 
-check_PROGRAMS += tests/unit/kv/test_snapshot_patch
-tests_unit_kv_test_snapshot_patch_SOURCES = tests/unit/kv/test_snapshot_patch.c
-tests_unit_kv_test_snapshot_patch_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
-tests_unit_kv_test_snapshot_patch_LDADD = $(UNIT_LIBS)
-
 kv_rig = tests/unit/kv/rig.c tests/unit/kv/rig.h
 
 check_PROGRAMS += tests/unit/kv/test_model

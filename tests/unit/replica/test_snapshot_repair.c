@@ -1,4 +1,4 @@
-/* A node whose snapshots are damaged gets what it lacks from the leader, and not all of the content. */
+/* A node whose snapshots are damaged gets the leader's. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,19 +10,12 @@
 #include "replica/snapshot/state.h"
 #include "replicas.h"
 
-#define CONTENT (20 * LOG_SIZE)
+#define CONTENT (4 * LOG_SIZE)
 enum { WHOLE_FRAMES = CONTENT / CHUNK };
 
 struct pair {
     uint32_t leader, n;
 };
-
-static void use_small_chunks(struct replicas *all, uint32_t n, struct replica_config *config)
-{
-    (void)all;
-    (void)n;
-    config->file_chunk_bytes = CHUNK;
-}
 
 static void make_snapshot(struct replicas *all, uint32_t n)
 {
@@ -38,11 +31,6 @@ static struct pair damage(struct replicas *all)
     struct client_write w;
     struct pair p;
 
-    all->adapt = use_small_chunks;
-    for (uint32_t n = 0; n < all->count; n++) {
-        replicas_kill(all, n);
-        replicas_start(all, n);
-    }
     p.leader = replicas_leader(all);
     p.n = (p.leader + 1) % 3;
     replicas_fill(all, p.leader, "k", CONTENT);
@@ -65,12 +53,10 @@ static unsigned come_back(struct replicas *all, uint32_t n)
     replicas_run(all, 30 * T_US);
     assert_int_equal(replicas_view(all, n).content, VIEW_CONTENT_THERE);
     assert_equal_states(all);
-    for (uint32_t i = 0; i < all->count; i++)
-        assert_null(fs_mem_bytes(all->nodes[i].fs, SNAPSHOT_PATCH_TMP, &(size_t){0}));
     return all->sent[FRAME_SNAPSHOT_CHUNK] - before;
 }
 
-static void test_only_what_is_damaged_or_newer_is_sent(void **state)
+static void test_the_whole_file_is_sent_once(void **state)
 {
     struct replicas *all = *state;
     struct pair p = damage(all);
@@ -79,38 +65,12 @@ static void test_only_what_is_damaged_or_newer_is_sent(void **state)
     replicas_write(all, p.leader, &w[0], "last", "2");
     replicas_write(all, p.leader, &w[1], "new", "1");
     replicas_run(all, T_US);
-    assert_in_range(come_back(all, p.n), 1, WHOLE_FRAMES / 20);
+    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
     replicas_power_cut(all, p.n, FS_MEM_LOSE_ALL, 1);
     assert_int_equal(come_back(all, p.n), 0);
 }
 
-static void test_the_whole_file_follows_a_patch_that_fails(void **state)
-{
-    struct replicas *all = *state;
-    struct pair p = damage(all);
-    char path[SNAPSHOT_PATH_MAX];
-
-    all->drops[FRAME_SNAPSHOT_CHUNK] = true;
-    replicas_start(all, p.n);
-    replicas_run(all, 3 * T_US);
-    snapshot__path(path, &all->nodes[p.n].replica->snapshots->repair.summarized);
-    fs_mem_rot(all->nodes[p.n].fs, path, CONTENT / 2, 1);
-    all->drops[FRAME_SNAPSHOT_CHUNK] = false;
-    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
-}
-
-static void test_a_leader_without_room_for_a_patch_sends_the_whole_file(void **state)
-{
-    struct replicas *all = *state;
-    struct pair p = damage(all);
-    struct fs *fs = all->nodes[p.leader].fs;
-
-    make_snapshot(all, p.leader);
-    fs_mem_set_capacity(fs, fs_mem_used(fs) + 500);
-    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
-}
-
-static void test_an_older_file_is_sent_if_no_newer_can_be_made(void **state)
+static void test_a_leader_without_free_space_sends_the_file_that_it_has(void **state)
 {
     struct replicas *all = *state;
     struct pair p = damage(all);
@@ -122,33 +82,26 @@ static void test_an_older_file_is_sent_if_no_newer_can_be_made(void **state)
     assert_false(replicas_view(all, p.leader).lacks_snapshot_space);
 }
 
-static void test_the_whole_file_follows_a_patch_that_is_not_recognized(void **state)
+/* Its request has the index of its corrupted file, and a checksum for each of eight buckets of keys. */
+static void test_a_follower_of_0_4_that_sends_a_summary_gets_the_whole_file(void **state)
 {
     struct replicas *all = *state;
     struct pair p = damage(all);
-    struct fs *fs;
-    unsigned made;
+    struct blob *wanted = blob_try(8 + 8 + 8 * 4);
+    uint64_t refused;
 
-    make_snapshot(all, p.leader);
-    made = all->nodes[p.leader].store->snapshots;
-    all->nodes[p.leader].replica->config.chunk_bytes = CHUNK / 8;
-    all->drops[FRAME_SNAPSHOT_ACK] = true; /* the transfer stops after its first frames */
+    all->drops[FRAME_SNAPSHOT_WANTED] = true;
     replicas_start(all, p.n);
-    replicas_run(all, 3 * T_US);
-    fs = all->nodes[p.n].fs;
-    fs_mem_rot(fs, SNAPSHOT_RECV_TMP, 20, 1);
-    all->drops[FRAME_SNAPSHOT_ACK] = false;
-    assert_in_range(come_back(all, p.n), 8 * WHOLE_FRAMES, 16 * WHOLE_FRAMES);
-    assert_int_equal(all->nodes[p.leader].store->snapshots, made);
-}
-
-static void test_a_patch_is_not_repeated_often_while_its_answer_is_missing(void **state)
-{
-    struct replicas *all = *state;
-    struct pair p = damage(all);
-
-    all->drops[FRAME_SNAPSHOT_ACK] = true;
-    assert_in_range(come_back(all, p.n), 1, WHOLE_FRAMES / 4);
+    replicas_run(all, 5 * T_US);
+    assert_int_equal(replicas_view(all, p.n).content, VIEW_CONTENT_LOST);
+    memset(wanted->bytes, 0x5a, wanted->len);
+    put_u64(wanted->bytes, replicas_view(all, p.leader).applied_index);
+    put_u64(wanted->bytes + 8, replicas_view(all, p.leader).applied_index);
+    refused = all->nodes[p.leader].replica->frames_refused;
+    replica_frame(all->nodes[p.leader].replica, REPLICA_ID(p.n), FRAME_SNAPSHOT_WANTED, wanted);
+    blob_unref(wanted);
+    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
+    assert_int_equal(all->nodes[p.leader].replica->frames_refused, refused);
 }
 
 static void test_the_leaders_file_may_be_damaged_too(void **state)
@@ -160,7 +113,7 @@ static void test_the_leaders_file_may_be_damaged_too(void **state)
     make_snapshot(all, p.leader);
     snapshot__path(path, &all->nodes[p.leader].replica->snapshots->newest);
     fs_mem_rot(all->nodes[p.leader].fs, path, CONTENT / 2, 1);
-    assert_in_range(come_back(all, p.n), 1, WHOLE_FRAMES / 20);
+    assert_in_range(come_back(all, p.n), 2 * WHOLE_FRAMES, 4 * WHOLE_FRAMES);
 }
 
 static void test_the_power_may_fail_at_each_step(void **state)
@@ -188,12 +141,9 @@ static void test_the_power_may_fail_at_each_step(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH(test_only_what_is_damaged_or_newer_is_sent),
-        BOTH(test_the_whole_file_follows_a_patch_that_fails),
-        BOTH(test_a_leader_without_room_for_a_patch_sends_the_whole_file),
-        BOTH(test_an_older_file_is_sent_if_no_newer_can_be_made),
-        BOTH(test_the_whole_file_follows_a_patch_that_is_not_recognized),
-        BOTH(test_a_patch_is_not_repeated_often_while_its_answer_is_missing),
+        BOTH(test_the_whole_file_is_sent_once),
+        BOTH(test_a_leader_without_free_space_sends_the_file_that_it_has),
+        BOTH(test_a_follower_of_0_4_that_sends_a_summary_gets_the_whole_file),
         BOTH(test_the_leaders_file_may_be_damaged_too),
         IN_MEMORY(test_the_power_may_fail_at_each_step),
     };
