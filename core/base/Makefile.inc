@@ -9,6 +9,7 @@ libdkvcore_a_SOURCES += \
     core/base/env.h core/base/fs.h core/base/fs_posix.c core/base/fd_write.h core/base/fd_write.c \
     core/base/error.h core/base/error.c \
     core/base/exit_codes.h core/base/exit_codes.c \
+    core/base/file.h core/base/file.c \
     core/base/histogram.h \
     core/base/exposure.h \
     core/base/job_thread.h core/base/job_thread.c \

@@ -5,17 +5,15 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/list.h"
 #include "base/site.h"
 #include "kv/files/snapshot_format.h"
 
-/* One sync of a large file would hold up those of the log, so it is synced as it grows. */
-enum { SYNC_BYTES = 512 << 10 };
-
 struct snapshot__writer {
     struct fs_file *file;
-    uint64_t offset, synced;
-    struct buf chunk; /* chunk header and payload */
+    uint64_t offset, paced_size; /* now, and at the last snapshot__sync_if_much */
+    struct buf chunk;            /* chunk header and payload */
     uint64_t chunks, records, keys;
     struct kv_digest digest;
     XXH3_state_t *sums;
@@ -24,9 +22,7 @@ struct snapshot__writer {
 
 static int write_all(struct snapshot__writer *s, const void *data, size_t len)
 {
-    /* iovec has no const; the bytes are only read. */
-    struct iovec iov = {.iov_base = (void *)(uintptr_t)data, .iov_len = len};
-    int status = s->file->fs->ops->write(s->file, &iov, 1, s->offset);
+    int status = file_write(s->file, data, len, s->offset);
 
     s->offset += len;
     return status;
@@ -103,10 +99,10 @@ static int save_header(struct snapshot__writer *s, const struct kv_snapshot_info
 
 int snapshot__sync_if_much(struct snapshot__writer *s)
 {
-    if (s->offset - s->synced < SYNC_BYTES)
-        return DKV_OK;
-    s->synced = s->offset;
-    return s->file->fs->ops->sync(s->file);
+    uint64_t old_size = s->paced_size;
+
+    s->paced_size = s->offset;
+    return file_sync_paced(s->file, old_size, s->offset);
 }
 
 static int save_end(struct snapshot__writer *s)

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -149,7 +150,7 @@ static int read_part(struct archive_writer *w, struct buf *to)
     uint64_t part_bytes = w->replica->config.archive.object_bytes;
     uint64_t offset = w->base.part * part_bytes, left = w->base.record.bytes - offset;
     size_t len = (size_t)(left < part_bytes ? left : part_bytes), end = to->len + len;
-    int status = backup__read_file(w->replica, BASE_PATH, offset, len, to, &w->err);
+    int status = file_read_path(w->replica->env->fs, BASE_PATH, offset, len, to, &w->err);
 
     if (status == DKV_OK && to->len != end)
         return dkv_error_set(&w->err, DKV_EIO, "%s was truncated", BASE_PATH);

@@ -31,8 +31,5 @@ void backup__begin_copy(struct replica *r, const char *path);
 /* Call one of these in each turn, as long as it returns DKV_PENDING or false. */
 int backup__poll_copy(struct replica *r, struct backup_copy *copy_out, struct dkv_error *err);
 bool backup__cancel_copy(struct replica *r);
-/* For jobs. Appends `len` bytes of a file in the data directory; fewer only at its end. */
-int backup__read_file(const struct replica *r, const char *path, uint64_t offset, size_t len,
-                      struct buf *to, struct dkv_error *err);
 
 #endif

@@ -1,7 +1,5 @@
-/* Backup files in the data directory, for other rooms. */
+/* Backup files in the data directory, for the archive. */
 #include "replica/backup/state.h"
-
-#include "base/error.h"
 
 void backup__begin_copy(struct replica *r, const char *path)
 {
@@ -27,22 +25,4 @@ bool backup__cancel_copy(struct replica *r)
 
     atomic_store(&s->is_cancelled, true);
     return !s->is_active || saver__poll(r, s) != DKV_PENDING;
-}
-
-int backup__read_file(const struct replica *r, const char *path, uint64_t offset, size_t len,
-                      struct buf *to, struct dkv_error *err)
-{
-    struct fs *fs = r->env->fs;
-    struct fs_file *file;
-    size_t got = 0;
-    int status = fs->ops->open(fs, path, FS_READ | FS_BULK, &file);
-
-    if (status == DKV_OK) {
-        status = fs->ops->read(file, buf_reserve(to, len), len, offset, &got);
-        (void)fs->ops->close(file);
-    }
-    if (status != DKV_OK)
-        return dkv_error_set(err, status, "read %s: %s", path, status_text(status));
-    to->len += got;
-    return DKV_OK;
 }

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
@@ -69,8 +70,8 @@ static void read_piece(struct replica_job *job)
 
     buf_reset(&f->request.data);
     if (f->path != NULL)
-        f->status = backup__read_file(f->replica, f->path, f->offset, PIECE_BYTES, &f->request.data,
-                                      &f->err);
+        f->status = file_read_path(f->replica->env->fs, f->path, f->offset, PIECE_BYTES,
+                                   &f->request.data, &f->err);
     else
         f->status =
             host->read_founding(host->ctx, f->offset, PIECE_BYTES, &f->request.data, &f->err);

@@ -11,6 +11,7 @@
 #include "base/blob.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "history/history.h"
@@ -144,18 +145,6 @@ static void keep_as_applied(struct backup_install *in, struct fs *fs, const char
     (void)fs->ops->sync_dir(fs, STAGE_DIR);
 }
 
-static uint64_t size_of(struct fs *fs, const char *path)
-{
-    struct fs_file *file;
-    uint64_t size = 0;
-
-    if (fs->ops->open(fs, path, FS_READ, &file) == DKV_OK) {
-        (void)fs->ops->size(file, &size);
-        (void)fs->ops->close(file);
-    }
-    return size;
-}
-
 static void convert(struct replica_job *job)
 {
     struct backup_install *in = container_of(job, struct backup_install, job);
@@ -167,7 +156,9 @@ static void convert(struct replica_job *job)
     folder__staged_path(in->restore.id, staged);
     folder__applied_path(in->entry.index, applied);
     keep_as_applied(in, fs, staged, applied);
-    in->file_bytes = size_of(fs, staged) + size_of(fs, applied);
+    if (file_size(fs, applied, &in->file_bytes) != DKV_OK &&
+        file_size(fs, staged, &in->file_bytes) != DKV_OK)
+        in->file_bytes = 0;
     (void)fs->ops->remove(fs, SNAPSHOT_SAVE_TMP);
     in->status = kv_restore_make_snapshot(fs, applied, SNAPSHOT_SAVE_TMP, &in->restore, in->info,
                                           is_cancelled, &in->err);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 
 enum { REQUESTS_MAX = 16 };
 
@@ -40,18 +41,11 @@ static int keep_if_on_page(void *ctx, const char *name)
 
 static uint64_t size_of(const struct backup_folder *folder, const char *name)
 {
-    const struct fs_ops *ops = folder->fs->ops;
     char path[2 * BACKUP_NAME_MAX];
-    struct fs_file *file;
     uint64_t bytes;
 
     (void)snprintf(path, sizeof(path), "%s/%.239s", folder->dir, name);
-    if (ops->open(folder->fs, path, FS_READ, &file) != DKV_OK)
-        return UINT64_MAX;
-    if (ops->size(file, &bytes) != DKV_OK)
-        bytes = UINT64_MAX;
-    (void)ops->close(file);
-    return bytes;
+    return file_size(folder->fs, path, &bytes) == DKV_OK ? bytes : UINT64_MAX;
 }
 
 static void read_page(struct replica_job *job)

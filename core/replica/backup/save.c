@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "replica/identity/identity.h"
 
-/* One sync of a large file would hold up those of the log, so each piece is synced. */
 enum { PIECE_BYTES = 512 << 10, FOLDER_PATH_MAX = 2 * BACKUP_NAME_MAX };
 
 /* The content may shrink, so a size that was refused counts only for so long. */
@@ -94,9 +94,7 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
             buf_fini(&piece);
             return status;
         }
-        status = file->fs->ops->write(file, &(struct iovec){piece.data, piece.len}, 1, s->bytes);
-        if (status == DKV_OK)
-            status = file->fs->ops->sync(file);
+        status = file_write_paced(file, piece.data, piece.len, s->bytes, step == DKV_OK);
         if (status == DKV_OK && atomic_load(&s->is_cancelled))
             status = DKV_ECANCELED;
     }

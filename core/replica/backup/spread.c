@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 
 /* --- the coordinator --- */
 
@@ -53,19 +54,13 @@ static void send_chunk(struct replica *r, struct backup_target *target, uint64_t
 static void read_chunk(struct replica_job *job)
 {
     struct backup_chunk_reader *c = container_of(job, struct backup_chunk_reader, job);
-    size_t wanted = job->replica->config.chunk_bytes;
-    struct fs *fs = job->replica->env->fs;
+    const struct replica *r = job->replica;
+    struct dkv_error err = {0};
     char path[STAGE_PATH_MAX];
-    struct fs_file *file;
 
     folder__staged_path(c->id, path);
     buf_reset(&c->chunk);
-    c->status = fs->ops->open(fs, path, FS_READ, &file);
-    if (c->status != DKV_OK)
-        return;
-    c->status =
-        fs->ops->read(file, buf_reserve(&c->chunk, wanted), wanted, c->offset, &c->chunk.len);
-    (void)fs->ops->close(file);
+    c->status = file_read_path(r->env->fs, path, c->offset, r->config.chunk_bytes, &c->chunk, &err);
 }
 
 static void on_chunk_read(struct replica_job *job)

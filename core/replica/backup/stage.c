@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/file.h"
 #include "kv/lease.h"
 #include "replica/identity/api.h"
 
@@ -112,17 +113,13 @@ static int create(struct backup_stage *s, struct fs *fs)
     return status;
 }
 
-/* Each piece is synced, because one sync of a large file would hold up those of the log. */
 static int write_piece(struct backup_stage *s, struct fs *fs)
 {
     char path[STAGE_PATH_MAX];
     int status = s->file == NULL ? create(s, fs) : DKV_OK;
 
-    if (status == DKV_OK && s->piece.len > 0)
-        status =
-            fs->ops->write(s->file, &(struct iovec){s->piece.data, s->piece.len}, 1, s->written);
     if (status == DKV_OK)
-        status = fs->ops->sync(s->file);
+        status = file_write_paced(s->file, s->piece.data, s->piece.len, s->written, s->is_last);
     if (status != DKV_OK || !s->is_last)
         return status;
     status = fs->ops->close(s->file);

@@ -6,14 +6,13 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
 #include "kv/files/snapshot.h"
 #include "replica/addon.h"
 #include "replica/repair/api.h"
-
-enum { SYNC_BYTES = 512 << 10 };
 
 static void acknowledge(struct replica *r, raft_id to, uint64_t term, raft_index index,
                         uint64_t offset, enum relay_refusal refused)
@@ -56,7 +55,6 @@ static void discard(struct snapshot_receiver *in)
 static void write_work(struct replica_job *job)
 {
     struct snapshot_receiver *in = container_of(job, struct snapshot_receiver, job);
-    struct iovec iov = {.iov_base = (void *)(uintptr_t)in->chunk->data, .iov_len = in->chunk->len};
     struct fs *fs = in->job.replica->env->fs;
 
     in->status = DKV_OK;
@@ -65,11 +63,8 @@ static void write_work(struct replica_job *job)
         in->status = fs->ops->open(fs, SNAPSHOT_RECV_TMP, FS_WRITE | FS_CREATE, &in->file);
     }
     if (in->status == DKV_OK)
-        in->status = fs->ops->write(in->file, &iov, 1, in->chunk_offset);
-    /* One sync of a large file would hold up those of the log. */
-    if (in->status == DKV_OK &&
-        in->chunk_offset / SYNC_BYTES != (in->chunk_offset + in->chunk->len) / SYNC_BYTES)
-        in->status = fs->ops->sync(in->file);
+        in->status =
+            file_write_paced(in->file, in->chunk->data, in->chunk->len, in->chunk_offset, false);
     if (in->status != DKV_OK)
         discard(in);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "replica/repair/api.h"
@@ -29,7 +30,7 @@ static void sender_free(struct snapshot_sender *s)
         peer->sender = NULL;
     if (s->file != NULL)
         (void)s->file->fs->ops->close(s->file);
-    free(s->chunk);
+    buf_fini(&s->chunk);
     free(s);
 }
 
@@ -60,11 +61,10 @@ static void read_work(struct replica_job *job)
     }
     if (s->status == DKV_OK && s->file_bytes == 0)
         s->status = fs->ops->size(s->file, &s->file_bytes);
-    s->chunk_len = 0;
+    buf_reset(&s->chunk);
     if (s->status == DKV_OK)
-        s->status = fs->ops->read(s->file, s->chunk, s->replica->config.chunk_bytes, s->sent,
-                                  &s->chunk_len);
-    if (s->status == DKV_OK && s->chunk_len == 0)
+        s->status = file_read(s->file, s->sent, s->replica->config.chunk_bytes, &s->chunk);
+    if (s->status == DKV_OK && s->chunk.len == 0)
         s->status = DKV_EIO;
 }
 
@@ -78,14 +78,14 @@ static bool send_chunk(struct snapshot_sender *s)
                                 .snapshot_term = s->what.term,
                                 .offset = s->sent,
                                 .total = s->total,
-                                .data = s->chunk,
-                                .len = (uint32_t)s->chunk_len};
+                                .data = s->chunk.data,
+                                .len = (uint32_t)s->chunk.len};
 
     buf_reset(&r->frame);
     relay_chunk_encode(&r->frame, &chunk);
     if (r->role != RAFT_LEADER || !replica__send(r, s->peer, FRAME_SNAPSHOT_CHUNK, &r->frame))
         return false;
-    s->sent += s->chunk_len;
+    s->sent += s->chunk.len;
     return true;
 }
 
@@ -173,7 +173,6 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least)
     s->replica = r;
     s->peer = to;
     s->started_us = r->now_us;
-    s->chunk = xmalloc(r->config.chunk_bytes);
     s->job.queued.drop = read_dropped;
     peer->sender = s;
     raft_status(r->raft, &status);

@@ -21,9 +21,8 @@ struct snapshot_sender {
     struct fs_file *file;
     uint64_t total, acked, sent; /* total 0: not known yet */
     uint64_t started_us, progress_us, resent_us;
-    uint8_t *chunk;
+    struct buf chunk;
     uint64_t file_bytes; /* as the job found it; its done() makes it the total */
-    size_t chunk_len;
     int status;
 };
 

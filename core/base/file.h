@@ -1,0 +1,24 @@
+/* Reads and writes large files in chunks, on any struct fs. All calls block (base/fs.h). */
+#ifndef BASE_FILE_H
+#define BASE_FILE_H
+
+#include "base/buf.h"
+#include "base/fs.h"
+
+int file_size(struct fs *fs, const char *path, uint64_t *size_out);
+
+/* Both append `len` bytes to `to`, or fewer at the end of the file. */
+int file_read(struct fs_file *file, uint64_t offset, size_t len, struct buf *to);
+int file_read_path(struct fs *fs, const char *path, uint64_t offset, size_t len, struct buf *to,
+                   struct dkv_error *err);
+
+int file_write(struct fs_file *file, const void *data, size_t len, uint64_t offset);
+
+/* One sync of a large file would hold up those of the log, so such a file is synced as it grows.
+ * This syncs if the growth from one size to the other has passed a multiple of 512 KiB. */
+int file_sync_paced(struct fs_file *file, uint64_t old_size, uint64_t size);
+/* Appends at `offset`, which is the file's size, and syncs likewise. The last chunk always syncs. */
+int file_write_paced(struct fs_file *file, const void *data, size_t len, uint64_t offset,
+                     bool is_last);
+
+#endif
