@@ -2,6 +2,7 @@ libdkvcore_a_SOURCES += \
     core/replica/addon.h \
     core/replica/addons.c \
     core/replica/apply.c \
+    core/replica/apply.h \
     core/replica/apply_job.h \
     core/replica/archive/api.h \
     core/replica/archive/base.c \
@@ -82,6 +83,7 @@ libdkvcore_a_SOURCES += \
     core/replica/lease/timers.c \
     core/replica/lease/timers.h \
     core/replica/log.c \
+    core/replica/log.h \
     core/replica/loop.h \
     core/replica/members/acknowledged.c \
     core/replica/members/api.h \
@@ -121,6 +123,8 @@ libdkvcore_a_SOURCES += \
     core/replica/snapshot/snapshot.c \
     core/replica/snapshot/state.c \
     core/replica/snapshot/state.h \
+    core/replica/space.c \
+    core/replica/space.h \
     core/replica/start.c \
     core/replica/stats.h \
     core/replica/status/api.h \

@@ -2,7 +2,7 @@
  *
  * Only this file sets r->state, in batch_applied and in apply__content_replaced. Whatever has to
  * hear of every change of the content is called from these two. */
-#include "replica/internal.h"
+#include "replica/apply.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -156,7 +156,8 @@ static void batch_applied(struct replica *r, struct apply_job *job)
     struct raft_event event = {.type = r->apply->is_part ? RAFT_APPLIED_PART : RAFT_APPLIED};
 
     r->storage_is_full = false;
-    status__time_apply(r);
+    histogram_observe(&r->counters.apply,
+                      r->env->ops->now_us(r->env) - r->apply->applying_since_us);
     replica__note_marks(r, &job->batch);
     r->state = job->state;
     r->apply->is_at_floor = job->batch.has_reset_history;

@@ -86,3 +86,25 @@ bool replica__is_alone(const struct replica_config *config)
 {
     return config->members_count < 2 && !config->has_company;
 }
+
+const struct replica_member *replica_member(const struct replica *replica, raft_id id)
+{
+    for (size_t i = 0; i < replica->peers_count; i++) {
+        if (replica->peers[i].member.id == id)
+            return &replica->peers[i].member;
+    }
+    return NULL;
+}
+
+const struct replica_member *replica_member_at(const struct replica *replica, size_t i)
+{
+    return i < replica->peers_count ? &replica->peers[i].member : NULL;
+}
+
+bool replica_is_new(const struct replica *replica)
+{
+    struct raft_status status;
+
+    raft_status(replica->raft, &status);
+    return status.last == 0 && status.hard.cut_index == 0;
+}

@@ -9,6 +9,7 @@
 #include "replica/relay.h"
 #include "replica/repair/peer.h"
 #include "replica/replica.h"
+#include "replica/stats.h"
 #include "replica/wire.h"
 #include "wal/wal.h"
 
@@ -53,9 +54,12 @@ struct replica {
     uint64_t now_us; /* read once for each turn and each event from outside */
     bool is_failed;  /* fail_stop was called (it returns only in tests) */
     bool is_stopping;
-    bool needs_turn;  /* something waits for replica_turn */
-    struct buf frame; /* scratch for payloads of frames */
+    bool needs_cancel; /* The next turn calls replica_cancel. */
+    bool needs_turn;   /* something waits for replica_turn */
+    struct buf frame;  /* scratch for payloads of frames */
     uint64_t frames_refused;
+    struct replica_counters counters;
+    uint64_t next_request_id; /* by which an answer of the leader finds a query or a change */
 
     /* The start and the loop: start.c, replica.c and core.c. No room uses these. */
     bool begins_alone;         /* with this start: the others are lost for good */
@@ -133,36 +137,11 @@ int replica__step(struct replica *r, struct raft_event *event);    /* fills in t
 bool replica__is_alone(const struct replica_config *config);       /* nobody else has its data */
 struct replica_peer *replica__peer(struct replica *r, raft_id id); /* NULL if unknown */
 
-/* apply.c */
-void apply__open(struct replica *r);
-void apply__close(struct replica *r);
-void apply__check(const struct replica *r);
-bool replica__is_restore(
-    const struct raft_entry *entry); /* Such an entry is an add-on's to apply. */
-void replica__apply(struct replica *r, raft_index first, raft_index last);
-void replica__retry_apply(struct replica *r);
-/* Asks a storage that is full from time to time whether it still is. */
-void replica__look_at_storage(struct replica *r);
-/* A status of the storage after which it is asked once more, some time later. */
-bool replica__may_pass(int status);
-/* The batch that waits to be tried again, if there is one. */
-void replica__abandon_retry(struct replica *r);
-/* Sets r->state after the whole content was replaced. NULL: the content was lost. */
-void apply__content_replaced(struct replica *r, const struct kv_state *state);
-/* Whether the revision is that of a new content, and the history window lacks its changes. */
-bool apply__is_at_floor(const struct replica *r);
-bool apply__is_busy(const struct replica *r); /* with a batch of entries */
-uint64_t apply__busy_since_us(const struct replica *r);
-
-/* log.c */
-int replica__open_log(struct replica *r, struct wal_recovery *recovery_out, struct dkv_error *err);
-void replica__close_log(struct replica *r);
-void replica__log(struct replica *r, const struct raft_output *out);
-void replica__fetch(struct replica *r, const struct raft_want_fetch *want);
-raft_index replica__first_fetched(const struct replica *r); /* UINT64_MAX: nothing is */
-/* The log begins anew after index; replica__log_was_reset follows when that is durable. */
-void replica__reset_log(struct replica *r, raft_index index, raft_term term, const void *members,
-                        uint32_t members_len);
+/* The content is missing, corrupted or being replaced, so no decision may depend on r->state. */
+static inline bool replica__lacks_valid_state(const struct replica *r)
+{
+    return r->lacks_content || r->is_restoring || r->is_damaged;
+}
 
 /* The bytes that the log's segments may take, and within which it keeps compacted ones. */
 static inline uint64_t replica__log_files_max(const struct replica_config *config)

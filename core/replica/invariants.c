@@ -1,6 +1,7 @@
 /* What holds whenever a turn has ended.  A replica that goes on without it could give a wrong
  * answer, or none, so it stops.  Each check is cheap, because this runs in every turn. */
 #include "base/assert.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/loop.h"
 #include "replica/lease/api.h"

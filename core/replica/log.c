@@ -1,5 +1,7 @@
 /* The replica's log: what Raft wants written goes to the write-ahead log in the same turn, old
  * entries come back from it. */
+#include "replica/log.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +11,6 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/client/api.h"
-#include "replica/internal.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 

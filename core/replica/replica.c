@@ -10,9 +10,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/site.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
+#include "replica/log.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -166,8 +168,10 @@ static void carry_out(struct replica *r, const struct raft_output *out)
         snapshots[i] = out->want_snapshot[i];
     client__note_progress(r, out);
     r->members_index = out->members_index;
-    if (out->members_changed)
+    if (out->members_changed) {
+        snapshot__stop_for_removed(r, out->members);
         replica__follow_members(r, out->members);
+    }
     if (out->transfer_failed != 0)
         members__note_failed_transfer(r, out->transfer_failed);
     replica__log(r, out);
@@ -234,11 +238,13 @@ void replica_turn(struct replica *replica)
     replica__repair(r);
     replica__compare(r);
     tick(r);
+    if (r->needs_cancel)
+        replica_cancel(r);
     NOTIFY_ADDONS(r, begin_turn, r);
     identity__turn(r);
     replica__watch_tokens(r);
     lease__begin_turn(r);
-    client__propose_empty_txn(r);
+    client__propose_empty_txn(r, apply__is_at_floor(r));
     replica__propose(r);
     lease__end_turn(r);
     replica__ask_reads(r);
@@ -252,7 +258,7 @@ void replica_turn(struct replica *replica)
     replica__answer_changes(r);
     replica__send_results(r);
     replica__send_info(r);
-    client__publish_readiness(r);
+    status__publish_readiness(r);
     if (!r->is_failed)
         replica__check_invariants(r);
 }

@@ -9,9 +9,11 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 #include "replica/lease/api.h"
+#include "replica/log.h"
 #include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
@@ -428,6 +430,8 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     client__open(r);
     members__open(r);
     status__open(r);
+    /* A late answer to an earlier run of this node must not match a request of this run. */
+    r->next_request_id = r->env->ops->random(r->env) >> 1;
     identity__open(r);
     snapshots__open(r);
     repair__open(r);
@@ -441,7 +445,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
         }
         want_file_if_none(r);
         replica__recall_damage(r);
-        client__publish_readiness(r);
+        status__publish_readiness(r);
         *replica_out = r;
     } else {
         replica_close(&r);
@@ -451,6 +455,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
 
 void replica_cancel(struct replica *replica)
 {
+    replica->needs_cancel = false;
     replica__snapshots_stop(replica);
     replica__cancel_writes(replica);
     replica__cancel_reads(replica);

@@ -17,20 +17,11 @@ core/kv      base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/files base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h openssl/evp.h
 core/kv/machine base/ kv/ raft/types.h plugin/storage.h dkv/ xxhash.h
 core/access  base/ access/ kv/txn.h conf/units.h dkv/types.h jansson.h openssl/crypto.h openssl/sha.h openssl/err.h openssl/pem.h
-core/replica base/ replica/addon.h replica/loop.h kv/command.h replica/history/api.h replica/backup/host.h kv/machine/machine.h kv/reader.h kv/files/snapshot.h net/frame.h raft/message.h raft/raft.h raft/types.h wal/wal.h replica/apply_job.h replica/internal.h replica/relay.h replica/replica.h replica/request.h replica/wire.h replica/client/api.h replica/identity/api.h replica/lease/api.h replica/members/api.h replica/repair/api.h replica/repair/peer.h replica/snapshot/api.h replica/status/api.h kv/files/backup.h replica/backup/api.h replica/archive/api.h replica/archive/host.h archive/view.h
-core/replica/client base/ replica/addon.h replica/history/api.h history/files.h replica/client/ kv/command.h kv/timer.h replica/lease/api.h raft/types.h replica/internal.h replica/request.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/status/api.h replica/backup/api.h kv/txn.h
-core/replica/archive base/ replica/addon.h replica/archive/ replica/internal.h replica/backup/api.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/repair/api.h replica/status/api.h archive/extract.h archive/store.h
-core/replica/backup base/ history/history.h replica/addon.h kv/files/footprint.h replica/backup/ kv/files/backup.h kv/files/backup_io.h kv/lease.h kv/files/restore.h replica/internal.h replica/request_backup.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/status/api.h
+core/replica base/ replica/ raft/message.h raft/raft.h raft/types.h wal/wal.h kv/ net/claim.h net/frame.h history/files.h history/history.h history/disk/disk.h archive/view.h
+core/replica/archive archive/
 core/history base/ kv/machine/arena.h history/ kv/changes.h kv/machine/machine.h kv/txn.h
-core/replica/identity base/ raft/types.h replica/identity/ net/claim.h replica/internal.h replica/replica.h replica/client/api.h replica/members/api.h replica/status/api.h
-core/replica/lease base/ replica/lease/ kv/timer.h replica/internal.h replica/client/api.h replica/members/api.h replica/status/api.h
-core/replica/members base/ replica/members/ kv/command.h replica/internal.h replica/client/api.h replica/identity/api.h replica/identity/identity.h replica/snapshot/api.h replica/status/api.h
-core/replica/repair base/ replica/addon.h history/disk/disk.h replica/backup/api.h replica/repair/ kv/check.h kv/files/snapshot.h replica/internal.h replica/relay.h replica/client/api.h replica/members/api.h replica/snapshot/api.h replica/snapshot/folder.h replica/status/api.h
-core/replica/snapshot base/ replica/addon.h replica/history/api.h history/disk/disk.h replica/snapshot/ kv/files/snapshot.h wal/wal.h replica/internal.h replica/client/api.h replica/repair/api.h replica/status/api.h replica/archive/api.h
-core/replica/status base/ replica/addon.h replica/history/api.h replica/stats.h replica/status/ replica/internal.h replica/lease/api.h replica/client/api.h replica/identity/identity.h replica/members/api.h replica/repair/api.h replica/snapshot/api.h replica/backup/api.h replica/archive/api.h
 core/history/counts base/ history/ kv/changes.h kv/txn.h
 core/history/disk base/ history/ kv/txn.h
-core/replica/history base/ replica/addon.h replica/history/ kv/command.h history/disk/disk.h replica/internal.h
 core/datadir base/ datadir/ dkv/types.h xxhash.h
 core/archive/store base/ archive/store/ archive/store.h common/archive.h conf/conf.h plugin/archive.h dkv/archive.h openssl/
 core/archive base/ archive/ dkv/storage.h kv/files/backup_io.h kv/machine/arena.h kv/machine/machine.h kv/state.h raft/types.h xxhash.h
@@ -64,6 +55,17 @@ core/main.c  setup/setup.h tools/ archive/store/bucket.h base/ conf/ datadir/ no
 include/dkv  dkv/ event2/
 TABLE
 
+# The floors of core/replica, from the top.  A file may use its own floor and those below it.  What
+# is not listed is a leaf, and the longest path decides.  The row of core/replica above also holds
+# for its folders.
+cat >"$scratch/floors" <<'FLOORS'
+loop     replica.c start.c invariants.c addons.c loop.h
+add-ons  archive/ backup/ history/
+state    apply.c apply.h log.c log.h repair/ snapshot/ status/
+requests client/ identity/ lease/ members/
+leaves   archive/host.h backup/host.h repair/peer.h
+FLOORS
+
 if [ "${1:-}" = --print ]; then
     find core -name '*.[ch]' -type f -exec grep -H '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' {} + |
         sed 's|^\(core/[^/:]*\)[^:]*:[^"]*"\([^/"]*\)/.*|\1 \2|' | sort | uniq -c |
@@ -87,6 +89,8 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
         sub(/\/[^\/]*$/, "", folder)
         if (file in allowed)
             folder = file
+        if (folder ~ /^core\/replica\// && !inherits[folder]++)
+            allowed[folder] = allowed[folder] allowed["core/replica"]
         if (!match($0, /[<"][^>"]*[>"]/))
             next
         is_ours = substr($0, RSTART, 1) == "\""
@@ -111,19 +115,24 @@ find core include -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]
     }' >>"$findings"
 lint_result "core includes only what the table allows"
 
+# Names are checked as well as includes, because replica.h declares functions of every floor.
+find core/replica -name '*.[ch]' -type f 2>"$scratch/err" | sort |
+    xargs -r awk -v floorsfile="$scratch/floors" -f "$lint_dir/floors.awk" >>"$findings" 2>&1
+lint_result "the floors of core/replica call only downwards"
+
 # This holds whatever the table says. A header that included a state.h would pass it on to others.
 find core -name '*.[ch]' -type f -exec grep -n '^[[:space:]]*#[[:space:]]*include[[:space:]]*"replica/' {} /dev/null \; |
     awk -F '[:"]' '
     $4 ~ /\/state\.h$/ {
-        room = "core/" $4
-        sub(/state\.h$/, "", room)
-        if (index($1, room) != 1 || $1 !~ /\.c$/)
-            print $1 ":" $2 ": only the C files of " room " may include " $4
+        module = "core/" $4
+        sub(/state\.h$/, "", module)
+        if (index($1, module) != 1 || $1 !~ /\.c$/)
+            print $1 ":" $2 ": only the C files of " module " may include " $4
     }
-    $4 ~ /\/(api|internal)\.h$/ && $1 !~ /^core\/replica\// {
+    $4 ~ /\/(addon|api|apply|internal|log|loop|space)\.h$/ && $1 !~ /^core\/replica\// {
         print $1 ":" $2 ": only core/replica may include " $4
     }' >>"$findings"
-lint_result "the state of a room of core/replica is private to it"
+lint_result "the state of a module of core/replica is private to it"
 
 # Every protocol sits on the service, so no wire format may reach it through other headers either.
 find core/service -name '*.[ch]' -type f 2>"$scratch/err" | sort >"$scratch/reached"

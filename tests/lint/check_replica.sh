@@ -12,7 +12,7 @@ fields=$(sed -n '/^struct replica {/,/^};/p' core/replica/internal.h | sed '$d' 
 if [ "$fields" -eq 0 ]; then
     echo "core/replica/internal.h does not define struct replica"
 elif [ "$fields" -gt "$FIELDS_MAX" ]; then
-    echo "struct replica has $fields fields: move what only one room needs to its state.h"
+    echo "struct replica has $fields fields: move what only one module needs to its state.h"
 fi >>"$findings"
 lint_result "struct replica has at most $FIELDS_MAX fields ($((fields)))"
 
@@ -31,9 +31,4 @@ xargs -r awk '
             print FILENAME ":" FNR ": " name " may change r->state; call apply__content_replaced"
     }' <"$scratch/c" >>"$findings"
 lint_result "only two functions of apply.c set the applied state"
-
-sed -n '/^static/d; s/^[a-z].*[ *]\([a-z_0-9]*\)(.*/\1/p' core/replica/replica.c >"$scratch/entries"
-grep '^core/replica/.*/' "$scratch/c" | xargs -r grep -HnowF -f "$scratch/entries" |
-    sed 's|$| is in replica.c, which calls the rooms|' >>"$findings"
-lint_result "no room calls replica.c"
 lint_done

@@ -71,15 +71,18 @@ echo '#include "access/table.h"' >"$tree/core/access/guard.h"
 echo '#include <jansson.h>' >"$tree/core/access/table.h"
 catches check_includes.sh "JSON reaching the service through two headers"
 
-# replica_tree: adds a core/replica with one room to the tree
+# replica_tree: adds a core/replica with one module to the tree
 replica_tree()
 {
-    mkdir -p "$tree/core/replica/client" "$tree/core/node"
+    mkdir -p "$tree/core/replica/client" "$tree/core/replica/backup" "$tree/core/node"
     printf 'struct replica {\n    int a, b; /* c, d; */\n};\n' >"$tree/core/replica/internal.h"
     printf 'void replica_turn(struct replica *r)\n{\n}\n' >"$tree/core/replica/replica.c"
     printf 'static void batch_applied(void)\n{\n    r->state = s;\n}\n' >"$tree/core/replica/apply.c"
+    printf 'void replica_turn(struct replica *r);\n' >"$tree/core/replica/replica.h"
+    printf 'const struct replica_addon backup__addon = {0};\n' >"$tree/core/replica/backup/state.c"
+    printf '/* replica_turn(r) */\nconst char *s = "replica_turn";\n' >"$tree/core/replica/core.c"
     : >"$tree/core/replica/client/state.h"
-    printf '#include "replica/client/state.h"\nint a = r->state.index == 0;\n' >"$tree/core/replica/client/a.c"
+    printf '#include "replica/client/state.h"\nint is_new = r->state.index == 0;\n' >"$tree/core/replica/client/a.c"
 }
 
 # catches_in_replica CHECK FILE TEXT WHAT: TEXT is appended to FILE, a path below core
@@ -93,16 +96,24 @@ catches_in_replica()
 replica_tree
 passes check_includes.sh
 passes check_replica.sh
-catches_in_replica check_includes.sh node/a.c '#include "replica/client/state.h"' "a state.h outside its room"
+catches_in_replica check_includes.sh node/a.c '#include "replica/client/state.h"' "a state.h outside its module"
 catches_in_replica check_includes.sh replica/client/api.h '#include "replica/client/state.h"' "a state.h in a header"
 catches_in_replica check_includes.sh node/a.c '#include <replica/client/state.h>' "a state.h in angle brackets"
 catches_in_replica check_includes.sh replica/client/a.c '#include "base/../http/http.h"' "a path through .."
 catches_in_replica check_includes.sh node/a.c '#include "replica/client/api.h"' "an api.h outside core/replica"
-catches_in_replica check_replica.sh replica/client/a.c 'r->state = s;' "a room that sets the applied state"
-catches_in_replica check_replica.sh replica/client/a.c 's->replica->state.keys++;' "a room that changes a part of it"
+catches_in_replica check_replica.sh replica/client/a.c 'r->state = s;' "a module that sets the applied state"
+catches_in_replica check_replica.sh replica/client/a.c 's->replica->state.keys++;' "a module that changes a part of it"
 catches_in_replica check_replica.sh replica/client/a.c 'restore(&r->state);' "a pointer to the applied state"
 catches_in_replica check_replica.sh replica/apply.c 'void third(void)\n{\n    r->state = s;\n}' "a third setter"
-catches_in_replica check_replica.sh replica/client/a.c 'replica_turn(r);' "a room that calls replica.c"
+catches_in_replica check_includes.sh replica/client/a.c '#include "replica/status/api.h"' "a header of a higher floor"
+catches_in_replica check_includes.sh replica/client/a.c 'void f(void)\n{\n    replica_turn(r);\n}' \
+    "a call upwards to what a shared header declares"
+catches_in_replica check_includes.sh replica/replica.h 'static inline void f(void)\n{\n    replica_turn(r);\n}' \
+    "a call upwards in a function of a shared header"
+catches_in_replica check_includes.sh replica/replica.h '#define TURN \\\n    replica_turn' \
+    "a call upwards in a macro of a shared header"
+catches_in_replica check_includes.sh replica/apply.c 'extern const struct replica_addon backup__addon;' \
+    "the table of an add-on below its floor"
 replica_tree
 printf 'struct replica {\n    int %s;\n};\n' "$(seq -s , -f 'f%g' 61)" >"$tree/core/replica/internal.h"
 catches check_replica.sh "61 fields in struct replica"

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 /* Less log than so many full segments never causes a base. */
 enum { LOG_OBJECTS_MIN = 64, RETRY_DOUBLINGS_MAX = 9 };

@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/status/api.h"
 
 #define RETRY_US  SECONDS(2)
 #define REPORT_US SECONDS(5)
@@ -160,7 +159,7 @@ void archive__found(struct replica *r)
                  cluster_identity_is_set(replica_identity(r));
     struct cluster_origin origin = *identity__origin(r);
 
-    if (replica__cannot_judge(r))
+    if (replica__lacks_valid_state(r))
         return;
     if (!identity__awaits_restore(r)) {
         if (f->phase == FOUNDING_EXTRACTED) {

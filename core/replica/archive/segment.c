@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "replica/apply.h"
 #include "replica/repair/api.h"
-#include "replica/status/api.h"
 
 /* Each segment costs a put and later a delete, so ticks and renewals cause 288 requests a day. */
 #define IDLE_US  SECONDS(600)

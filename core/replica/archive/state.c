@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 enum { TURN_US = 20 * 1000, DISK_US = 100 * 1000, FREE_SEGMENTS_MIN = 4 };
 #define SILENCE_US SECONDS(10)

@@ -8,7 +8,6 @@
 #include "replica/archive/stop.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/status/api.h"
 
 enum { FIRST_RETRY_US = 250 * 1000, RETRY_DOUBLINGS_MAX = 5 };
 
@@ -25,7 +24,7 @@ bool writer__is_active(const struct replica *r)
 {
     return (has_duty(r) || r->archive->writer.stop_index != 0) &&
            cluster_identity_is_set(replica_identity(r)) && !replica_is_fenced(r) &&
-           !replica__cannot_judge(r) && !backup__awaits_restore(r);
+           !replica__lacks_valid_state(r) && !backup__awaits_restore(r);
 }
 
 void archive__stop(struct replica *r)

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
-#include "replica/status/api.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 #define RETRY_US SECONDS(2)
@@ -19,14 +18,14 @@ enum { PIECE_BYTES = 1 << 20 };
 bool backup__awaits_restore(const struct replica *r)
 {
     return (identity__awaits_restore(r) || survivor__awaits_restore(r)) &&
-           !replica__cannot_judge(r);
+           !replica__lacks_valid_state(r);
 }
 
 bool backup__awaits_content(const struct replica *r)
 {
     return backup__awaits_restore(r) ||
            (r->config.archive.store != NULL && identity__origin(r)->awaits_base &&
-            !replica__cannot_judge(r));
+            !replica__lacks_valid_state(r));
 }
 
 int founding__compare(const struct replica *r, uint64_t offset, const struct buf *piece,
@@ -137,7 +136,7 @@ static bool is_due(const struct replica *r)
 {
     const struct backup_founding *f = &r->backup->founding;
 
-    return identity__awaits_restore(r) && !replica__cannot_judge(r) && !f->is_active &&
+    return identity__awaits_restore(r) && !replica__lacks_valid_state(r) && !f->is_active &&
            r->now_us >= f->retry_us && is_up_to_date(r);
 }
 

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "history/history.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"

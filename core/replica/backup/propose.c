@@ -11,7 +11,7 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 bool propose__has_majority(struct replica *r, const struct backup_order *order)
 {
@@ -91,7 +91,7 @@ static bool objects(struct replica *r)
 
     if (status != DKV_OK)
         give_up(r, status, "");
-    else if (r->is_stopping || replica__cannot_judge(r))
+    else if (r->is_stopping || replica__lacks_valid_state(r))
         give_up(r, BACKUP_EREFUSED, "the leader is handing over; try again");
     else if (p->order.is_founding && !backup__awaits_restore(r))
         give_up(r, BACKUP_EREFUSED, "the cluster has its content already");

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "replica/status/api.h"
 
 enum { RETRY_US = 100 * 1000 };
 
@@ -62,7 +61,7 @@ int source__pin(struct replica *r, struct backup_source *source, struct dkv_erro
                              "the storage is away, or busy with another snapshot or backup");
     if (status != DKV_OK && status != DKV_EUNAVAIL)
         return dkv_error_set(err, status, "%s", source->pin.err.text);
-    if (replica__cannot_judge(r))
+    if (replica__lacks_valid_state(r))
         return dkv_error_set(err, DKV_EUNAVAIL, "this node's storage is damaged or being rebuilt");
     if (r->now_us < source->retry_us)
         return DKV_PENDING;

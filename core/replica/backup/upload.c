@@ -10,7 +10,6 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "replica/status/api.h"
 
 _Static_assert(BACKUP_PATH_MAX == KV_RESTORE_PATH_MAX, "the entry carries the path");
 
@@ -204,7 +203,7 @@ static void order_when_spread(struct replica *r)
     objection = find_objection(c, is_founding(r) || (!is_enough && r->leader != 0));
     if (objection != NULL) {
         refuse_for(r, objection);
-    } else if (is_enough && !replica__cannot_judge(r) && !r->is_restoring) {
+    } else if (is_enough && !replica__lacks_valid_state(r) && !r->is_restoring) {
         c->phase = RESTORE_ORDERED;
         c->leader = r->leader;
         c->term = r->term;
@@ -229,7 +228,7 @@ static void await_entry(struct replica *r)
     if (install__is_active(r))
         c->heard_us = r->now_us;
     /* A snapshot does not show which entries it stands for. */
-    if (replica__cannot_judge(r) || r->is_restoring) {
+    if (replica__lacks_valid_state(r) || r->is_restoring) {
         upload__end(r, DKV_EUNCERTAIN, "this node gets its content from the leader");
     } else if (r->state.term > c->term) {
         upload__end(r, BACKUP_EREFUSED, "the leader has changed; try again");

@@ -8,7 +8,7 @@
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
 #include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 static struct request_write *write_at(struct list *link)
 {
@@ -47,7 +47,7 @@ static void refuse_for_space(struct replica *r, bool has_reserve)
  * it has handed over to a node that can. */
 static bool has_reserve(const struct replica *r)
 {
-    return !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_heir(r));
+    return !replica__lacks_reserve(r) && (!r->storage_is_full || replica__has_transfer_target(r));
 }
 
 /* An entry that waits for a larger segment would hold up the deletes that make room for it.
@@ -86,7 +86,7 @@ static bool waits_for_identity(const struct replica *r)
 
 bool client__holds_all_writes(const struct replica *r)
 {
-    return replica__cannot_judge(r) || waits_for_identity(r) || replica_is_fenced(r) ||
+    return replica__lacks_valid_state(r) || waits_for_identity(r) || replica_is_fenced(r) ||
            hooks__blocks_writes(r) || hooks__awaits_content(r) || hooks__is_freeing_space(r);
 }
 
@@ -141,7 +141,7 @@ static bool must_wait(const struct replica *r)
 
 int client__hold_status(const struct replica *r)
 {
-    if (r->role != RAFT_LEADER || replica__cannot_judge(r))
+    if (r->role != RAFT_LEADER || replica__lacks_valid_state(r))
         return DKV_EUNAVAIL;
     if (r->storage_is_full)
         return DKV_ENOSPC;

@@ -3,9 +3,7 @@
  * etcd's clients watch from the revision of a header, not from the one after it.  The history
  * cannot serve that while the revision is its oldest: in a new cluster, after a snapshot or a
  * restore, and without files also after a start.  The entry also records that all members read
- * version 3, which that API needs even when a member is down later.
- *
- * The node header tells the serving threads whether a better revision is worth waiting for. */
+ * version 3, which that API needs even when a member is down later. */
 #include "replica/client/state.h"
 
 #include "base/assert.h"
@@ -13,7 +11,7 @@
 #include "history/files.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 enum { RETRY_ELECTIONS = 5, FIRST_BARRIER_ELECTIONS = 5 };
 
@@ -41,7 +39,7 @@ static bool has_room(const struct replica *r)
 static bool may_propose(const struct replica *r)
 {
     return members__read_by_all(r) >= KV_COMMAND_VERSION_TXN && has_room(r) &&
-           !replica_is_fenced(r) && !r->is_stopping && !replica__cannot_judge(r);
+           !replica_is_fenced(r) && !r->is_stopping && !replica__lacks_valid_state(r);
 }
 
 /* Entries that are on their way move the revision too. */
@@ -66,25 +64,25 @@ static void propose(struct replica *r)
     replica__ask_write(r, &e->write);
 }
 
-static bool is_at_oldest(const struct replica *r)
+static bool is_at_oldest(const struct replica *r, bool is_at_floor)
 {
     uint64_t revision = r->state.base + r->state.index;
 
-    if (!apply__is_at_floor(r))
+    if (!is_at_floor)
         return false;
     return r->config.history_disk == NULL || revision == 0 ||
            history_files_check(r->config.history, revision - 1) != DKV_OK;
 }
 
-static void leave_floor(struct replica *r)
+static void leave_floor(struct replica *r, bool is_at_floor)
 {
     struct empty_txn *e = &r->client->empty_txn;
 
-    if (r->state.is_v2 && !is_at_oldest(r))
+    if (r->state.is_v2 && !is_at_oldest(r, is_at_floor))
         e->retry_us = 0;
     else if (!e->is_pending && r->now_us >= e->retry_us && may_propose(r) && has_caught_up(r))
         propose(r);
-    if (!is_at_oldest(r))
+    if (!is_at_oldest(r, is_at_floor))
         e->was_refused = false;
 }
 
@@ -129,36 +127,23 @@ static void ask_first_barrier(struct replica *r)
     replica__ask_barrier(r, &e->first_barrier);
 }
 
+bool client__awaits_first_barrier(const struct replica *r)
+{
+    return r->client->empty_txn.first_barrier_state != FIRST_BARRIER_OVER;
+}
+
 /* A cluster that cannot take the entry must still answer reads. */
-static bool will_leave_floor(const struct replica *r)
+bool client__will_leave_floor(const struct replica *r)
 {
     return !r->client->empty_txn.was_refused && has_room(r) && !replica_is_fenced(r) &&
            (r->leader == 0 || members__read_by_all(r) >= KV_COMMAND_VERSION_TXN);
 }
 
-/* Each response reads the header, so its cache line is not written without need. */
-static void set_flag(atomic_bool *flag, bool value)
-{
-    if (atomic_load(flag) != value)
-        atomic_store(flag, value);
-}
-
-void client__publish_readiness(const struct replica *r)
-{
-    struct node_header *header = r->config.header;
-
-    if (!serves_etcd(r) || header == NULL)
-        return;
-    set_flag(&header->leaves_floor, will_leave_floor(r));
-    set_flag(&header->is_behind, r->client->empty_txn.first_barrier_state != FIRST_BARRIER_OVER ||
-                                     replica__content(r) != VIEW_CONTENT_THERE);
-}
-
-void client__propose_empty_txn(struct replica *r)
+void client__propose_empty_txn(struct replica *r, bool is_at_floor)
 {
     if (!serves_etcd(r))
         return;
     ask_first_barrier(r);
     if (r->leader != 0)
-        leave_floor(r);
+        leave_floor(r, is_at_floor);
 }

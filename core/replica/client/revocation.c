@@ -6,8 +6,6 @@
  * that it has not applied yet.  It compares when it knows what its log has made of the table. */
 #include "replica/client/state.h"
 
-#include "replica/status/api.h"
-
 /* For requests that are on their way when the table changes.  A second change may have to wait for the first, and
  * must still be in force within a second. */
 enum { GRACE_US = 400 * 1000 };
@@ -17,7 +15,6 @@ void replica_set_tokens_revision(struct replica *replica, uint64_t revision)
     if (revision == replica->client->tokens_revision)
         return;
     replica->client->tokens_revision = revision;
-    status__resend_info(replica);
     replica->needs_turn = true;
 }
 

@@ -1,4 +1,4 @@
-/* Writes that took long: a line for the oldest of a batch, with what it waited for. */
+/* Times writes.  Of a batch that took long the oldest gets a line, with what it waited for. */
 #include "replica/client/state.h"
 
 #include <stdio.h>
@@ -6,24 +6,50 @@
 #include "base/log.h"
 #include "base/slowlog.h"
 #include "replica/request.h"
-#include "replica/status/api.h"
 
 size_t client__writes_count(const struct replica *r)
 {
     return r->client->writes_count;
 }
 
+/* One entry at a time is timed, so that a write pays nothing for it. */
+static void time_commit(struct replica *r, const struct raft_output *out)
+{
+    struct client_state *s = r->client;
+    raft_index proposed = phases_last(&s->phases, PHASE_PROPOSED);
+
+    if (s->timed_index != 0 && out->commit >= s->timed_index) {
+        histogram_observe(&r->counters.commit, r->now_us - s->timed_since_us);
+        s->timed_index = 0;
+    }
+    if (s->timed_index == 0 && proposed > s->proposed_index) {
+        s->timed_index = proposed;
+        s->timed_since_us = r->now_us;
+    }
+    s->proposed_index = proposed;
+}
+
+static void note_role(struct replica *r, const struct raft_output *out)
+{
+    struct client_state *s = r->client;
+
+    phases_forget(&s->phases);
+    s->timed_index = s->proposed_index = 0;
+    if (out->leader == 0 || out->term == s->leader_term)
+        return;
+    s->leader_term = out->term;
+    r->counters.leader_changes++;
+}
+
 void client__note_progress(struct replica *r, const struct raft_output *out)
 {
-    if (out->role_changed) {
-        phases_forget(&r->client->phases);
-        status__count_role_change(r, out);
-    }
+    if (out->role_changed)
+        note_role(r, out);
     if (out->role != RAFT_LEADER)
         return;
     phases_note(&r->client->phases, PHASE_DURABLE, out->durable, r->now_us);
     phases_note(&r->client->phases, PHASE_COMMITTED, out->commit, r->now_us);
-    status__time_commit(r, out, phases_last(&r->client->phases, PHASE_PROPOSED));
+    time_commit(r, out);
 }
 
 /* The voter that has least of the log. */

@@ -45,6 +45,12 @@ struct client_state {
     size_t proposal_cap;
     struct empty_txn empty_txn;
 
+    /* For the metrics. */
+    raft_term leader_term;     /* the last in which a leader was seen */
+    raft_index proposed_index; /* the last of this leader */
+    raft_index timed_index;    /* whose commit is being timed; 0: none */
+    uint64_t timed_since_us;
+
     /* Reads. */
     struct list barriers_new;
     uint64_t reads_pause_us;      /* the leader refused: it is not asked before */

@@ -12,10 +12,27 @@
 #include "kv/timer.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
-#include "replica/status/api.h"
 
 /* What one turn proposes at most; the rest goes the turn after. */
 enum { PROPOSAL_MAX = 4096 };
+
+static enum proposal_failure failure_of(int status)
+{
+    switch (status) {
+    case DKV_EUNAVAIL:
+        return FAILURE_NO_LEADER;
+    case DKV_EUNCERTAIN:
+        return FAILURE_TIMEOUT;
+    case DKV_ENOSPC:
+        return FAILURE_NO_SPACE;
+    case DKV_ENOMEM:
+        return FAILURE_OVERLOADED;
+    case DKV_ECANCELED:
+        return FAILURE_STOPPING;
+    default:
+        return FAILURE_REJECTED;
+    }
+}
 
 void replica__complete_write(struct replica *r, struct request_write *write, int status,
                              struct kv_result result)
@@ -29,7 +46,7 @@ void replica__complete_write(struct replica *r, struct request_write *write, int
     if (write->head.kind == REQUEST_RENEW)
         container_of(write, struct request_renew, write)->ttl_ms = result.revision;
     else if (status != DKV_OK)
-        status__count_failed_write(r, status);
+        r->counters.proposals_failed[failure_of(status)]++;
     request_answer(&write->head, status);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "replica/apply.h"
 
 enum {
     MAINTAIN_US = 1000 * 1000,

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 void identity__open(struct replica *r)
 {

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "replica/members/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 enum {
     /* A leader that was paused reads the renewals in its sockets before much time has passed. */

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "replica/client/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 void lease__open(struct replica *r)
 {

@@ -10,7 +10,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "replica/client/api.h"
-#include "replica/status/api.h"
 
 enum {
     CHANGES_MAX = 64,
@@ -46,7 +45,7 @@ void replica__ask_members(struct replica *r, struct request_members *request)
 
     if (q->head.deadline_us == 0)
         q->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
-    q->ticket = status__take_ticket(r);
+    q->ticket = r->next_request_id++;
     q->since_us = r->now_us;
     q->asked = q->transfer_term = q->step_term = 0;
     q->has_begun = q->was_member = false;

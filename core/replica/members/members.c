@@ -12,7 +12,6 @@
 #include "base/site.h"
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
-#include "replica/snapshot/api.h"
 
 /* --- what Raft keeps of a member: name, address; since 0.2 maybe u8 1 = stays a learner, u64 whom it replaces --- */
 
@@ -133,20 +132,6 @@ int replica__members_alone(struct replica *r, const struct wal_recovery *recover
 }
 
 /* --- the list --- */
-
-const struct replica_member *replica_member(const struct replica *replica, raft_id id)
-{
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        if (replica->peers[i].member.id == id)
-            return &replica->peers[i].member;
-    }
-    return NULL;
-}
-
-const struct replica_member *replica_member_at(const struct replica *replica, size_t i)
-{
-    return i < replica->peers_count ? &replica->peers[i].member : NULL;
-}
 
 uint64_t replica_members_version(const struct replica *replica)
 {
@@ -284,11 +269,11 @@ static bool update(struct replica_peer *peer, const struct raft_member *member)
     return has_moved;
 }
 
-void replica__forget_peer(struct replica *r, struct replica_peer *peer)
+static void forget_peer(struct replica *r, struct replica_peer *peer)
 {
+    dkv_assert(peer->sender == NULL);
     if (peer->member.id == r->leader)
         r->members->removed_leader = peer->member;
-    replica__stop_snapshot(r, peer->member.id);
     buf_fini(&peer->results);
 }
 
@@ -313,7 +298,7 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
     }
     for (size_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].member.id != 0)
-            replica__forget_peer(r, &r->peers[i]);
+            forget_peer(r, &r->peers[i]);
     }
     memcpy(r->peers, next, members->count * sizeof(*next));
     r->peers_count = members->count;

@@ -61,7 +61,6 @@ struct members_state {
 
 /* members.c */
 void replica__encode_member(struct buf *to, const struct replica_member *m); /* as Raft keeps it */
-void replica__forget_peer(struct replica *r, struct replica_peer *peer);
 
 /* hellos.c */
 void members__recall_hello(const struct replica *r, struct replica_peer *peer);

@@ -73,7 +73,8 @@ void replica__begin_anew(struct replica *r)
     log_error("storage", "storage.damaged",
               "the storage is damaged; the node begins anew, and rebuilds its content",
               LOG_STR("err", r->repair->damage), LOG_END);
-    replica_cancel(r);
+    replica__snapshots_stop(r);
+    r->needs_cancel = r->needs_turn = true;
     if (r->differs) {
         r->repair->replacement = snapshot__startable(r);
         replica__submit(r, ENV_QUEUE_BACKGROUND, &r->repair->purge_job, purge, purged);

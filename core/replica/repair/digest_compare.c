@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "replica/members/api.h"
 #include "replica/snapshot/api.h"
-#include "replica/status/api.h"
 
 enum {
     /* Half of what is promised; the other half is for questions and answers to travel. */
@@ -46,7 +45,7 @@ static struct relay_mark mark_at(const struct replica *r, raft_index index)
     const struct relay_mark none = {.index = index};
     size_t at = index % MARKS_MAX;
 
-    if (replica__cannot_judge(r) || r->is_failed)
+    if (replica__lacks_valid_state(r) || r->is_failed)
         return none;
     if (index == r->state.index)
         return (struct relay_mark){index, r->state.term, kv_state_mark(&r->state)};
@@ -93,7 +92,7 @@ static void open_poll(struct replica *r, raft_index index)
 
 static void close_poll(struct replica *r)
 {
-    if (r->repair->compare.is_undecided && !replica__cannot_judge(r))
+    if (r->repair->compare.is_undecided && !replica__lacks_valid_state(r))
         log_info("storage", "digest.decided", "the content of this node is no longer in doubt",
                  LOG_U64("index", r->repair->compare.poll.index), LOG_END);
     r->repair->compare.poll.index = 0;
@@ -182,7 +181,7 @@ void replica__compare_tick(struct replica *r)
 {
     if (r->repair->compare.poll.index == 0)
         return;
-    if (replica__cannot_judge(r))
+    if (replica__lacks_valid_state(r))
         close_poll(r);
     else if (r->now_us >= r->repair->compare.poll_ends_us)
         end_without_majority(r);

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/exit_codes.h"
 #include "base/log.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 
 enum { PATIENCE_ELECTIONS = 5, TELL_US = 60 * 1000 * 1000 };

@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "base/log.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "replica/snapshot/api.h"
 #include "replica/status/api.h"
@@ -207,7 +208,7 @@ void replica__rebuild(struct replica *r)
 {
     struct repair_state *s = r->repair;
 
-    if (r->role == RAFT_LEADER && !r->repair->begins_anew && replica__cannot_judge(r))
+    if (r->role == RAFT_LEADER && !r->repair->begins_anew && replica__lacks_valid_state(r))
         give_way(r);
     /* What the storage has when it comes back is better than what could be fetched now. */
     if (r->config.storage_is_away)

@@ -52,6 +52,8 @@ bool snapshot__progress(const struct replica_peer *peer, uint64_t *sent_out, uin
                         uint64_t *started_us_out);
 void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 void replica__stop_snapshot(struct replica *r, raft_id to);
+/* Call it before r->peers follows these members. */
+void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members);
 void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload);
 
 /* receive.c */

@@ -198,6 +198,14 @@ void replica__stop_snapshot(struct replica *r, raft_id to)
         sender_end(peer->sender, false, false);
 }
 
+void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (raft_members_find(members, r->peers[i].member.id) == NULL)
+            replica__stop_snapshot(r, r->peers[i].member.id);
+    }
+}
+
 void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload)
 {
     struct replica_peer *peer = replica__peer(r, from);

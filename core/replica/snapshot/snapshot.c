@@ -15,10 +15,12 @@
 #include "base/mem.h"
 #include "base/site.h"
 #include "replica/addon.h"
+#include "replica/apply.h"
 #include "replica/client/api.h"
 #include "history/disk/disk.h"
+#include "replica/log.h"
 #include "replica/repair/api.h"
-#include "replica/status/api.h"
+#include "replica/space.h"
 
 enum { RETRY_US = 5 * 1000 * 1000 };
 

@@ -21,22 +21,10 @@ void status__close(struct replica *r);
 void status__check(const struct replica *r);
 
 /* disk_full.c */
-bool replica__is_full(const struct replica *r); /* takes no entries */
-/* It is, or so many others are that no majority could store more. */
-bool replica__lacks_space(const struct replica *r);
-bool replica__lacks_reserve(const struct replica *r); /* of the logs: not even deletes */
 void replica__report_full_disks(struct replica *r);
 
-/* stats.c */
-void status__count_failed_write(struct replica *r, int status);
-void status__count_role_change(struct replica *r, const struct raft_output *out);
-void status__time_apply(struct replica *r); /* a batch has just been applied */
-/* After each poll of a leader. `proposed` is the last index that it has proposed for a client. */
-void status__time_commit(struct replica *r, const struct raft_output *out, raft_index proposed);
-
 /* transfer.c */
-void replica__give_way(struct replica *r);       /* if this leader cannot do its work */
-bool replica__has_heir(const struct replica *r); /* it will, to somebody who can */
+void replica__give_way(struct replica *r); /* if this leader cannot do its work */
 /* Returns the peer with the most of the log among those that are not recovering and pass the
  * filter, or NULL. Of equal ones the last wins, unless the filter refuses it. */
 const struct replica_peer *replica__find_heir(struct replica *r, heir_filter_fn *may_lead);
@@ -53,10 +41,10 @@ void replica__answer_queries(struct replica *r);
 void replica__cancel_queries(struct replica *r);
 void replica__tell_no_leader(struct replica *r);
 void replica__tell_what_recovery_needs(struct replica *r);
-/* Returns a new number by which an answer of the leader finds its request. */
 /* Call it when the term, the leader or the content has changed. */
 void status__publish_header(const struct replica *r);
-uint64_t status__take_ticket(struct replica *r);
+/* Sets the flags of the node header, at the start and after each turn. */
+void status__publish_readiness(const struct replica *r);
 /* The leader has changed, or a connection was lost. */
 void status__repeat_queries(struct replica *r);
 
@@ -64,10 +52,7 @@ void status__repeat_queries(struct replica *r);
 enum view_content replica__content(const struct replica *r);
 void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload);
 void replica__send_info(struct replica *r);
-bool replica__cannot_judge(const struct replica *r); /* it has no content, or none to be trusted */
-void replica__tell_followers(struct replica *r);     /* whether this leader has content */
+void replica__tell_followers(struct replica *r); /* whether this leader has content */
 void replica__repeat_info(struct replica *r, raft_id peer);
-/* The leader gets the node info again in the next turn. */
-void status__resend_info(struct replica *r);
 
 #endif

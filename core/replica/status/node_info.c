@@ -9,6 +9,7 @@
 #include "replica/client/api.h"
 #include "replica/identity/identity.h"
 #include "replica/repair/api.h"
+#include "replica/space.h"
 
 enum { INFO_INTERVAL_US = 100 * 1000 };
 
@@ -100,19 +101,9 @@ void replica__repeat_info(struct replica *r, raft_id peer)
         r->status->info_sent_to = 0;
 }
 
-void status__resend_info(struct replica *r)
-{
-    r->status->info_sent_to = 0;
-}
-
-bool replica__cannot_judge(const struct replica *r)
-{
-    return r->lacks_content || r->is_restoring || r->is_damaged;
-}
-
 static bool cannot_apply(const struct replica *r)
 {
-    return replica__cannot_judge(r) || replica__is_stuck(r);
+    return replica__lacks_valid_state(r) || replica__is_stuck(r);
 }
 
 /* That the disk is full the leader has to know at once: what it sends until then takes room that is
@@ -120,6 +111,7 @@ static bool cannot_apply(const struct replica *r)
 static bool has_news(const struct replica *r)
 {
     if (r->status->info_sent_to != r->leader ||
+        r->status->info_sent_tokens != replica__tokens_revision_to_tell(r) ||
         r->status->info_sent_space != replica__takes_values(r) ||
         r->status->info_sent_reserve == wal_is_exhausted(r->wal) ||
         r->status->info_sent_stuck != cannot_apply(r))
@@ -137,7 +129,7 @@ static struct relay_node_info encode_info(struct replica *r)
                                    .has_space = replica__takes_values(r),
                                    .has_reserve = !wal_is_exhausted(r->wal),
                                    .is_stuck = cannot_apply(r),
-                                   .lacks_content = replica__cannot_judge(r),
+                                   .lacks_content = replica__lacks_valid_state(r),
                                    .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
                                    .tokens_revision = replica__tokens_revision_to_tell(r),
                                    .report = replica__report(r)};
@@ -175,6 +167,7 @@ void replica__send_info(struct replica *r)
     if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
         r->status->info_sent_us = r->now_us;
         r->status->info_sent_index = info.applied_index;
+        r->status->info_sent_tokens = info.tokens_revision;
         r->status->info_sent_space = info.has_space;
         r->status->info_sent_reserve = info.has_reserve;
         r->status->info_sent_stuck = info.is_stuck;

@@ -10,8 +10,6 @@ void status__open(struct replica *r)
 {
     r->status = xcalloc(1, sizeof(*r->status));
     list_init(&r->status->queries);
-    /* A late answer to an earlier run of this node must not match a ticket of this run. */
-    r->status->next_query = r->env->ops->random(r->env) >> 1;
 }
 
 void status__close(struct replica *r)
@@ -26,5 +24,5 @@ void status__check(const struct replica *r)
 
     dkv_assert(list_is_empty(&s->queries) ||
                container_of(s->queries.prev, struct request_cluster, head.link)->ticket <
-                   s->next_query);
+                   r->next_request_id);
 }

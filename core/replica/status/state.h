@@ -2,25 +2,16 @@
 #ifndef REPLICA_STATUS_STATE_H
 #define REPLICA_STATUS_STATE_H
 
-#include "replica/stats.h"
 #include "replica/status/api.h"
 
 struct status_state {
     struct list queries; /* GET /cluster, asked of the leader */
-    uint64_t next_query;
 
     /* The node info that the leader got last. */
     raft_id info_sent_to; /* 0: it has to be sent again */
-    uint64_t info_sent_us, info_sent_index;
+    uint64_t info_sent_us, info_sent_index, info_sent_tokens;
     struct member_report info_sent_report;
     bool info_sent_space, info_sent_reserve, info_sent_stuck;
-
-    /* Metrics. */
-    struct replica_counters counters;
-    raft_term leader_term;     /* the last in which a leader was seen */
-    raft_index proposed_index; /* the last of this leader */
-    raft_index timed_index;    /* whose commit is being timed; 0: none */
-    uint64_t timed_since_us;
 
     /* Leadership transfer. */
     uint64_t full_since_us;   /* this leader; 0: it is not */
@@ -35,8 +26,6 @@ struct status_state {
 };
 
 /* disk_full.c */
-bool replica__takes_values(const struct replica *r); /* neither log nor storage stays full */
-bool replica__majority_has_space(const struct replica *r);
 /* Those for which a leader refuses writes, as text; "" if it does not. */
 void replica__name_the_full(const struct replica *r, char *names, size_t size);
 

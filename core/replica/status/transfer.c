@@ -4,7 +4,9 @@
 #include "replica/status/state.h"
 
 #include "base/log.h"
+#include "replica/apply.h"
 #include "replica/snapshot/api.h"
+#include "replica/space.h"
 
 /* One that got leadership and lost it again is not asked at once: hand-overs stop writes. */
 enum { HAND_OVER_INTERVAL_US = 15 * 1000 * 1000 };
@@ -74,27 +76,6 @@ bool status__can_succeed_at_stop(const struct heir_candidate *c)
            r->now_us < p->contact_us + r->config.election_us;
 }
 
-/* As it has said. */
-static bool can_store_and_apply(const struct replica_peer *peer)
-{
-    return peer->has_space && !peer->is_stuck;
-}
-
-bool replica__has_heir(const struct replica *r)
-{
-    if (!replica__majority_has_space(r))
-        return false;
-    for (size_t i = 0; i < r->peers_count; i++) {
-        const struct replica_peer *peer = &r->peers[i];
-
-        if (peer->member.id != r->config.self && !peer->member.is_learner &&
-            can_store_and_apply(peer) &&
-            r->config.ops->is_reachable(r->config.ctx, peer->member.id))
-            return true;
-    }
-    return false;
-}
-
 static bool has_been_full(struct replica *r)
 {
     if (replica__takes_values(r)) {
@@ -108,7 +89,7 @@ static bool has_been_full(struct replica *r)
 
 static bool can_take_writes(const struct heir_candidate *c)
 {
-    return can_store_and_apply(c->peer) && status__can_take_over(c);
+    return replica__can_store_and_apply(c->peer) && status__can_take_over(c);
 }
 
 /* And is not the one that waits for it. */

@@ -1,5 +1,8 @@
 /* What this node tells: its own view, and the leader's view of all members. */
 #include "replica/addon.h"
+#include "replica/apply.h"
+#include "replica/client/api.h"
+#include "replica/space.h"
 #include "replica/status/state.h"
 
 #include <stdio.h>
@@ -58,14 +61,6 @@ static void name_trouble(const struct replica *r, char *to, size_t size)
     else if (replica__is_stuck(r) && !r->storage_is_full)
         (void)snprintf(to, size, "it has not answered for %u s",
                        (unsigned)((r->now_us - apply__busy_since_us(r)) / 1000000));
-}
-
-bool replica_is_new(const struct replica *replica)
-{
-    struct raft_status status;
-
-    raft_status(replica->raft, &status);
-    return status.last == 0 && status.hard.cut_index == 0;
 }
 
 static bool only_learns(const struct replica *r)
@@ -136,6 +131,25 @@ void status__publish_header(const struct replica *r)
     if (r->leader == 0 && header->leader_id != 0)
         header->leader_lost_us = r->now_us;
     header->leader_id = r->leader;
+}
+
+/* Each response reads the header, so its cache line is not written without need. */
+static void set_flag(atomic_bool *flag, bool value)
+{
+    if (atomic_load(flag) != value)
+        atomic_store(flag, value);
+}
+
+/* The serving threads of etcd's API learn whether a better revision is worth waiting for. */
+void status__publish_readiness(const struct replica *r)
+{
+    struct node_header *header = r->config.header;
+
+    if (r->config.etcd_url[0] == '\0' || header == NULL)
+        return;
+    set_flag(&header->leaves_floor, client__will_leave_floor(r));
+    set_flag(&header->is_behind,
+             client__awaits_first_barrier(r) || replica__content(r) != VIEW_CONTENT_THERE);
 }
 
 void replica_members(const struct replica *replica, struct cluster_view *view_out)
@@ -328,15 +342,10 @@ static void ask(struct replica *r, struct request_cluster *query)
     query->is_asked = r->leader != 0 && replica__send(r, r->leader, FRAME_CLUSTER_QUERY, &r->frame);
 }
 
-uint64_t status__take_ticket(struct replica *r)
-{
-    return r->status->next_query++;
-}
-
 void replica__ask_cluster(struct replica *r, struct request_cluster *query)
 {
     query->head.deadline_us = r->now_us + r->config.limits.request_timeout_us;
-    query->ticket = status__take_ticket(r);
+    query->ticket = r->next_request_id++;
     query->is_asked = false;
     list_push(&r->status->queries, &query->head.link);
     r->needs_turn = true;
