@@ -4,6 +4,7 @@
 #define REPLICA_INTERNAL_H
 
 #include "base/buf.h"
+#include "base/codec.h"
 #include "base/scratch.h"
 #include "raft/raft.h"
 #include "replica/relay.h"
@@ -124,6 +125,20 @@ struct replica_job {
     replica_job_fn *work, *done;
     bool is_busy;
 };
+
+struct peer_frame {
+    raft_id from;
+    uint8_t type;         /* enum frame_type */
+    struct blob *payload; /* borrowed */
+};
+
+static inline struct decoder frame_decoder(const struct peer_frame *frame)
+{
+    struct decoder d;
+
+    decoder_init(&d, frame->payload->bytes, frame->payload->len);
+    return d;
+}
 
 /* core.c */
 /* Runs `work` on the queue's thread. Before `done` follows on this one, job->is_busy is false again,

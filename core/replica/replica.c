@@ -346,12 +346,13 @@ void replica_ask(struct replica *replica, struct request *request)
 
 /* --- from peers --- */
 
-static void on_raft(struct replica *r, raft_id from, struct blob *payload)
+static void on_raft(struct replica *r, const struct peer_frame *frame)
 {
     struct raft_event event = {.type = RAFT_RECEIVE};
     struct raft_message message;
 
-    if (wire_decode(payload, from, r->config.self, &r->received, &message) != DKV_OK) {
+    if (wire_decode(frame->payload, frame->from, r->config.self, &r->received, &message) !=
+        DKV_OK) {
         r->frames_refused++;
         return;
     }
@@ -365,85 +366,44 @@ static void on_raft(struct replica *r, raft_id from, struct blob *payload)
         r->frames_refused++;
 }
 
-/* Changes of members, repairs of the log, and the add-ons. */
-static void on_rare_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
-{
-    switch (type) {
-    case FRAME_MEMBERS:
-        replica__on_change(replica, from, payload);
-        break;
-    case FRAME_MEMBERS_ANSWER:
-        replica__on_change_answer(replica, from, payload);
-        break;
-    case FRAME_ENTRY_WANTED:
-        replica__on_entry_wanted(replica, from, payload);
-        break;
-    case FRAME_ENTRY:
-        replica__on_entry(replica, from, payload);
-        break;
-    case FRAME_VOUCH_WANTED:
-    case FRAME_VOUCH:
-        replica__on_vouch(replica, from, type, payload);
-        break;
-    case FRAME_PROBE:
-    case FRAME_PROBE_ANSWER:
-        replica__on_probe(replica, from, type, payload);
-        break;
-    case FRAME_JOINER:
-        replica__on_joiner(replica, payload);
-        break;
-    default:
-        addons__on_frame(replica, from, type, payload);
-    }
-}
+typedef void frame_handler_fn(struct replica *r, const struct peer_frame *frame);
+
+/* The frames of the add-ons are in their own tables. */
+static frame_handler_fn *const FRAME_HANDLERS[UINT8_MAX + 1] = {
+    [FRAME_RAFT] = on_raft,
+    [FRAME_FORWARD] = replica__on_forward,
+    [FRAME_FORWARD_RESULT] = replica__on_forward_result,
+    [FRAME_NODE_INFO] = replica__on_node_info,
+    [FRAME_CLUSTER_QUERY] = replica__on_query,
+    [FRAME_CLUSTER_ANSWER] = replica__on_query_answer,
+    [FRAME_SNAPSHOT_CHUNK] = replica__on_chunk,
+    [FRAME_SNAPSHOT_ACK] = replica__on_chunk_ack,
+    [FRAME_SNAPSHOT_WANTED] = replica__on_snapshot_wanted,
+    [FRAME_ACKNOWLEDGED] = replica__on_acknowledged,
+    [FRAME_MEMBERS] = replica__on_change,
+    [FRAME_MEMBERS_ANSWER] = replica__on_change_answer,
+    [FRAME_JOINER] = replica__on_joiner,
+    [FRAME_ENTRY_WANTED] = replica__on_entry_wanted,
+    [FRAME_ENTRY] = replica__on_entry,
+    [FRAME_IDENTITY] = identity__on_announcement,
+    [FRAME_RIVAL] = identity__on_rival,
+    [FRAME_DIGEST] = replica__on_digest,
+    [FRAME_DIGEST_ANSWER] = replica__on_digest,
+    [FRAME_VOUCH_WANTED] = replica__on_vouch,
+    [FRAME_VOUCH] = replica__on_vouch,
+    [FRAME_PROBE] = replica__on_probe,
+    [FRAME_PROBE_ANSWER] = replica__on_probe,
+};
 
 void replica_frame(struct replica *replica, raft_id from, uint8_t type, struct blob *payload)
 {
     (void)replica__now(replica);
     if (identity__is_foreign(replica, from))
         return;
-    switch (type) {
-    case FRAME_IDENTITY:
-    case FRAME_RIVAL:
-        identity__on_frame(replica, from, type, payload);
-        break;
-    case FRAME_RAFT:
-        on_raft(replica, from, payload);
-        break;
-    case FRAME_FORWARD:
-        replica__on_forward(replica, from, payload);
-        break;
-    case FRAME_FORWARD_RESULT:
-        replica__on_forward_result(replica, from, payload);
-        break;
-    case FRAME_NODE_INFO:
-        replica__on_node_info(replica, from, payload);
-        break;
-    case FRAME_CLUSTER_QUERY:
-        replica__on_query(replica, from, payload);
-        break;
-    case FRAME_CLUSTER_ANSWER:
-        replica__on_query_answer(replica, payload);
-        break;
-    case FRAME_SNAPSHOT_CHUNK:
-        replica__on_chunk(replica, from, payload);
-        break;
-    case FRAME_ACKNOWLEDGED:
-        replica__on_acknowledged(replica, payload);
-        break;
-    case FRAME_SNAPSHOT_ACK:
-        replica__on_chunk_ack(replica, from, payload);
-        break;
-    case FRAME_SNAPSHOT_WANTED:
-        replica__on_snapshot_wanted(replica, from, payload);
-        break;
-    case FRAME_DIGEST:
-    case FRAME_DIGEST_ANSWER:
-        replica__on_digest(replica, from, type, payload);
-        break;
-    default:
-        on_rare_frame(replica, from, type, payload);
-    }
+    if (FRAME_HANDLERS[type] != NULL)
+        FRAME_HANDLERS[type](replica, &(struct peer_frame){from, type, payload});
+    else
+        addons__on_frame(replica, from, type, payload);
 }
 
 void replica_peer_ready(struct replica *replica, raft_id peer)

@@ -124,19 +124,18 @@ static int judge(const struct replica *r, const struct relay_write *write,
     return fits(r, write, &traits) ? DKV_OK : DKV_ETOOBIG;
 }
 
-void replica__on_forward(struct replica *r, raft_id from, struct blob *payload)
+void replica__on_forward(struct replica *r, const struct peer_frame *frame)
 {
     struct relay_write relayed;
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     while (relay_write_next(&d, &relayed)) {
         struct remote_write *remote = xcalloc(1, sizeof(*remote));
         int status = judge(r, &relayed, remote);
         struct blob *command = status == DKV_OK ? blob_try(relayed.command_len) : NULL;
 
         remote->replica = r;
-        remote->from = from;
+        remote->from = frame->from;
         remote->ticket = relayed.ticket;
         list_init(&remote->write.head.link);
         remote->write.head.done = on_remote_done;
@@ -251,23 +250,22 @@ static void take_back(struct replica *r, struct list *returned)
     }
 }
 
-void replica__on_forward_result(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_forward_result(struct replica *r, const struct peer_frame *frame)
 {
     struct relay_result result;
     struct list returned, *hint = &r->client->writes_relayed;
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
     list_init(&returned);
-    decoder_init(&d, payload->bytes, payload->len);
     while (relay_result_next(&d, &result)) {
         struct request_write *write = find_relayed(r, result.ticket, hint);
 
-        if (write == NULL || write->relayed_to != from)
+        if (write == NULL || write->relayed_to != frame->from)
             continue; /* answered already: its time was up */
         hint = write->head.link.next;
         if (result.status == DKV_EUNAVAIL || result.status == DKV_ECANCELED) {
             /* Certainly not done there; somebody else may lead now. */
-            r->client->refused_by = from;
+            r->client->refused_by = frame->from;
             r->client->refused_until_us = r->now_us + r->config.heartbeat_us;
             list_remove(&write->head.link);
             list_push(&returned, &write->head.link);

@@ -196,15 +196,14 @@ void identity__meet_rival(struct replica *r, const char *node, const struct clus
     }
 }
 
-void identity__on_rival(struct replica *r, const struct blob *payload)
+void identity__on_rival(struct replica *r, const struct peer_frame *frame)
 {
     struct rival rival = {0};
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint64_t age_us;
     uint32_t fences_lifted;
     uint8_t flags;
 
-    decoder_init(&d, payload->bytes, payload->len);
     claim_decode(&d, &rival.claim);
     (void)decoder_string(&d, rival.node, sizeof(rival.node));
     age_us = decoder_u64(&d);

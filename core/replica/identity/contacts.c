@@ -193,31 +193,23 @@ void identity__announce(struct replica *r)
         send_identity(r, r->identity->claimants[i].id);
 }
 
-void identity__on_announcement(struct replica *r, raft_id from, const struct blob *payload)
+void identity__on_announcement(struct replica *r, const struct peer_frame *frame)
 {
-    struct cluster_claim claim = {.is_present = true, .has_backup = identity__has_backup(r, from)};
-    struct decoder d;
+    struct cluster_claim claim = {.is_present = true,
+                                  .has_backup = identity__has_backup(r, frame->from)};
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     cluster_identity_decode(&d, &claim.identity);
     if (d.failed)
         r->frames_refused++;
     else
-        replica_peer_claims(r, from, &claim);
+        replica_peer_claims(r, frame->from, &claim);
 }
 
 void identity__peer_ready(struct replica *r, raft_id peer)
 {
     send_identity(r, peer);
     identity__share_rivals(r, peer);
-}
-
-void identity__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
-{
-    if (type == FRAME_IDENTITY)
-        identity__on_announcement(r, from, payload);
-    else
-        identity__on_rival(r, payload);
 }
 
 bool identity__is_foreign(const struct replica *r, raft_id peer)

@@ -69,7 +69,6 @@ struct cluster_record *identity__copy_record(const struct replica *r); /* gives 
 /* contacts.c */
 const struct claimant *identity__claimant(const struct replica *r, raft_id peer); /* or NULL */
 void identity__announce(struct replica *r); /* this node has an identity now */
-void identity__on_announcement(struct replica *r, raft_id from, const struct blob *payload);
 
 /* rivals.c */
 bool identity__was_removed(const struct replica *r, const char *name);
@@ -85,7 +84,6 @@ uint8_t identity__claim_state(const struct replica *r);
 void identity__meet_rival(struct replica *r, const char *node, const struct cluster_claim *claim,
                           bool will_hear_answer);
 void identity__share_rivals(struct replica *r, raft_id peer);
-void identity__on_rival(struct replica *r, const struct blob *payload);
 void identity__record_fence(struct replica *r);
 
 #endif

@@ -84,11 +84,10 @@ void replica__remember_tick(struct replica *r)
     tell(r, 0, true);
 }
 
-void replica__on_acknowledged(struct replica *r, const struct blob *payload)
+void replica__on_acknowledged(struct replica *r, const struct peer_frame *frame)
 {
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     while (decoder_left(&d) > 0 && !d.failed) {
         struct replica_acknowledged a;
 

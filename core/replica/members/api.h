@@ -39,7 +39,7 @@ bool members__can_all_log(const struct replica *r, uint32_t entry_len);
 void replica__remember_lost_peer(struct replica *r, raft_id peer);
 void replica__remember_all(struct replica *r);
 void replica__remember_tick(struct replica *r);
-void replica__on_acknowledged(struct replica *r, const struct blob *payload);
+void replica__on_acknowledged(struct replica *r, const struct peer_frame *frame);
 
 /* change.c */
 bool replica__runs(const struct replica *r,
@@ -53,22 +53,22 @@ void replica__ask_members(struct replica *r, struct request_members *request);
 void replica__answer_changes(struct replica *r);
 void replica__cancel_changes(struct replica *r);
 void replica__changes_lost(struct replica *r, raft_id peer); /* the connection to it */
-void replica__on_change(struct replica *r, raft_id from, const struct blob *payload);
-void replica__on_change_answer(struct replica *r, raft_id from, const struct blob *payload);
+void replica__on_change(struct replica *r, const struct peer_frame *frame);
+void replica__on_change_answer(struct replica *r, const struct peer_frame *frame);
 
 /* probe.c */
-void replica__on_probe(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+void replica__on_probe(struct replica *r, const struct peer_frame *frame);
 
 /* promote.c */
 void replica__promote(struct replica *r); /* learners that have caught up */
 
 /* joiners.c */
-void replica__on_joiner(struct replica *r, const struct blob *payload);
+void replica__on_joiner(struct replica *r, const struct peer_frame *frame);
 void replica__expire_joiners(struct replica *r);
 /* Iterates over the nodes that ask to join. *cursor starts at 0, and NULL is the end. */
 const struct replica_member *members__next_joiner(const struct replica *r, size_t *cursor);
 
 /* vouch.c */
-void replica__on_vouch(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+void replica__on_vouch(struct replica *r, const struct peer_frame *frame);
 
 #endif

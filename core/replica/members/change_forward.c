@@ -93,17 +93,16 @@ static void foreign_done(struct request *request)
     free(f);
 }
 
-void replica__on_change(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_change(struct replica *r, const struct peer_frame *frame)
 {
     struct foreign_change *f = xcalloc(1, sizeof(*f));
     struct request_members *q = &f->request;
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint64_t time_us;
     uint8_t flags;
 
-    *f = (struct foreign_change){.replica = r, .from = from};
+    *f = (struct foreign_change){.replica = r, .from = frame->from};
     q->head = (struct request){.kind = REQUEST_MEMBERS, .done = foreign_done};
-    decoder_init(&d, payload->bytes, payload->len);
     f->ticket = decoder_u64(&d);
     time_us = decoder_u64(&d);
     q->action = decoder_u8(&d);
@@ -129,14 +128,13 @@ void replica__on_change(struct replica *r, raft_id from, const struct blob *payl
     q->was_member = (flags & WAS_MEMBER) != 0;
 }
 
-void replica__on_change_answer(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_change_answer(struct replica *r, const struct peer_frame *frame)
 {
     char why[sizeof(((struct request_members *)NULL)->why)];
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint64_t ticket;
     int status;
 
-    decoder_init(&d, payload->bytes, payload->len);
     ticket = decoder_u64(&d);
     status = (int32_t)decoder_u32(&d);
     (void)decoder_string(&d, why, sizeof(why));
@@ -150,7 +148,7 @@ void replica__on_change_answer(struct replica *r, raft_id from, const struct blo
         if (q->ticket != ticket)
             continue;
         /* An earlier leader cannot say that it was not done, because a later one has it too. */
-        if (status != DKV_OK && from != q->asked)
+        if (status != DKV_OK && frame->from != q->asked)
             return;
         memcpy(q->why, why, sizeof(why));
         /* A leader that stops has not done it; the next one may. */

@@ -206,12 +206,11 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
         let_in(r, joiner);
 }
 
-void replica__on_joiner(struct replica *r, const struct blob *payload)
+void replica__on_joiner(struct replica *r, const struct peer_frame *frame)
 {
     struct replica_member who = {0};
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     who.id = decoder_u64(&d);
     (void)decoder_string(&d, who.name, sizeof(who.name));
     (void)decoder_string(&d, who.address, sizeof(who.address));

@@ -130,24 +130,23 @@ static void on_answer(struct replica *r, raft_id from, bool is_reached, const ch
     }
 }
 
-void replica__on_probe(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+void replica__on_probe(struct replica *r, const struct peer_frame *frame)
 {
-    const struct replica_member *known = replica_member(r, from);
+    const struct replica_member *known = replica_member(r, frame->from);
     struct replica_member sender = known == NULL ? (struct replica_member){0} : *known;
     char why[sizeof(r->members->probe.why)] = "";
     bool is_reached = false;
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     (void)decoder_string(&d, sender.address, sizeof(sender.address));
-    if (type == FRAME_PROBE_ANSWER) {
+    if (frame->type == FRAME_PROBE_ANSWER) {
         is_reached = decoder_u8(&d) != 0;
         (void)decoder_string(&d, why, sizeof(why));
     }
     if (d.failed || known == NULL)
         r->frames_refused++;
-    else if (type == FRAME_PROBE)
+    else if (frame->type == FRAME_PROBE)
         on_question(r, &sender);
     else if (strcmp(sender.address, r->members->probe.member.address) == 0)
-        on_answer(r, from, is_reached, why);
+        on_answer(r, frame->from, is_reached, why);
 }

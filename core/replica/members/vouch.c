@@ -47,20 +47,19 @@ static struct vouched *place_for(struct replica *r, raft_id id)
     return place;
 }
 
-void replica__on_vouch(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+void replica__on_vouch(struct replica *r, const struct peer_frame *frame)
 {
     struct vouched who = {.until_us = r->now_us + VALID_US};
     const struct replica_member *known;
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
 
-    decoder_init(&d, payload->bytes, payload->len);
     who.id = decoder_u64(&d);
     (void)decoder_string(&d, who.name, sizeof(who.name));
     known = replica_member(r, who.id);
-    if (d.failed || replica_member(r, from) == NULL)
+    if (d.failed || replica_member(r, frame->from) == NULL)
         r->frames_refused++;
-    else if (type == FRAME_VOUCH)
+    else if (frame->type == FRAME_VOUCH)
         *place_for(r, who.id) = who;
     else if (known != NULL && strcmp(known->name, who.name) == 0)
-        send_name(r, from, FRAME_VOUCH, who.id, who.name);
+        send_name(r, frame->from, FRAME_VOUCH, who.id, who.name);
 }

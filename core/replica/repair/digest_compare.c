@@ -217,14 +217,15 @@ static void answer(struct replica *r, struct replica_peer *peer, struct relay_ma
     hear(r, peer, said);
 }
 
-void replica__on_digest(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+void replica__on_digest(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, from);
+    struct replica_peer *peer = replica__peer(r, frame->from);
     struct relay_mark said;
 
-    if (peer == NULL || relay_mark_decode(payload->bytes, payload->len, &said) != DKV_OK) {
+    if (peer == NULL ||
+        relay_mark_decode(frame->payload->bytes, frame->payload->len, &said) != DKV_OK) {
         r->frames_refused++;
-    } else if (type == FRAME_DIGEST_ANSWER) {
+    } else if (frame->type == FRAME_DIGEST_ANSWER) {
         hear(r, peer, said);
         snapshot__tick(r); /* one may have waited for it */
     } else if (said.index <= r->state.index) {

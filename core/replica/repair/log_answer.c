@@ -125,14 +125,13 @@ static void answer_stranger(struct replica *r, raft_id to, const struct raft_ent
     read_for(r, to, wanted, true);
 }
 
-void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_entry_wanted(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, from);
-    struct decoder d;
+    struct replica_peer *peer = replica__peer(r, frame->from);
+    struct decoder d = frame_decoder(frame);
     raft_index index;
     raft_term term;
 
-    decoder_init(&d, payload->bytes, payload->len);
     index = decoder_u64(&d);
     term = decoder_u64(&d);
     if (d.failed || index == 0 || term == 0) {
@@ -140,7 +139,7 @@ void replica__on_entry_wanted(struct replica *r, raft_id from, const struct blob
         return;
     }
     if (peer == NULL) {
-        answer_stranger(r, from, &(struct raft_entry){.index = index, .term = term});
+        answer_stranger(r, frame->from, &(struct raft_entry){.index = index, .term = term});
         return;
     }
     peer->wanted_index = index;

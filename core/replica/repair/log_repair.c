@@ -124,19 +124,18 @@ static bool take_copy(struct replica *r, struct decoder *d, struct raft_entry *e
     return true;
 }
 
-void replica__on_entry(struct replica *r, raft_id from, struct blob *payload)
+void replica__on_entry(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, from);
+    struct replica_peer *peer = replica__peer(r, frame->from);
     struct raft_entry entry = {.owner = NULL};
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint8_t answer;
 
-    decoder_init(&d, payload->bytes, payload->len);
     entry.index = decoder_u64(&d);
     entry.term = decoder_u64(&d);
     answer = decoder_u8(&d);
     if (d.failed || answer < REPAIR_COPY || answer > REPAIR_DAMAGED ||
-        (answer == REPAIR_COPY && !take_copy(r, &d, &entry, payload))) {
+        (answer == REPAIR_COPY && !take_copy(r, &d, &entry, frame->payload))) {
         r->frames_refused++;
         return;
     }

@@ -118,13 +118,12 @@ void replica__ask_for_content(struct replica *r)
 }
 
 /* A node before 0.5 may append a summary of its corrupted snapshot.  It takes a whole file too. */
-void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame)
 {
-    const struct replica_peer *peer = replica__peer(r, from);
-    struct decoder d;
+    const struct replica_peer *peer = replica__peer(r, frame->from);
+    struct decoder d = frame_decoder(frame);
     raft_index least;
 
-    decoder_init(&d, payload->bytes, payload->len);
     least = decoder_u64(&d);
     if (peer == NULL || d.failed) {
         r->frames_refused++;
@@ -132,7 +131,7 @@ void replica__on_snapshot_wanted(struct replica *r, raft_id from, const struct b
     }
     if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
         peer->sender == NULL)
-        replica__send_snapshot(r, from, least);
+        replica__send_snapshot(r, frame->from, least);
 }
 
 /* --- the way back --- */

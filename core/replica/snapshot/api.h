@@ -54,9 +54,9 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 void replica__stop_snapshot(struct replica *r, raft_id to);
 /* Call it before r->peers follows these members. */
 void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members);
-void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload);
+void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame);
 
 /* receive.c */
-void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload);
+void replica__on_chunk(struct replica *r, const struct peer_frame *frame);
 
 #endif

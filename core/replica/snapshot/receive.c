@@ -256,35 +256,35 @@ static bool is_possible(const struct relay_chunk *chunk)
            chunk->snapshot_term <= chunk->term;
 }
 
-void replica__on_chunk(struct replica *r, raft_id from, struct blob *payload)
+void replica__on_chunk(struct replica *r, const struct peer_frame *frame)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
     struct relay_chunk chunk;
     uint64_t window = (uint64_t)SNAPSHOT_WINDOW_CHUNKS * 2 * r->config.chunk_bytes;
 
-    if (relay_chunk_decode(payload->bytes, payload->len, &chunk) != DKV_OK ||
+    if (relay_chunk_decode(frame->payload->bytes, frame->payload->len, &chunk) != DKV_OK ||
         !is_possible(&chunk)) {
         r->frames_refused++;
         return;
     }
     if (r->config.is_volatile || r->is_stopping || r->snapshots->install.index != 0 ||
-        !raft_wants(r, from, &chunk)) {
-        acknowledge(r, from, chunk.term, chunk.index, 0, RELAY_REFUSED);
+        !raft_wants(r, frame->from, &chunk)) {
+        acknowledge(r, frame->from, chunk.term, chunk.index, 0, RELAY_REFUSED);
         return;
     }
     if (in->is_finishing) {
         return; /* the answer comes with its end */
     }
-    if (in->what.index != chunk.index || in->from != from || in->total != chunk.total) {
+    if (in->what.index != chunk.index || in->from != frame->from || in->total != chunk.total) {
         if (in->is_restarted && in->job.is_busy)
             return; /* one write of an older transfer is still under way; the chunk comes again */
-        begin(r, from, &chunk);
+        begin(r, frame->from, &chunk);
     }
     in->term = chunk.term;
     if (chunk.offset == in->queued && in->queued - in->written < window)
-        queue_chunk(in, payload, &chunk);
+        queue_chunk(in, frame->payload, &chunk);
     else
-        acknowledge(r, from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);
+        acknowledge(r, frame->from, chunk.term, chunk.index, in->written, RELAY_NOT_REFUSED);
     write_next(r);
 }
 

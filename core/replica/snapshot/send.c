@@ -206,13 +206,14 @@ void snapshot__stop_for_removed(struct replica *r, const struct raft_members *me
     }
 }
 
-void replica__on_chunk_ack(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, from);
+    struct replica_peer *peer = replica__peer(r, frame->from);
     struct relay_chunk_ack ack;
     struct snapshot_sender *s;
 
-    if (peer == NULL || relay_chunk_ack_decode(payload->bytes, payload->len, &ack) != DKV_OK) {
+    if (peer == NULL ||
+        relay_chunk_ack_decode(frame->payload->bytes, frame->payload->len, &ack) != DKV_OK) {
         r->frames_refused++;
         return;
     }

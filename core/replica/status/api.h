@@ -35,8 +35,8 @@ bool status__can_succeed_at_stop(const struct heir_candidate *c);
 
 /* view.c */
 void replica__ask_cluster(struct replica *r, struct request_cluster *query);
-void replica__on_query(struct replica *r, raft_id from, const struct blob *payload);
-void replica__on_query_answer(struct replica *r, const struct blob *payload);
+void replica__on_query(struct replica *r, const struct peer_frame *frame);
+void replica__on_query_answer(struct replica *r, const struct peer_frame *frame);
 void replica__answer_queries(struct replica *r);
 void replica__cancel_queries(struct replica *r);
 void replica__tell_no_leader(struct replica *r);
@@ -50,7 +50,7 @@ void status__repeat_queries(struct replica *r);
 
 /* node_info.c */
 enum view_content replica__content(const struct replica *r);
-void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload);
+void replica__on_node_info(struct replica *r, const struct peer_frame *frame);
 void replica__send_info(struct replica *r);
 void replica__tell_followers(struct replica *r); /* whether this leader has content */
 void replica__repeat_info(struct replica *r, raft_id peer);

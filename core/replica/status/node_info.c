@@ -68,12 +68,13 @@ struct member_report replica__report(const struct replica *r)
         .health = replica__health(r), .access = access_mode(r), .version = PACKAGE_VERSION};
 }
 
-void replica__on_node_info(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_node_info(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, from);
+    struct replica_peer *peer = replica__peer(r, frame->from);
     struct relay_node_info info;
 
-    if (peer == NULL || relay_node_info_decode(payload->bytes, payload->len, &info) != DKV_OK) {
+    if (peer == NULL ||
+        relay_node_info_decode(frame->payload->bytes, frame->payload->len, &info) != DKV_OK) {
         r->frames_refused++;
         return;
     }

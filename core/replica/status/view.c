@@ -383,28 +383,26 @@ void replica__cancel_queries(struct replica *r)
                  DKV_ECANCELED);
 }
 
-void replica__on_query(struct replica *r, raft_id from, const struct blob *payload)
+void replica__on_query(struct replica *r, const struct peer_frame *frame)
 {
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint64_t ticket;
     struct cluster_view view;
 
-    decoder_init(&d, payload->bytes, payload->len);
     ticket = decoder_u64(&d);
     if (d.failed || r->role != RAFT_LEADER)
         return; /* the asker has a deadline */
     leader_view(r, &view);
     buf_reset(&r->frame);
     encode_view(&r->frame, ticket, &view);
-    (void)replica__send(r, from, FRAME_CLUSTER_ANSWER, &r->frame);
+    (void)replica__send(r, frame->from, FRAME_CLUSTER_ANSWER, &r->frame);
 }
 
-void replica__on_query_answer(struct replica *r, const struct blob *payload)
+void replica__on_query_answer(struct replica *r, const struct peer_frame *frame)
 {
-    struct decoder d;
+    struct decoder d = frame_decoder(frame);
     uint64_t ticket;
 
-    decoder_init(&d, payload->bytes, payload->len);
     ticket = decoder_u64(&d);
     for (struct list *at = r->status->queries.next; at != &r->status->queries; at = at->next) {
         struct request_cluster *query = container_of(at, struct request_cluster, head.link);
